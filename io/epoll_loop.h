@@ -45,6 +45,7 @@ struct epoll_loop {
     uint64_t retry_at_ns; /* TIME_NEVER when nothing is paused */
     struct epoll_endpoint *endpoints;
     uint32_t *stream_events; /* registered for, by slot */
+    bool is_in_stream_event;
     struct list_link stalled;
     struct buffer_pool received;
     struct receive_batch receive;

@@ -1,5 +1,5 @@
 /* io/epoll_stream.c - TCP connections. Operations are tried first and wait for an event only when
- * they would block. A watch on input is kept from one read to the next: that saves two system calls
+ * they would block. A watch on input is kept from one read to the next: that saves three system calls
  * for each, and costs one when input comes that nobody asked for. A watch on output is not kept,
  * because there is nearly always room. */
 #include "io/epoll_loop.h"
@@ -89,6 +89,10 @@ int32_t epoll_stream_try(struct transport *transport, uint32_t slot,
         return stream->descriptor < 0 ? connect_begin(loop, slot) : connect_result(loop, slot);
     }
     if (operation == OPERATION_READ) {
+        /* If there is input, the wait of this turn reports it. */
+        if ((loop->stream_events[slot] & EPOLLIN) != 0 && !loop->is_in_stream_event) {
+            return -EAGAIN;
+        }
         return result_of(loop, slot,
                          recv(stream->descriptor, stream->read_into, stream->read_bytes, 0),
                          EPOLLIN);
@@ -127,5 +131,7 @@ void epoll_stream_event(struct epoll_loop *loop, uint32_t id, uint32_t events) {
         ready = (is_over || (events & EPOLLIN) != 0 ? OPERATION_READ : 0) |
                 (is_over || (events & EPOLLOUT) != 0 ? OPERATION_WRITE : 0);
     }
+    loop->is_in_stream_event = true;
     proactor_stream_try(&loop->transport, stream, ready);
+    loop->is_in_stream_event = false;
 }

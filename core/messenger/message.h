@@ -71,18 +71,18 @@ static inline uint32_t load_u32(const uint8_t *from) {
     memcpy(&word, from, sizeof(word));
     return le32toh(word);
 }
+static inline void store_u64(uint8_t *to, uint64_t value) {
+    const uint64_t word = htole64(value);
+    memcpy(to, &word, sizeof(word));
+}
 
 static inline void message_head_write(const struct message_head *head, uint8_t *to) {
-    struct bytes_writer writer = bytes_writer_of(to, MESSAGE_HEAD_BYTES_MAX);
-    bytes_put_u32(&writer, (uint32_t)head->payload_bytes);
-    bytes_put_u8(&writer, head->kind);
-    bytes_put_u8(&writer, head->flags);
-    bytes_put_u8(&writer, head->owner);
-    bytes_put_u8(&writer, head->owners);
-    bytes_put_u32(&writer, head->number);
-    bytes_put_u32(&writer, head->timeout_ms);
+    store_u64(to, (uint32_t)head->payload_bytes | (uint64_t)head->kind << 32 |
+                      (uint64_t)head->flags << 40 | (uint64_t)head->owner << 48 |
+                      (uint64_t)head->owners << 56);
+    store_u64(to + 8, head->number | (uint64_t)head->timeout_ms << 32);
     if (head->owners > 0) {
-        bytes_put_u64(&writer, head->hash);
+        store_u64(to + 16, head->hash);
     }
 }
 

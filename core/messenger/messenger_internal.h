@@ -1,9 +1,9 @@
 /* core/messenger/messenger_internal.h - the parts of a messenger.
  *
  *   messenger.c    create, destroy
- *   polling.c      poll, wait, next; the callbacks of the transport
+ *   polling.c      poll, wait; the callbacks of the transport
  *   sending.c      the public calls that send: who is meant, and which connection goes there
- *   receiving.c    what a message from another member means
+ *   receiving.c    the next event: what a message from another member means
  *   connection.c   the life of a connection: connect, greet, read, write, end
  *   outbox.c       messages to records, and records to the transport
  *   message.c      the head of a message, the greeting
@@ -49,6 +49,11 @@ enum {
     READ_FIRST = 4 * 1024 /* a read that fills its bytes is followed by one of four times as many */
 };
 
+/* A small message costs some 20 ns, of which calls would be half. So what is done for each one is
+ * compiled as one function, which calls what is done now and then. */
+#define FOR_EACH_MESSAGE __attribute__((flatten))
+#define NOW_AND_THEN __attribute__((noinline))
+
 enum record_part { RECORD_WHOLE = 0, RECORD_PART, RECORD_LAST_PART };
 
 /* One record on its way out. */
@@ -61,6 +66,12 @@ struct block {
     uint32_t written;
     uint8_t record[BLOCK_BYTES];
 };
+
+/* Of a connection's last block, or NULL: does it take so many bytes of whole messages? */
+static inline bool block_has_room(const struct block *block, uint64_t bytes) {
+    return block != NULL && block->bytes == 0 && block->part == RECORD_WHOLE &&
+           block->text_bytes < RECORD_FULL_BYTES && bytes <= RECORD_TEXT_MAX - block->text_bytes;
+}
 
 enum connection_state {
     CONNECTION_CONNECTING = 0,
@@ -209,6 +220,22 @@ void connections_check(struct henge_messenger *messenger, const struct henge_vie
 enum henge_status outbox_add(struct henge_messenger *messenger, struct connection *connection,
                              const struct message_head *head, const char name[HENGE_NAME_BYTES],
                              const void *payload);
+/* The same if the last record has room for it, as it has for most. False: nothing was added. */
+static inline bool outbox_append(struct connection *connection, const struct message_head *head,
+                                 const void *payload) {
+    struct block *block = connection->out_last;
+    const uint64_t bytes = message_head_bytes(head) + message_padded(head->payload_bytes);
+    if (!block_has_room(block, bytes) || payload == NULL || list_is_empty(&connection->sending)) {
+        return false;
+    }
+    uint8_t *to = block->record + RECORD_HEAD_BYTES + block->text_bytes;
+    block->text_bytes += (uint32_t)bytes;
+    connection->unsent_bytes += bytes;
+    store_u64(to + bytes - 8, 0); /* some of these may be padding */
+    message_head_write(head, to);
+    memcpy(to + message_head_bytes(head), payload, head->payload_bytes);
+    return true;
+}
 /* Begins to write, unless a write is under way. */
 void outbox_write(struct henge_messenger *messenger, struct connection *connection);
 void outbox_written(struct henge_messenger *messenger, struct connection *connection,
@@ -252,7 +279,12 @@ void messenger_claim(struct henge_messenger *messenger, uint32_t stream);
 /* polling.c */
 struct transport_sink messenger_sink(struct henge_messenger *messenger);
 /* The payload of the last event is not used any more. */
-void messenger_unlend(struct henge_messenger *messenger);
+static inline void messenger_unlend(struct henge_messenger *messenger) {
+    if (messenger->lent != NULL) {
+        memory_release(messenger->memory, messenger->lent, messenger->lent_room, HENGE_MEMORY_NET);
+        messenger->lent = NULL;
+    }
+}
 
 /* broadcasts.c */
 /* This messenger gets broadcasts from now on, unless waiting_max is 0. */
@@ -261,8 +293,5 @@ void broadcasts_free(struct henge_messenger *messenger);
 bool broadcasts_are_waiting(const struct henge_messenger *messenger);
 /* Once there are messenger.broadcasts. False: there is no event of them. */
 bool broadcasts_next(struct henge_messenger *messenger, struct henge_message_event *event_out);
-
-/* receiving.c: looks at the input of connections until there is an event. */
-bool receive_next(struct henge_messenger *messenger, struct henge_message_event *event_out);
 
 #endif

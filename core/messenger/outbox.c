@@ -69,12 +69,6 @@ static struct block *block_add(struct henge_messenger *messenger, struct connect
     return block;
 }
 
-/* Is it the last block, and does it take so many bytes of whole messages? */
-static bool has_room(const struct block *block, uint64_t bytes) {
-    return block != NULL && block->bytes == 0 && block->part == RECORD_WHOLE &&
-           block->text_bytes < RECORD_FULL_BYTES && bytes <= RECORD_TEXT_MAX - block->text_bytes;
-}
-
 /* Messages. */
 
 static void put_head(struct block *block, const struct message_head *head,
@@ -108,7 +102,7 @@ enum henge_status outbox_add(struct henge_messenger *messenger, struct connectio
     const uint64_t payload_bytes = head->payload_bytes - (name != NULL ? HENGE_NAME_BYTES : 0);
     const uint8_t *from = payload;
     struct block *block = connection->out_last;
-    if (!has_room(block, bytes)) {
+    if (!block_has_room(block, bytes)) {
         connection_write(messenger, connection); /* what is full leaves the cache otherwise */
         if (!blocks_reserve(messenger, (bytes + RECORD_TEXT_MAX - 1) / RECORD_TEXT_MAX)) {
             return HENGE_NO_MEMORY;

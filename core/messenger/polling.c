@@ -1,5 +1,4 @@
-/* core/messenger/polling.c - the turns of a messenger: what the transport reports, what is due, and
- * the events for the program. */
+/* core/messenger/polling.c - the turns of a messenger: what the transport reports, and what is due. */
 #include "core/base/assert.h"
 #include "core/base/clock.h"
 #include "core/messenger/messenger_internal.h"
@@ -182,51 +181,4 @@ enum henge_status henge_messenger_wait(struct henge_messenger *messenger, unsign
 
 int henge_messenger_fd(const struct henge_messenger *messenger) {
     return messenger->descriptor;
-}
-
-/* Events. */
-
-void messenger_unlend(struct henge_messenger *messenger) {
-    if (messenger->lent != NULL) {
-        memory_release(messenger->memory, messenger->lent, messenger->lent_room, HENGE_MEMORY_NET);
-        messenger->lent = NULL;
-    }
-}
-
-static void take_ended(struct henge_messenger *messenger, struct henge_message_event *event_out) {
-    struct request *request = LIST_ITEM(messenger->ended.next, struct request, link);
-    *event_out = (struct henge_message_event){.type = HENGE_REQUEST_ENDED,
-                                              .status = request->status,
-                                              .in_doubt = request->in_doubt,
-                                              .slot = request->slot,
-                                              .id = request->number,
-                                              .context = request->context};
-    request_release(messenger, request);
-}
-
-static void take_room(struct henge_messenger *messenger, struct henge_message_event *event_out) {
-    struct connection *connection = LIST_ITEM(messenger->roomy.next, struct connection, roomy);
-    *event_out = (struct henge_message_event){.type = HENGE_MESSAGE_ROOM, .slot = connection->slot};
-    list_remove(&connection->roomy);
-    if (connection->stream == TRANSPORT_NO_STREAM) { /* it has waited for this only */
-        connection_free(messenger, connection);
-    }
-}
-
-enum henge_status henge_messenger_next(struct henge_messenger *messenger,
-                                       struct henge_message_event *event_out) {
-    if (messenger->forks != registry_forks()) {
-        return HENGE_STOPPED;
-    }
-    messenger_unlend(messenger);
-    if (!list_is_empty(&messenger->ended)) {
-        take_ended(messenger, event_out);
-    } else if (!list_is_empty(&messenger->roomy)) {
-        take_room(messenger, event_out);
-    } else if (messenger->broadcasts != NULL && broadcasts_next(messenger, event_out)) {
-        return HENGE_OK;
-    } else if (!receive_next(messenger, event_out)) {
-        return HENGE_EMPTY;
-    }
-    return HENGE_OK;
 }

@@ -4,6 +4,7 @@
  * time. The connection reads on when all of its input has been looked at. So a program that does
  * not keep up slows its senders down, and nothing piles up here. */
 #include "core/messenger/messenger_internal.h"
+#include "core/runtime/registry.h"
 #include <string.h>
 
 /* A message and its payload, until more input is read. */
@@ -15,7 +16,8 @@ struct incoming {
 enum input_result { INPUT_MESSAGE = 0, INPUT_END, INPUT_WRONG };
 
 /* Opens the record at in_start. INPUT_MESSAGE: there may be messages in it. */
-static enum input_result record_open(struct connection *connection, uint32_t *part_out) {
+NOW_AND_THEN static enum input_result record_open(struct connection *connection,
+                                                  uint32_t *part_out) {
     const uint8_t *record = connection->in + connection->in_start;
     const uint32_t there = connection->in_end - connection->in_start;
     const uint32_t tag_bytes = (uint32_t)seal_session_tag_bytes(&connection->session);
@@ -82,8 +84,9 @@ static bool large_grow(struct henge_messenger *messenger, struct connection *con
 }
 
 /* Takes the whole record. INPUT_END: further parts are to come. */
-static enum input_result large_add(struct henge_messenger *messenger, struct connection *connection,
-                                   uint32_t part, struct incoming *incoming_out) {
+NOW_AND_THEN static enum input_result large_add(struct henge_messenger *messenger,
+                                                struct connection *connection, uint32_t part,
+                                                struct incoming *incoming_out) {
     const uint8_t *text = connection->in + connection->in_start;
     const uint64_t bytes = connection->text_end - connection->in_start;
     struct message_head *head = &incoming_out->head;
@@ -128,7 +131,9 @@ static enum input_result message_next(struct henge_messenger *messenger,
         }
         enum input_result result = record_open(connection, &part);
         if (result == INPUT_MESSAGE && part != RECORD_WHOLE) {
-            result = large_add(messenger, connection, part, incoming_out);
+            struct incoming large = {0}; /* so that *incoming_out can stay in registers */
+            result = large_add(messenger, connection, part, &large);
+            *incoming_out = large;
             if (result == INPUT_END) {
                 continue;
             }
@@ -196,15 +201,24 @@ static void give_back(struct henge_messenger *messenger, struct connection *conn
     }
 }
 
+/* False: it is for another member's key, and goes back. */
+NOW_AND_THEN static bool keeps(struct henge_messenger *messenger, struct connection *connection,
+                               struct incoming incoming) {
+    char owner[HENGE_NAME_BYTES];
+    const bool is_kept = is_mine(messenger, &incoming.head, owner);
+    if (!is_kept) {
+        give_back(messenger, connection, &incoming, owner);
+    }
+    return is_kept;
+}
+
 /* For a copy: that takes a fraction of the time in which GCC clears as many bytes. */
 static const struct henge_message_event no_event;
 
 static bool from_client(struct henge_messenger *messenger, struct connection *connection,
                         const struct incoming *incoming, struct henge_message_event *event_out) {
     const struct message_head *head = &incoming->head;
-    char owner[HENGE_NAME_BYTES];
-    if (head->owners > 0 && !is_mine(messenger, head, owner)) {
-        give_back(messenger, connection, incoming, owner);
+    if (head->owners > 0 && !keeps(messenger, connection, *incoming)) {
         return false;
     }
     *event_out = no_event;
@@ -286,7 +300,8 @@ static bool receive_from(struct henge_messenger *messenger, struct connection *c
     return false;
 }
 
-bool receive_next(struct henge_messenger *messenger, struct henge_message_event *event_out) {
+/* Looks at the input of connections until there is an event. */
+static bool receive_next(struct henge_messenger *messenger, struct henge_message_event *event_out) {
     while (!list_is_empty(&messenger->receiving)) {
         struct connection *connection =
             LIST_ITEM(messenger->receiving.next, struct connection, receiving);
@@ -299,4 +314,46 @@ bool receive_next(struct henge_messenger *messenger, struct henge_message_event 
         }
     }
     return false;
+}
+
+/* Events. */
+
+NOW_AND_THEN static void take_ended(struct henge_messenger *messenger,
+                                    struct henge_message_event *event_out) {
+    struct request *request = LIST_ITEM(messenger->ended.next, struct request, link);
+    *event_out = (struct henge_message_event){.type = HENGE_REQUEST_ENDED,
+                                              .status = request->status,
+                                              .in_doubt = request->in_doubt,
+                                              .slot = request->slot,
+                                              .id = request->number,
+                                              .context = request->context};
+    request_release(messenger, request);
+}
+
+NOW_AND_THEN static void take_room(struct henge_messenger *messenger,
+                                   struct henge_message_event *event_out) {
+    struct connection *connection = LIST_ITEM(messenger->roomy.next, struct connection, roomy);
+    *event_out = (struct henge_message_event){.type = HENGE_MESSAGE_ROOM, .slot = connection->slot};
+    list_remove(&connection->roomy);
+    if (connection->stream == TRANSPORT_NO_STREAM) { /* it has waited for this only */
+        connection_free(messenger, connection);
+    }
+}
+
+FOR_EACH_MESSAGE enum henge_status henge_messenger_next(struct henge_messenger *messenger,
+                                                        struct henge_message_event *event_out) {
+    if (messenger->forks != registry_forks()) {
+        return HENGE_STOPPED;
+    }
+    messenger_unlend(messenger);
+    if (!list_is_empty(&messenger->ended)) {
+        take_ended(messenger, event_out);
+    } else if (!list_is_empty(&messenger->roomy)) {
+        take_room(messenger, event_out);
+    } else if (messenger->broadcasts != NULL && broadcasts_next(messenger, event_out)) {
+        return HENGE_OK;
+    } else if (!receive_next(messenger, event_out)) {
+        return HENGE_EMPTY;
+    }
+    return HENGE_OK;
 }

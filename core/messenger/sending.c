@@ -70,9 +70,9 @@ static bool is_for_last_target(const struct henge_messenger *messenger,
            counter_get(&messenger->reader->gossip->counters.view_number) == messenger->view_number;
 }
 
-static enum henge_status connection_look_up(struct henge_messenger *messenger,
-                                            const struct henge_message *message,
-                                            struct connection **connection_out) {
+NOW_AND_THEN static enum henge_status connection_look_up(struct henge_messenger *messenger,
+                                                         const struct henge_message *message,
+                                                         struct connection **connection_out) {
     const struct henge_view *view;
     uint32_t slot = message->slot;
     uint64_t generation = message->generation;
@@ -130,6 +130,15 @@ static struct message_head head_of(const struct henge_message *message) {
     return head;
 }
 
+static enum henge_status put(struct henge_messenger *messenger, struct connection *connection,
+                             const struct message_head *head, const void *payload) {
+    if (outbox_append(connection, head, payload)) {
+        return HENGE_OK;
+    }
+    const struct message_head copy = *head; /* so that *head can stay in registers */
+    return outbox_add(messenger, connection, &copy, NULL, payload);
+}
+
 /* `request` is NULL for a message that needs no answer. */
 static enum henge_status add(struct henge_messenger *messenger, const struct henge_message *message,
                              struct connection *connection, struct request *request) {
@@ -138,11 +147,11 @@ static enum henge_status add(struct henge_messenger *messenger, const struct hen
         head.number = request->number;
         head.timeout_ms = message->timeout_ms > 0 ? message->timeout_ms : TIMEOUT_MS;
     }
-    return outbox_add(messenger, connection, &head, NULL, message->payload);
+    return put(messenger, connection, &head, message->payload);
 }
 
-enum henge_status henge_send(struct henge_messenger *messenger,
-                             const struct henge_message *message) {
+FOR_EACH_MESSAGE enum henge_status henge_send(struct henge_messenger *messenger,
+                                              const struct henge_message *message) {
     struct connection *connection = NULL;
     if (!is_valid(messenger, message)) {
         return HENGE_INVALID;
@@ -167,8 +176,9 @@ static uint64_t deadline_after(const struct henge_messenger *messenger, uint64_t
            atomic_load_explicit(&clock->base_ns, memory_order_relaxed) + timeout_ms * NS_PER_MS;
 }
 
-enum henge_status henge_request(struct henge_messenger *messenger,
-                                const struct henge_message *message, uint64_t *id_out) {
+FOR_EACH_MESSAGE enum henge_status henge_request(struct henge_messenger *messenger,
+                                                 const struct henge_message *message,
+                                                 uint64_t *id_out) {
     struct connection *connection = NULL;
     if (!is_valid(messenger, message)) {
         return HENGE_INVALID;
@@ -215,12 +225,11 @@ static enum henge_status answer(struct henge_messenger *messenger, uint64_t id,
     if (connection == NULL || !connection->is_server || connection->state != CONNECTION_OPEN) {
         return HENGE_NOT_FOUND;
     }
-    return is_full(messenger, connection) ? HENGE_FULL
-                                          : outbox_add(messenger, connection, head, NULL, payload);
+    return is_full(messenger, connection) ? HENGE_FULL : put(messenger, connection, head, payload);
 }
 
-enum henge_status henge_reply(struct henge_messenger *messenger, uint64_t id, const void *payload,
-                              size_t payload_bytes) {
+FOR_EACH_MESSAGE enum henge_status henge_reply(struct henge_messenger *messenger, uint64_t id,
+                                               const void *payload, size_t payload_bytes) {
     const struct message_head head = {
         .kind = MESSAGE_REPLY, .number = (uint32_t)id, .payload_bytes = payload_bytes};
     if (payload_bytes > messenger->settings.message_bytes_max || head.number == 0) {

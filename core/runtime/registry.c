@@ -10,7 +10,7 @@
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t changed = PTHREAD_COND_INITIALIZER; /* a phase, or a call has left */
 static struct henge_runtime *runtimes;
-static _Atomic uint32_t forks;
+_Atomic uint32_t registry_forks_count;
 
 static void fork_prepare(void) {
     pthread_mutex_lock(&lock);
@@ -43,7 +43,7 @@ static void fork_child(void) {
             control_close(&runtime->controls, NULL);
         }
     }
-    atomic_fetch_add_explicit(&forks, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&registry_forks_count, 1, memory_order_relaxed);
     changed = (pthread_cond_t)PTHREAD_COND_INITIALIZER; /* nobody waits here */
     pthread_mutex_unlock(&lock);
 }
@@ -235,10 +235,6 @@ void registry_forget(struct henge_runtime *runtime) {
     pthread_mutex_lock(&lock);
     *runtime_find(runtime) = runtime->next;
     pthread_mutex_unlock(&lock);
-}
-
-uint32_t registry_forks(void) {
-    return atomic_load_explicit(&forks, memory_order_relaxed);
 }
 
 _Noreturn void program_error(const char *format, ...) {

@@ -51,7 +51,10 @@ void registry_forget_node(struct henge_node *node);
 void registry_forget(struct henge_runtime *runtime);
 
 /* Changes in the child when this process forks. Wait-free. */
-uint32_t registry_forks(void);
+extern __attribute__((visibility("hidden"))) _Atomic uint32_t registry_forks_count;
+static inline uint32_t registry_forks(void) {
+    return atomic_load_explicit(&registry_forks_count, memory_order_relaxed);
+}
 
 /* A mistake of the program that cannot be answered by a status: says which, and aborts. */
 _Noreturn void program_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
