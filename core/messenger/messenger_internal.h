@@ -64,6 +64,7 @@ struct block {
     uint32_t part;       /* enum record_part */
     uint32_t bytes;      /* of the sealed record */
     uint32_t written;
+    uint64_t requests; /* that end in it */
     uint8_t record[BLOCK_BYTES];
 };
 

@@ -60,6 +60,7 @@ static struct block *block_add(struct henge_messenger *messenger, struct connect
     block->part = RECORD_WHOLE;
     block->bytes = 0;
     block->written = 0;
+    block->requests = 0;
     if (connection->out_last != NULL) {
         connection->out_last->next = block;
     } else {

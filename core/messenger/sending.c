@@ -7,8 +7,9 @@
 #include <time.h>
 
 enum {
-    TIMEOUT_MS = 1000,    /* of a request that names none */
-    LONG_TIMEOUT_MS = 500 /* or more: see deadline_after */
+    TIMEOUT_MS = 1000,        /* of a request that names none */
+    HEAD_START_REQUESTS = 32, /* see head_start_give */
+    LONG_TIMEOUT_MS = 500     /* or more: see deadline_after */
 };
 
 /* Each new view is compared once, so a slot that is found in by_member is still the member's. */
@@ -176,6 +177,16 @@ static uint64_t deadline_after(const struct henge_messenger *messenger, uint64_t
            atomic_load_explicit(&clock->base_ns, memory_order_relaxed) + timeout_ms * NS_PER_MS;
 }
 
+/* A member that has nothing to answer gets the first requests early. It works on them while this
+ * thread makes the next ones; else the two would take turns. */
+static void head_start_give(struct henge_messenger *messenger, struct connection *connection) {
+    const struct request *oldest = LIST_ITEM(connection->requests.next, struct request, link);
+    if (++connection->out_last->requests == HEAD_START_REQUESTS &&
+        oldest->block > connection->blocks_begun) {
+        connection_write(messenger, connection);
+    }
+}
+
 FOR_EACH_MESSAGE enum henge_status henge_request(struct henge_messenger *messenger,
                                                  const struct henge_message *message,
                                                  uint64_t *id_out) {
@@ -201,6 +212,7 @@ FOR_EACH_MESSAGE enum henge_status henge_request(struct henge_messenger *messeng
         return status;
     }
     request_attach(request, connection);
+    head_start_give(messenger, connection);
     if (id_out != NULL) {
         *id_out = request->number;
     }

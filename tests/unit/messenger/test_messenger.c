@@ -400,3 +400,15 @@ Test(messenger, wrong_messages_are_refused, .init = begin_two, .fini = end,
     cr_assert_eq(henge_reply(world.messengers[0], 77, NULL, 0), HENGE_NOT_FOUND);
     cr_assert_eq(henge_cancel(world.messengers[0], 77), HENGE_NOT_FOUND);
 }
+
+Test(messenger, an_idle_member_gets_the_first_requests_before_their_sender_polls, .init = begin_two,
+     .fini = end, .timeout = WORLD_CASE_S) {
+    const struct henge_message message = message_to(1, "early", 5);
+    echo(1); /* opens the connection */
+    for (int i = 0; i < 32; i++) {
+        cr_assert_eq(henge_request(world.messengers[0], &message, NULL), HENGE_OK);
+    }
+    for (int i = 0; i < 32; i++) {
+        cr_assert_eq(world_await(&world, 1, 1u << 1).type, HENGE_REQUEST_RECEIVED);
+    }
+}
