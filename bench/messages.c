@@ -270,7 +270,7 @@ static void on_alarm(int signal) {
 }
 
 static const char help[] =
-    "usage: henge bench messages [--json] [--rounds N | --probes N] [--nice N]\n"
+    "usage: henge bench messages [--json] [--rounds N | --probes N] [--nice N | --realtime N]\n"
     "\n"
     "How many messages per second one process sends to another, and how long an answer takes,\n"
     "beside a bare io_uring loop; and whether messages delay probes, or messages to others.\n"
@@ -281,6 +281,7 @@ static const char help[] =
     "  --probes N   only whether messages delay probes: N without messages and N beside each\n"
     "               load, 1..10000. 1000 take half a minute\n"
     "  --nice N     henge's own threads have the priority nice -N, 1..20, which root may give\n"
+    "  --realtime N they have realtime_priority = N, 1..99\n"
     "  --help       this text"
     "\n";
 
@@ -290,6 +291,7 @@ int main(int argc, char **argv) {
     const struct report_number numbers[] = {{"rounds", &rounds, MESSAGE_ROUNDS_MAX},
                                             {"probes", &probes, MESSAGE_PROBES_MAX},
                                             {"nice", &message_henge_nice, 20},
+                                            {"realtime", &message_henge_realtime, 99},
                                             {0}};
     const int exit_code = report_options(argc, argv, "messages", help, numbers, &json);
     if (exit_code != -1) {

@@ -16,7 +16,7 @@ enum { JOIN_TIMEOUT_MS = 30000, ANSWER_TIMEOUT_MS = 30000 };
 static const char key[] = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
 static const uint8_t payload[MESSAGE_BYTES_MAX];
 
-size_t message_henge_nice;
+size_t message_henge_nice, message_henge_realtime;
 
 /* On a thread of henge: for Linux the priority is that of the thread. */
 static void prefer(void *context, const char *thread_name) {
@@ -30,11 +30,17 @@ static void prefer(void *context, const char *thread_name) {
 
 bool member_open(struct member *member, const char *const settings[][2]) {
     static const struct henge_thread_hooks hooks = {.size_bytes = sizeof(hooks), .start = prefer};
-    const struct henge_runtime_options options = {
-        .size_bytes = sizeof(options), .thread_hooks = message_henge_nice > 0 ? &hooks : NULL};
+    /* Says if the real-time priority is refused. */
+    static const struct henge_log log = {
+        .size_bytes = sizeof(log), .level = HENGE_LOG_WARN, .write = henge_log_to_stderr};
+    const struct henge_runtime_options options = {.size_bytes = sizeof(options),
+                                                  .log = message_henge_realtime > 0 ? &log : NULL,
+                                                  .thread_hooks =
+                                                      message_henge_nice > 0 ? &hooks : NULL};
     char reason[HENGE_REASON_BYTES] = "";
     struct henge_config config;
     henge_config_init(&config, HENGE_PRESET_LAN);
+    config.realtime_priority = (uint32_t)message_henge_realtime;
     enum henge_status status =
         henge_config_set(&config, "bind", "127.0.0.1:0", reason, sizeof(reason));
     for (int i = 0; settings[i][0] != NULL && status == HENGE_OK; i++) {

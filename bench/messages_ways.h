@@ -33,8 +33,8 @@ struct message_way {
 
 extern const struct message_way message_bare, message_bare_sealed;   /* messages_bare.c */
 extern const struct message_way message_henge, message_henge_sealed; /* messages_henge.c */
-/* The threads of henge's nodes get this priority over others: nice -N. */
-extern size_t message_henge_nice;
+/* The threads of henge's nodes get this priority over others: nice -N, realtime_priority. */
+extern size_t message_henge_nice, message_henge_realtime;
 
 /* A way in the table. */
 struct message_subject {

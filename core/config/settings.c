@@ -106,6 +106,10 @@ static const struct setting settings[] = {
             STRING("auto"),
             "The CPUs of the threads io,gossip,detector. auto pins all to one CPU where there "
             "are fewer than four; none leaves them to the kernel."),
+    NUMBER(
+        "realtime_priority", realtime_priority, 0, 99, ALWAYS(0),
+        "Above 0 the threads run before all normal ones. Set 1 where all CPUs are busy; it needs "
+        "CAP_SYS_NICE or LimitRTPRIO."),
     NUMBER("nodes_max", nodes_max, 1, 16384, ALWAYS(16),
            "Nodes that one runtime can host. Raise it for many nodes in one process; above 64 "
            "it raises receive_buffers too."),

@@ -161,6 +161,7 @@ static enum henge_status threads_create(struct henge_runtime *runtime) {
                  runtime->config.affinity);
         return HENGE_INVALID;
     }
+    group->realtime_priority = runtime->config.realtime_priority;
     group->log = &runtime->log;
     group->hooks = &runtime->thread_hooks;
     for (uint32_t index = 0; index < count; index++) {

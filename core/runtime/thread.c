@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/clock.h"
 #include "core/base/log.h"
-#include "core/runtime/time_slice.h"
+#include "core/runtime/priority.h"
 #include <signal.h>
 #include <stdio.h>
 
@@ -100,6 +100,13 @@ static bool thread_begin(struct runtime_thread *thread) {
                   thread->affinity.cpu);
     }
     time_slice_shorten();
+    if (group->realtime_priority > 0 && !priority_set_realtime(group->realtime_priority)) {
+        log_write(
+            group->log, HENGE_LOG_WARN,
+            "%s: realtime_priority is refused, and the thread runs without it; the process needs "
+            "CAP_SYS_NICE, or LimitRTPRIO=%u in its systemd unit",
+            thread->name, group->realtime_priority);
+    }
     if (group->hooks->start != NULL) {
         group->hooks->start(group->hooks->context, thread->name);
     }

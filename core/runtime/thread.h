@@ -44,6 +44,7 @@ struct runtime_thread {
 struct thread_group {
     struct runtime_thread threads[THREADS_MAX];
     uint32_t count;
+    uint32_t realtime_priority; /* 0: none */
     const struct henge_log *log;
     const struct henge_thread_hooks *hooks;
     _Atomic uint32_t stop; /* not 0: the threads are to end */

@@ -34,7 +34,7 @@ henge_unit_test(test_runtime
         test_node_log.c
         test_ring_cache.c
         test_subscriptions.c
-        test_time_slice.c
+        test_priority.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
     LINK runtime)
 

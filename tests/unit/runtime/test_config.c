@@ -14,6 +14,7 @@ static const struct number_key {
     {"weight", 0, 100, 1},
     {"vnodes", 1, 1000, 100},
     {"threads", 0, 3, 3},
+    {"realtime_priority", 0, 99, 0},
     {"nodes_max", 1, 16384, 16},
     {"members_max", 2, 65534, 8192},
     {"readers_max", 1, 65534, 64},

@@ -1,7 +1,6 @@
-/* core/runtime/time_slice.c - see time_slice.h. */
-#include "core/runtime/time_slice.h"
+/* core/runtime/priority.c - see priority.h. */
+#include "core/runtime/priority.h"
 #include <sched.h>
-#include <stdbool.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -35,4 +34,10 @@ void time_slice_shorten(void) {
 uint64_t time_slice_get(void) {
     struct attributes attributes = {0};
     return attributes_get(&attributes) ? attributes.runtime_ns : 0;
+}
+
+bool priority_set_realtime(uint32_t priority) {
+    const struct attributes attributes = {
+        .size_bytes = sizeof(attributes), .policy = SCHED_RR, .priority = priority};
+    return syscall(SYS_sched_setattr, 0, &attributes, 0) == 0;
 }
