@@ -92,7 +92,8 @@ struct connection *connection_open(struct henge_messenger *messenger,
 /* Writes u16 bytes and a sealed packet. */
 static void greet(struct henge_messenger *messenger, struct connection *connection) {
     const struct seal_keyring *keyring = &messenger->node->runtime->keyring;
-    struct greeting greeting = {.generation = messenger->generation};
+    struct greeting greeting = {.service = (uint16_t)messenger->settings.service,
+                                .generation = messenger->generation};
     uint8_t *packet = connection->greeting_out + FRAME_HEAD_BYTES;
     seal_offer_make(&connection->offer);
     memcpy(greeting.public_key, connection->offer.public_key, sizeof(greeting.public_key));
@@ -119,7 +120,8 @@ void connection_connected(struct henge_messenger *messenger, struct connection *
 static bool agree(struct henge_messenger *messenger, struct connection *connection,
                   const struct greeting *greeting) {
     const bool is_plain = messenger->node->runtime->keyring.key_id == 0;
-    return seal_session_begin(&connection->session, &connection->offer, greeting->public_key,
+    return greeting->service == messenger->settings.service &&
+           seal_session_begin(&connection->session, &connection->offer, greeting->public_key,
                               connection->is_server, is_plain);
 }
 

@@ -3,9 +3,9 @@
  * A connection begins with a greeting each way: u16 bytes, then a packet as in io/seal.h with the
  * channel CHANNEL_MESSENGER, for the generation of the other member. Its payload:
  *
- *      0  u8   version (1)
+ *      0  u8   version: 1; 2 if the service is not 0, so that nodes without services refuse it
  *      1  u8   bytes of the name
- *      2  u16  0
+ *      2  u16  service (henge/messenger.h)
  *      4  u32  0
  *      8  u64  generation of the sender
  *     16  32   public key of this connection (io/seal_session.h)
@@ -114,6 +114,7 @@ static inline bool message_head_read(const uint8_t *from, uint64_t room,
 
 /* Also what a greeting's payload says, in this order. */
 struct greeting {
+    uint16_t service;
     uint64_t generation;
     uint8_t public_key[32];
     char name[HENGE_NAME_BYTES];

@@ -12,6 +12,7 @@ static struct messenger_settings settings_of(const struct henge_messenger_option
                                           .requests_max = options->requests_max,
                                           .message_bytes_max = options->message_bytes_max,
                                           .queue_bytes_max = options->queue_bytes_max,
+                                          .service = options->service,
                                           .is_client = options->is_client};
     settings.connections_max = settings.connections_max > 0 ? settings.connections_max : 1024;
     settings.requests_max = settings.requests_max > 0 ? settings.requests_max : 4096;
@@ -23,7 +24,7 @@ static struct messenger_settings settings_of(const struct henge_messenger_option
 
 static bool are_valid(const struct messenger_settings *settings) {
     return settings->connections_max <= CONNECTIONS_MAX && settings->requests_max <= REQUESTS_MAX &&
-           settings->message_bytes_max <= MESSAGE_BYTES_MAX;
+           settings->message_bytes_max <= MESSAGE_BYTES_MAX && settings->service <= UINT16_MAX;
 }
 
 /* The node's table of inboxes: the first messenger makes it. */
@@ -208,7 +209,7 @@ static enum henge_status messenger_create(struct henge_node *node,
         return status;
     }
     if (!settings.is_client) {
-        inbox_serve(messenger->inbox);
+        inbox_serve(messenger->inbox, (uint16_t)settings.service);
     }
     *messenger_out = messenger;
     return HENGE_OK;

@@ -145,6 +145,7 @@ struct messenger_settings {
     uint32_t requests_max;
     uint64_t message_bytes_max;
     uint64_t queue_bytes_max;
+    uint64_t service;
     bool is_client;
 };
 

@@ -67,7 +67,8 @@ struct inbox *inbox_open(struct inboxes *inboxes) {
     return NULL;
 }
 
-void inbox_serve(struct inbox *inbox) {
+void inbox_serve(struct inbox *inbox, uint16_t service) {
+    atomic_store_explicit(&inbox->service, service, memory_order_relaxed);
     atomic_store_explicit(&inbox->state, INBOX_SERVER, memory_order_release);
 }
 
@@ -134,10 +135,27 @@ static bool give(struct inbox *inbox, const struct inbox_connection *connection)
     return false;
 }
 
+/* Of the inboxes of a service, the one that has waited longest for a connection. NULL: it has none. */
+static struct inbox *next_of(struct inboxes *inboxes, uint32_t service) {
+    struct inbox *next = NULL;
+    for (uint32_t index = 0; index < INBOXES_MAX; index++) {
+        struct inbox *inbox = &inboxes->all[index];
+        if (is_server(inbox) &&
+            atomic_load_explicit(&inbox->service, memory_order_relaxed) == service &&
+            (next == NULL || inbox->last_given < next->last_given)) {
+            next = inbox;
+        }
+    }
+    return next;
+}
+
 bool inboxes_give(struct inboxes *inboxes, const struct inbox_connection *connection) {
-    for (uint32_t tries = 0; tries < INBOXES_MAX; tries++) {
-        struct inbox *inbox = &inboxes->all[inboxes->next++ % INBOXES_MAX];
-        if (is_server(inbox) && give(inbox, connection)) {
+    const uint32_t service = connection->greeting[2] | (uint32_t)connection->greeting[3] << 8;
+    const uint64_t given_before = inboxes->given;
+    struct inbox *inbox;
+    while ((inbox = next_of(inboxes, service)) != NULL && inbox->last_given <= given_before) {
+        inbox->last_given = ++inboxes->given;
+        if (give(inbox, connection)) {
             return true;
         }
     }

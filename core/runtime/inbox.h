@@ -44,7 +44,9 @@ struct inbox_place {
 enum inbox_state { INBOX_FREE = 0, INBOX_CHANGING, INBOX_CLIENT, INBOX_SERVER };
 
 struct inbox {
-    _Atomic uint32_t state; /* enum inbox_state; only a SERVER gets connections */
+    _Atomic uint32_t state;   /* enum inbox_state; only a SERVER gets connections */
+    _Atomic uint32_t service; /* of a SERVER; stored before its state */
+    uint64_t last_given;      /* io thread: the number of its last connection */
     /* Members may have gone. Set by the gossip thread, reset by the owner. */
     _Atomic uint32_t has_news;
     bool has_descriptor; /* false: the inbox was never open, and its memory never written */
@@ -55,7 +57,7 @@ struct inbox {
 /* Of one node; NULL until its first messenger. */
 struct inboxes {
     struct inbox all[INBOXES_MAX];
-    uint32_t next; /* io thread: whose turn it is */
+    uint64_t given; /* io thread: counts connections */
 };
 
 /* Nobody takes it. The transport is the runtime's. */
@@ -71,8 +73,8 @@ bool inboxes_are_open(const struct inboxes *inboxes);
 
 /* Application threads. NULL: all are in use, or there is no descriptor. */
 struct inbox *inbox_open(struct inboxes *inboxes);
-/* The owner. From now on the inbox gets connections. */
-void inbox_serve(struct inbox *inbox);
+/* The owner. From now on the inbox gets the connections for this service. */
+void inbox_serve(struct inbox *inbox, uint16_t service);
 /* Connections that have not been taken are closed. */
 void inbox_close(struct inbox *inbox, struct transport *transport);
 /* The owner, before it looks at the view: later news wake it again. */

@@ -62,6 +62,8 @@ struct henge_messenger; /* opaque */
 
 enum { HENGE_MESSENGERS_MAX = 64 }; /* of one node */
 
+enum { HENGE_SERVICE_DAEMON = 65535 }; /* that of `henge --on` */
+
 /* A field of 0 has its default. */
 struct henge_messenger_options {
     size_t size_bytes;
@@ -75,6 +77,10 @@ struct henge_messenger_options {
     bool is_client; /* takes no connections from other members: they go to other messengers */
     /* Broadcasts that may wait for this messenger; at most 1024. 0: it gets none. */
     uint64_t broadcasts_max;
+    /* 0..65535. It talks only to messengers with the same number, so that two parts of a program,
+     * such as queries and repair, have their own threads and queues. A member without one refuses
+     * the connection. Broadcasts go to all services. */
+    uint64_t service;
 };
 
 /* Creates a messenger for the calling thread. `options` may be NULL.

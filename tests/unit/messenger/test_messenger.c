@@ -412,3 +412,27 @@ Test(messenger, an_idle_member_gets_the_first_requests_before_their_sender_polls
         cr_assert_eq(world_await(&world, 1, 1u << 1).type, HENGE_REQUEST_RECEIVED);
     }
 }
+
+static void messenger_replace(uint32_t node, uint64_t service) {
+    const struct henge_messenger_options options = {.size_bytes = sizeof(options),
+                                                    .service = service};
+    henge_messenger_destroy(world.messengers[node]);
+    cr_assert_eq(henge_messenger_create(world.nodes[node], &options, &world.messengers[node]),
+                 HENGE_OK);
+}
+
+Test(messenger, only_those_of_one_service_talk_to_each_other, .init = begin_two, .fini = end,
+     .timeout = WORLD_CASE_S) {
+    const struct henge_message message = message_to(1, "x", 1);
+    struct henge_messenger *other;
+    messenger_replace(0, 7);
+    cr_assert_eq(henge_request(world.messengers[0], &message, NULL), HENGE_OK);
+    cr_assert_eq(world_await(&world, 0, ALL).status, HENGE_REFUSED);
+    messenger_replace(1, 7);
+    cr_assert_eq(henge_messenger_create(world.nodes[1], NULL, &other), HENGE_OK);
+    for (int i = 0; i < 3; i++) { /* no connection goes to the other one */
+        messenger_replace(0, 7);
+        echo(8);
+    }
+    henge_messenger_destroy(other);
+}
