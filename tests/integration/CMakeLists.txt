@@ -77,6 +77,7 @@ henge_integration_test(find_daemon SCRIPT find_daemon.sh)
 if(TARGET henge_http)
     add_dependencies(integration_tests henge_http)
 endif()
+henge_integration_test(remote SCRIPT remote.sh)
 henge_integration_test(http SCRIPT http.sh)
 henge_integration_test(web_page SCRIPT web_page.py)
 henge_integration_test(top SCRIPT top.py)
@@ -91,7 +92,7 @@ henge_integration_test(link_local SCRIPT link_local.sh)
 henge_integration_test(demo SCRIPT ${PROJECT_SOURCE_DIR}/tools/demo TIMEOUT 300)
 set_property(TEST demo APPEND PROPERTY ENVIRONMENT "HENGE_DEMO_BIN=${PROJECT_BINARY_DIR}/tools"
     "HENGE_DEMO_READING_SECONDS=0")
-henge_waits(5 readme find_daemon link_local demo http top web_page)
+henge_waits(5 readme find_daemon link_local demo http remote top web_page)
 henge_waits(40 test_stall test_stall_epoll test_kv test_kv_chaos)
 
 # Fifty daemons need the whole machine, so no other test runs beside them.

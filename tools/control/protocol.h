@@ -31,6 +31,7 @@
  *     activate
  *     config                                  the settings in force, and where they came from
  *     reload                                  reads the settings again: henged/reload.h
+ *     on          member, request, [timeout_ms]  the reply of that member: henged/remote.h
  *
  * A reply may hold a "hint": a sentence that says why the answer may be out of date (this node is
  * alone, cut off, or no longer a member), and what to do about it. */

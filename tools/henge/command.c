@@ -13,6 +13,7 @@
 
 /* A join may take 60 s, and requests of others may be before it in the daemon's queue. */
 enum { CHANGE_TIMEOUT_MS = 90000 };
+enum { KEY_ON = 0x1000 };
 
 struct common_options common_options;
 
@@ -31,6 +32,9 @@ static error_t common_parse(int key, char *argument, struct argp_state *state) {
     case 'j':
         common_options.as_json = true;
         return 0;
+    case KEY_ON:
+        common_options.member = argument;
+        return 0;
     case 'h':
         argp_state_help(state, state->out_stream, ARGP_HELP_STD_HELP);
         return 0;
@@ -47,6 +51,7 @@ static const struct argp_option common_list[] = {
      "Control socket of the daemon (default: $HENGE_CONTROL; else the socket of the daemon named "
      "after this host, or of the only daemon that runs)",
      -2},
+    {"on", KEY_ON, "NAME", 0, "Ask the daemon of this member, by way of the one here", -2},
     {"json", 'j', NULL, 0, "Print JSON", -2},
     {NULL, 'h', NULL, OPTION_HIDDEN, NULL, -2}, /* argp itself knows -? */
     {0}};
@@ -84,6 +89,18 @@ json_t *command_request(const char *verb) {
     return request;
 }
 
+json_t *command_addressed(json_t *request, unsigned timeout_ms) {
+    if (common_options.member == NULL) {
+        return request;
+    }
+    const unsigned all_ms = timeout_ms < CHANGE_TIMEOUT_MS ? timeout_ms : CHANGE_TIMEOUT_MS;
+    json_t *outer = command_request("on");
+    json_put_text(outer, "member", common_options.member);
+    json_put(outer, "request", request);
+    json_put_u64(outer, "timeout_ms", all_ms - all_ms / 10); /* the daemon can say who is silent */
+    return outer;
+}
+
 /* The daemon's error message, and a line for each detail. */
 static void refusal_print(const json_t *reply) {
     size_t index;
@@ -100,6 +117,7 @@ json_t *command_ask(json_t *request, unsigned timeout_ms) {
         json_decref(request);
         return NULL;
     }
+    request = command_addressed(request, timeout_ms);
     json_t *reply = control_client_ask(common_options.control, request, timeout_ms, &reason);
     json_decref(request);
     if (reply == NULL) {

@@ -22,6 +22,7 @@ extern struct common_options {
     char control[CONTROL_PATH_BYTES]; /* the daemon's socket; command_find_daemon fills it in */
     bool is_control_given;            /* by -s or $HENGE_CONTROL */
     bool as_json;
+    const char *member; /* of --on; NULL: the daemon itself */
 } common_options;
 
 /* ---- options ---- */
@@ -47,6 +48,10 @@ bool command_find_daemon(void);
 
 /* The request {"verb": verb}, to add arguments to. */
 json_t *command_request(const char *verb);
+
+/* What to send for a request, which it takes over: with --on, one that has it inside. A daemon that
+ * does not know --on refuses that, instead of acting on itself. */
+json_t *command_addressed(json_t *request, unsigned timeout_ms);
 
 enum { COMMAND_ASK_MS = 10000 }; /* for requests that the daemon answers at once */
 

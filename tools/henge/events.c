@@ -98,6 +98,7 @@ static int events_follow(void) {
     }
     json_t *request = command_request("events");
     json_put_bool(request, "follow", true);
+    request = command_addressed(request, COMMAND_ASK_MS);
     struct control_client *client =
         control_client_open(common_options.control, request, COMMAND_ASK_MS, &reason);
     json_decref(request);

@@ -62,6 +62,11 @@ int verb_http(int argc, char **argv) {
     char control[CONTROL_PATH_BYTES + sizeof("--control=")];
     char *address = port;
     command_parse(&argp, argc, argv, &address);
+    if (common_options.member != NULL) {
+        (void)command_fail("http does not work with --on: run it on the host of %s",
+                           common_options.member);
+        return COMMAND_USAGE;
+    }
     if (!command_find_daemon()) {
         return COMMAND_FAILURE;
     }

@@ -89,6 +89,7 @@ static json_t *ask(const char *verb, const char *where, struct reason *reason) {
     if (where != NULL) {
         json_put_text(request, "where", where);
     }
+    request = command_addressed(request, ASK_MS);
     json_t *reply = control_client_ask(common_options.control, request, ASK_MS, reason);
     json_decref(request);
     utf8_make_printable(reply);

@@ -7,11 +7,10 @@
 #include "tools/henged/event_log.h"
 #include "tools/henged/former_members.h"
 #include "tools/henged/options.h"
+#include "tools/henged/remote.h"
 #include "tools/henged/web_page.h"
 
 #include <henge/henge.h>
-
-struct worker;
 
 enum { HISTORY_EVENTS = 1024 }; /* what `henge events` without --follow shows */
 
@@ -30,7 +29,9 @@ struct daemon {
     struct henge_node *node;
     struct henge_reader *reader;
     struct henge_events *events;
-    struct henge_messenger *messenger; /* for broadcasts; NULL: it could not be created */
+    struct henge_messenger *messenger; /* NULL: it could not be created */
+    uint64_t messages_due_ms;
+    struct remote remote;
     struct event_history history;
     struct event_log event_log;
     struct former_members former;
@@ -55,10 +56,10 @@ void own_node_close(struct daemon *daemon, bool with_leave);
 enum control_next request_handle(void *context, uint64_t client, const json_t *request,
                                  json_t **reply_out);
 
-/* broadcasts.c: creates the messenger. */
-void broadcasts_open(struct daemon *daemon);
-/* Logs the broadcasts that have arrived. */
-void broadcasts_turn(struct daemon *daemon, uint64_t now_ms);
+/* messages.c: creates the messenger. */
+void messages_open(struct daemon *daemon);
+/* Logs the broadcasts that have arrived, and serves other daemons. Sets messages_due_ms. */
+void messages_turn(struct daemon *daemon, uint64_t now_ms);
 /* Sends the text of the request to all members. A function of the table in requests.c. */
 json_t *broadcast_request(struct daemon *daemon, const struct henge_view *view,
                           const json_t *request);

@@ -121,7 +121,12 @@ static void replies_forward(struct daemon *daemon, uint64_t now_ms) {
     json_t *reply;
     while (worker_next(daemon->worker, &client, &reply)) {
         reload_take(daemon->options);
-        control_server_answer(daemon->server, client, reply, now_ms);
+        if ((client & REMOTE_CLIENT) != 0) {
+            remote_answer(&daemon->remote, daemon->messenger, client, reply);
+            daemon->messages_due_ms = now_ms;
+        } else {
+            control_server_answer(daemon->server, client, reply, now_ms);
+        }
     }
 }
 
@@ -169,9 +174,12 @@ static void checks_run(struct daemon *daemon, uint64_t now_ms) {
 
 /* The time until the first deadline; `control_ms` is that of the control server, -1 for none. */
 static int wait_ms(const struct daemon *daemon, uint64_t now_ms, int control_ms) {
+    const uint64_t others_ms[] = {daemon->event_log.window_end_ms, daemon->messages_due_ms,
+                                  remote_fd(&daemon->remote) >= 0 ? daemon->remote.due_ms
+                                                                  : UINT64_MAX};
     uint64_t due_ms = daemon->checks_due_ms;
-    if (daemon->event_log.window_end_ms < due_ms) {
-        due_ms = daemon->event_log.window_end_ms;
+    for (size_t i = 0; i < sizeof(others_ms) / sizeof(others_ms[0]); i++) {
+        due_ms = others_ms[i] < due_ms ? others_ms[i] : due_ms;
     }
     int left_ms = due_ms > now_ms ? (int)(due_ms - now_ms) : 0;
     return control_ms >= 0 && control_ms < left_ms ? control_ms : left_ms;
@@ -197,17 +205,18 @@ static bool is_told_to_stop(const struct daemon *daemon) {
 
 /* Runs until a signal or a fatal error. Returns the exit code. */
 static int loop(struct daemon *daemon) {
-    enum { SIGNALS = 0, EVENTS, BROADCASTS, REPLIES, CONTROL };
+    enum { SIGNALS = 0, EVENTS, MESSAGES, REMOTE, REPLIES, CONTROL };
     struct pollfd fds[CONTROL + CONTROL_POLL_MAX];
     fds[SIGNALS] = (struct pollfd){.fd = daemon->signal_fd, .events = POLLIN};
     fds[EVENTS] = (struct pollfd){.fd = henge_events_fd(daemon->events), .events = POLLIN};
-    fds[BROADCASTS] = (struct pollfd){
+    fds[MESSAGES] = (struct pollfd){
         .fd = daemon->messenger != NULL ? henge_messenger_fd(daemon->messenger) : -1,
         .events = POLLIN};
     fds[REPLIES] = (struct pollfd){.fd = worker_fd(daemon->worker), .events = POLLIN};
     for (;;) {
         int timeout_ms;
         uint64_t now_ms = clock_ms();
+        fds[REMOTE] = (struct pollfd){.fd = remote_fd(&daemon->remote), .events = POLLIN};
         size_t count = control_server_prepare(daemon->server, now_ms, &fds[CONTROL], &timeout_ms);
         int ready = poll(fds, CONTROL + count, wait_ms(daemon, now_ms, timeout_ms));
         if (ready < 0 && errno == EINTR) {
@@ -224,8 +233,8 @@ static int loop(struct daemon *daemon) {
         if (fds[EVENTS].revents != 0) {
             event_feed_turn(daemon, now_ms);
         }
-        if (fds[BROADCASTS].revents != 0) {
-            broadcasts_turn(daemon, now_ms);
+        if (fds[MESSAGES].revents != 0 || now_ms >= daemon->messages_due_ms) {
+            messages_turn(daemon, now_ms);
         }
         if (daemon->has_name_conflict) {
             henged_log(
@@ -239,6 +248,7 @@ static int loop(struct daemon *daemon) {
             replies_forward(daemon, now_ms);
         }
         control_server_turn(daemon->server, now_ms, &fds[CONTROL], count);
+        remote_turn(&daemon->remote, now_ms);
         checks_run(daemon, now_ms);
     }
 }

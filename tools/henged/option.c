@@ -7,7 +7,9 @@
 
 /* ---- henged's own settings ---- */
 
-enum { OWN_SETTINGS = 4 };
+enum { OWN_SETTINGS = 5 };
+
+static const char *const remote_words[REMOTE_ACCESS_COUNT] = {"read", "change", "none"};
 
 /* Beside the rows of henge_config_describe; own_set reads their values. */
 const struct henge_config_key henged_own_settings[OWN_SETTINGS + 1] = {
@@ -18,6 +20,8 @@ const struct henge_config_key henged_own_settings[OWN_SETTINGS + 1] = {
     {"log_format", "text | json; default text; reload", "How a line is logged."},
     {"http", "port | address:port; default none",
      "Where a web page, /metrics and /healthz are served, read only. A port alone is on 127.0.0.1."},
+    {"remote", "none | read | change; default read; reload",
+     "What 'henge --on' on other members may do here. With change, whoever has the key can drain this node or make it leave."},
     {NULL, NULL, NULL}};
 
 const char *henged_own_key_find(const char *typed) {
@@ -77,6 +81,14 @@ static enum henge_status own_set(struct henged_options *options, const char *key
             return HENGE_OK;
         }
         snprintf(reason, reason_bytes, "http: a port or address:port is wanted");
+    } else if (strcmp(key, "remote") == 0) {
+        for (int access = 0; access < REMOTE_ACCESS_COUNT; access++) {
+            if (strcasecmp(value, remote_words[access]) == 0) {
+                options->remote = (enum remote_access)access;
+                return HENGE_OK;
+            }
+        }
+        snprintf(reason, reason_bytes, "remote: none, read or change, not \"%.64s\"", value);
     } else {
         options->log_as_json = strcasecmp(value, "json") == 0;
         if (options->log_as_json || strcasecmp(value, "text") == 0) {
@@ -106,7 +118,7 @@ bool henged_option_is_secret(const char *key) {
 
 bool henged_option_can_change(const char *key) {
     return strcmp(key, "log_level") == 0 || strcmp(key, "log_format") == 0 ||
-           henge_config_can_change(key);
+           strcmp(key, "remote") == 0 || henge_config_can_change(key);
 }
 
 enum henge_status henged_option_set(struct henged_options *options, const char *key,
@@ -127,6 +139,8 @@ void henged_option_get(const struct henged_options *options, const char *key,
         snprintf(value_out, OPTION_BYTES, "%s", options->log_as_json ? "json" : "text");
     } else if (strcmp(key, "http") == 0) {
         snprintf(value_out, OPTION_BYTES, "%s", options->http);
+    } else if (strcmp(key, "remote") == 0) {
+        snprintf(value_out, OPTION_BYTES, "%s", remote_words[options->remote]);
     } else if (henge_config_get(&options->config, key, value_out, OPTION_BYTES) != HENGE_OK) {
         value_out[0] = '\0';
     }

@@ -21,12 +21,16 @@ struct origin {
     uint16_t line;   /* of the file */
 };
 
+/* What other members may ask of this daemon. */
+enum remote_access { REMOTE_READ = 0, REMOTE_CHANGE, REMOTE_NONE, REMOTE_ACCESS_COUNT };
+
 struct henged_options {
     struct henge_config config;
     char control[CONTROL_PATH_BYTES]; /* path of the control socket */
     bool is_control_default;          /* nobody named one: its directory may have to be made */
     enum henge_log_level log_level;
     bool log_as_json;
+    enum remote_access remote;
     char http[HENGE_ADDRESS_TEXT_BYTES]; /* where the web page is served; "": nowhere */
     int ready_fd;                        /* -1: none */
     bool print_config;

@@ -63,7 +63,7 @@ int own_node_open(struct daemon *daemon) {
     if (status != HENGE_OK) {
         return failed("cannot subscribe to events", status, "");
     }
-    broadcasts_open(daemon);
+    messages_open(daemon);
     daemon->worker = worker_start(daemon->node, reload_init(daemon->options));
     if (daemon->worker == NULL) {
         return failed("cannot start the worker thread", HENGE_SYSTEM, "");
@@ -87,6 +87,7 @@ void own_node_close(struct daemon *daemon, bool with_leave) {
     if (daemon->events != NULL) {
         henge_events_unsubscribe(daemon->events);
     }
+    remote_close(&daemon->remote);
     if (daemon->messenger != NULL) {
         henge_messenger_destroy(daemon->messenger);
     }

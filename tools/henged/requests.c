@@ -30,6 +30,8 @@ static const struct verb {
     read_function *read;
     worker_function *change; /* runs if there is no `read`, or if that returns NULL */
     bool with_hint;          /* the answer depends on whether this node is in contact */
+    bool acts;               /* its `read` does more than read */
+    bool is_local;           /* never for other members */
 } verbs[] = {
     {"members", .read = read_members, .with_hint = true},
     {"info", .read = read_info, .with_hint = true},
@@ -38,8 +40,8 @@ static const struct verb {
     {"plan", .read = read_plan},
     {"events", .read = read_events},
     {"metrics", .read = read_metrics},
-    {"broadcast", .read = broadcast_request},
-    {"join", .change = change_join},
+    {"broadcast", .read = broadcast_request, .acts = true},
+    {"join", .change = change_join, .is_local = true}, /* a seed can name a program to run */
     {"leave", .change = change_leave},
     {"set-meta", .change = change_set_meta},
     {"set-weight", .change = change_set_weight},
@@ -61,9 +63,28 @@ static const struct verb *verb_find(const char *name) {
     return NULL;
 }
 
-enum control_next request_handle(void *context, uint64_t client, const json_t *request,
-                                 json_t **reply_out) {
-    struct daemon *daemon = context;
+/* Why another member may not ask this; NULL: it may. */
+static json_t *remote_refusal(const struct daemon *daemon, const struct verb *verb,
+                              const json_t *request) {
+    const char *refused = henge_status_text(HENGE_REFUSED);
+    const char *own = henge_node_name(daemon->node);
+    const bool is_change = verb->change != NULL || verb->acts;
+    if (verb->is_local || json_flag(request, "follow")) {
+        return control_error(refused, "this does not work with --on: run it on the host of %s",
+                             own);
+    }
+    if (daemon->options->remote == REMOTE_NONE ||
+        (is_change && daemon->options->remote != REMOTE_CHANGE)) {
+        return control_error(
+            refused,
+            "%s does not allow this from other members: set 'remote = %s' there, and reload", own,
+            is_change ? "change" : "read");
+    }
+    return NULL;
+}
+
+static enum control_next own_request_handle(struct daemon *daemon, uint64_t client,
+                                            const json_t *request, json_t **reply_out) {
     const char *name = json_text(request, "verb", "");
     const struct verb *verb = verb_find(name);
     if (verb == NULL) {
@@ -71,8 +92,8 @@ enum control_next request_handle(void *context, uint64_t client, const json_t *r
                                    henge_version_text(), name);
         return CONTROL_ANSWER;
     }
-    json_t *reply = NULL;
-    if (verb->read != NULL) {
+    json_t *reply = (client & REMOTE_CLIENT) != 0 ? remote_refusal(daemon, verb, request) : NULL;
+    if (reply == NULL && verb->read != NULL) {
         const struct henge_view *view;
         henge_reader_begin(daemon->reader, &view);
         reply = verb->read(daemon, view, request);
@@ -94,6 +115,28 @@ enum control_next request_handle(void *context, uint64_t client, const json_t *r
     }
     *reply_out = reply;
     return json_flag(reply, "following") ? CONTROL_FOLLOW : CONTROL_ANSWER;
+}
+
+enum control_next request_handle(void *context, uint64_t client, const json_t *request,
+                                 json_t **reply_out) {
+    enum { TIMEOUT_MS = 10000, TIMEOUT_MAX_MS = 120000 };
+    struct daemon *daemon = context;
+    if ((client & REMOTE_CLIENT) != 0 || strcmp(json_text(request, "verb", ""), "on") != 0) {
+        return own_request_handle(daemon, client, request, reply_out);
+    }
+    const char *member = json_text(request, "member", "");
+    const json_t *inner = json_object_get(request, "request");
+    const int64_t timeout_ms = json_number(request, "timeout_ms", TIMEOUT_MS);
+    if (!json_is_object(inner) || timeout_ms < 1 || timeout_ms > TIMEOUT_MAX_MS) {
+        *reply_out = control_error("invalid", "\"on\" needs a request, and a timeout_ms of 1 to %d",
+                                   TIMEOUT_MAX_MS);
+        return CONTROL_ANSWER;
+    }
+    if (strcmp(member, henge_node_name(daemon->node)) == 0) {
+        return own_request_handle(daemon, client, inner, reply_out);
+    }
+    *reply_out = remote_call(&daemon->remote, client, member, inner, (unsigned)timeout_ms);
+    return *reply_out != NULL ? CONTROL_ANSWER : CONTROL_LATER;
 }
 
 /* ---- requests that only read ---- */

@@ -1,5 +1,5 @@
-/* broadcasts.c - short messages to all members: sends those of `henge broadcast`, and logs those
- * that arrive. See daemon.h. */
+/* messages.c - the daemon's messenger: sends the text of `henge broadcast`, logs the broadcasts that
+ * arrive, and takes the requests of other daemons. See daemon.h. */
 #include "tools/common/clock.h"
 #include "tools/common/json_tools.h"
 #include "tools/common/utf8.h"
@@ -12,19 +12,25 @@
 
 enum { BROADCASTS_WAITING_MAX = 64, NS_PER_MS = 1000000 };
 
-void broadcasts_open(struct daemon *daemon) {
+void messages_open(struct daemon *daemon) {
     const struct henge_messenger_options options = {.size_bytes = sizeof(options),
                                                     .name = "henged",
-                                                    .connections_max = 1,
+                                                    .connections_max = REMOTE_CALLS_MAX,
                                                     .requests_max = 1,
-                                                    .is_client = true,
+                                                    .service = HENGE_SERVICE_DAEMON,
                                                     .broadcasts_max = BROADCASTS_WAITING_MAX};
+    daemon->remote = (struct remote){.node = daemon->node,
+                                     .reader = daemon->reader,
+                                     .server = daemon->server,
+                                     .handler = {.context = daemon, .handle = request_handle}};
     const enum henge_status status =
         henge_messenger_create(daemon->node, &options, &daemon->messenger);
     if (status != HENGE_OK) {
         daemon->messenger = NULL;
-        henged_log(HENGE_LOG_WARN, "broadcasts are neither sent nor logged: %s",
-                   henge_status_text(status));
+        henged_log(
+            HENGE_LOG_WARN,
+            "broadcasts are neither sent nor logged, and 'henge --on' cannot reach this daemon: %s",
+            henge_status_text(status));
     }
 }
 
@@ -43,23 +49,25 @@ static void received_log(const struct daemon *daemon, const struct henge_message
     free(shown);
 }
 
-void broadcasts_turn(struct daemon *daemon, uint64_t now_ms) {
-    const uint64_t now_ns = now_ms * NS_PER_MS;
+void messages_turn(struct daemon *daemon, uint64_t now_ms) {
     struct henge_message_event event;
-    uint64_t next_ns = UINT64_MAX;
-    do {
-        if (henge_messenger_poll(daemon->messenger, now_ns, &next_ns) != HENGE_OK) {
-            return;
+    uint64_t next_ns;
+    daemon->messages_due_ms = UINT64_MAX;
+    if (daemon->messenger == NULL ||
+        henge_messenger_poll(daemon->messenger, now_ms * NS_PER_MS, &next_ns) != HENGE_OK) {
+        return;
+    }
+    daemon->messages_due_ms = next_ns / NS_PER_MS; /* at once after events: answers leave then */
+    while (henge_messenger_next(daemon->messenger, &event) == HENGE_OK) {
+        if (event.type == HENGE_REQUEST_RECEIVED) {
+            remote_serve(&daemon->remote, daemon->messenger, &event);
+        } else if (event.type == HENGE_BROADCAST_RECEIVED) {
+            received_log(daemon, &event);
+        } else if (event.type == HENGE_BROADCASTS_MISSED) {
+            henged_log(HENGE_LOG_WARN, "%llu broadcasts came too fast to be logged",
+                       (unsigned long long)event.missed);
         }
-        while (henge_messenger_next(daemon->messenger, &event) == HENGE_OK) {
-            if (event.type == HENGE_BROADCAST_RECEIVED) {
-                received_log(daemon, &event);
-            } else if (event.type == HENGE_BROADCASTS_MISSED) {
-                henged_log(HENGE_LOG_WARN, "%llu broadcasts came too fast to be logged",
-                           (unsigned long long)event.missed);
-            }
-        }
-    } while (next_ns <= now_ns);
+    }
 }
 
 json_t *broadcast_request(struct daemon *daemon, const struct henge_view *view,
