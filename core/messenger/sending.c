@@ -116,7 +116,9 @@ static bool is_valid(const struct henge_messenger *messenger, const struct henge
 
 /* Its next message would exceed the limit: the program hears when there is room. */
 static bool is_full(const struct henge_messenger *messenger, struct connection *connection) {
-    connection->wants_room |= connection->unsent_bytes >= messenger->settings.queue_bytes_max;
+    if (connection->unsent_bytes >= messenger->settings.queue_bytes_max) {
+        connection->wants_room = true;
+    }
     return connection->wants_room;
 }
 
@@ -151,8 +153,8 @@ static enum henge_status add(struct henge_messenger *messenger, const struct hen
     return put(messenger, connection, &head, message->payload);
 }
 
-FOR_EACH_MESSAGE enum henge_status henge_send(struct henge_messenger *messenger,
-                                              const struct henge_message *message) {
+FOR_EACH_MESSAGE NOW_AND_THEN static enum henge_status
+send_anywhere(struct henge_messenger *messenger, const struct henge_message *message) {
     struct connection *connection = NULL;
     if (!is_valid(messenger, message)) {
         return HENGE_INVALID;
@@ -162,6 +164,20 @@ FOR_EACH_MESSAGE enum henge_status henge_send(struct henge_messenger *messenger,
         return status;
     }
     return is_full(messenger, connection) ? HENGE_FULL : add(messenger, message, connection, NULL);
+}
+
+/* One more message for the record of the last one needs nothing on the stack. */
+FOR_EACH_MESSAGE enum henge_status henge_send(struct henge_messenger *messenger,
+                                              const struct henge_message *message) {
+    if (messenger->forks == registry_forks() && is_valid(messenger, message) &&
+        is_for_last_target(messenger, message) && !is_full(messenger, messenger->last_target)) {
+        const struct message_head head = {.kind = MESSAGE_PLAIN,
+                                          .payload_bytes = message->payload_bytes};
+        if (outbox_append(messenger->last_target, &head, message->payload)) {
+            return HENGE_OK;
+        }
+    }
+    return send_anywhere(messenger, message);
 }
 
 /* A long timeout is counted from the kernel's last tick, 10 ms ago at most: reading the exact time
