@@ -149,7 +149,7 @@ static bool sides_start(size_t subjects) {
         !server_start(message_effects.serve, &effects, client_cpu)) {
         return false;
     }
-    report_pin();
+    report_pin_to(client_cpu); /* it may have moved to that of the servers meanwhile */
     for (size_t i = 0; i < subjects; i++) {
         sides[i].client = message_subjects[i].way->connect(sides[i].address);
         if (sides[i].client == NULL) {

@@ -54,8 +54,11 @@ int report_options(int argc, char **argv, const char *bench, const char *help,
 }
 
 void report_pin(void) {
+    report_pin_to(sched_getcpu());
+}
+
+void report_pin_to(int cpu) {
     cpu_set_t set;
-    int cpu = sched_getcpu();
     if (cpu < 0 || cpu >= CPU_SETSIZE) {
         return;
     }

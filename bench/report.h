@@ -44,6 +44,7 @@ int report_options(int argc, char **argv, const char *bench, const char *help,
 
 /* Pins the calling thread to the CPU it runs on; reports say so. */
 void report_pin(void);
+void report_pin_to(int cpu);
 
 /* n_name heads the column of `n`. */
 void report_print(const char *bench, const char *n_name, const struct report_row *rows,
