@@ -1,5 +1,6 @@
 /* core/base/hash.c - see hash.h. */
 #include "core/base/hash.h"
+#include <endian.h>
 #include <string.h>
 /* Compiled into this file: a call into a shared library costs as much as hashing 16 bytes. */
 #define XXH_INLINE_ALL
@@ -17,14 +18,11 @@ uint64_t hash64_text(const char *text) {
     return XXH3_64bits(text, strlen(text));
 }
 
-/* Hashes the little-endian bytes, so that machines of either byte order agree. */
-uint64_t hash64_pair(uint64_t first, uint64_t second) {
-    uint8_t bytes[16];
-    for (size_t i = 0; i < 8; i++) {
-        bytes[i] = (uint8_t)(first >> (8 * i));
-        bytes[8 + i] = (uint8_t)(second >> (8 * i));
-    }
-    return XXH3_64bits(bytes, sizeof(bytes));
+/* Hashes the little-endian bytes, so that machines of either byte order agree. Flattened, since the
+ * size is known: only XXH3's few instructions for 16 bytes remain. */
+__attribute__((flatten)) uint64_t hash64_pair(uint64_t first, uint64_t second) {
+    const uint64_t words[2] = {htole64(first), htole64(second)};
+    return XXH3_64bits(words, sizeof(words));
 }
 
 struct hash128 hash128_pieces(uint64_t seed, const void *const *pieces, const size_t *sizes,
