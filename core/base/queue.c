@@ -5,8 +5,14 @@
 #include "core/base/queue.h"
 #include "core/base/assert.h"
 #include "core/base/sanitizer.h"
-#include <ck_ring.h>
+#include <ck_pr.h>
 #include <stdalign.h>
+
+/* ck 0.7 has a store fence between the copy out of a slot and the store that frees the slot. On ARM64
+ * that orders stores only (dmb ishst), so the producer could overwrite what is still being loaded. A
+ * release fence orders loads too. On x86 neither is an instruction. */
+#define ck_pr_fence_store ck_pr_fence_release
+#include <ck_ring.h>
 
 enum { LINE_BYTES = CK_MD_CACHELINE, CAPACITY_MIN = 4 };
 
@@ -49,7 +55,7 @@ enum { POINTER_BYTES = sizeof(void *), MESSAGE_BYTES = 64 };
 
 /* Producer only. Wait-free: one load, one copy, one store.
  *
- * Ordering: ck's enqueue has a store fence between writing the element and the new tail. Its
+ * Ordering: ck's enqueue has a fence between writing the element and the new tail. Its
  * partner is the load fence in dequeue, between reading the tail and copying the element. Without
  * the pair, the consumer could copy a slot that is not written yet. */
 SANITIZER_BLIND bool queue_push(struct queue *queue, const void *element) {
@@ -73,7 +79,7 @@ SANITIZER_BLIND bool queue_push(struct queue *queue, const void *element) {
 
 /* Consumer only. Wait-free.
  *
- * Ordering: the load fence is the partner of the one above. In addition, a store fence between the
+ * Ordering: the load fence is the partner of the one above. In addition, a release fence between the
  * copy and the new head makes sure that the slot is free only after the copy. Its partner is the
  * producer's control dependency: it writes to a slot only after it has read a head that frees the
  * slot. */
