@@ -2,6 +2,7 @@
 include(CheckCCompilerFlag)
 include(CheckCSourceCompiles)
 include(CheckPIESupported)
+include(CheckSymbolExists)
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_STANDARD_REQUIRED ON)
@@ -13,6 +14,7 @@ set(CMAKE_C_VISIBILITY_PRESET hidden)
 set(HENGE_SANITIZE "" CACHE STRING "empty, address or thread")
 set_property(CACHE HENGE_SANITIZE PROPERTY STRINGS "" address thread)
 option(HENGE_COVERAGE "count executed lines and branches" OFF)
+option(HENGE_PROGRAMS "build the daemon, the command and the benchmarks, which need glibc" ON)
 option(HENGE_TESTS "build the tests, which need Criterion" ON)
 
 find_package(PkgConfig REQUIRED)
@@ -21,15 +23,23 @@ pkg_check_modules(CK REQUIRED IMPORTED_TARGET ck)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
 pkg_check_modules(URING REQUIRED IMPORTED_TARGET liburing)
-pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
-pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
-if(HENGE_TESTS)
+if(HENGE_PROGRAMS)
+    pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
+    pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
+endif()
+if(HENGE_PROGRAMS AND HENGE_TESTS)
     pkg_check_modules(CRITERION REQUIRED IMPORTED_TARGET criterion)
 endif()
 
 add_compile_definitions(_GNU_SOURCE)
 add_compile_options(-Wall -Wextra -Wpedantic -Wconversion -Wshadow -Wstrict-prototypes
     -Wmissing-prototypes -Werror -fno-omit-frame-pointer)
+
+# musl's own macros for sockets and CPU sets mix signs and widths.
+check_symbol_exists(__GLIBC__ stdio.h HENGE_HAS_GLIBC)
+if(NOT HENGE_HAS_GLIBC)
+    add_compile_options(-Wno-conversion -Wno-sign-compare)
+endif()
 
 if(HENGE_SANITIZE STREQUAL "address")
     # -O1: half the time, and still every check.

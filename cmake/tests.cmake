@@ -28,6 +28,9 @@ set(HENGE_TEST_ENVIRONMENT
     "TSAN_OPTIONS=halt_on_error=1")
 
 function(henge_register_test name label timeout)
+    if(CMAKE_CROSSCOMPILING) # under an emulator
+        math(EXPR timeout "5 * ${timeout}")
+    endif()
     set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout}
         SKIP_RETURN_CODE 77 ENVIRONMENT "${HENGE_TEST_ENVIRONMENT}")
     # In quarters of a processor, as tools/test counts them. Two programs that calculate leave room for

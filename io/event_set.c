@@ -6,7 +6,17 @@
 #include <errno.h>
 #include <limits.h>
 #include <sys/eventfd.h>
+#include <sys/syscall.h>
 #include <unistd.h>
+
+static int wait_exactly(const struct event_set *set, struct epoll_event *events, int events_max,
+                        const struct timespec *limit) {
+#ifdef __GLIBC__
+    return epoll_pwait2(set->epoll, events, events_max, limit, NULL);
+#else
+    return (int)syscall(SYS_epoll_pwait2, set->epoll, events, events_max, limit, NULL, 0);
+#endif
+}
 
 static bool watch_wakes(const struct event_set *set, int descriptor) {
     struct epoll_event event = {.events = EPOLLIN | EPOLLET, .data.u64 = EVENT_SET_WAKE};
@@ -23,7 +33,7 @@ bool event_set_open(struct event_set *set, const struct transport_settings *sett
     /* Tried for real: Linux 5.11 has it, a seccomp filter may not. */
     struct epoll_event event;
     const struct timespec at_once = {0};
-    set->has_pwait2 = epoll_pwait2(set->epoll, &event, 1, &at_once, NULL) >= 0;
+    set->has_pwait2 = wait_exactly(set, &event, 1, &at_once) >= 0;
     return true;
 }
 
@@ -46,8 +56,7 @@ int event_set_wait(const struct event_set *set, struct epoll_event *events, int 
     if (set->has_pwait2) {
         struct timespec limit = {.tv_sec = (time_t)(timeout_ns / NS_PER_S),
                                  .tv_nsec = (long)(timeout_ns % NS_PER_S)};
-        count = epoll_pwait2(set->epoll, events, events_max,
-                             timeout_ns == TIME_NEVER ? NULL : &limit, NULL);
+        count = wait_exactly(set, events, events_max, timeout_ns == TIME_NEVER ? NULL : &limit);
     } else {
         /* Upwards: a turn that ends before its deadline would be followed by one that spins. */
         count = epoll_wait(set->epoll, events, events_max, milliseconds_up(timeout_ns));

@@ -15,6 +15,10 @@ void reason_write(char *reason_out, size_t reason_bytes, const char *format, ...
 }
 
 const char *error_text(int error) {
+#ifdef __GLIBC__
     const char *text = strerrordesc_np(error);
     return text != NULL ? text : "unknown error";
+#else
+    return strerror(error); /* musl's texts are constants */
+#endif
 }

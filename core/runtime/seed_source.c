@@ -4,6 +4,7 @@
 #include "core/config/config.h"
 #include <arpa/nameser.h>
 #include <errno.h>
+#include <dirent.h>
 #include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -12,6 +13,7 @@
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -203,6 +205,24 @@ static bool attributes_set(posix_spawnattr_t *attributes) {
                                                     POSIX_SPAWN_SETPGROUP) == 0;
 }
 
+/* Without glibc: those that are open now, as far as /proc tells. */
+static bool others_close(posix_spawn_file_actions_t *actions) {
+#ifdef __GLIBC__
+    return posix_spawn_file_actions_addclosefrom_np(actions, STDERR_FILENO + 1) == 0;
+#else
+    DIR *open_ones = opendir("/proc/self/fd");
+    bool is_done = open_ones != NULL;
+    for (const struct dirent *entry; is_done && (entry = readdir(open_ones)) != NULL;) {
+        const int fd = (int)strtol(entry->d_name, NULL, 10);
+        is_done = fd <= STDERR_FILENO || posix_spawn_file_actions_addclose(actions, fd) == 0;
+    }
+    if (open_ones != NULL) {
+        closedir(open_ones);
+    }
+    return is_done;
+#endif
+}
+
 /* Starts the program with its output in `output_fd`, and no descriptor of this process but standard
  * error: not every embedding program opens its files and sockets with O_CLOEXEC. */
 static bool program_start(const char *path, int output_fd, pid_t *pid_out) {
@@ -219,8 +239,7 @@ static bool program_start(const char *path, int output_fd, pid_t *pid_out) {
     const bool is_started =
         posix_spawn_file_actions_adddup2(&actions, output_fd, STDOUT_FILENO) == 0 &&
         posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0) == 0 &&
-        posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1) == 0 &&
-        attributes_set(&attributes) &&
+        others_close(&actions) && attributes_set(&attributes) &&
         posix_spawn(pid_out, path, &actions, &attributes, arguments, environ) == 0;
     (void)posix_spawnattr_destroy(&attributes);
     (void)posix_spawn_file_actions_destroy(&actions);

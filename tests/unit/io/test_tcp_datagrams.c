@@ -103,6 +103,7 @@ static void meet(enum henge_transport client_kind, enum henge_transport server_k
 
 Test(tcp_datagrams, a_node_with_udp_says_that_the_other_has_none, .timeout = CASE_LIMIT_S) {
     meet(HENGE_TRANSPORT_EPOLL, HENGE_TRANSPORT_TCP);
+    needs_io_uring();
     meet(HENGE_TRANSPORT_IO_URING, HENGE_TRANSPORT_TCP);
     meet(HENGE_TRANSPORT_TCP, HENGE_TRANSPORT_EPOLL);
 }

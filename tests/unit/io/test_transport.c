@@ -187,6 +187,11 @@ SOCKET_CASE(datagrams_dropped_by_the_kernel_are_counted) {
     const uint32_t a = world_endpoint(world, world_loopback(), &bound);
     cr_assert_eq(endpoint_drops(world->transport, a), 0);
     const int outside = foreign_socket(&bound);
+    socklen_t bytes = sizeof(datagram);
+    if (getsockopt(outside, SOL_SOCKET, SO_MEMINFO, datagram, &bytes) != 0 ||
+        bytes <= sizeof(int)) {
+        cr_skip_test("qemu-user does not pass SO_MEMINFO on");
+    }
     for (int i = 0; i < 100000 && endpoint_drops(world->transport, a) < 10; i++) {
         (void)!send(outside, datagram, sizeof(datagram), MSG_DONTWAIT);
     }

@@ -25,10 +25,12 @@ static void check_keeps_rules(enum henge_transport transport, const char *addres
 }
 
 Test(transport_check, io_uring_keeps_the_rules, .timeout = CHECK_LIMIT_S) {
+    needs_io_uring();
     check_keeps_rules(HENGE_TRANSPORT_IO_URING, world_loopback());
 }
 
 Test(transport_check, io_uring_keeps_the_rules_on_ipv6, .timeout = CHECK_LIMIT_S) {
+    needs_io_uring();
     check_keeps_rules(HENGE_TRANSPORT_IO_URING, "[::1]:0");
 }
 

@@ -18,6 +18,7 @@
 
 /* From here on io_uring_setup answers `error`, in this process (Criterion's child). */
 static void refuse_io_uring(uint32_t error) {
+    needs_io_uring();
     struct sock_filter program[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __NR_io_uring_setup, 0, 1),
@@ -49,6 +50,7 @@ static enum henge_status create_and_name(enum henge_transport kind, char name_ou
 }
 
 Test(transport_choice, each_transport_can_be_chosen_by_name, .timeout = CASE_LIMIT_S) {
+    needs_io_uring();
     char name[16];
     char reason[200];
     cr_assert(create_and_name(HENGE_TRANSPORT_IO_URING, name, reason, sizeof(reason)) == HENGE_OK);
@@ -258,5 +260,6 @@ static void close_in_child_while_opening(enum henge_transport kind) {
 Test(transport_choice, a_forked_child_closes_only_the_transports_descriptors,
      .timeout = CASE_LIMIT_S) {
     close_in_child_while_opening(HENGE_TRANSPORT_EPOLL);
+    needs_io_uring();
     close_in_child_while_opening(HENGE_TRANSPORT_IO_URING);
 }

@@ -126,6 +126,7 @@ static void hand_over(enum henge_transport from, enum henge_transport to) {
 
 SOCKET_CASE(a_stream_goes_on_in_another_thread) {
     hand_over(kind, HENGE_TRANSPORT_EPOLL);
+    needs_io_uring();
     hand_over(kind, HENGE_TRANSPORT_IO_URING);
 }
 

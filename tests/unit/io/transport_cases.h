@@ -10,6 +10,7 @@ enum { CASE_LIMIT_S = 120 };
 #define SOCKET_CASE(name)                                                                          \
     static void name(enum henge_transport kind);                                                   \
     Test(transport_io_uring, name, .timeout = CASE_LIMIT_S) {                                      \
+        needs_io_uring();                                                                          \
         name(HENGE_TRANSPORT_IO_URING);                                                            \
     }                                                                                              \
     Test(transport_epoll, name, .timeout = CASE_LIMIT_S) {                                         \

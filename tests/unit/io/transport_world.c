@@ -1,9 +1,11 @@
 /* tests/unit/io/transport_world.c - see transport_world.h. */
 #include "tests/unit/io/transport_world.h"
+#include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 static void fail(void *context, const char *problem) {
@@ -31,4 +33,10 @@ int foreign_socket(const struct henge_address *to) {
     cr_assert(descriptor >= 0);
     cr_assert(connect(descriptor, (struct sockaddr *)&name, sizeof(name)) == 0);
     return descriptor;
+}
+
+void needs_io_uring(void) {
+    if (syscall(SYS_io_uring_setup, 0, NULL) < 0 && errno == ENOSYS) {
+        cr_skip_test("there is no io_uring");
+    }
 }
