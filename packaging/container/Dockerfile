@@ -1,0 +1,28 @@
+# From the root of the repository:  docker build -f packaging/container/Dockerfile -t henge .
+ARG BASE=debian:bookworm-slim
+
+FROM $BASE AS build
+WORKDIR /src
+COPY tools/setup tools/
+RUN tools/setup
+COPY . .
+RUN cmake --preset release -DHENGE_TESTS=OFF && \
+    cmake --build build/release --target henged henge henge_http && \
+    install -s -D -t /programs build/release/tools/henged build/release/tools/henge \
+        build/release/tools/henge-http
+
+FROM $BASE
+RUN apt-get update && \
+    apt-get install -y --no-install-recommends liburing2 libsodium23 libjansson4 libmicrohttpd12 && \
+    apt-get clean && rm -rf /var/lib/apt/lists && \
+    useradd --uid 7946 --user-group --home-dir /var/lib/henge henge && \
+    install -d -o henge -g henge /etc/henge /var/lib/henge
+COPY --from=build /programs/ /usr/bin/
+USER 7946:7946
+ENV HENGE_BIND=0.0.0.0:7946 HENGE_KEY_FILE=/etc/henge/cluster.key HENGE_DATA_DIR=/var/lib/henge \
+    HENGE_CONTROL=/var/lib/henge/henged.sock
+VOLUME /var/lib/henge
+EXPOSE 7946/udp 7946/tcp
+HEALTHCHECK --interval=10s CMD ["henge", "info"]
+# Others reach the node at the address of its host name, unless it is told another.
+ENTRYPOINT ["sh", "-c", "HENGE_ADVERTISE=${HENGE_ADVERTISE:-$(hostname):7946} exec henged \"$@\"", "henged"]

@@ -1,0 +1,79 @@
+# Five nodes that find each other by DNS. Put the image where your cluster can pull it, name it below, and:
+#
+#     henge keygen cluster.key
+#     kubectl create secret generic henge --from-file=cluster.key
+#     kubectl apply -f packaging/container/kubernetes.yaml
+#     kubectl exec henge-0 -- henge status
+apiVersion: v1
+kind: Service
+metadata: {name: henge}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true # a node is ready only after it has found another
+  selector: {app: henge}
+  ports:
+    - {name: datagrams, port: 7946, protocol: UDP}
+    - {name: streams, port: 7946, protocol: TCP}
+    - {name: http, port: 7980}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: henge}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {app: henge}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: henge}
+spec:
+  serviceName: henge
+  replicas: 5
+  podManagementPolicy: Parallel
+  selector: {matchLabels: {app: henge}}
+  template:
+    metadata: {labels: {app: henge}}
+    spec:
+      enableServiceLinks: false # their variables would begin with HENGE_, as settings do
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 7946
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: henged
+          image: henge
+          imagePullPolicy: IfNotPresent
+          args: [--join, "henge:7946", --http, "0.0.0.0:7980"]
+          env:
+            - name: HENGE_ZONE # the owners of a key are on different machines
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+          readinessProbe:
+            httpGet: {path: /readyz, port: 7980}
+            periodSeconds: 2
+          livenessProbe:
+            httpGet: {path: /healthz, port: 7980}
+            timeoutSeconds: 3
+          lifecycle:
+            preStop: # all members know of the drain before SIGTERM makes the node leave
+              exec: {command: [sh, -c, "henge drain && henge wait --stable --timeout 15"]}
+            postStart: # a drain outlasts a restart
+              exec: {command: [sh, -c, "for try in $(seq 30); do henge activate && exit; sleep 1; done; exit 1"]}
+          resources: # no limit on CPU: a throttled node answers probes late
+            requests: {cpu: 20m, memory: 32Mi}
+            limits: {memory: 128Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: key, mountPath: /etc/henge, readOnly: true}
+            - {name: data, mountPath: /var/lib/henge}
+      volumes:
+        - name: key
+          secret: {secretName: henge, defaultMode: 0440}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: 100Mi}}
