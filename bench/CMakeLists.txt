@@ -61,7 +61,8 @@ foreach(name lookup balance ring_change swap queue seal wire net messages cluste
         RENAME henge-bench-${name} COMPONENT benchmarks)
 endforeach()
 henge_bench(daemons LINK daemons)
-henge_bench(daemon LINK control_client tools_common daemons henge_static Threads::Threads)
+henge_bench(metrics LINK crowd henge_static Threads::Threads)
+henge_bench(daemon LINK control_client tools_common crowd henge_static Threads::Threads)
 target_sources(bench_daemon PRIVATE daemon_henged.c daemon_serf.c)
 add_dependencies(bench_daemon henged)
 # `bench/peers/messages/run` builds it, if tools/setup --peers was run.

@@ -1,7 +1,6 @@
 /* bench/daemon_henged.c - a henged beside nodes of one runtime in this process; see daemon.h. */
 #include "bench/daemon.h"
-#include "core/base/clock.h"
-#include "henge/henge.h"
+#include "tests/support/crowd.h"
 #include "tests/support/daemons.h"
 #include "tools/common/json_tools.h"
 #include "tools/control/client.h"
@@ -14,16 +13,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { ASK_TIMEOUT_MS = 5000, FORM_LIMIT_S = 120, FORM_POLL_MS = 20, CONTROL_BYTES = 108 };
+enum { ASK_TIMEOUT_MS = 5000, CONTROL_BYTES = 108 };
 enum { HOST = 250 }; /* serf's agents count from 1 */
 
-/* The same in every run: nobody else is in this cluster. */
-static const char key[] = "6b6579206f6620612062656e63682c2074686174206973206e6f207365637265";
-
-static struct henge_runtime *runtime;
-static struct henge_node **nodes;
-static size_t nodes_count;
-static char seed[HENGE_ADDRESS_TEXT_BYTES];
+static struct crowd crowd;
 static char directory[128];
 static char control[CONTROL_BYTES + 32];
 
@@ -64,83 +57,14 @@ const char *own_address(char text_out[ADDRESS_BYTES], size_t host) {
 
 /* ---- the other members ---- */
 
-static bool failed(const char *what, const char *reason) {
-    fprintf(stderr, "henge bench daemon: %s: %s\n", what, reason);
-    return false;
-}
-
-static bool config_make(struct henge_config *config, size_t count) {
-    char reason[HENGE_REASON_BYTES];
-    henge_config_init(config, HENGE_PRESET_LAN);
-    config->threads = 1;
-    config->nodes_max = (uint32_t)count;
-    snprintf(config->name, sizeof(config->name), "runtime");
-    snprintf(config->bind, sizeof(config->bind), "127.0.0.1:0");
-    return henge_config_set(config, "key", key, reason, sizeof(reason)) == HENGE_OK ||
-           failed("key", reason);
-}
-
-static bool node_open(struct henge_config *config, size_t index) {
-    char reason[HENGE_REASON_BYTES];
-    const char *const seeds[] = {seed};
-    snprintf(config->name, sizeof(config->name), "m%zu", index);
-    if (henge_node_create(runtime, config, &nodes[index], reason, sizeof(reason)) != HENGE_OK) {
-        return failed(config->name, reason);
-    }
-    nodes_count++;
-    if (index == 0) {
-        const struct henge_address address = henge_node_address(nodes[0]);
-        (void)henge_address_format(&address, seed);
-        return true;
-    }
-    const enum henge_status status = henge_node_join(nodes[index], seeds, 1, 0);
-    return status == HENGE_TIMEOUT || status == HENGE_OK ||
-           failed(config->name, henge_status_text(status));
-}
-
-static size_t alive_at(size_t index) {
-    struct henge_stats stats = {.size_bytes = sizeof(stats)};
-    return henge_stats_get(nodes[index], &stats) == HENGE_OK ? (size_t)stats.members_alive : 0;
-}
-
-static bool wait_complete(void) {
-    const uint64_t until_ns = clock_monotonic_ns() + FORM_LIMIT_S * NS_PER_S;
-    size_t complete = 0;
-    while (complete < nodes_count && clock_monotonic_ns() < until_ns) {
-        if (alive_at(complete) == nodes_count) {
-            complete++;
-        } else {
-            daemon_sleep_ms(FORM_POLL_MS);
-        }
-    }
-    return complete == nodes_count || failed("the cluster", "did not form in two minutes");
-}
-
 static bool open_all(size_t members) {
-    struct henge_config config;
-    char reason[HENGE_REASON_BYTES];
-    const size_t count = members > 1 ? members - 1 : 1;
-    fprintf(stderr, "%zu nodes of henge ...\n", count);
-    nodes = calloc(count, sizeof(*nodes));
-    if (nodes == NULL || !config_make(&config, count)) {
-        return false;
-    }
-    if (henge_runtime_create(&config, NULL, &runtime, reason, sizeof(reason)) != HENGE_OK) {
-        return failed("runtime", reason);
-    }
-    bool is_open = henge_runtime_start(runtime) == HENGE_OK;
-    for (size_t i = 0; is_open && i < count; i++) {
-        is_open = node_open(&config, i);
-    }
     daemons_begin(directory);
     snprintf(control, sizeof(control), "%s/henged.sock", directory);
-    return is_open && wait_complete();
+    return crowd_open(&crowd, members > 1 ? members - 1 : 1);
 }
 
 static void close_all(void) {
-    henge_runtime_stop(runtime);
-    henge_runtime_destroy(runtime);
-    free(nodes);
+    crowd_close(&crowd);
     daemons_end(directory);
 }
 
@@ -152,8 +76,8 @@ static pid_t start(void) {
     char bind[ADDRESS_BYTES + 8];
     snprintf(path, sizeof(path), "%s/henged", daemon_bin());
     snprintf(bind, sizeof(bind), "%s:7946", own_address(address, HOST));
-    const char *const words[] = {path,     "--name",      "henged", "--bind", bind,
-                                 "--join", seed,          "--key",  key,      "--control",
+    const char *const words[] = {path,     "--name",      "henged", "--bind",  bind,
+                                 "--join", crowd.seed,    "--key",  crowd_key, "--control",
                                  control,  "--log-level", "error",  NULL};
     return program_start(words);
 }

@@ -8,6 +8,7 @@ if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     henge_check_test(check_symbols SCRIPT ${tools}/checks/symbols ARGUMENTS ${PROJECT_BINARY_DIR})
     henge_check_test(check_install SCRIPT install.sh ARGUMENTS ${PROJECT_BINARY_DIR})
     henge_check_test(check_readme SCRIPT readme.sh)
+    henge_check_test(check_reference SCRIPT reference.sh ARGUMENTS ${PROJECT_BINARY_DIR})
     henge_check_test(check_headers SCRIPT headers.sh ARGUMENTS ${PROJECT_BINARY_DIR})
 
     foreach(planted layers cycles style symbols static setup counting)

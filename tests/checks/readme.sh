@@ -17,4 +17,10 @@ for path in $(grep -ohE '(\./|`)(tools|docs|examples|tests|cmake|core|io|ring|me
     README.md docs/*.md | sed -e 's/^`//' -e 's|^\./||' -e 's|[./]*$||' | sort -u); do
     compgen -G "$path" >/dev/null || fail "README or docs name $path, which is not there"
 done
+
+# A command of the manual stands in a block that tests/integration/page.py types.
+untyped=$(grep -nE '^    henged? ' README.md docs/*.md) && fail "no test types these: $untyped"
+for page in $(grep -l '^```sh' docs/*.md); do
+    grep -q "foreach(page.* $(basename "$page" .md)" tests/integration/CMakeLists.txt || fail "no test types $page"
+done
 finish

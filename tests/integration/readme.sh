@@ -103,6 +103,8 @@ exec 4>"$work/alone/input"
 paste alone "$one" 4
 grep -qE '^alone +127\.0\.0\.1:7946 +ALIVE' "$work/alone/output" || fail "the node is not shown"
 paste alone "kill %1; wait %1" 4
+paste alone "$(block "## Simulate it" 1)" 4
+grep -qE '^ +violations +0$' "$work/alone/output" || fail "the simulator does not report"
 
 first_lines=$(block "### On two machines" 1)
 second_lines=$(block "### On two machines" 2)

@@ -1,11 +1,16 @@
 #!/usr/bin/env python3
 """The page of `henged --http` in a real browser: what it shows of five daemons, one of which is killed.
 
-Talks to chromedriver as the WebDriver standard describes. With a directory as argument it also saves
-pictures there: wide, on a phone, dark.
+Talks to chromedriver as the WebDriver standard describes.
+
+    web_page.py [--crowd PROGRAM] [DIRECTORY]
+
+With --crowd (crowd.c) the cluster has 1000 members. With a directory it also saves pictures there: wide,
+on a phone, dark.
 
 Exit codes: 0 passed, 1 failed, 77 there is no chromedriver.
 """
+import argparse
 import base64
 import contextlib
 import json
@@ -23,6 +28,12 @@ import urllib.request
 BIN = os.environ["HENGE_BIN"]
 DEADLINE_S = 60
 MARKUP = "<script>document.title='harm'</script><img src=x onerror=document.title='harm'>"
+
+parser = argparse.ArgumentParser()
+parser.add_argument("--crowd")
+parser.add_argument("pictures", nargs="?")
+OPTIONS = parser.parse_args()
+MEMBERS = 1000 if OPTIONS.crowd else 5
 
 
 def until(what, condition):
@@ -49,7 +60,9 @@ class Browser:
         else:
             sys.exit("web_page: chromedriver does not start")
         self.base = f"http://127.0.0.1:{found[1]}/session"
-        options = {"args": ["--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--disable-dev-shm-usage"]}
+        options = {"args": ["--headless=new", "--disable-gpu", "--hide-scrollbars", "--disable-dev-shm-usage",
+                            "--disable-background-networking", "--disable-component-update"]
+                   + (["--no-sandbox"] if os.geteuid() == 0 else [])}
         self.base += "/" + self.ask("", {"capabilities": {"alwaysMatch": {"goog:chromeOptions": options}}})["sessionId"]
         self.ask("/url", {"url": url})
 
@@ -73,9 +86,9 @@ class Browser:
         return self.run("return document.getElementById(arguments[0]).innerText", id)
 
     def picture(self, name):
-        if len(sys.argv) > 1:
-            result = self.ask("/goog/cdp/execute", {"cmd": "Page.captureScreenshot", "params": {"captureBeyondViewport": True}})
-            with open(os.path.join(sys.argv[1], name + ".png"), "wb") as out:
+        if OPTIONS.pictures:
+            result = self.ask("/goog/cdp/execute", {"cmd": "Page.captureScreenshot", "params": {"captureBeyondViewport": MEMBERS == 5}})
+            with open(os.path.join(OPTIONS.pictures, f"{name}-{MEMBERS}.png"), "wb") as out:
                 out.write(base64.b64decode(result["data"]))
 
     def close(self):
@@ -90,8 +103,8 @@ def henge(*arguments):
 
 
 def check(browser, cluster):
-    until("all members agree", lambda: "all 5 members agree" in browser.text("state"))
-    until("five rows", lambda: browser.text("members").count("ALIVE") == 5)
+    until("all members agree", lambda: f"all {MEMBERS} members agree" in browser.text("state"))
+    until("the rows", lambda: min(MEMBERS, 50) <= browser.text("members").count("ALIVE") <= MEMBERS)
     browser.set("setDeviceMetricsOverride", width=1280, height=900, deviceScaleFactor=1, mobile=False)
     browser.type("key", "user:17")
     owners = json.loads(henge("-s", cluster + "/n1.sock", "lookup", "user:17", "-n", "3", "--json"))["owners"]
@@ -107,7 +120,7 @@ def check(browser, cluster):
 
     henge("-s", cluster + "/n2.sock", "set-meta", "note=" + MARKUP)
     browser.type("search", "script")
-    until("the member with markup as metadata", lambda: "1 of 5" in browser.text("shown"))
+    until("the member with markup as metadata", lambda: f"1 of {MEMBERS}" in browser.text("shown"))
     assert MARKUP in browser.text("members"), "metadata is not shown as it is"
     browser.type("search", "")
     with open(cluster + "/n3.pid") as pid:
@@ -115,8 +128,24 @@ def check(browser, cluster):
     until("the death of n3", lambda: "n3 is dead" in browser.text("events"))
     until("what to do about it", lambda: "henge evict n3" in browser.text("findings"))
     browser.picture("dead")
-    until("a ring without it", lambda: browser.run("return seen.circle.members.length") == 4)
+    until("a ring without it", lambda: browser.run("return seen.circle.members.length") == MEMBERS - 1)
     assert browser.run("return document.title") == "n1 · henge", "markup in metadata was run"
+
+
+def large_up(cluster, cleanup):
+    """n1, n2 and n3 among the nodes of the crowd."""
+    def start(words, **more):
+        process = cleanup.enter_context(subprocess.Popen(words, text=True, **more))
+        cleanup.callback(process.kill)
+        return process
+
+    flags = start([OPTIONS.crowd, str(MEMBERS - 3)], stdin=subprocess.PIPE, stdout=subprocess.PIPE).stdout.readline().split()
+    for name, zone in ("n1", "a"), ("n2", "b"), ("n3", "c"):
+        with open(f"{cluster}/{name}.log", "w") as log, open(f"{cluster}/{name}.pid", "w") as pid:
+            daemon = start([BIN + "/henged", *flags, "--name", name, "--zone", zone, "--bind", "127.0.0.1:0", "--http", "0",
+                            "--control", f"{cluster}/{name}.sock", "--ready-fd", "1"], stdout=subprocess.PIPE, stderr=log)
+            pid.write(str(daemon.pid))
+            assert daemon.stdout.readline() == "ready\n", f"{name} does not start"
 
 
 def main():
@@ -124,19 +153,18 @@ def main():
         print("web_page: there is no chromedriver (package chromium-driver)")
         sys.exit(77)
     cluster = tempfile.mkdtemp(prefix="henge-web.")
-    try:
-        henge("cluster", "up", "-n", "5", "--dir", cluster, "--", "--http", "0")
+    with contextlib.ExitStack() as cleanup:
+        cleanup.callback(shutil.rmtree, cluster, ignore_errors=True)
+        if OPTIONS.crowd:
+            large_up(cluster, cleanup)
+        else:
+            cleanup.callback(henge, "cluster", "down", "--dir", cluster)
+            henge("cluster", "up", "-n", "5", "--dir", cluster, "--", "--http", "0")
         with open(cluster + "/n1.log") as log:
             url = re.search(r"http://\S+/", log.read())[0]
-        browser = Browser()
-        try:
-            browser.open(url)
-            check(browser, cluster)
-        finally:
-            browser.close()
-    finally:
-        henge("cluster", "down", "--dir", cluster)
-        shutil.rmtree(cluster, ignore_errors=True)
+        browser = cleanup.enter_context(contextlib.closing(Browser()))
+        browser.open(url)
+        check(browser, cluster)
 
 
 main()

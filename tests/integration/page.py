@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Does what docs/tutorial.md says, as it is typed, and compares what is printed.
+"""page.py PAGE: does what a page of the manual says, as it is typed, and compares what is printed.
 
 Blocks of `sh` run one after the other in one shell, `c` is saved under the name before it, and `text`
 is what the commands before it print. Numbers, and names that end in one, stand for any others; a line
-"..." stands for any lines. The first block, which builds henge, has been run by whoever runs this.
+"..." stands for any lines. A block that builds henge has been run by whoever runs this. A command that
+fails, fails the test.
 
 Exit codes: 0 passed, 1 failed, 77 namespaces are not allowed here.
 """
@@ -16,6 +17,8 @@ import tempfile
 
 ROOT = os.path.realpath(os.path.join(os.path.dirname(__file__), "../.."))
 BUILD = os.path.dirname(os.environ["HENGE_BIN"])
+PAGE = sys.argv[1]
+FAILED = "@a command has failed@"
 END = "@end of the block@"
 
 
@@ -26,11 +29,8 @@ def shape(text):
 
 
 def compare(wanted, got):
-    wanted, got = shape(wanted), shape(got)
-    if wanted[-1] == "...":
-        wanted.pop()
-        got = got[: len(wanted)]
-    return wanted == got
+    pattern = "".join(r"(.*\n)*?" if line == "..." else re.escape(line + "\n") for line in shape(wanted))
+    return re.fullmatch(pattern, "".join(line + "\n" for line in shape(got))) is not None
 
 
 def main():
@@ -38,35 +38,38 @@ def main():
         own = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"] + ([] if os.getuid() == 0 else ["--user", "--map-root-user"])
         if subprocess.run(own + ["true"], check=False).returncode != 0:
             sys.exit(77)
-        os.execvp(own[0], own + [sys.executable, os.path.realpath(__file__), "inside"])
+        os.execvp(own[0], own + [sys.executable, os.path.realpath(__file__), PAGE, "inside"])
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    with open(ROOT + "/docs/tutorial.md") as page:
+    with open(ROOT + "/" + PAGE) as page:
         text = page.read()
     blocks = re.findall(r"^```(\w+)\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
-    assert "cmake --build" in blocks[0][1], "the first block builds henge"
-    home = tempfile.mkdtemp(prefix="henge-tutorial.")
+    builds = "cmake --build" in blocks[0][1]
+    blocks = blocks[builds:]
+    path = os.environ["PATH"] if builds else os.environ["HENGE_BIN"] + ":" + os.environ["PATH"]
+    home = tempfile.mkdtemp(prefix="henge-page.")
     os.makedirs(home + "/build")
     os.symlink(BUILD, home + "/build/release")
-    shell = subprocess.Popen(["bash"], cwd=home, env=os.environ | {"HOME": home}, text=True,
+    shell = subprocess.Popen(["bash"], cwd=home, env=os.environ | {"HOME": home, "PATH": path}, text=True,
                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     try:
-        for kind, content in blocks[1:]:
+        shell.stdin.write(f"trap 'echo {FAILED}' ERR\n")
+        for kind, content in blocks:
             if kind == "c":
                 with open(home + "/" + re.search(r"as `([\w.]+)`:\s+```c", text)[1], "w") as out:
                     out.write(content)
             elif kind == "text":
                 if not compare(content, printed):
-                    sys.exit(f"tutorial: this is printed:\n{printed}\nand not this:\n{content}")
+                    sys.exit(f"{PAGE}: this is printed:\n{printed}\nand not this:\n{content}")
             else:
                 shell.stdin.write(f"{content}\necho '{END}'\n")
                 shell.stdin.flush()
                 printed = ""
                 for line in iter(shell.stdout.readline, END + "\n"):
                     if line == "":
-                        sys.exit(f"tutorial: the shell has ended in:\n{content}\n{printed}")
+                        sys.exit(f"{PAGE}: the shell has ended in:\n{content}\n{printed}")
                     printed += line
-                if re.search(r"error|not found|usage", printed, re.IGNORECASE):
-                    sys.exit(f"tutorial: this fails:\n{content}\n{printed}")
+                if FAILED in printed:
+                    sys.exit(f"{PAGE}: this fails:\n{content}\n{printed}")
     finally:
         shell.stdin.close()
         shell.wait()
