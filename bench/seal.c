@@ -52,7 +52,7 @@ static void bare_seal_many(size_t bytes) {
         nonce[0] = (uint8_t)i;
         (void)crypto_aead_xchacha20poly1305_ietf_encrypt(world.packet, NULL, world.packet, bytes,
                                                          world.data, sizeof(world.data), NULL,
-                                                         nonce, world.keyring.key);
+                                                         nonce, world.keyring.keys[0].secret);
     }
 }
 
@@ -69,9 +69,10 @@ static void bare_open_many(size_t bytes) {
     const uint8_t nonce[crypto_aead_xchacha20poly1305_ietf_NPUBBYTES] = {0};
     for (int i = 0; i < PACKETS; i++) {
         memcpy(world.packet, world.boxed, bytes + SEAL_TAG_BYTES);
-        world.failures += crypto_aead_xchacha20poly1305_ietf_decrypt(
-                              world.packet, NULL, NULL, world.packet, bytes + SEAL_TAG_BYTES,
-                              world.data, sizeof(world.data), nonce, world.keyring.key) != 0;
+        world.failures +=
+            crypto_aead_xchacha20poly1305_ietf_decrypt(
+                world.packet, NULL, NULL, world.packet, bytes + SEAL_TAG_BYTES, world.data,
+                sizeof(world.data), nonce, world.keyring.keys[0].secret) != 0;
     }
 }
 
@@ -90,7 +91,7 @@ static void sealed_make(size_t bytes) {
     memset(world.packet, 'x', sizeof(world.packet));
     (void)crypto_aead_xchacha20poly1305_ietf_encrypt(world.boxed, NULL, world.packet, bytes,
                                                      world.data, sizeof(world.data), NULL, nonce,
-                                                     world.keyring.key);
+                                                     world.keyring.keys[0].secret);
 }
 
 static void row_add(const char *name, size_t bytes, double *samples, double reference_value,

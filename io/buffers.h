@@ -43,6 +43,7 @@ struct buffer {
     uint32_t endpoint;      /* which node's sockets: transport endpoint id */
     uint32_t stream;        /* frame of this stream, or 0 for a datagram */
     uint8_t channel;
+    uint8_t key_id;    /* on send, 0 is the key in use */
     uint8_t holder;    /* enum buffer_holder */
     bool has_local;    /* on receive by a wildcard socket: */
     uint8_t local[16]; /* ... the address of ours that the datagram was sent to */

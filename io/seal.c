@@ -61,31 +61,48 @@ static bool derive(const uint8_t key[KEY_BYTES], const char *purpose, const char
     return is_ok;
 }
 
+uint8_t seal_key_id(uint64_t fingerprint) {
+    return (uint8_t)(1 + fingerprint % KEY_ID_COUNT);
+}
+
+/* The id is of the key alone: it says which key, and clusters differ by the label. */
+bool seal_key_derive(const uint8_t key[32], const char *label, struct seal_key *key_out) {
+    uint8_t id_bytes[KEY_BYTES];
+    if (!derive(key, PURPOSE_KEY_ID, "", id_bytes)) {
+        return false;
+    }
+    key_out->fingerprint = load_u64(id_bytes);
+    key_out->id = seal_key_id(key_out->fingerprint);
+    return derive(key, PURPOSE_PACKET, label, key_out->secret);
+}
+
+const struct seal_key *seal_key_find(const struct seal_keyring *keyring, uint8_t id) {
+    for (uint32_t i = 0; i < keyring->count; i++) {
+        if (keyring->keys[i].id == id) {
+            return &keyring->keys[i];
+        }
+    }
+    return NULL;
+}
+
+bool seal_keyring_has(const struct seal_keyring *keyring, const struct seal_key *key) {
+    const struct seal_key *found = seal_key_find(keyring, key->id);
+    return found != NULL && sodium_memcmp(found->secret, key->secret, KEY_BYTES) == 0;
+}
+
 enum henge_status seal_keyring_init(struct seal_keyring *keyring, const uint8_t key[32],
                                     const char *label) {
     size_t label_bytes = strnlen(label, HENGE_LABEL_BYTES);
     if (label_bytes >= HENGE_LABEL_BYTES) {
         return HENGE_INVALID;
     }
-    *keyring = (struct seal_keyring){.key_id = KEY_ID_INSECURE,
-                                     .label_bytes = (uint8_t)label_bytes,
-                                     .label_hash = hash64(label, label_bytes)};
+    *keyring = (struct seal_keyring){
+        .count = 1, .label_bytes = (uint8_t)label_bytes, .label_hash = hash64(label, label_bytes)};
     memcpy(keyring->label, label, label_bytes);
     if (sodium_init() < 0) {
         return HENGE_SYSTEM;
     }
-    if (key == NULL) {
-        return HENGE_OK;
-    }
-    uint8_t id_bytes[KEY_BYTES];
-    /* The id is of the key alone: it says which key, and clusters differ by the label. */
-    if (!derive(key, PURPOSE_PACKET, label, keyring->key) ||
-        !derive(key, PURPOSE_KEY_ID, "", id_bytes)) {
-        seal_keyring_wipe(keyring);
-        return HENGE_SYSTEM;
-    }
-    keyring->key_id = (uint8_t)(1 + load_u64(id_bytes) % KEY_ID_COUNT);
-    return HENGE_OK;
+    return key == NULL || seal_key_derive(key, label, &keyring->keys[0]) ? HENGE_OK : HENGE_SYSTEM;
 }
 
 void seal_sender_renew(struct seal_sender *sender, uint64_t now_ns) {
@@ -127,9 +144,18 @@ static void insecure_tag(const struct seal_keyring *keyring, const uint8_t *pack
 
 size_t seal_close(const struct seal_keyring *keyring, struct seal_sender *sender, uint8_t *packet,
                   size_t payload_bytes, uint8_t channel, uint64_t destination_generation) {
+    return seal_close_under(keyring, keyring->keys[0].id, sender, packet, payload_bytes, channel,
+                            destination_generation);
+}
+
+size_t seal_close_under(const struct seal_keyring *keyring, uint8_t key_id,
+                        struct seal_sender *sender, uint8_t *packet, size_t payload_bytes,
+                        uint8_t channel, uint64_t destination_generation) {
+    const struct seal_key *found = seal_key_find(keyring, key_id);
+    const struct seal_key *key = found != NULL ? found : &keyring->keys[0];
     uint8_t *payload = packet + SEAL_HEADER_BYTES;
     packet[OFFSET_VERSION] = FORMAT_VERSION;
-    packet[OFFSET_KEY_ID] = keyring->key_id;
+    packet[OFFSET_KEY_ID] = key->id;
     packet[OFFSET_CHANNEL] = channel;
     packet[OFFSET_RESERVED] = 0;
     store_u64(packet + OFFSET_GENERATION, destination_generation);
@@ -137,22 +163,22 @@ size_t seal_close(const struct seal_keyring *keyring, struct seal_sender *sender
     /* Before use: no failure behind this line can lead to a nonce being used twice. */
     sender->counter++;
     store_u64(packet + OFFSET_COUNTER, sender->counter);
-    if (keyring->key_id == KEY_ID_INSECURE) {
+    if (key->id == KEY_ID_INSECURE) {
         insecure_tag(keyring, packet, payload_bytes, payload + payload_bytes);
     } else {
         uint8_t associated[ASSOCIATED_BYTES_MAX];
         size_t associated_bytes = associated_data(keyring, packet, associated);
         (void)crypto_aead_xchacha20poly1305_ietf_encrypt(payload, NULL, payload, payload_bytes,
                                                          associated, associated_bytes, NULL,
-                                                         packet + OFFSET_BOOT, keyring->key);
+                                                         packet + OFFSET_BOOT, key->secret);
     }
     return SEAL_OVERHEAD_BYTES + payload_bytes;
 }
 
-static bool is_authentic(const struct seal_keyring *keyring, uint8_t *packet,
-                         size_t payload_bytes) {
+static bool is_authentic(const struct seal_keyring *keyring, const struct seal_key *key,
+                         uint8_t *packet, size_t payload_bytes) {
     uint8_t *payload = packet + SEAL_HEADER_BYTES;
-    if (keyring->key_id == KEY_ID_INSECURE) {
+    if (key->id == KEY_ID_INSECURE) {
         uint8_t tag[SEAL_TAG_BYTES];
         insecure_tag(keyring, packet, payload_bytes, tag);
         return memcmp(tag, payload + payload_bytes, SEAL_TAG_BYTES) == 0;
@@ -161,20 +187,22 @@ static bool is_authentic(const struct seal_keyring *keyring, uint8_t *packet,
     size_t associated_bytes = associated_data(keyring, packet, associated);
     return crypto_aead_xchacha20poly1305_ietf_decrypt(
                payload, NULL, NULL, payload, payload_bytes + SEAL_TAG_BYTES, associated,
-               associated_bytes, packet + OFFSET_BOOT, keyring->key) == 0;
+               associated_bytes, packet + OFFSET_BOOT, key->secret) == 0;
 }
 
 bool seal_open(const struct seal_keyring *keyring, uint8_t *packet, size_t packet_bytes,
                struct seal_opened *opened_out) {
     /* What can be refused without computing is: another key id is never tried. */
     if (packet_bytes < SEAL_OVERHEAD_BYTES || packet[OFFSET_VERSION] != FORMAT_VERSION ||
-        packet[OFFSET_KEY_ID] != keyring->key_id || packet[OFFSET_RESERVED] != 0) {
+        packet[OFFSET_RESERVED] != 0) {
         return false;
     }
     size_t payload_bytes = packet_bytes - SEAL_OVERHEAD_BYTES;
-    if (!is_authentic(keyring, packet, payload_bytes)) {
+    const struct seal_key *key = seal_key_find(keyring, packet[OFFSET_KEY_ID]);
+    if (key == NULL || !is_authentic(keyring, key, packet, payload_bytes)) {
         return false;
     }
+    opened_out->key_id = key->id;
     opened_out->channel = packet[OFFSET_CHANNEL];
     opened_out->destination_generation = load_u64(packet + OFFSET_GENERATION);
     memcpy(opened_out->boot_id, packet + OFFSET_BOOT, SEAL_BOOT_BYTES);
@@ -192,13 +220,13 @@ enum seal_refusal seal_refusal_of(const struct seal_keyring *keyring, const uint
     if (packet[OFFSET_VERSION] != FORMAT_VERSION) {
         return SEAL_REFUSED_FORMAT;
     }
-    if (packet[OFFSET_KEY_ID] == keyring->key_id) {
+    if (seal_key_find(keyring, packet[OFFSET_KEY_ID]) != NULL) {
         return SEAL_REFUSED_TAG;
     }
     if (packet[OFFSET_KEY_ID] == KEY_ID_INSECURE) {
         return SEAL_REFUSED_PLAINTEXT;
     }
-    return keyring->key_id == KEY_ID_INSECURE ? SEAL_REFUSED_ENCRYPTED : SEAL_REFUSED_KEY;
+    return keyring->keys[0].id == KEY_ID_INSECURE ? SEAL_REFUSED_ENCRYPTED : SEAL_REFUSED_KEY;
 }
 
 const char *seal_refusal_text(enum seal_refusal refusal) {

@@ -37,10 +37,19 @@ enum {
     SEAL_BOOT_BYTES = 16
 };
 
-/* Shared, immutable after init. */
+enum { SEAL_KEYS_MAX = 4 };
+
+/* What follows from a key of the cluster. */
+struct seal_key {
+    uint8_t secret[32];   /* encrypts packets; the label has gone into it */
+    uint64_t fingerprint; /* of the cluster's key alone */
+    uint8_t id;           /* in packets: seal_key_id; 0 = insecure */
+};
+
+/* The first key seals, and all open. Their ids differ. */
 struct seal_keyring {
-    uint8_t key[32];
-    uint8_t key_id; /* 1..255 from the key; 0 = insecure */
+    struct seal_key keys[SEAL_KEYS_MAX];
+    uint8_t count;
     uint8_t label_bytes;
     char label[HENGE_LABEL_BYTES];
     uint64_t label_hash;
@@ -56,6 +65,11 @@ struct seal_sender {
 /* key NULL = insecure. HENGE_SYSTEM when libsodium cannot start. */
 enum henge_status seal_keyring_init(struct seal_keyring *keyring, const uint8_t key[32],
                                     const char *label);
+bool seal_key_derive(const uint8_t key[32], const char *label, struct seal_key *key_out);
+uint8_t seal_key_id(uint64_t fingerprint);
+/* NULL: none has this id. */
+const struct seal_key *seal_key_find(const struct seal_keyring *keyring, uint8_t id);
+bool seal_keyring_has(const struct seal_keyring *keyring, const struct seal_key *key);
 /* To be called before packets are sealed. Makes a new boot id if this one is a millisecond old. */
 void seal_sender_renew(struct seal_sender *sender, uint64_t now_ns);
 void seal_keyring_wipe(struct seal_keyring *keyring);
@@ -64,8 +78,13 @@ void seal_keyring_wipe(struct seal_keyring *keyring);
  * Returns the packet's bytes. */
 size_t seal_close(const struct seal_keyring *keyring, struct seal_sender *sender, uint8_t *packet,
                   size_t payload_bytes, uint8_t channel, uint64_t destination_generation);
+/* The same under the key with this id, if there is one. */
+size_t seal_close_under(const struct seal_keyring *keyring, uint8_t key_id,
+                        struct seal_sender *sender, uint8_t *packet, size_t payload_bytes,
+                        uint8_t channel, uint64_t destination_generation);
 
 struct seal_opened {
+    uint8_t key_id;
     uint8_t channel;
     uint64_t destination_generation;
     uint8_t boot_id[SEAL_BOOT_BYTES];

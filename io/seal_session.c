@@ -64,3 +64,23 @@ bool seal_session_open(struct seal_session *session, const uint8_t *head, size_t
                                                      text_bytes + SEAL_RECORD_TAG_BYTES, head,
                                                      head_bytes, nonce, session->receive_key) == 0;
 }
+
+void seal_session_mix(uint8_t session_key[32], const uint8_t cluster_key[32]) {
+    uint8_t mixed[32];
+    (void)crypto_generichash(mixed, sizeof(mixed), cluster_key, 32, session_key, 32);
+    memcpy(session_key, mixed, sizeof(mixed));
+    sodium_memzero(mixed, sizeof(mixed));
+}
+
+_Static_assert(SEAL_BOX_OVERHEAD_BYTES == crypto_box_SEALBYTES, "bytes around a text");
+
+bool seal_box_close(const uint8_t public_key[SEAL_PUBLIC_KEY_BYTES], const uint8_t *text,
+                    size_t text_bytes, uint8_t *box_out) {
+    return crypto_box_seal(box_out, text, text_bytes, public_key) == 0;
+}
+
+bool seal_box_open(const struct seal_offer *offer, const uint8_t *box, uint8_t *text_out,
+                   size_t text_bytes) {
+    return crypto_box_seal_open(text_out, box, text_bytes + SEAL_BOX_OVERHEAD_BYTES,
+                                offer->public_key, offer->secret_key) == 0;
+}

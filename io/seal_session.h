@@ -47,4 +47,14 @@ void seal_session_close(struct seal_session *session, const uint8_t *head, size_
 bool seal_session_open(struct seal_session *session, const uint8_t *head, size_t head_bytes,
                        uint8_t *text, size_t text_bytes);
 
+/* From now on, send_key or receive_key also follows from this key of the cluster. */
+void seal_session_mix(uint8_t session_key[32], const uint8_t cluster_key[32]);
+
+/* A text that only the owner of an offer can read (libsodium's sealed box). */
+enum { SEAL_BOX_OVERHEAD_BYTES = 48 };
+bool seal_box_close(const uint8_t public_key[SEAL_PUBLIC_KEY_BYTES], const uint8_t *text,
+                    size_t text_bytes, uint8_t *box_out);
+bool seal_box_open(const struct seal_offer *offer, const uint8_t *box, uint8_t *text_out,
+                   size_t text_bytes);
+
 #endif

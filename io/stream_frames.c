@@ -46,6 +46,7 @@ static bool open_frame(const struct stream_hub *hub, const struct hub_stream *st
     if (!seal_open(hub->settings.keyring, buffer->packet, buffer->packet_bytes, &opened)) {
         return false;
     }
+    buffer->key_id = opened.key_id;
     buffer->channel = opened.channel;
     buffer->destination_generation = opened.destination_generation;
     buffer->payload_bytes = (uint32_t)opened.payload_bytes;

@@ -487,6 +487,10 @@ const struct member *membership_member(const struct membership *membership, uint
     return &membership->state.table.members[slot];
 }
 
+uint32_t membership_find(const struct membership *membership, uint64_t name_hash) {
+    return table_find(&membership->state.table, name_hash);
+}
+
 uint64_t membership_fingerprint(const struct membership *membership) {
     return membership->state.table.fingerprint;
 }

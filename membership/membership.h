@@ -148,6 +148,8 @@ const struct installed_ring *membership_installed_ring(const struct membership *
 /* Queries. Slots run from 0 to membership_slots - 1. Slot 0 is this node. */
 uint32_t membership_slots(const struct membership *membership);
 const struct member *membership_member(const struct membership *membership, uint32_t slot);
+/* UINT32_MAX: no member has this name. */
+uint32_t membership_find(const struct membership *membership, uint64_t name_hash);
 uint64_t membership_fingerprint(const struct membership *membership);
 /* When the fingerprint last changed. */
 uint64_t membership_fingerprint_since(const struct membership *membership);

@@ -19,7 +19,7 @@ henge_tool_parts(control_client control/client.c)
 henge_tool_parts(henge_command
     cluster/commands.c cluster/directory.c cluster/processes.c cluster/status.c cluster/up.c
     henge/changes.c henge/check.c henge/config.c henge/command.c henge/completion.c henge/events.c henge/explain.c
-    henge/find_daemon.c henge/info.c henge/keygen.c henge/lookup.c henge/members.c henge/programs.c
+    henge/find_daemon.c henge/info.c henge/keygen.c henge/keys.c henge/lookup.c henge/members.c henge/programs.c
     henge/ring.c henge/ring_diff.c henge/ring_plan.c henge/status.c henge/table.c henge/top.c
     henge/top_screen.c henge/verbs.c henge/wait.c)
 henge_tool_parts(ring_plan henged/ring_plan.c)
@@ -40,7 +40,7 @@ install(TARGETS henge RUNTIME COMPONENT programs)
 
 if(TARGET henge_static)
     add_executable(henged henged/messages.c henged/config_request.c henged/henged.c henged/own_node.c
-        henged/reload.c henged/remote.c henged/requests.c henged/service.c henged/web_page.c http/listen.c)
+        henged/key_requests.c henged/reload.c henged/remote.c henged/requests.c henged/service.c henged/web_page.c http/listen.c)
     henge_tool_settings(henged)
     target_link_libraries(henged PRIVATE henged_parts henged_settings henged_log ring_plan tools_common henge_static
         Threads::Threads)

@@ -91,10 +91,11 @@ struct connection *connection_open(struct henge_messenger *messenger,
 
 /* Writes u16 bytes and a sealed packet. */
 static void greet(struct henge_messenger *messenger, struct connection *connection) {
-    const struct seal_keyring *keyring = &messenger->node->runtime->keyring;
+    const struct seal_keyring *keyring = messenger_keyring(messenger);
     struct greeting greeting = {.service = (uint16_t)messenger->settings.service,
                                 .generation = messenger->generation};
     uint8_t *packet = connection->greeting_out + FRAME_HEAD_BYTES;
+    connection->own_key = keyring->keys[0].fingerprint;
     seal_offer_make(&connection->offer);
     memcpy(greeting.public_key, connection->offer.public_key, sizeof(greeting.public_key));
     memcpy(greeting.name, messenger->node->config.name, sizeof(greeting.name));
@@ -118,9 +119,11 @@ void connection_connected(struct henge_messenger *messenger, struct connection *
 }
 
 static bool agree(struct henge_messenger *messenger, struct connection *connection,
-                  const struct greeting *greeting) {
-    const bool is_plain = messenger->node->runtime->keyring.key_id == 0;
-    return greeting->service == messenger->settings.service &&
+                  const struct greeting *greeting, uint8_t key_id) {
+    const struct seal_key *key = seal_key_find(messenger_keyring(messenger), key_id);
+    const bool is_plain = key_id == 0;
+    connection->peer_key = key != NULL ? key->fingerprint : 0;
+    return key != NULL && greeting->service == messenger->settings.service &&
            seal_session_begin(&connection->session, &connection->offer, greeting->public_key,
                               connection->is_server, is_plain);
 }
@@ -139,7 +142,7 @@ static bool welcome(struct henge_messenger *messenger, struct connection *connec
     connection->generation = greeting.generation;
     memcpy(connection->name, greeting.name, sizeof(connection->name));
     greet(messenger, connection);
-    return agree(messenger, connection, &greeting);
+    return agree(messenger, connection, &greeting, accepted->key_id);
 }
 
 void connection_accept(struct henge_messenger *messenger, const struct inbox_connection *accepted) {
@@ -210,7 +213,7 @@ enum greeting_result { GREETED, GREETED_IN_PART, GREETED_WRONGLY };
 /* The answer to our greeting: u16 bytes, then a sealed packet. */
 static enum greeting_result greeted(struct henge_messenger *messenger,
                                     struct connection *connection) {
-    const struct seal_keyring *keyring = &messenger->node->runtime->keyring;
+    const struct seal_keyring *keyring = messenger_keyring(messenger);
     uint8_t *packet = connection->in + FRAME_HEAD_BYTES;
     struct seal_opened opened;
     struct greeting greeting;
@@ -229,7 +232,8 @@ static enum greeting_result greeted(struct henge_messenger *messenger,
     if (!seal_open(keyring, packet, bytes, &opened) || opened.channel != CHANNEL_MESSENGER ||
         opened.destination_generation != messenger->generation ||
         !greeting_read(packet + SEAL_HEADER_BYTES, opened.payload_bytes, &greeting) ||
-        greeting.generation != connection->generation || !agree(messenger, connection, &greeting)) {
+        greeting.generation != connection->generation ||
+        !agree(messenger, connection, &greeting, opened.key_id)) {
         return GREETED_WRONGLY;
     }
     connection->in_start = FRAME_HEAD_BYTES + bytes;

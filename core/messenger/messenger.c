@@ -166,6 +166,7 @@ static void messenger_free(struct henge_messenger *messenger) {
     messenger_unlend(messenger);
     blocks_free(messenger);
     requests_deinit(messenger);
+    explicit_bzero(&messenger->keys, sizeof(messenger->keys));
     map_deinit(&messenger->by_member);
     memory_release(memory, messenger->connections, count * sizeof(struct connection *),
                    HENGE_MEMORY_NET);

@@ -12,8 +12,12 @@
  *
  * The bytes of a connection, after a greeting each way (message.h):
  *
- *     record:  u32 text bytes, u32 part (enum record_part), text, tag
+ *     record:  u32 text bytes, u8 part (enum record_part), u8 key id, u16 0, text, tag
  *     text:    whole messages, or one part of a message that is larger than a record
+ *
+ * The key id is 0, except in the first record after its sender has begun to use another key of the
+ * cluster. That key then goes into the key of this direction (seal_session_mix). So a connection outlasts
+ * a change of the keys, but not for somebody who has the old key only.
  *
  * Everything belongs to the thread that has created the messenger. */
 #ifndef CORE_MESSENGER_MESSENGER_INTERNAL_H
@@ -93,6 +97,8 @@ struct connection {
 
     struct seal_offer offer; /* until the greeting */
     struct seal_session session;
+    uint64_t own_key,
+        peer_key; /* fingerprints of the cluster's keys that each side has shown last */
     uint8_t greeting_out[GREETING_FRAME_BYTES_MAX];
     uint32_t greeting_bytes, greeting_written;
 
@@ -185,7 +191,13 @@ struct henge_messenger {
     /* Of the last event: released by the next call. */
     uint8_t *lent;
     uint64_t lent_room;
+
+    struct keys_copy keys;
 };
+
+static inline const struct seal_keyring *messenger_keyring(struct henge_messenger *messenger) {
+    return &shared_keys_get(&messenger->node->runtime->keys, &messenger->keys)->keyring;
+}
 
 /* connection.c */
 /* Connects to a member. NULL: connections_max are open, or there is no memory. */

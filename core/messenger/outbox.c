@@ -127,8 +127,14 @@ enum henge_status outbox_add(struct henge_messenger *messenger, struct connectio
 
 /* Records. */
 
-static void seal(struct connection *connection, struct block *block) {
-    const uint32_t head[2] = {htole32(block->text_bytes), htole32(block->part)};
+static void seal(struct connection *connection, const struct seal_key *key, struct block *block) {
+    uint32_t key_id = 0;
+    if (key->fingerprint != connection->own_key) {
+        seal_session_mix(connection->session.send_key, key->secret);
+        connection->own_key = key->fingerprint;
+        key_id = key->id;
+    }
+    const uint32_t head[2] = {htole32(block->text_bytes), htole32(block->part | key_id << 8)};
     memcpy(block->record, head, sizeof(head));
     seal_session_close(&connection->session, block->record, RECORD_HEAD_BYTES, text_of(block),
                        block->text_bytes);
@@ -142,7 +148,7 @@ void outbox_write(struct henge_messenger *messenger, struct connection *connecti
            connection->out_first != NULL) {
         struct block *block = connection->out_first;
         if (block->bytes == 0) {
-            seal(connection, block);
+            seal(connection, &messenger_keyring(messenger)->keys[0], block);
         }
         const uint8_t *from = block->record + block->written;
         const uint32_t bytes = block->bytes - block->written;

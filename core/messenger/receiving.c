@@ -15,9 +15,24 @@ struct incoming {
 
 enum input_result { INPUT_MESSAGE = 0, INPUT_END, INPUT_WRONG };
 
+/* Follows a change of the other side's key. False: this node does not accept that key. */
+static bool key_follow(const struct seal_keyring *keyring, struct connection *connection,
+                       uint8_t new_id) {
+    if (connection->session.is_plain) {
+        return new_id == 0;
+    }
+    const struct seal_key *key =
+        seal_key_find(keyring, new_id != 0 ? new_id : seal_key_id(connection->peer_key));
+    if (key != NULL && new_id != 0) {
+        seal_session_mix(connection->session.receive_key, key->secret);
+        connection->peer_key = key->fingerprint;
+    }
+    return key != NULL && key->fingerprint == connection->peer_key;
+}
+
 /* Opens the record at in_start. INPUT_MESSAGE: there may be messages in it. */
-NOW_AND_THEN static enum input_result record_open(struct connection *connection,
-                                                  uint32_t *part_out) {
+NOW_AND_THEN static enum input_result
+record_open(struct henge_messenger *messenger, struct connection *connection, uint32_t *part_out) {
     const uint8_t *record = connection->in + connection->in_start;
     const uint32_t there = connection->in_end - connection->in_start;
     const uint32_t tag_bytes = (uint32_t)seal_session_tag_bytes(&connection->session);
@@ -25,7 +40,7 @@ NOW_AND_THEN static enum input_result record_open(struct connection *connection,
         return INPUT_END;
     }
     const uint32_t text_bytes = load_u32(record);
-    *part_out = load_u32(record + 4);
+    *part_out = load_u32(record + 4) & ~UINT32_C(0xff00); /* without the key id */
     if (text_bytes == 0 || text_bytes > RECEIVED_RECORD_MAX - RECORD_HEAD_BYTES - tag_bytes ||
         text_bytes % 8 != 0 || *part_out > RECORD_LAST_PART) {
         return INPUT_WRONG;
@@ -35,7 +50,8 @@ NOW_AND_THEN static enum input_result record_open(struct connection *connection,
     }
     connection->in_start += RECORD_HEAD_BYTES;
     connection->text_end = connection->in_start + text_bytes;
-    if (!seal_session_open(&connection->session, record, RECORD_HEAD_BYTES,
+    if (!key_follow(messenger_keyring(messenger), connection, record[5]) ||
+        !seal_session_open(&connection->session, record, RECORD_HEAD_BYTES,
                            connection->in + connection->in_start, text_bytes)) {
         return INPUT_WRONG;
     }
@@ -129,7 +145,7 @@ static enum input_result message_next(struct henge_messenger *messenger,
         if (connection->text_end != 0) {
             record_end(connection);
         }
-        enum input_result result = record_open(connection, &part);
+        enum input_result result = record_open(messenger, connection, &part);
         if (result == INPUT_MESSAGE && part != RECORD_WHOLE) {
             struct incoming large = {0}; /* so that *incoming_out can stay in registers */
             result = large_add(messenger, connection, part, &large);

@@ -15,6 +15,7 @@
 
 struct broadcast_taker;
 struct henge_events;
+struct key_round;
 struct node_facts;
 struct program_loop;
 struct waker;
@@ -40,6 +41,7 @@ enum control_kind {
     CONTROL_BROADCASTS_TAKE, /* this messenger gets them from now on */
     CONTROL_BROADCASTS_LEAVE,
     CONTROL_RECONFIGURE,
+    CONTROL_KEYS,
 };
 
 enum { CONTROL_KEY_BYTES = 256 };
@@ -47,7 +49,7 @@ enum { CONTROL_KEY_BYTES = 256 };
 /* The caller owns the call, and all that it points to, again when the call has been answered. */
 struct control {
     enum control_kind kind;
-    /* Of JOIN, LEAVE, DETACH and AWAIT_READERS, which are answered then at the latest. */
+    /* Of JOIN, LEAVE, DETACH, KEYS and AWAIT_READERS, which are answered then at the latest. */
     uint64_t deadline_ns;
     const struct henge_address *seeds;
     size_t seeds_count;
@@ -67,7 +69,8 @@ struct control {
     const void *payload;               /* BROADCAST */
     size_t payload_bytes;
     struct node_facts *facts;
-    char *text_out; /* JOIN_REPORT */
+    struct key_round *round; /* KEYS */
+    char *text_out;          /* JOIN_REPORT */
     size_t text_bytes;
 
     struct henge_node *node;

@@ -80,8 +80,21 @@ static void target_find(const char *path, char target_out[PATH_MAX]) {
     }
 }
 
-static bool write_synced(const char *path, const char *text, size_t bytes) {
-    FILE *out = fopen(path, "we");
+/* A new file: one that is left over may be open elsewhere. */
+static FILE *secret_open(const char *path) {
+    (void)unlink(path);
+    const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    FILE *out = fd >= 0 ? fdopen(fd, "w") : NULL;
+    if (out != NULL) {
+        (void)setvbuf(out, NULL, _IONBF, 0); /* no copy stays in the heap */
+    } else if (fd >= 0) {
+        close(fd);
+    }
+    return out;
+}
+
+static bool write_synced(const char *path, bool is_secret, const char *text, size_t bytes) {
+    FILE *out = is_secret ? secret_open(path) : fopen(path, "we");
     if (out == NULL) {
         return false;
     }
@@ -95,10 +108,10 @@ static bool write_synced(const char *path, const char *text, size_t bytes) {
     return is_written;
 }
 
-static bool replace(const char *path, const char *text, size_t bytes) {
+static bool replace(const char *path, bool is_secret, const char *text, size_t bytes) {
     char beside[PATH_MAX + sizeof(".new")];
     snprintf(beside, sizeof(beside), "%s.new", path);
-    if (write_synced(beside, text, bytes) && rename(beside, path) == 0) {
+    if (write_synced(beside, is_secret, text, bytes) && rename(beside, path) == 0) {
         return true;
     }
     const int reason = errno;
@@ -111,7 +124,8 @@ enum henge_status data_file_write(const struct data_file *file, const char *text
     char path[DATA_PATH_BYTES];
     char target[PATH_MAX];
     target_find(data_file_path(file, path), target);
-    const bool is_replaced = replace(target, text, bytes) && directory_sync(dirname(target));
+    const bool is_replaced =
+        replace(target, file->is_secret, text, bytes) && directory_sync(dirname(target));
     return is_replaced ? HENGE_OK : HENGE_SYSTEM;
 }
 
@@ -169,7 +183,7 @@ static bool number_take(const char *text, uint64_t *number_out) {
 
 enum henge_status generation_file_read(const char *directory, const char *name,
                                        struct generations *generations_out) {
-    const struct data_file file = {directory, name, "generation"};
+    const struct data_file file = {.directory = directory, .name = name, .suffix = "generation"};
     struct generations generations;
     char text[GENERATION_TEXT_BYTES];
     *generations_out = (struct generations){.latest = 0};
@@ -191,7 +205,7 @@ enum henge_status generation_file_read(const char *directory, const char *name,
 
 enum henge_status generation_file_write(const char *directory, const char *name,
                                         const struct generations *generations) {
-    const struct data_file file = {directory, name, "generation"};
+    const struct data_file file = {.directory = directory, .name = name, .suffix = "generation"};
     char text[GENERATION_TEXT_BYTES];
     const int bytes = snprintf(text, sizeof(text), "%" PRIu64 "\n%s%" PRIu64 "\n",
                                generations->latest, accepted_word, generations->accepted);
@@ -224,7 +238,7 @@ static bool tokens_parse(const char *text, size_t bytes, struct tokens *tokens) 
 
 enum henge_status token_file_read(const char *directory, const char *name,
                                   struct tokens *tokens_out) {
-    const struct data_file file = {directory, name, "place"};
+    const struct data_file file = {.directory = directory, .name = name, .suffix = "place"};
     char text[TOKEN_TEXT_BYTES + 1];
     *tokens_out = (struct tokens){.are_chosen = false};
     const enum henge_status status = data_file_read(&file, text, sizeof(text));
@@ -241,7 +255,7 @@ enum henge_status token_file_read(const char *directory, const char *name,
 
 enum henge_status token_file_write(const char *directory, const char *name,
                                    const struct tokens *tokens) {
-    const struct data_file file = {directory, name, "place"};
+    const struct data_file file = {.directory = directory, .name = name, .suffix = "place"};
     char text[TOKEN_TEXT_BYTES];
     char *end = data_hex_write(tokens->choices, tokens->choices_bytes, text);
     *end++ = '\n';
@@ -286,7 +300,7 @@ static bool peers_parse(char *text, struct henge_address *peers, uint32_t *count
 enum henge_status peers_file_read(const char *directory, const char *name,
                                   struct henge_address peers_out[PEERS_FILE_MAX],
                                   uint32_t *count_out) {
-    const struct data_file file = {directory, name, "peers"};
+    const struct data_file file = {.directory = directory, .name = name, .suffix = "peers"};
     char text[PEERS_TEXT_BYTES + 1];
     *count_out = 0;
     const enum henge_status status = data_file_read(&file, text, sizeof(text));
@@ -298,7 +312,7 @@ enum henge_status peers_file_read(const char *directory, const char *name,
 
 enum henge_status peers_file_write(const char *directory, const char *name,
                                    const struct henge_address *peers, uint32_t count) {
-    const struct data_file file = {directory, name, "peers"};
+    const struct data_file file = {.directory = directory, .name = name, .suffix = "peers"};
     char text[PEERS_TEXT_BYTES + 1];
     size_t used = (size_t)snprintf(text, sizeof(text), "%s", peers_head);
     for (uint32_t index = 0; index < count && index < PEERS_FILE_MAX; index++) {
@@ -350,7 +364,7 @@ static bool ring_parse(const char *at, struct ring_settings *settings) {
 
 enum henge_status ring_settings_file_read(const char *directory, const char *name,
                                           struct ring_settings *settings_out) {
-    const struct data_file file = {directory, name, "ring"};
+    const struct data_file file = {.directory = directory, .name = name, .suffix = "ring"};
     struct ring_settings settings = {.is_draining = false};
     char text[RING_TEXT_BYTES];
     *settings_out = settings;
@@ -367,7 +381,7 @@ enum henge_status ring_settings_file_read(const char *directory, const char *nam
 
 enum henge_status ring_settings_file_write(const char *directory, const char *name,
                                            const struct ring_settings *settings) {
-    const struct data_file file = {directory, name, "ring"};
+    const struct data_file file = {.directory = directory, .name = name, .suffix = "ring"};
     char text[RING_TEXT_BYTES];
     int bytes =
         snprintf(text, sizeof(text), "%s%s", ring_head, settings->is_draining ? draining_line : "");

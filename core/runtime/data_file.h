@@ -6,6 +6,7 @@
  *     NAME.peers        addresses of members
  *     NAME.ring         what an operator has set while it ran
  *     NAME.installed    the last installed ring: installed_file.h
+ *     NAME.keys         the keys of the cluster, once they were changed: keys_file.h
  *
  * A file is replaced whole: written beside, synced, renamed, and the directory synced. After a
  * crash or a power failure it is the old one or the new one. Blocks; application thread.
@@ -23,6 +24,7 @@
 
 struct data_file {
     const char *directory, *name, *suffix;
+    bool is_secret; /* only its owner may read it */
 };
 
 enum { DATA_PATH_BYTES = HENGE_PATH_BYTES + HENGE_NAME_BYTES + 32 };

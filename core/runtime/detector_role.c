@@ -29,7 +29,7 @@ static void on_packet(struct detector_role *role, struct henge_node *node, struc
     struct role_loop *loop = &role->loop;
     if (node != NULL) {
         struct packet_source source;
-        role_loop_source(buffer, &source);
+        role_loop_receive(loop, buffer, &source);
         loop->current = node;
         detector_receive(node->detector->detector, buffer->packet + SEAL_HEADER_BYTES,
                          buffer->payload_bytes, &source, now_ns, &loop->outbox);

@@ -201,25 +201,6 @@ static bool leave(struct gossip_role *role, struct control *control, uint64_t no
     return true;
 }
 
-/* The event comes after those of the members, and after the view that shows them. */
-static void outcome_tell(struct henge_node *node, enum henge_event_type type,
-                         enum henge_status result, uint64_t now_ns) {
-    struct gossip_node *gossip = node->gossip;
-    const struct member *self = membership_member(gossip->membership, 0);
-    (void)gossip_node_publish(gossip, now_ns);
-    gossip_node_events_flush(gossip);
-    struct henge_event event = {.type = type,
-                                .number = ++gossip->event_number,
-                                .address = node->address,
-                                .generation = member_generation(self),
-                                .version = self->version,
-                                .slot = gossip_node_shown_slot(gossip, 0),
-                                .result = (uint8_t)result,
-                                .by = HENGE_NO_SLOT};
-    snprintf(event.name, sizeof(event.name), "%s", node->config.name);
-    gossip->hooks.on_event(gossip->hooks.context, &event);
-}
-
 /* A join that all seeds have refused can still succeed: one of them may change its answer. */
 static void join_outcome(struct henge_node *node, uint64_t now_ns) {
     const enum membership_join_state state = membership_join_state(node->gossip->membership);
@@ -234,11 +215,11 @@ static void join_outcome(struct henge_node *node, uint64_t now_ns) {
     node->join_told = state;
     if (state == JOIN_DONE) {
         node_log_joined(&node->log);
-        outcome_tell(node, HENGE_JOIN_ENDED, HENGE_OK, now_ns);
+        node_event_tell(node, HENGE_JOIN_ENDED, HENGE_OK, now_ns);
     } else if (state == JOIN_REFUSED) {
-        outcome_tell(node, HENGE_JOIN_ENDED, HENGE_REFUSED, now_ns);
+        node_event_tell(node, HENGE_JOIN_ENDED, HENGE_REFUSED, now_ns);
     } else if (told == JOIN_UNDER_WAY) {
-        outcome_tell(node, HENGE_JOIN_ENDED, HENGE_STOPPED, now_ns);
+        node_event_tell(node, HENGE_JOIN_ENDED, HENGE_STOPPED, now_ns);
     }
 }
 
@@ -247,7 +228,7 @@ void gossip_role_outcomes(struct henge_node *node, uint64_t now_ns) {
     if (node->is_leave_open &&
         membership_leave_state(node->gossip->membership) != LEAVE_UNDER_WAY) {
         node->is_leave_open = false;
-        outcome_tell(node, HENGE_LEAVE_ENDED, leave_result(node), now_ns);
+        node_event_tell(node, HENGE_LEAVE_ENDED, leave_result(node), now_ns);
     }
 }
 
@@ -455,6 +436,11 @@ static bool control_step(struct gossip_role *role, struct control *control, uint
     if (is_command && has_lost_name(node)) {
         control->result = HENGE_CONFLICT;
         return true;
+    }
+    if (control->kind == CONTROL_KEYS) {
+        const bool is_over = key_spread_round(&role->keys, control, now_ns);
+        look_again(role, time_earlier(control->round->ask_ns, control->deadline_ns));
+        return is_over;
     }
     if (control->kind == CONTROL_JOIN || control->kind == CONTROL_LEAVE) {
         const bool is_over = control->kind == CONTROL_JOIN ? join(role, control, now_ns)

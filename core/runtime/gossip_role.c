@@ -32,12 +32,14 @@ struct gossip_role *gossip_role_create(struct henge_runtime *runtime) {
         gossip_role_destroy(role);
         return NULL;
     }
+    key_spread_init(&role->keys, &role->loop);
     return role;
 }
 
 void gossip_role_destroy(struct gossip_role *role) {
     struct henge_runtime *runtime = role->loop.runtime;
     struct memory *memory = &runtime->memory;
+    explicit_bzero(&role->keys, sizeof(role->keys));
     role_loop_deinit(&role->loop);
     memory_release(memory, role, sizeof(*role), HENGE_MEMORY_CORE);
 }
@@ -48,10 +50,15 @@ static void on_packet(struct gossip_role *role, uint32_t id, struct buffer *buff
     struct henge_node *node = loop->nodes[id].node;
     if (node != NULL && !node->is_detaching) {
         struct packet_source source;
-        role_loop_source(buffer, &source);
+        role_loop_receive(loop, buffer, &source);
         loop->current = node;
-        gossip_node_receive(node->gossip, buffer->packet + SEAL_HEADER_BYTES, buffer->payload_bytes,
-                            &source, now_ns, &loop->outbox);
+        if (key_spread_takes(&role->keys, buffer)) {
+            key_spread_receive(&role->keys, buffer, role->controls, now_ns);
+        } else {
+            gossip_node_receive(node->gossip, buffer->packet + SEAL_HEADER_BYTES,
+                                buffer->payload_bytes, &source, now_ns, &loop->outbox);
+            key_spread_notice(&role->keys, buffer, now_ns);
+        }
         role_loop_touch(loop, id);
     }
     role_loop_return(loop, buffer);
@@ -182,7 +189,9 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
         }
         look_at_wall(node, now_ns);
         membership_backlog(node->gossip->membership, has_backlog);
+        loop->key_id = key_spread_key_id(&role->keys, now_ns);
         gossip_node_step(node->gossip, now_ns, loop->watermark_ns, &loop->outbox);
+        loop->key_id = 0;
         gossip_role_outcomes(node, now_ns);
         node_log_step(&node->log, node->gossip, now_ns);
         role_loop_timer(loop, node->id, gossip_node_timer(node->gossip), now_ns);

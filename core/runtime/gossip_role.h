@@ -3,10 +3,12 @@
 #ifndef CORE_RUNTIME_GOSSIP_ROLE_H
 #define CORE_RUNTIME_GOSSIP_ROLE_H
 
+#include "core/runtime/key_spread.h"
 #include "core/runtime/role_loop.h"
 
 struct gossip_role {
     struct role_loop loop;
+    struct key_spread keys;
     uint64_t reclaimed_ns;    /* when it looked for reclaimable views last */
     uint64_t reclaim_wait_ns; /* until it looks again; grows while a reader holds on */
     uint64_t evict_ns;        /* when unused rings may be freed */

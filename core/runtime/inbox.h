@@ -29,6 +29,7 @@ struct inbox_connection {
     uint32_t stream;
     struct henge_address peer;
     uint64_t destination_generation; /* the greeting is for this run of the node */
+    uint8_t key_id;                  /* under which it came */
     uint32_t greeting_bytes;
     uint8_t greeting[GREETING_BYTES_MAX]; /* its payload: core/messenger/message.h */
 };

@@ -47,14 +47,15 @@ static bool datagram_open(struct io_role *role, struct henge_node *node, struct 
     struct seal_opened opened;
     counter_add(&node->io.packets_received, 1);
     counter_add(&node->io.bytes_received, buffer->packet_bytes);
-    if (!seal_open(&role->runtime->keyring, buffer->packet, buffer->packet_bytes, &opened)) {
+    if (!seal_open(io_keyring(role), buffer->packet, buffer->packet_bytes, &opened)) {
         const enum seal_refusal refusal =
-            seal_refusal_of(&role->runtime->keyring, buffer->packet, buffer->packet_bytes);
+            seal_refusal_of(io_keyring(role), buffer->packet, buffer->packet_bytes);
         counter_add(&node->io.forged, 1);
         packet_refused(role, node, &buffer->peer, seal_refusal_text(refusal));
         return false;
     }
     transport_trust(role->runtime->transport, buffer);
+    buffer->key_id = opened.key_id;
     buffer->channel = opened.channel;
     buffer->destination_generation = opened.destination_generation;
     buffer->payload_bytes = (uint32_t)opened.payload_bytes;
@@ -91,6 +92,7 @@ static void connection_hand_over(struct io_role *role, struct henge_node *node,
     /* Acquire: pairs with the exchange that has put it there (core/messenger/messenger.c). */
     struct inboxes *inboxes = atomic_load_explicit(&node->inboxes, memory_order_acquire);
     struct inbox_connection connection = {.peer = buffer->peer,
+                                          .key_id = buffer->key_id,
                                           .destination_generation = buffer->destination_generation,
                                           .greeting_bytes = buffer->payload_bytes};
     if (inboxes == NULL || buffer->payload_bytes > sizeof(connection.greeting) ||

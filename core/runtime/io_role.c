@@ -5,6 +5,7 @@
 #include "core/runtime/io_role_internal.h"
 #include "core/runtime/role_loop.h"
 #include "membership/wire/outbox.h"
+#include <string.h>
 
 enum {
     BATCH = 256, /* messages of each queue per turn: else sends starve receives */
@@ -64,9 +65,9 @@ static void send_datagram(struct io_role *role, const struct role_message *messa
         return;
     }
     seal_sender_renew(&role->sender, role->now_ns);
-    buffer->packet_bytes = (uint32_t)seal_close(&role->runtime->keyring, &role->sender,
-                                                buffer->packet, buffer->payload_bytes,
-                                                buffer->channel, buffer->destination_generation);
+    buffer->packet_bytes = (uint32_t)seal_close_under(
+        io_keyring(role), buffer->key_id, &role->sender, buffer->packet, buffer->payload_bytes,
+        buffer->channel, buffer->destination_generation);
     if (!transport_send(role->runtime->transport, buffer)) {
         counter_add(&node->io.dropped_send, 1);
         io_role_return_sent(role, buffer);
@@ -219,6 +220,7 @@ static void step(void *context, uint64_t now_ns) {
     const struct role_queues *queues = &role->runtime->queues;
     struct role_message message;
     role->now_ns = now_ns;
+    (void)io_keyring(role); /* for the hub */
     take_back(role, queues->gossip_returns, BUFFER_HOLDER_GOSSIP);
     take_back(role, queues->detector_returns, BUFFER_HOLDER_DETECTOR);
     for (uint32_t i = 0; i < BATCH && queue_pop(queues->detector_to_io, &message); i++) {
@@ -337,7 +339,7 @@ struct thread_role io_role_thread_role(struct io_role *role) {
 static struct stream_hub *hub_create(struct io_role *role) {
     struct henge_runtime *runtime = role->runtime;
     const struct stream_hub_settings settings = {.transport = runtime->transport,
-                                                 .keyring = &runtime->keyring,
+                                                 .keyring = io_keyring(role),
                                                  .streams_max = runtime->sizes.streams,
                                                  .buffers = runtime->sizes.frames,
                                                  .endpoints_max = runtime->sizes.nodes};
@@ -380,5 +382,6 @@ void io_role_destroy(struct io_role *role) {
     memory_release(memory, role->stream_sinks,
                    role->runtime->sizes.streams * sizeof(*role->stream_sinks), HENGE_MEMORY_CORE);
     memory_release(memory, role->detaches, nodes * sizeof(*role->detaches), HENGE_MEMORY_CORE);
+    explicit_bzero(&role->keys, sizeof(role->keys));
     memory_release(memory, role, sizeof(*role), HENGE_MEMORY_CORE);
 }

@@ -36,7 +36,13 @@ struct io_role {
     uint8_t wakes;         /* 1 << role that has been given something */
     struct refusal_log refusals;
     struct seal_sender sender;
+    struct keys_copy keys;
 };
+
+/* Up to date for each packet: one that confirms a key leaves only when that key is accepted. */
+static inline const struct seal_keyring *io_keyring(struct io_role *role) {
+    return &shared_keys_get(&role->runtime->keys, &role->keys)->keyring;
+}
 
 /* io_receive.c: the callbacks of the transport and of the stream hub. */
 struct transport_sink io_transport_sink(struct io_role *role);

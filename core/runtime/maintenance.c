@@ -20,6 +20,7 @@ enum henge_status maintenance_open(struct henge_node *node, char *reason, size_t
     }
     files->config = &node->config;
     files->clock = &node->runtime->loop.clock;
+    files->keys = node->runtime->keys.configured.id != 0 ? &node->runtime->keys : NULL;
     files->log = &node->runtime->log;
     files->memory = &node->runtime->memory;
     const enum henge_status status = node_files_open(files, wall_ms, reason, room);
@@ -155,6 +156,16 @@ enum henge_status henge_node_keep_ring_settings(struct henge_node *node) {
 enum henge_status maintenance_write(struct henge_node *node) {
     return has_files(node) && control_is_open(&node->runtime->controls) ? maintain(node, true)
                                                                         : HENGE_OK;
+}
+
+enum henge_status maintenance_keep_keys(struct henge_node *node) {
+    if (!has_files(node)) {
+        return HENGE_OK;
+    }
+    program_lock(&node->files.lock);
+    const enum henge_status status = node_files_keep_keys(&node->files);
+    pthread_mutex_unlock(&node->files.lock);
+    return status;
 }
 
 void maintenance_finish(struct henge_node *node) {

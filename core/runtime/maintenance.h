@@ -19,5 +19,7 @@ void maintenance_collect(struct gossip_node *gossip, struct node_facts *facts);
 enum henge_status maintenance_write(struct henge_node *node);
 /* Before the node is destroyed: writes the files once more. */
 void maintenance_finish(struct henge_node *node);
+/* Writes the keys, if they have changed. The runtime runs. */
+enum henge_status maintenance_keep_keys(struct henge_node *node);
 
 #endif

@@ -4,6 +4,7 @@
 #include "core/base/hash.h"
 #include "core/base/log.h"
 #include "core/runtime/installed_file.h"
+#include "core/runtime/keys_file.h"
 #include "membership/rules/limits.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -30,6 +31,7 @@ static const struct {
     {"peers", "a restarted node finds the cluster by its seeds only"},
     {"ring", "a restart forgets a drain or a changed weight"},
     {"installed", "a restarted node has no installed ring before another member tells it"},
+    {"keys", "the change of the cluster's key waits for this node"},
 };
 
 static const char *risk_of(const char *suffix) {
@@ -80,6 +82,8 @@ static void set_aside(const struct node_files *files, const char *suffix,
     const struct data_file file = file_of(files, suffix);
     if (status == HENGE_SYSTEM) {
         (void)cause_text(errno, cause);
+    } else if (status == HENGE_STALE) {
+        snprintf(cause, sizeof(cause), "another key or label is configured now");
     }
     const bool is_aside = data_file_set_aside(&file);
     log_write(files->log, HENGE_LOG_WARN, "%s: '%s' is not used: %s%s", files->config->name,
@@ -116,6 +120,21 @@ static void ring_settings_take(struct node_files *files) {
         log_write(files->log, HENGE_LOG_WARN,
                   "%s: is draining, as before the restart; `henge activate` ends that", name);
     }
+}
+
+static void keys_take(struct node_files *files) {
+    struct keys_copy copy = {0};
+    (void)shared_keys_get(files->keys, &copy);
+    const enum henge_status status = keys_file_read(files->config->data_dir, files->config->name,
+                                                    &files->keys->configured, &copy.set);
+    if (status == HENGE_OK) {
+        (void)shared_keys_offer(files->keys, &copy.set);
+        atomic_store_explicit(&files->keys_digest, key_set_id_of(&copy.set).digest,
+                              memory_order_relaxed);
+    } else if (status != HENGE_NOT_FOUND) {
+        set_aside(files, "keys", status);
+    }
+    explicit_bzero(&copy, sizeof(copy));
 }
 
 static void generation_log(const struct node_files *files, uint64_t clock_ms) {
@@ -247,6 +266,28 @@ static void installed_put(struct node_files *files, struct node_facts *facts,
     }
 }
 
+bool node_files_lack_keys(const struct node_files *files, struct key_set_id id) {
+    return files->keys != NULL && id.version > 0 &&
+           id.digest != atomic_load_explicit(&files->keys_digest, memory_order_relaxed);
+}
+
+static void keys_put(struct node_files *files, struct failure *failure) {
+    const struct henge_config *config = files->config;
+    struct keys_copy copy = {0};
+    if (files->keys == NULL) {
+        return;
+    }
+    const struct key_set_id id = key_set_id_of(shared_keys_get(files->keys, &copy));
+    if (node_files_lack_keys(files, id) &&
+        is_written(
+            "keys",
+            keys_file_write(config->data_dir, config->name, &files->keys->configured, &copy.set),
+            failure)) {
+        atomic_store_explicit(&files->keys_digest, id.digest, memory_order_relaxed);
+    }
+    explicit_bzero(&copy, sizeof(copy));
+}
+
 /* ---- the calls ---- */
 
 enum henge_status node_files_open(struct node_files *files, uint64_t wall_ms, char *reason,
@@ -275,6 +316,9 @@ enum henge_status node_files_open(struct node_files *files, uint64_t wall_ms, ch
     if (status != HENGE_OK) {
         set_aside(files, "installed", status);
     }
+    if (files->keys != NULL) {
+        keys_take(files);
+    }
     files->generations =
         (struct generations){.latest = generation_next(&files->generations_written, wall_ms),
                              .accepted = files->generations_written.accepted};
@@ -300,7 +344,9 @@ uint32_t node_files_peers(struct node_files *files,
 enum henge_status node_files_write(struct node_files *files, struct node_facts *facts,
                                    bool is_last) {
     struct failure failure = {.suffix = NULL};
-    if (program_clock_now(files->clock) < files->write_after_ns && !is_last) {
+    keys_put(files, &failure); /* at once: another member waits for it */
+    if (failure.suffix == NULL && program_clock_now(files->clock) < files->write_after_ns &&
+        !is_last) {
         return files->is_failing ? HENGE_SYSTEM : HENGE_OK;
     }
     files->generations.latest = facts->generation;
@@ -328,5 +374,11 @@ enum henge_status node_files_keep_ring(struct node_files *files, const struct no
                                          .weight = facts->weight,
                                          .weight_configured = configured};
     ring_put(files, &failure);
+    return failure.suffix == NULL ? HENGE_OK : round_end(files, &failure);
+}
+
+enum henge_status node_files_keep_keys(struct node_files *files) {
+    struct failure failure = {.suffix = NULL};
+    keys_put(files, &failure);
     return failure.suffix == NULL ? HENGE_OK : round_end(files, &failure);
 }

@@ -13,6 +13,7 @@
 #include "core/base/log_pace.h"
 #include "core/base/program_clock.h"
 #include "core/runtime/data_file.h"
+#include "core/runtime/key_set.h"
 #include "membership/state/installed_ring.h"
 #include "henge/runtime.h"
 #include <pthread.h>
@@ -23,6 +24,9 @@ struct node_files {
     const struct program_clock *clock;
     const struct henge_log *log;
     struct memory *memory;
+    struct shared_keys *keys; /* NULL: there are none to keep */
+
+    _Atomic uint64_t keys_digest; /* of the set in the file; relaxed, read by the gossip thread */
 
     pthread_mutex_t lock;           /* of all below; taken by the callers */
     struct generations generations; /* of this process */
@@ -62,6 +66,10 @@ uint32_t node_files_peers(struct node_files *files, struct henge_address peers_o
  * be written; the log says what. */
 enum henge_status node_files_write(struct node_files *files, struct node_facts *facts,
                                    bool is_last);
+/* Writes the keys at once if they have changed. */
+enum henge_status node_files_keep_keys(struct node_files *files);
+/* Is this set still to be written? Any thread, without the lock. */
+bool node_files_lack_keys(const struct node_files *files, struct key_set_id id);
 void node_files_close(struct node_files *files);
 /* The next process is to start with the present weight and drain; written at once. */
 enum henge_status node_files_keep_ring(struct node_files *files, const struct node_facts *facts);

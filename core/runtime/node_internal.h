@@ -24,5 +24,9 @@ bool node_is_held(const struct henge_node *node);
 void node_holder_describe(const struct henge_node *node, char *text, size_t room);
 /* Readers that outlive their node begin no section any more; the log names them. */
 void node_readers_bar(struct henge_node *node);
+/* Gossip thread. An event about the node itself. It comes after those of the members, and after the
+ * view that shows them. */
+void node_event_tell(struct henge_node *node, enum henge_event_type type, enum henge_status result,
+                     uint64_t now_ns);
 
 #endif

@@ -10,17 +10,20 @@
 #include <string.h>
 
 /* The node has wiped the key that it was created with, and keeps what follows from it. Wipes the
- * wanted one, too, if it is the same: then the two configurations do not differ in it. */
+ * wanted one, too, if it is the same or has been installed: then it needs no restart. */
 static void key_compare(const struct henge_node *node, struct henge_config *wanted) {
-    const struct seal_keyring *own = &node->runtime->keyring;
+    struct shared_keys *own = &node->runtime->keys;
     const bool is_keyed = wanted->has_key && !wanted->insecure;
     struct seal_keyring keyring;
+    struct keys_copy copy = {0};
     if (seal_keyring_init(&keyring, is_keyed ? wanted->key : NULL, node->runtime->config.label) ==
             HENGE_OK &&
-        keyring.key_id == own->key_id && memcmp(keyring.key, own->key, sizeof(own->key)) == 0) {
+        (seal_keyring_has(&keyring, &own->configured) ||
+         seal_keyring_has(&shared_keys_get(own, &copy)->keyring, &keyring.keys[0]))) {
         explicit_bzero(wanted->key, sizeof(wanted->key));
     }
     seal_keyring_wipe(&keyring);
+    explicit_bzero(&copy, sizeof(copy));
 }
 
 static bool are_seeds_equal(const struct henge_config *one, const struct henge_config *other) {
@@ -55,9 +58,9 @@ enum henge_status henge_node_reconfigure(struct henge_node *node, const struct h
         return HENGE_STOPPED;
     }
     config_copy(&wanted, config);
-    key_compare(node, &wanted);
     status = HENGE_STOPPED;
     if (control_is_open(&node->runtime->controls)) { /* else the lock may be held for ever: fork */
+        key_compare(node, &wanted);
         program_lock(&node->seeds->lock);
         status = change(node, &wanted);
         if (status == HENGE_OK) {

@@ -2,6 +2,7 @@
 #include "core/runtime/role_loop.h"
 #include "core/base/assert.h"
 #include "core/base/clock.h"
+#include <string.h>
 
 enum { COALESCE_PART = 8 };
 
@@ -31,6 +32,9 @@ static void outbox_commit(void *context, const struct packet_target *target, siz
         buffer_give(buffer);
         return;
     }
+    const bool is_answer = loop->received != NULL && memcmp(&loop->received->peer, &target->address,
+                                                            sizeof(target->address)) == 0;
+    buffer->key_id = is_answer ? loop->received->key_id : loop->key_id;
     buffer->payload_bytes = (uint32_t)bytes;
     buffer->peer = target->address;
     buffer->destination_generation = target->generation;
@@ -170,6 +174,7 @@ uint32_t role_loop_collect(struct role_loop *loop) {
 
 void role_loop_return(struct role_loop *loop, struct buffer *buffer) {
     const bool is_frame = buffer->stream != 0; /* asked before: io's from the push on */
+    loop->received = NULL;
     bool pushed = queue_push(loop->returns, &buffer);
     ASSERT(pushed); /* as large as all received buffers: role_queues */
     if (is_frame || queue_count(loop->returns) >= loop->runtime->sizes.returns_wake[loop->holder]) {
@@ -177,7 +182,9 @@ void role_loop_return(struct role_loop *loop, struct buffer *buffer) {
     }
 }
 
-void role_loop_source(const struct buffer *buffer, struct packet_source *source) {
+void role_loop_receive(struct role_loop *loop, const struct buffer *buffer,
+                       struct packet_source *source) {
+    loop->received = buffer;
     *source = (struct packet_source){.address = buffer->peer,
                                      .destination_generation = buffer->destination_generation,
                                      .received_ns = buffer->received_ns,

@@ -38,8 +38,12 @@ struct role_loop {
     struct buffer *open;          /* between begin and commit */
     struct role_loop_node *nodes; /* by id */
     struct henge_node *current;   /* whose message is being written */
-    struct heap timers;           /* by node id */
-    uint32_t *touched;            /* ids to be stepped in this turn */
+    /* The packet that is being handled, or NULL. What goes back to its sender has its key: the sender
+     * may have missed a change of the keys. All else has key_id. */
+    const struct buffer *received;
+    uint8_t key_id;
+    struct heap timers; /* by node id */
+    uint32_t *touched;  /* ids to be stepped in this turn */
     uint32_t touched_count;
     uint32_t *waiting; /* ids that want the watermark */
     uint32_t waiting_count;
@@ -72,7 +76,9 @@ uint32_t role_loop_collect(struct role_loop *loop);
 /* Gives a received buffer back to io. Some may wait while io sleeps, far fewer than the role may
  * hold, so that io never runs out of them (role_queues.h). */
 void role_loop_return(struct role_loop *loop, struct buffer *buffer);
-void role_loop_source(const struct buffer *buffer, struct packet_source *source_out);
+/* Begins to handle a packet; role_loop_return ends that. */
+void role_loop_receive(struct role_loop *loop, const struct buffer *buffer,
+                       struct packet_source *source_out);
 
 /* Sets a node's timer; of several nodes they may be a little late: coalesced_deadline. One that
  * waits for the watermark is not called before the answer. */

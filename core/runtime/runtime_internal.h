@@ -60,7 +60,6 @@ struct henge_runtime {
     struct henge_thread_hooks thread_hooks;
     struct henge_clock clock;
     struct pool_sizes sizes;
-    struct seal_keyring keyring;
     const struct henge_transport_adapter *adapter; /* read when the transport is created */
     struct transport *transport;
     char transport_reason[256];
@@ -72,6 +71,7 @@ struct henge_runtime {
     struct waker *wakers[ROLE_COUNT]; /* of the thread that runs the role */
     uint64_t destroy_wait_ns;         /* then a view that is still held is taken for a mistake */
 
+    struct shared_keys keys;               /* any thread */
     struct memory memory;                  /* any thread */
     struct record_store *store;            /* gossip thread, or any when it has ended */
     struct ring_cache *rings;              /* the same */

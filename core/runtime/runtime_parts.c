@@ -74,7 +74,7 @@ static enum henge_status keyring_create(struct henge_runtime *runtime) {
     struct henge_config *config = &runtime->config;
     const bool is_keyed = config->has_key && !config->insecure;
     const enum henge_status status =
-        seal_keyring_init(&runtime->keyring, is_keyed ? config->key : NULL, config->label);
+        shared_keys_init(&runtime->keys, is_keyed ? config->key : NULL, config->label);
     explicit_bzero(config->key, sizeof(config->key)); /* what is made of it stays */
     if (status != HENGE_OK) {
         snprintf(runtime->transport_reason, sizeof(runtime->transport_reason),
@@ -232,7 +232,7 @@ void runtime_free(struct henge_runtime *runtime) {
                    runtime->config.readers_max * sizeof(*runtime->readers), HENGE_MEMORY_CORE);
     memory_release(memory, (void *)runtime->nodes, runtime->sizes.nodes * sizeof(*runtime->nodes),
                    HENGE_MEMORY_CORE);
-    seal_keyring_wipe(&runtime->keyring);
+    explicit_bzero(&runtime->keys, sizeof(runtime->keys));
     struct memory last;
     memory_init(&last, &memory->allocator);
     memory_release(&last, (void *)runtime, sizeof(*runtime), HENGE_MEMORY_CORE);

@@ -77,7 +77,7 @@ const char *henge_event_type_text(enum henge_event_type type) {
         "member-joined", "member-updated", "member-suspected", "member-recovered",
         "member-left",   "member-failed",  "topology-changed", "member-evicted",
         "partitioned",   "name-conflict",  "resync",           "join-ended",
-        "leave-ended"};
+        "leave-ended",   "keys-changed"};
     return (unsigned)type < HENGE_EVENT_TYPE_COUNT ? texts[type] : "unknown";
 }
 

@@ -49,6 +49,7 @@ enum henge_event_type {
     HENGE_RESYNC,        /* the queue was full and events were lost: read the view again */
     HENGE_JOIN_ENDED,    /* a join of this node has succeeded, was refused or was called off */
     HENGE_LEAVE_ENDED,   /* a leave of this node is over */
+    HENGE_KEYS_CHANGED,  /* henge_node_maintain saves them: henge/keys.h */
     HENGE_EVENT_TYPE_COUNT
 };
 

@@ -37,6 +37,7 @@
 #include <henge/connections.h>
 #include <henge/events.h>
 #include <henge/installed_ring.h>
+#include <henge/keys.h>
 #include <henge/members.h>
 #include <henge/messenger.h>
 #include <henge/node.h>

@@ -175,7 +175,7 @@ static bool daemons_start(struct cluster *cluster, uint64_t deadline_ms, struct 
     char seed[HENGE_ADDRESS_TEXT_BYTES];
     snprintf(key, sizeof(key), "%s/key", cluster->dir);
     (void)unlink(key); /* of an earlier start that failed */
-    if (!keygen_write_file(key)) {
+    if (!keygen_write_file(key, NULL)) {
         return reason_set(reason, "cannot write %s: %s", key, strerror(errno));
     }
     if (!cluster_save(cluster, reason) ||

@@ -31,6 +31,9 @@
  *     activate
  *     config                                  the settings in force, and where they came from
  *     reload                                  reads the settings again: henged/reload.h
+ *     keys                                    the fingerprints of the keys
+ *     keys install  secret {key, [ring_salt]}, [timeout_ms]; "secret" is never logged
+ *     keys use, keys remove  fingerprint, [timeout_ms]
  *     on          member, request, [timeout_ms]  the reply of that member: henged/remote.h
  *
  * A reply may hold a "hint": a sentence that says why the answer may be out of date (this node is

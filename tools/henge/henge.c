@@ -31,6 +31,7 @@ static const struct verb verbs[] = {
     {"reload", "", "make the daemon read its settings again", verb_reload},
     {"http", "[PORT]", "serve a web page and metrics of this node", verb_http},
     {"keygen", "[FILE]", "create the key file of a cluster", verb_keygen},
+    {"keys", "COMMAND", "replace the key of a running cluster", verb_keys},
     {"cluster", "COMMAND", "run a test cluster of real daemons on this machine", verb_cluster},
     {"sim", "[OPTIONS]", "simulate clusters of any size, with any fault", verb_sim},
     {"bench", "NAME", "measure this machine", verb_bench},
@@ -39,7 +40,7 @@ static const struct verb verbs[] = {
 static const struct verb_table table = {.group = "",
                                         .verbs = verbs,
                                         .count = sizeof(verbs) / sizeof(verbs[0]),
-                                        .groups = {&cluster_verbs, &bench_verbs}};
+                                        .groups = {&cluster_verbs, &bench_verbs, &keys_verbs}};
 
 /* argp's type. NOLINTNEXTLINE(readability-non-const-parameter) */
 static error_t completion_parse(int key, char *argument, struct argp_state *state) {

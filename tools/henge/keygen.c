@@ -41,21 +41,22 @@ bool keygen_write_bytes(FILE *out, const uint8_t key[KEYGEN_KEY_BYTES],
     return fflush(out) == 0 && !ferror(out);
 }
 
-bool keygen_write(FILE *out) {
+bool keygen_write(FILE *out, const uint8_t *salt) {
     uint8_t secret[KEYGEN_KEY_BYTES + KEYGEN_SALT_BYTES];
-    bool is_written = random_fill(secret, sizeof(secret)) &&
-                      keygen_write_bytes(out, secret, secret + KEYGEN_KEY_BYTES);
+    bool is_written =
+        random_fill(secret, sizeof(secret)) &&
+        keygen_write_bytes(out, secret, salt != NULL ? salt : secret + KEYGEN_KEY_BYTES);
     explicit_bzero(secret, sizeof(secret));
     return is_written;
 }
 
-bool keygen_write_file(const char *path) {
+bool keygen_write_file(const char *path, const uint8_t *salt) {
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) {
         return false;
     }
     FILE *out = fdopen(fd, "w");
-    bool is_written = out != NULL && keygen_write(out);
+    bool is_written = out != NULL && keygen_write(out, salt);
     int error = errno;
     if ((out != NULL ? fclose(out) : close(fd)) != 0 && is_written) {
         is_written = false;
@@ -68,18 +69,41 @@ bool keygen_write_file(const char *path) {
     return is_written;
 }
 
+bool keygen_read(const char *path, struct henge_config *config_out) {
+    char reason[HENGE_REASON_BYTES] = "the name of the key file is empty";
+    henge_config_init(config_out, HENGE_PRESET_LAN);
+    if (path[0] == '\0' ||
+        henge_config_set(config_out, "key_file", path, reason, sizeof(reason)) != HENGE_OK ||
+        !config_out->has_key) {
+        (void)command_fail("%s", reason);
+        return false;
+    }
+    return true;
+}
+
+struct keygen_input {
+    const char *path, *like;
+};
+
 /* argp's type. NOLINTNEXTLINE(readability-non-const-parameter) */
 static error_t keygen_parse(int key, char *argument, struct argp_state *state) {
-    const char **path = state->input;
-    if (key != ARGP_KEY_ARG || *path != NULL) {
+    struct keygen_input *input = state->input;
+    if (key == 'l') {
+        input->like = argument;
+    } else if (key == ARGP_KEY_ARG && input->path == NULL) {
+        input->path = argument;
+    } else {
         return ARGP_ERR_UNKNOWN;
     }
-    *path = argument;
     return 0;
 }
 
 int verb_keygen(int argc, char **argv) {
+    static const struct argp_option options[] = {
+        {"like", 'l', "OLD", 0, "For 'henge keys': keep the ring salt of the key file OLD", 0},
+        {0}};
     static const struct argp argp = {
+        .options = options,
         .parser = keygen_parse,
         .args_doc = "[FILE]",
         .doc =
@@ -87,17 +111,23 @@ int verb_keygen(int argc, char **argv) {
             "same on every node. FILE must not exist, and only its owner may read it. Without "
             "FILE the key is printed.",
         .children = common_options_child};
-    const char *path = NULL;
-    command_parse(&argp, argc, argv, &path);
+    struct keygen_input input = {0};
+    struct henge_config old;
+    command_parse(&argp, argc, argv, &input);
+    if (input.like != NULL && !keygen_read(input.like, &old)) {
+        return COMMAND_FAILURE;
+    }
+    const uint8_t *salt = input.like != NULL ? old.ring_salt : NULL;
+    const char *path = input.path;
     if (common_options.as_json) {
         (void)command_fail("keygen: a key file has no JSON form");
         return COMMAND_USAGE;
     }
     if (path == NULL) {
-        return keygen_write(stdout) ? COMMAND_OK
-                                    : command_fail("cannot write a key: %s", strerror(errno));
+        return keygen_write(stdout, salt) ? COMMAND_OK
+                                          : command_fail("cannot write a key: %s", strerror(errno));
     }
-    if (keygen_write_file(path)) {
+    if (keygen_write_file(path, salt)) {
         return COMMAND_OK;
     }
     return errno == EEXIST ? command_fail("%s exists already; a key file is never replaced", path)

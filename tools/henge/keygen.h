@@ -5,6 +5,7 @@
 #ifndef TOOLS_HENGE_KEYGEN_H
 #define TOOLS_HENGE_KEYGEN_H
 
+#include <henge/config.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -12,7 +13,7 @@
 enum { KEYGEN_KEY_BYTES = 32, KEYGEN_SALT_BYTES = 16 };
 
 /* Writes a new key. False with errno. */
-bool keygen_write(FILE *out);
+bool keygen_write(FILE *out, const uint8_t *salt); /* NULL: a random one */
 
 /* Writes the given bytes in the form of a key file. False with errno. */
 bool keygen_write_bytes(FILE *out, const uint8_t key[KEYGEN_KEY_BYTES],
@@ -20,6 +21,9 @@ bool keygen_write_bytes(FILE *out, const uint8_t key[KEYGEN_KEY_BYTES],
 
 /* Creates the file with mode 0600 and a new key in it. Never replaces a file, since every node of
  * a cluster needs its key. False with errno; no file is left then. */
-bool keygen_write_file(const char *path);
+bool keygen_write_file(const char *path, const uint8_t *salt);
+
+/* Reads key and ring_salt. False after an error message. */
+bool keygen_read(const char *path, struct henge_config *config_out);
 
 #endif

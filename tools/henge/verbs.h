@@ -18,7 +18,7 @@ struct verb {
     verb_function *run;
 };
 
-enum { VERB_GROUPS_MAX = 2 };
+enum { VERB_GROUPS_MAX = 3 };
 
 struct verb_table {
     const char *group; /* "" or, with a blank behind it, the command before: "cluster " */
@@ -38,7 +38,7 @@ int verb_table_run_group(const struct verb_table *table, int argc, char **argv);
 /* The commands, one per line in columns. */
 void verb_table_print(const struct verb_table *table, FILE *out);
 
-extern const struct verb_table cluster_verbs, bench_verbs;
+extern const struct verb_table cluster_verbs, bench_verbs, keys_verbs;
 
 /* completion.c: prints the script that completes the words of the table in this shell. False: it
  * knows no such shell. */
@@ -47,6 +47,6 @@ bool completion_print(const struct verb_table *table, const char *shell, FILE *o
 /* The commands of the table in henge.c, and `henge ring plan`. */
 verb_function verb_status, verb_top, verb_check, verb_wait, verb_explain, verb_members, verb_info,
     verb_lookup, verb_ring, verb_ring_plan, verb_events, verb_change, verb_http, verb_keygen,
-    verb_cluster, verb_sim, verb_bench, verb_config, verb_reload;
+    verb_cluster, verb_sim, verb_bench, verb_config, verb_reload, verb_keys;
 
 #endif

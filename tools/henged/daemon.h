@@ -67,6 +67,10 @@ json_t *broadcast_request(struct daemon *daemon, const struct henge_view *view,
 /* config_request.c: the settings in force. A function of the table in requests.c. */
 json_t *config_request(struct daemon *daemon, const struct henge_view *view, const json_t *request);
 
+/* key_requests.c: functions of the table in requests.c. */
+json_t *keys_request(struct daemon *daemon, const struct henge_view *view, const json_t *request);
+worker_function change_keys;
+
 /* event_feed.c: takes the waiting events from the library's queue. Each goes to the log, the
  * history, the list of former members and the clients that follow events. Handles a limited number
  * per call; the descriptor stays readable while there are more. */

@@ -184,7 +184,11 @@ void event_feed_turn(struct daemon *daemon, uint64_t now_ms) {
         if (henge_events_next(daemon->events, &event) != HENGE_OK) {
             break;
         }
-        event_handle(daemon, &event, now_ms);
+        if (event.type == HENGE_KEYS_CHANGED) { /* the library has logged it */
+            worker_maintain(daemon->worker);
+        } else {
+            event_handle(daemon, &event, now_ms);
+        }
         has_lost |= event.type == HENGE_RESYNC;
     }
     if (has_lost) {

@@ -50,6 +50,10 @@ static const struct verb {
     {"activate", .change = change_activate},
     {"config", .read = config_request},
     {"reload", .change = change_reload},
+    {"keys", .read = keys_request},
+    {"keys install", .change = change_keys, .is_local = true},
+    {"keys use", .change = change_keys, .is_local = true},
+    {"keys remove", .change = change_keys, .is_local = true},
 };
 
 static void hint_put(const struct daemon *daemon, json_t *document);

@@ -43,6 +43,7 @@ struct worker {
     struct worker_job jobs[WORKER_JOBS_MAX];
     uint64_t submitted, done, taken;
     struct saved_file file;
+    bool is_maintenance_wanted;
     /* The worker thread's own. The main thread only sets is_stopping, with the lock held. */
     struct worker_context context;
     bool has_file_failed;
@@ -63,6 +64,7 @@ static void job_log(const json_t *request, const json_t *reply) {
 /* Without the lock: nobody else looks at the job until it is done. */
 static void job_run(struct worker *worker, struct worker_job *job) {
     json_t *reply = job->run(&worker->context, job->document);
+    (void)json_object_del(job->document, "secret");
     job_log(job->document, reply);
     json_decref(job->document);
     job->document = reply;
@@ -136,7 +138,8 @@ static void *worker_main(void *argument) {
             pthread_mutex_unlock(&worker->lock);
             file_write(worker);
             pthread_mutex_lock(&worker->lock);
-        } else if (clock_ms() >= worker->maintenance_due_ms) {
+        } else if (worker->is_maintenance_wanted || clock_ms() >= worker->maintenance_due_ms) {
+            worker->is_maintenance_wanted = false;
             pthread_mutex_unlock(&worker->lock);
             maintenance_run(worker);
             pthread_mutex_lock(&worker->lock);
@@ -227,6 +230,13 @@ void worker_save(struct worker *worker, const char *path, json_t *document) {
     pthread_mutex_lock(&worker->lock);
     json_decref(worker->file.document);
     worker->file = (struct saved_file){.path = path, .document = document};
+    pthread_cond_signal(&worker->changed);
+    pthread_mutex_unlock(&worker->lock);
+}
+
+void worker_maintain(struct worker *worker) {
+    pthread_mutex_lock(&worker->lock);
+    worker->is_maintenance_wanted = true;
     pthread_cond_signal(&worker->changed);
     pthread_mutex_unlock(&worker->lock);
 }

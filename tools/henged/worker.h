@@ -55,6 +55,9 @@ bool worker_next(struct worker *worker, uint64_t *client_out, json_t **reply_out
  * document replaces one that has not been written yet: there is one such file. */
 void worker_save(struct worker *worker, const char *path, json_t *document);
 
+/* Maintains the node soon, out of turn. */
+void worker_maintain(struct worker *worker);
+
 /* See background_join_is_alone. */
 bool worker_is_alone(const struct worker *worker);
 

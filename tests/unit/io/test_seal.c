@@ -163,7 +163,7 @@ Test(seal, the_label_is_bound_beside_the_key) {
 
 Test(seal, another_key_id_is_refused_even_when_the_key_is_the_same) {
     struct seal_keyring keyed = keyring_of(key_of(1), "cluster"), renamed = keyed;
-    renamed.key_id = keyed.key_id == 1 ? 2 : 1;
+    renamed.keys[0].id = keyed.keys[0].id == 1 ? 2 : 1;
     struct seal_sender sender = sender_of();
     uint8_t packet[PACKET_BYTES_MAX];
     size_t bytes = sealed(&renamed, &sender, packet, SMALL_BYTES);
@@ -227,10 +227,10 @@ Test(seal, key_ids_are_never_zero_and_depend_on_the_key_alone) {
     for (unsigned i = 0; i < 256; i++) {
         struct seal_keyring keyring = keyring_of(key_of((uint8_t)i), "cluster");
         struct seal_keyring relabelled = keyring_of(key_of((uint8_t)i), "another");
-        cr_assert_neq(keyring.key_id, 0);
-        cr_assert_eq(keyring.key_id, relabelled.key_id);
-        distinct += is_seen[keyring.key_id] ? 0 : 1;
-        is_seen[keyring.key_id] = true;
+        cr_assert_neq(keyring.keys[0].id, 0);
+        cr_assert_eq(keyring.keys[0].id, relabelled.keys[0].id);
+        distinct += is_seen[keyring.keys[0].id] ? 0 : 1;
+        is_seen[keyring.keys[0].id] = true;
     }
     cr_assert_gt(distinct, 100, "spread over the ids"); /* 255 * (1 - 1/e) = 161 expected */
 }

@@ -161,7 +161,8 @@ Test(events, each_event_type_has_its_own_text) {
         [HENGE_NAME_CONFLICT] = "name-conflict",
         [HENGE_RESYNC] = "resync",
         [HENGE_JOIN_ENDED] = "join-ended",
-        [HENGE_LEAVE_ENDED] = "leave-ended"};
+        [HENGE_LEAVE_ENDED] = "leave-ended",
+        [HENGE_KEYS_CHANGED] = "keys-changed"};
     for (int type = 0; type < HENGE_EVENT_TYPE_COUNT; type++) {
         cr_expect_str_eq(henge_event_type_text((enum henge_event_type)type), texts[type]);
     }

@@ -12,7 +12,7 @@ static char *generated(void) {
     char *text = NULL;
     size_t bytes = 0;
     FILE *out = open_memstream(&text, &bytes);
-    cr_assert(keygen_write(out));
+    cr_assert(keygen_write(out, NULL));
     fclose(out);
     return text;
 }
@@ -49,11 +49,11 @@ Test(keygen, a_key_file_is_private_and_never_replaced) {
     cr_assert_not_null(mkdtemp(directory));
     snprintf(path, sizeof(path), "%s/key", directory);
     (void)umask(0);
-    cr_assert(keygen_write_file(path));
+    cr_assert(keygen_write_file(path, NULL));
     cr_assert_eq(stat(path, &info), 0);
     cr_expect_eq(info.st_mode & 0777, 0600);
     cr_expect_gt(info.st_size, 100);
-    cr_expect_not(keygen_write_file(path));
+    cr_expect_not(keygen_write_file(path, NULL));
     cr_expect_eq(errno, EEXIST);
     cr_expect_eq(access(path, F_OK), 0);
     unlink(path);
