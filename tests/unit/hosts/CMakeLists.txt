@@ -1,0 +1,4 @@
+# Whole nodes in simulated time: tests/support/hosts.h.
+henge_unit_test(test_hosts
+    SOURCES test_keys.c test_no_memory.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
+    LINK messenger)

@@ -1,0 +1,128 @@
+/* Each allocation of a node's life fails in turn, once and from then on: start, join, metadata, an
+ * installed ring, a broadcast, a request, the crash of another member, leave, end. Nothing may crash,
+ * hang or leak, and after a single failure the node comes to see what the others see. */
+#include "tests/support/hosts.h"
+#include <criterion/criterion.h>
+#include <stdlib.h>
+#include <string.h>
+
+static struct {
+    uint64_t calls, fail_at;
+    bool stays_short;
+    size_t bytes;
+} heap;
+
+static void *allocate(void *context, size_t bytes, size_t alignment, enum henge_memory_tag tag) {
+    void *block = NULL;
+    (void)context;
+    (void)tag;
+    if (++heap.calls == heap.fail_at || (heap.stays_short && heap.calls > heap.fail_at)) {
+        return NULL;
+    }
+    cr_assert_eq(posix_memalign(&block, alignment > 8 ? alignment : 8, bytes), 0);
+    heap.bytes += bytes;
+    return block;
+}
+
+static void release(void *context, void *block, size_t bytes, enum henge_memory_tag tag) {
+    (void)context;
+    (void)tag;
+    heap.bytes -= bytes;
+    free(block);
+}
+
+static void *resize(void *context, void *block, size_t old_bytes, size_t bytes, size_t alignment,
+                    enum henge_memory_tag tag) {
+    void *moved = allocate(context, bytes, alignment, tag);
+    if (moved != NULL && block != NULL) {
+        memcpy(moved, block, old_bytes < bytes ? old_bytes : bytes);
+        release(context, block, old_bytes, tag);
+    }
+    return moved;
+}
+
+static void talk(struct henge_node *node) {
+    static const uint8_t large[100000];
+    const struct henge_messenger_options options = {.size_bytes = sizeof(options),
+                                                    .broadcasts_max = 4};
+    const struct henge_message to_itself = {.size_bytes = sizeof(to_itself),
+                                            .target = HENGE_TO_MEMBER,
+                                            .payload = large,
+                                            .payload_bytes = sizeof(large)};
+    struct henge_messenger *messenger;
+    struct henge_message_event event;
+    if (henge_messenger_create(node, &options, &messenger) != HENGE_OK) {
+        return;
+    }
+    (void)!henge_broadcast(messenger, "all", 3);
+    int open = henge_request(messenger, &to_itself, NULL) == HENGE_OK;
+    for (int turn = 0; turn < 200 && open > 0; turn++) {
+        (void)henge_messenger_wait(messenger, 10);
+        while (henge_messenger_next(messenger, &event) == HENGE_OK) {
+            open -= event.type == HENGE_REQUEST_ENDED;
+            if (event.type == HENGE_REQUEST_RECEIVED) {
+                (void)henge_reply(messenger, event.id, "ok", 2);
+            }
+        }
+    }
+    cr_assert_eq(open, 0, "allocation %d: a request has no end", (int)heap.fail_at);
+    henge_messenger_destroy(messenger);
+}
+
+static void live(struct henge_node *node) {
+    const struct henge_ring_member owner = {
+        .size_bytes = sizeof(owner), .name = "h1", .vnodes = 4, .weight = 1};
+    struct henge_reader *reader = NULL;
+    struct henge_events *events = NULL;
+    (void)!henge_reader_create(node, "test", &reader);
+    (void)!henge_events_subscribe(node, HENGE_EVENTS_ALL, 16, &events);
+    if (host_join(0, 1, 3000) == HENGE_NO_MEMORY) {
+        (void)host_join(0, 1, 3000);
+    }
+    (void)!henge_node_set_metadata(node, "rack", "7");
+    talk(node);
+    host_stop(2);
+    cr_assert_eq(henge_node_install_ring(hosts[1].node, 1, &owner, 1, NULL, 0), HENGE_OK);
+    hosts_run(12000);
+    cr_assert(heap.stays_short || hosts_settle(), "allocation %d: no agreement", (int)heap.fail_at);
+    (void)!henge_node_leave(node, 1000);
+    if (events != NULL) {
+        henge_events_unsubscribe(events);
+    }
+    if (reader != NULL) {
+        henge_reader_destroy(reader);
+    }
+}
+
+static void fail_each(bool stays_short) {
+    const struct henge_allocator allocator = {
+        .size_bytes = sizeof(allocator), .alloc = allocate, .resize = resize, .release = release};
+    heap.stays_short = stays_short;
+    do {
+        heap.calls = 0;
+        heap.fail_at++;
+        hosts_begin(1);
+        hosts[0].allocator = &allocator;
+        const enum henge_status status = host_start(0);
+        if (status == HENGE_OK) {
+            cr_assert(host_start(1) == HENGE_OK && host_start(2) == HENGE_OK &&
+                      host_join(2, 1, 1000) == HENGE_OK);
+            live(hosts[0].node);
+        } else {
+            cr_assert_eq(status, HENGE_NO_MEMORY, "allocation %d: %s", (int)heap.fail_at,
+                         henge_status_text(status));
+        }
+        hosts_end();
+        cr_assert_eq(heap.bytes, 0, "allocation %d: %zu bytes leak", (int)heap.fail_at, heap.bytes);
+    } while (heap.calls >= heap.fail_at);
+    cr_assert_gt(heap.calls, 100);
+    cr_log_info("%d allocations", (int)heap.calls);
+}
+
+Test(no_memory, once, .timeout = 280) {
+    fail_each(false);
+}
+
+Test(no_memory, from_then_on, .timeout = 280) {
+    fail_each(true);
+}
