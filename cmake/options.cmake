@@ -14,6 +14,7 @@ set(CMAKE_C_VISIBILITY_PRESET hidden)
 set(HENGE_SANITIZE "" CACHE STRING "empty, address or thread")
 set_property(CACHE HENGE_SANITIZE PROPERTY STRINGS "" address thread)
 option(HENGE_COVERAGE "count executed lines and branches" OFF)
+option(HENGE_FUZZ "build the fuzzers, which need clang" OFF)
 option(HENGE_PROGRAMS "build the daemon, the command and the benchmarks, which need glibc" ON)
 option(HENGE_TESTS "build the tests, which need Criterion" ON)
 
@@ -56,6 +57,10 @@ elseif(HENGE_SANITIZE STREQUAL "thread")
     endif()
 elseif(NOT HENGE_SANITIZE STREQUAL "")
     message(FATAL_ERROR "HENGE_SANITIZE is '${HENGE_SANITIZE}': empty, address or thread")
+endif()
+
+if(HENGE_FUZZ)
+    add_compile_options(-fsanitize=fuzzer-no-link)
 endif()
 
 if(HENGE_COVERAGE)

@@ -78,6 +78,7 @@ henge_integration_test(find_daemon SCRIPT find_daemon.sh)
 if(TARGET henge_http)
     add_dependencies(integration_tests henge_http)
 endif()
+henge_integration_test(keys SCRIPT keys.sh)
 henge_integration_test(remote SCRIPT remote.sh)
 henge_integration_test(http SCRIPT http.sh)
 henge_integration_test(web_page SCRIPT web_page.py)
@@ -92,7 +93,8 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     henge_integration_test(web_page_large SCRIPT web_page.py ARGUMENTS --crowd $<TARGET_FILE:crowd_program>
         SERIAL)
     henge_integration_test(bindings SCRIPT bindings.sh)
-    henge_waits(20 page_tutorial page_drills page_ring)
+    henge_integration_test(chaos SCRIPT ${PROJECT_SOURCE_DIR}/tools/chaos ARGUMENTS --nodes 6 --seconds 20)
+    henge_waits(20 chaos page_tutorial page_drills page_ring)
 endif()
 henge_integration_test(bench_limits SCRIPT bench_limits.sh)
 henge_integration_test(bench_messages_lose_none SCRIPT bench_messages.sh)
@@ -100,7 +102,7 @@ henge_integration_test(link_local SCRIPT link_local.sh)
 henge_integration_test(demo SCRIPT ${PROJECT_SOURCE_DIR}/tools/demo TIMEOUT 300)
 set_property(TEST demo APPEND PROPERTY ENVIRONMENT "HENGE_DEMO_BIN=${PROJECT_BINARY_DIR}/tools"
     "HENGE_DEMO_READING_SECONDS=0")
-henge_waits(5 readme find_daemon link_local demo http remote top web_page)
+henge_waits(5 readme find_daemon link_local demo http keys remote top web_page)
 henge_waits(40 test_stall test_stall_epoll test_kv test_kv_chaos)
 
 # Fifty daemons need the whole machine, so no other test runs beside them.
