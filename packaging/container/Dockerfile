@@ -18,11 +18,11 @@ RUN apt-get update && \
     useradd --uid 7946 --user-group --home-dir /var/lib/henge henge && \
     install -d -o henge -g henge /etc/henge /var/lib/henge
 COPY --from=build /programs/ /usr/bin/
+COPY packaging/container/entrypoint /
 USER 7946:7946
 ENV HENGE_BIND=0.0.0.0:7946 HENGE_KEY_FILE=/etc/henge/cluster.key HENGE_DATA_DIR=/var/lib/henge \
     HENGE_CONTROL=/var/lib/henge/henged.sock
 VOLUME /var/lib/henge
 EXPOSE 7946/udp 7946/tcp
 HEALTHCHECK --interval=10s CMD ["henge", "info"]
-# Others reach the node at the address of its host name, unless it is told another.
-ENTRYPOINT ["sh", "-c", "HENGE_ADVERTISE=${HENGE_ADVERTISE:-$(hostname):7946} exec henged \"$@\"", "henged"]
+ENTRYPOINT ["/entrypoint"]
