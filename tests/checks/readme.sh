@@ -23,4 +23,8 @@ untyped=$(grep -nE '^    henged? ' README.md docs/*.md) && fail "no test types t
 for page in $(grep -l '^```sh' docs/*.md); do
     grep -q "foreach(page.* $(basename "$page" .md)" tests/integration/CMakeLists.txt || fail "no test types $page"
 done
+
+for name in $(grep -oE '`[a-z0-9]+(_[a-z0-9]+){2,}`' SECURITY.md | tr -d '`'); do
+    grep -rqw "$name" tests || fail "SECURITY.md names the test $name, which is not there"
+done
 finish
