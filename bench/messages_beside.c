@@ -11,7 +11,8 @@
  *                    another one is full, which takes nothing; beside the same when both take
  *   memory           of the client's two messengers: each may keep 4 MiB, queue_bytes_max
  *
- * With --nice or --realtime the threads of both members have priority over the one that sends or receives.
+ * With --nice or --realtime the threads of both members have priority over the one that sends or
+ * receives.
  *
  * Goals: a p99 at most 1.2 times as long, and the same rate. */
 #include "bench/messages_beside.h"

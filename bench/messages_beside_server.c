@@ -12,7 +12,7 @@ static _Atomic bool is_asleep;
 
 /* Sends what was answered, and takes nothing until it is woken. */
 static void sleep_until_woken(struct henge_messenger *messenger) {
-    const struct timespec nap = {.tv_nsec = 5 * NS_PER_MS};
+    const struct timespec nap = {.tv_nsec = 200 * NS_PER_MS}; /* the other one has this CPU, too */
     henge_messenger_wait(messenger, 0);
     while (atomic_load(&is_asleep)) {
         (void)nanosleep(&nap, NULL);

@@ -1,7 +1,7 @@
 /* io/epoll_stream.c - TCP connections. Operations are tried first and wait for an event only when
- * they would block. A watch on input is kept from one read to the next: that saves three system calls
- * for each, and costs one when input comes that nobody asked for. A watch on output is not kept,
- * because there is nearly always room. */
+ * they would block. A watch on input is kept from one read to the next: that saves three system
+ * calls for each, and costs one when input comes that nobody asked for. A watch on output is not
+ * kept, because there is nearly always room. */
 #include "io/epoll_loop.h"
 #include "io/socket.h"
 #include <errno.h>

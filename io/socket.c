@@ -5,7 +5,6 @@
 #include "io/reason.h"
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/errqueue.h>
 #include <linux/pkt_sched.h>
 #include <linux/sock_diag.h>
 #include <netinet/in.h>
@@ -13,6 +12,8 @@
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
+
+#include <linux/errqueue.h> /* needs time.h */
 
 enum {
     LISTEN_BACKLOG = 128,

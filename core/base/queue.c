@@ -8,9 +8,9 @@
 #include <ck_pr.h>
 #include <stdalign.h>
 
-/* ck 0.7 has a store fence between the copy out of a slot and the store that frees the slot. On ARM64
- * that orders stores only (dmb ishst), so the producer could overwrite what is still being loaded. A
- * release fence orders loads too. On x86 neither is an instruction. */
+/* ck 0.7 has a store fence between the copy out of a slot and the store that frees the slot. On
+ * ARM64 that orders stores only (dmb ishst), so the producer could overwrite what is still being
+ * loaded. A release fence orders loads too. On x86 neither is an instruction. */
 #define ck_pr_fence_store ck_pr_fence_release
 #include <ck_ring.h>
 
@@ -79,10 +79,10 @@ SANITIZER_BLIND bool queue_push(struct queue *queue, const void *element) {
 
 /* Consumer only. Wait-free.
  *
- * Ordering: the load fence is the partner of the one above. In addition, a release fence between the
- * copy and the new head makes sure that the slot is free only after the copy. Its partner is the
- * producer's control dependency: it writes to a slot only after it has read a head that frees the
- * slot. */
+ * Ordering: the load fence is the partner of the one above. In addition, a release fence between
+ * the copy and the new head makes sure that the slot is free only after the copy. Its partner is
+ * the producer's control dependency: it writes to a slot only after it has read a head that frees
+ * the slot. */
 SANITIZER_BLIND bool queue_pop(struct queue *queue, void *element_out) {
     SANITIZER_QUIET_BEGIN();
     struct ck_ring *ring = &queue->ring;

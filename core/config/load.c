@@ -17,11 +17,9 @@ enum { ERROR_TEXT_BYTES = 128, VARIABLE_BYTES = 64 };
 
 static enum henge_status read_bytes(const char *path, struct config_file *file,
                                     struct report *report) {
-    char error[ERROR_TEXT_BYTES];
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
-        report_add(report, "cannot open \"%s\": %s", quote(path).text,
-                   strerror_r(errno, error, sizeof(error)));
+        report_add(report, "cannot open \"%s\": %s", quote(path).text, strerror(errno));
         return HENGE_NOT_FOUND;
     }
     ssize_t got = 0;
@@ -32,8 +30,7 @@ static enum henge_status read_bytes(const char *path, struct config_file *file,
     const int read_error = errno;
     close(fd);
     if (got < 0) {
-        report_add(report, "cannot read \"%s\": %s", quote(path).text,
-                   strerror_r(read_error, error, sizeof(error)));
+        report_add(report, "cannot read \"%s\": %s", quote(path).text, strerror(read_error));
         return HENGE_SYSTEM;
     }
     return HENGE_OK;

@@ -16,8 +16,8 @@
  *     text:    whole messages, or one part of a message that is larger than a record
  *
  * The key id is 0, except in the first record after its sender has begun to use another key of the
- * cluster. That key then goes into the key of this direction (seal_session_mix). So a connection outlasts
- * a change of the keys, but not for somebody who has the old key only.
+ * cluster. That key then goes into the key of this direction (seal_session_mix). So a connection
+ * outlasts a change of the keys, but not for somebody who has the old key only.
  *
  * Everything belongs to the thread that has created the messenger. */
 #ifndef CORE_MESSENGER_MESSENGER_INTERNAL_H

@@ -1,4 +1,5 @@
-/* core/messenger/polling.c - the turns of a messenger: what the transport reports, and what is due. */
+/* core/messenger/polling.c - the turns of a messenger: what the transport reports, and what is
+ * due. */
 #include "core/base/assert.h"
 #include "core/base/clock.h"
 #include "core/messenger/messenger_internal.h"

@@ -135,7 +135,8 @@ static bool give(struct inbox *inbox, const struct inbox_connection *connection)
     return false;
 }
 
-/* Of the inboxes of a service, the one that has waited longest for a connection. NULL: it has none. */
+/* Of the inboxes of a service, the one that has waited longest for a connection. NULL: it has
+ * none. */
 static struct inbox *next_of(struct inboxes *inboxes, uint32_t service) {
     struct inbox *next = NULL;
     for (uint32_t index = 0; index < INBOXES_MAX; index++) {

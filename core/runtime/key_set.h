@@ -33,8 +33,8 @@ void key_set_write(const struct key_set *set, uint8_t bytes_out[KEY_SET_BYTES]);
 bool key_set_read(struct key_set *set, const uint8_t bytes[KEY_SET_BYTES]);
 
 enum key_change { KEY_INSTALL = 0, KEY_USE, KEY_REMOVE };
-/* Raises the version, unless the set is as wanted already. Errors: henge/keys.h. Only KEY_INSTALL needs
- * more of the key than its fingerprint. */
+/* Raises the version, unless the set is as wanted already. Errors: henge/keys.h. Only KEY_INSTALL
+ * needs more of the key than its fingerprint. */
 enum henge_status key_set_change(struct key_set *set, enum key_change change,
                                  const struct seal_key *key);
 

@@ -74,8 +74,8 @@ static bool tell(struct key_spread *spread, const struct henge_address *address,
     return true;
 }
 
-/* Only to a member that has not left, and only at the address under which it is listed: whoever wants
- * new keys for an old one has to show up in the cluster. */
+/* Only to a member that has not left, and only at the address under which it is listed: whoever
+ * wants new keys for an old one has to show up in the cluster. */
 static void give(struct key_spread *spread, const struct keys_message *asking, uint8_t key_id) {
     const struct membership *membership = spread->loop->current->gossip->membership;
     const uint32_t slot = membership_find(membership, asking->head.source_name_hash);

@@ -7,8 +7,8 @@
  *     |<-- KEYS: I hold 2 ------------------|
  *
  * The node on which an operator changes the keys asks every live member, until each has confirmed.
- * Members that were away are told when they send a JOIN, a SYNC, or anything under another key than the
- * one in use. They can read it, since an answer has the key of its question (role_loop.h).
+ * Members that were away are told when they send a JOIN, a SYNC, or anything under another key than
+ * the one in use. They can read it, since an answer has the key of its question (role_loop.h).
  *
  * Nothing is sent before the first change. */
 #ifndef CORE_RUNTIME_KEY_SPREAD_H

@@ -17,7 +17,8 @@ uint64_t henge_key_fingerprint(const uint8_t key[32]) {
     return fingerprint;
 }
 
-/* After HENGE_OK the caller leaves by node_exit. In a forked child the lock of the keys may be held. */
+/* After HENGE_OK the caller leaves by node_exit. In a forked child the lock of the keys may be
+ * held. */
 static enum henge_status enter(struct henge_node *node) {
     if (!node_enter(node)) {
         return HENGE_STOPPED;

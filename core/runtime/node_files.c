@@ -85,7 +85,9 @@ static void set_aside(const struct node_files *files, const char *suffix,
     } else if (status == HENGE_STALE) {
         snprintf(cause, sizeof(cause), "another key or label is configured now");
     }
-    const bool is_aside = data_file_set_aside(&file);
+    /* The next start may be able to read the keys, and cannot do without them. */
+    const bool must_stay = status == HENGE_SYSTEM && strcmp(suffix, "keys") == 0;
+    const bool is_aside = !must_stay && data_file_set_aside(&file);
     log_write(files->log, HENGE_LOG_WARN, "%s: '%s' is not used: %s%s", files->config->name,
               data_file_path(&file, path), cause,
               is_aside ? "; it is kept with .unused behind its name" : "");

@@ -38,8 +38,8 @@ struct role_loop {
     struct buffer *open;          /* between begin and commit */
     struct role_loop_node *nodes; /* by id */
     struct henge_node *current;   /* whose message is being written */
-    /* The packet that is being handled, or NULL. What goes back to its sender has its key: the sender
-     * may have missed a change of the keys. All else has key_id. */
+    /* The packet that is being handled, or NULL. What goes back to its sender has its key: the
+     * sender may have missed a change of the keys. All else has key_id. */
     const struct buffer *received;
     uint8_t key_id;
     struct heap timers; /* by node id */

@@ -189,9 +189,10 @@ struct henge_config {
     /* ring.compact: yes | no (no). Rings without tables for lookups take a third of the memory, and
      * each lookup searches instead: 0.1 to 0.2 us. For programs that look up few keys. */
     uint32_t ring_compact;
-    /* realtime_priority: 0..99 (0). Above 0, henge's threads run before all normal ones (SCHED_RR), so
-     * probes are on time while the program keeps all CPUs busy. A flood of packets can then take a
-     * CPU from the program. Needs CAP_SYS_NICE or RLIMIT_RTPRIO; the log says if it is refused. */
+    /* realtime_priority: 0..99 (0). Above 0, henge's threads run before all normal ones (SCHED_RR),
+     * so probes are on time while the program keeps all CPUs busy. A flood of packets can then take
+     * a CPU from the program. Needs CAP_SYS_NICE or RLIMIT_RTPRIO; the log says if it is
+     * refused. */
     uint32_t realtime_priority;
     uint32_t reserved; /* 0 */
 };

@@ -7,14 +7,14 @@
  *     henge_keys_use       all send under it
  *     henge_keys_remove    nobody accepts the old one any more
  *
- * Each call first waits until all live members have the same keys as this node, then makes its change,
- * and returns when all have that too. So no packet is lost. A call can be repeated: one whose change is
- * made already only waits. A member that was away catches up as long as it has a key that is still
- * installed; otherwise it needs the present key as its key_file.
+ * Each call first waits until all live members have the same keys as this node, then makes its
+ * change, and returns when all have that too. So no packet is lost. A call can be repeated: one
+ * whose change is made already only waits. A member that was away catches up as long as it has a
+ * key that is still installed; otherwise it needs the present key as its key_file.
  *
  * A node with a data_dir keeps the keys there, and confirms them only when they are written. So its
- * program calls henge_node_maintain after the event HENGE_KEYS_CHANGED. A node without one starts with
- * its configured key again. All nodes of a runtime have the same keys.
+ * program calls henge_node_maintain after the event HENGE_KEYS_CHANGED. A node without one starts
+ * with its configured key again. All nodes of a runtime have the same keys.
  *
  * SECURITY.md says whom a change locks out. */
 #ifndef HENGE_KEYS_H
@@ -43,23 +43,24 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_keys_get(struct henge_node
 
 /* Adds a key. If this or one of the next two calls fails, reason_out says why; it may be NULL.
  *
- * HENGE_TIMEOUT: members have not confirmed, and the reason names one; henge_keys_get tells whether the
- * change has begun. Members without key rotation never confirm, so nothing changes beside them.
+ * HENGE_TIMEOUT: members have not confirmed, and the reason names one; henge_keys_get tells whether
+ * the change has begun. Members without key rotation never confirm, so nothing changes beside them.
  * HENGE_REFUSED: this node is not in contact with its cluster. HENGE_SYSTEM: it cannot write its
- * data_dir. HENGE_UNSUPPORTED: it is `insecure`. HENGE_FULL: there are HENGE_KEYS_MAX. HENGE_INVALID:
- * packets could not tell the key from an installed one, as happens to 1 of 255; take another.
- * [may block, timeout_ms] */
+ * data_dir. HENGE_UNSUPPORTED: it is `insecure`. HENGE_FULL: there are HENGE_KEYS_MAX.
+ * HENGE_INVALID: packets could not tell the key from an installed one, as happens to 1 of 255; take
+ * another. [may block, timeout_ms] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_keys_install(struct henge_node *node, const uint8_t key[32], unsigned timeout_ms,
                    char *reason_out, size_t reason_bytes);
 
-/* Makes all members send under this key. HENGE_NOT_FOUND: it is not installed. [may block, timeout_ms] */
+/* Makes all members send under this key. HENGE_NOT_FOUND: it is not installed.
+ * [may block, timeout_ms] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_keys_use(struct henge_node *node, uint64_t fingerprint, unsigned timeout_ms, char *reason_out,
                size_t reason_bytes);
 
-/* Removes a key, a second after the last change at the earliest. A messenger that has not read by then
- * what was sent to it under this key loses that connection. HENGE_INVALID: the key is in use.
+/* Removes a key, a second after the last change at the earliest. A messenger that has not read by
+ * then what was sent to it under this key loses that connection. HENGE_INVALID: the key is in use.
  * [may block, timeout_ms] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_keys_remove(struct henge_node *node, uint64_t fingerprint, unsigned timeout_ms,

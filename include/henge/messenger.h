@@ -145,8 +145,8 @@ struct henge_message {
  * HENGE_INVALID: the payload exceeds message_bytes_max, or the owner HENGE_ROUTE_OWNERS_MAX.
  *
  * The message leaves with the next henge_messenger_poll or henge_messenger_wait, or earlier if more
- * than 60 KiB collect for one member, or 32 requests for one that has nothing to answer. So many small messages share one system call and one
- * encrypted record. [non-blocking] */
+ * than 60 KiB collect for one member, or 32 requests for one that has nothing to answer. So many
+ * small messages share one system call and one encrypted record. [non-blocking] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_send(struct henge_messenger *messenger,
                                                            const struct henge_message *message);
 

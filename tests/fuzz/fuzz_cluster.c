@@ -1,7 +1,7 @@
 /* Three whole nodes, and a member's powers on the network between them: the input says what their
- * operators do, and what becomes of each datagram. It is lost, doubled, sent elsewhere, or decrypted,
- * changed and encrypted again. Changing real traffic reaches what random bytes do not: the names,
- * generations and request numbers are right. */
+ * operators do, and what becomes of each datagram. It is lost, doubled, sent elsewhere, or
+ * decrypted, changed and encrypted again. Changing real traffic reaches what random bytes do not:
+ * the names, generations and request numbers are right. */
 #include "io/seal.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/hosts.h"

@@ -1,5 +1,5 @@
-/* The input as the members of an installed ring; and as changes to a saved ring, whose checksum is then
- * made right. A ring that is accepted can be used, and is saved as the same bytes. */
+/* The input as the members of an installed ring; and as changes to a saved ring, whose checksum is
+ * then made right. A ring that is accepted can be used, and is saved as the same bytes. */
 #include "core/base/hash.h"
 #include "ring/member_list.h"
 #include "tests/fuzz/fuzz.h"

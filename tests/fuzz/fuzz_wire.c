@@ -1,4 +1,5 @@
-/* The decoders of the gossip channel get the input. A record that is accepted is written as the same bytes. */
+/* The decoders of the gossip channel get the input. A record that is accepted is written as the
+ * same bytes. */
 #include "core/runtime/key_set.h"
 #include "membership/state/record.h"
 #include "membership/wire/ring_wire.h"

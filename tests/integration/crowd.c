@@ -1,5 +1,5 @@
-/* crowd N: a cluster of N members for tests of henged. Prints the flags with which a daemon joins it,
- * and runs until its input ends. */
+/* crowd N: a cluster of N members for tests of henged. Prints the flags with which a daemon joins
+ * it, and runs until its input ends. */
 #include "tests/support/crowd.h"
 #include <stdio.h>
 #include <stdlib.h>

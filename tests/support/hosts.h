@@ -1,6 +1,6 @@
-/* tests/support/hosts.h - whole runtimes in one thread and in simulated time, one for each node, on a
- * network whose datagrams a test can read, change, lose and forge. Unlike tools/sim it runs sealing,
- * files, messengers and the public calls. Calls of henge that wait let the time pass. */
+/* tests/support/hosts.h - whole runtimes in one thread and in simulated time, one for each node, on
+ * a network whose datagrams a test can read, change, lose and forge. Unlike tools/sim it runs
+ * sealing, files, messengers and the public calls. Calls of henge that wait let the time pass. */
 #ifndef TESTS_SUPPORT_HOSTS_H
 #define TESTS_SUPPORT_HOSTS_H
 
@@ -42,7 +42,8 @@ struct henge_stats host_stats(int host);
 void hosts_deliver(const struct host_datagram *datagram);
 uint64_t hosts_now_ms(void);
 void hosts_run(uint64_t ms);
-/* Until each host that runs and is not cut off holds as many ALIVE as there are. False: not in time. */
+/* Until each host that runs and is not cut off holds as many ALIVE as there are. False: not in
+ * time. */
 bool hosts_settle(void);
 
 #endif

@@ -1,5 +1,5 @@
-/* messages.c - the daemon's messenger: sends the text of `henge broadcast`, logs the broadcasts that
- * arrive, and takes the requests of other daemons. See daemon.h. */
+/* messages.c - the daemon's messenger: sends the text of `henge broadcast`, logs the broadcasts
+ * that arrive, and takes the requests of other daemons. See daemon.h. */
 #include "tools/common/clock.h"
 #include "tools/common/json_tools.h"
 #include "tools/common/utf8.h"

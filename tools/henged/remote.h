@@ -1,9 +1,11 @@
-/* remote.h - `henge --on NAME`: a request of the control socket goes to the daemon of another member.
+/* remote.h - `henge --on NAME`: a request of the control socket goes to the daemon of another
+ * member.
  *
  *     henge --- {"verb":"on", ...} ---> henged === the request in it ===> henged of NAME
  *
- * Daemons have a service of their own (henge/messenger.h), so a program that embeds henge never gets
- * such a request. The other daemon decides what it allows: its setting `remote`. Main thread only. */
+ * Daemons have a service of their own (henge/messenger.h), so a program that embeds henge never
+ * gets such a request. The other daemon decides what it allows: its setting `remote`. Main thread
+ * only. */
 #ifndef TOOLS_HENGED_REMOTE_H
 #define TOOLS_HENGED_REMOTE_H
 

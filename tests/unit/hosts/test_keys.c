@@ -111,7 +111,8 @@ Test(keys, change_every_five_seconds_at_30_percent_loss_with_joins_and_crashes) 
     hosts_end();
 }
 
-/* It misses two steps: from `first` on. Ten minutes are enough for both sides to forget each other. */
+/* It misses two steps: from `first` on. Ten minutes are enough for both sides to forget each
+ * other. */
 static void away(enum key_change first, uint64_t ms) {
     begin(5);
     for (enum key_change change = KEY_INSTALL; change <= first + 1; change++) {

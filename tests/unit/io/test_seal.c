@@ -130,7 +130,7 @@ static void check_strangers(const struct seal_keyring *mine, const struct seal_k
     size_t bytes = sealed(mine, &sender, packet, SMALL_BYTES);
     cr_assert(opens(mine, packet, bytes));
     cr_assert_not(opens(other, packet, bytes));
-    packet[1] = other->key_id;
+    packet[1] = other->keys[0].id;
     cr_assert_not(opens(other, packet, bytes), "under the other's key id");
 }
 
@@ -156,8 +156,8 @@ Test(seal, the_label_is_bound_beside_the_key) {
     /* The same derived key under another label: only the associated data tells them apart. */
     struct seal_keyring one = keyring_of(key_of(1), "one");
     struct seal_keyring two = keyring_of(key_of(1), "two");
-    cr_assert_arr_neq(one.key, two.key, sizeof(one.key));
-    memcpy(two.key, one.key, sizeof(one.key));
+    cr_assert_arr_neq(one.keys[0].secret, two.keys[0].secret, sizeof(one.keys[0].secret));
+    memcpy(two.keys[0].secret, one.keys[0].secret, sizeof(one.keys[0].secret));
     check_strangers(&one, &two);
 }
 
