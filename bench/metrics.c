@@ -15,7 +15,7 @@
 
 enum { ROUNDS = 41, SECTIONS = 500000, LOOKUPS = 8, SCRAPE_MS = 10, MEMBERS_MAX = 4096 };
 
-static struct crowd crowd = {.zones = 3};
+static struct henge_node *node;
 static _Atomic enum { RESTING, SCRAPING, ENDED } scraper_state;
 
 static void *scrape(void *unused) {
@@ -23,7 +23,7 @@ static void *scrape(void *unused) {
     size_t bytes;
     while (scraper_state != ENDED) {
         if (scraper_state == SCRAPING &&
-            henge_stats_prometheus(crowd.nodes[0], text, sizeof(text), &bytes) != HENGE_OK) {
+            henge_stats_prometheus(node, text, sizeof(text), &bytes) != HENGE_OK) {
             abort();
         }
         daemon_sleep_ms(SCRAPE_MS);
@@ -50,7 +50,7 @@ static bool lookups_measure(struct report_row *alone, struct report_row *beside)
     double samples[2][ROUNDS];
     struct henge_reader *reader;
     pthread_t scraper;
-    if (henge_reader_create(crowd.nodes[0], "bench", &reader) != HENGE_OK ||
+    if (henge_reader_create(node, "bench", &reader) != HENGE_OK ||
         pthread_create(&scraper, NULL, scrape, NULL) != 0) {
         return false;
     }
@@ -92,6 +92,7 @@ int main(int argc, char **argv) {
     static const char help[] =
         "usage: bench_metrics [--members N] [--json]\n\n"
         "Bytes and time of /metrics among N members (1000), and lookups beside it. Needs curl.\n";
+    struct crowd crowd = {.zones = 3};
     size_t members = 1000;
     bool is_json = false;
     char directory[128];
@@ -104,11 +105,15 @@ int main(int argc, char **argv) {
     struct report_row rows[] = {{.name = "/metrics", .n = members, .unit = "bytes"},
                                 {.name = "/metrics", .n = members, .unit = "ms"},
                                 {.name = "lookup", .n = members, .unit = "ns"},
-                                {.name = "lookup beside metrics", .n = members, .unit = "ns"}};
+                                {.name = "lookup beside metrics",
+                                 .n = members,
+                                 .unit = "ns",
+                                 .ratio = REPORT_TIMES_AS_LONG}};
     const char *const flags[] = {
         "--preset", "lan",   "--http",  "0",           "--join",
         crowd.seed, "--key", crowd_key, "--ring-salt", "00000000000000000000000000000000",
         NULL};
+    node = crowd.nodes[0];
     daemons_begin(directory);
     const bool is_done = daemon_start(&daemon, directory, "watched", flags) &&
                          daemon_wait_info(&daemon, "members_alive", crowd.count + 1) &&

@@ -17,6 +17,7 @@
 #include "core/base/assert.h"
 #include "core/base/clock.h"
 #include "core/base/sanitizer.h"
+#include <errno.h>
 #include <linux/membarrier.h>
 #include <stdalign.h>
 #include <stdatomic.h>
@@ -100,6 +101,7 @@ void epoch_domain_destroy(struct epoch_domain *domain) {
         ASSERT(!epoch_reader_is_inside(&domain->readers[i]));
     }
     while (domain->pending > 0) {
+        domain->is_asymmetric = false; /* no reader is left to be fenced */
         epoch_poll(domain);
     }
     memory_release(domain->memory, domain, domain_bytes(domain->readers_max), HENGE_MEMORY_CORE);
@@ -183,24 +185,25 @@ static uint64_t oldest_announced(const struct epoch_domain *domain) {
     return oldest;
 }
 
-/* The writer's full fence, which also replaces the readers' fences if the kernel has membarrier. */
-static void barrier(struct epoch_domain *domain) {
+/* The writer's full fence, which also replaces the readers' fences if the kernel has membarrier.
+ * False: the kernel has no memory for it now. */
+static bool barrier(struct epoch_domain *domain) {
     if (!domain->is_barrier_due) {
-        return;
+        return true;
+    }
+    SANITIZER_FENCE();
+    if (domain->is_asymmetric && !membarrier(MEMBARRIER_CMD_PRIVATE_EXPEDITED)) {
+        ASSERT(errno == ENOMEM && "a process that has registered is not refused");
+        return false;
     }
     domain->is_barrier_due = false;
-    SANITIZER_FENCE();
-    if (domain->is_asymmetric) {
-        bool is_done = membarrier(MEMBARRIER_CMD_PRIVATE_EXPEDITED);
-        ASSERT(is_done && "a process that has registered is not refused");
-    }
+    return true;
 }
 
 uint32_t epoch_poll(struct epoch_domain *domain) {
-    if (domain->pending == 0) {
-        return 0;
+    if (domain->pending == 0 || !barrier(domain)) {
+        return domain->pending;
     }
-    barrier(domain);
     uint64_t oldest = oldest_announced(domain);
     uint64_t last = atomic_load_explicit(&domain->epoch, memory_order_relaxed);
     while (domain->oldest != NULL && domain->oldest->epoch < oldest &&

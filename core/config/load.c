@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { ERROR_TEXT_BYTES = 128, VARIABLE_BYTES = 64 };
+enum { VARIABLE_BYTES = 64 };
 
 /* ---- a file as lines ---- */
 

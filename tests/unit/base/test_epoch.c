@@ -1,8 +1,12 @@
 /* tests/unit/base/test_epoch.c - which sections keep an object from being released. One thread
  * only; for several threads see tests/stress. */
 #include "core/base/epoch.h"
+#include "tests/support/refusal.h"
 #include <criterion/criterion.h>
+#include <errno.h>
 #include <signal.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 struct object {
     struct epoch_entry entry;
@@ -218,4 +222,19 @@ Test(epoch, destroying_a_reader_in_a_section_aborts, .signal = SIGABRT) {
     struct epoch_reader *reader = epoch_reader_create(domain);
     epoch_begin(reader);
     epoch_reader_destroy(reader);
+}
+
+Test(epoch, nothing_is_released_while_the_kernel_has_no_memory_for_the_barrier) {
+    struct memory memory;
+    struct epoch_domain *domain = domain_of(&memory, 4);
+    struct object object;
+    int released = 0;
+    if (syscall(SYS_membarrier, 0, 0, 0) <= 0 || !system_call_refuse(SYS_membarrier, ENOMEM)) {
+        epoch_domain_destroy(domain);
+        cr_skip_test("no membarrier, or no seccomp");
+    }
+    retire(domain, &object, &released);
+    cr_assert_eq(poll_often(domain), 1);
+    epoch_domain_destroy(domain);
+    cr_assert_eq(released, 1);
 }

@@ -1,16 +1,13 @@
 /* tests/unit/io/test_transport_choice.c - which transport one gets, what creating costs when memory
  * fails, bad settings; and what only io_uring has: the kernel's refusal, an overflowing queue. */
 #include "io/kernel_probe.h"
+#include "tests/support/refusal.h"
 #include "tests/unit/io/transport_cases.h"
 #include <errno.h>
-#include <linux/filter.h>
-#include <linux/seccomp.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <pthread.h>
-#include <stddef.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -19,16 +16,7 @@
 /* From here on io_uring_setup answers `error`, in this process (Criterion's child). */
 static void refuse_io_uring(uint32_t error) {
     needs_io_uring();
-    struct sock_filter program[] = {
-        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __NR_io_uring_setup, 0, 1),
-        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | error),
-        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
-    };
-    const struct sock_fprog filter = {.len = sizeof(program) / sizeof(program[0]),
-                                      .filter = program};
-    cr_assert(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0);
-    cr_assert(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0);
+    cr_assert(system_call_refuse(__NR_io_uring_setup, error));
 }
 
 static enum henge_status create_and_name(enum henge_transport kind, char name_out[16], char *reason,
