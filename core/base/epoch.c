@@ -100,8 +100,8 @@ void epoch_domain_destroy(struct epoch_domain *domain) {
     for (uint32_t i = 0; i < domain->readers_max; i++) {
         ASSERT(!epoch_reader_is_inside(&domain->readers[i]));
     }
+    domain->is_asymmetric = false; /* no reader is left to be fenced */
     while (domain->pending > 0) {
-        domain->is_asymmetric = false; /* no reader is left to be fenced */
         epoch_poll(domain);
     }
     memory_release(domain->memory, domain, domain_bytes(domain->readers_max), HENGE_MEMORY_CORE);
