@@ -92,6 +92,9 @@ static const struct setting settings[] = {
     SETTING("insecure", insecure, yes_no, "yes | no", ALWAYS(0),
             "Sends and accepts plaintext. A node without a key must say so; anyone who reaches "
             "its port can then change the cluster."),
+    SETTING("require_replay_protection", require_replay_protection, yes_no, "yes | no", ALWAYS(0),
+            "Refuses packets of members that run a version without replay protection. Set it "
+            "once every member is upgraded."),
 
     /* ---- how it runs ---- */
     SETTING("transport", transport, choice, "auto | io_uring | epoll | memory | tcp",

@@ -195,6 +195,10 @@ struct henge_config {
      * refused. */
     uint32_t realtime_priority;
     uint32_t reserved; /* 0 */
+    /* require_replay_protection: yes | no (no). The node refuses packets of members that run a
+     * version without replay protection. Set it once every member is upgraded. */
+    uint32_t require_replay_protection;
+    uint32_t reserved_2; /* 0 */
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

@@ -108,9 +108,10 @@ Test(config, a_time_may_have_a_unit) {
 Test(config, a_choice_accepts_its_words_only) {
     const char *words[][6] = {{"preset", "lan", "wan", "local"},
                               {"insecure", "yes", "no"},
+                              {"require_replay_protection", "yes", "no"},
                               {"profile", "henge", "lifeguard", "classic"},
                               {"transport", "auto", "io_uring", "epoll", "memory"}};
-    for (size_t i = 0; i < 4; i++) {
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
         for (size_t j = 1; j < 6 && words[i][j] != NULL; j++) {
             config_expect_good(words[i][0], words[i][j], words[i][j]);
         }
@@ -252,7 +253,7 @@ Test(config, every_setting_is_described_once_and_can_be_read_back) {
     }
     struct fixture untouched = config_fresh();
     cr_assert_eq(memcmp(&untouched.config, &fixture.config, sizeof(fixture.config)), 0);
-    size_t others = 21; /* settings that are no numbers */
+    size_t others = 22; /* settings that are no numbers */
     cr_assert_eq(count, sizeof(number_keys) / sizeof(number_keys[0]) + others);
     cr_assert_null(henge_config_describe(SIZE_MAX));
 }
