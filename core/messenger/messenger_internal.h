@@ -170,6 +170,7 @@ struct henge_messenger {
     uint32_t endpoint;
     struct seal_sender sender; /* nonces of greetings */
     uint64_t generation;       /* of the node */
+    uint64_t slice_checked_ns; /* core/runtime/priority.h */
     uint64_t view_number;      /* the connections were compared with this view */
 
     struct connection **connections; /* by slot of the stream */

@@ -3,6 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/clock.h"
 #include "core/messenger/messenger_internal.h"
+#include "core/runtime/priority.h"
 #include "core/runtime/registry.h"
 
 /* Callbacks of the transport. */
@@ -142,6 +143,7 @@ static void turn(struct henge_messenger *messenger, uint64_t now_ns, uint64_t un
     until_ns = time_earlier(until_ns, deadline(messenger));
     const bool may_sleep = !must_look(messenger) && until_ns > now_ns;
     if (!messenger->is_guest) {
+        (void)time_slice_check(&messenger->slice_checked_ns, now_ns);
         (void)transport_turn(messenger->transport, now_ns, may_sleep ? until_ns - now_ns : 0);
     } else if (may_sleep) {
         program_pause(until_ns - now_ns);

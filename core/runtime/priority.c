@@ -36,6 +36,17 @@ uint64_t time_slice_get(void) {
     return attributes_get(&attributes) ? attributes.runtime_ns : 0;
 }
 
+/* To tell a thread its CPU time, the kernel brings the accounts of its CPU up to date, as a tick
+ * does. sched_yield would also give the rest of this thread's slice to other busy threads. */
+bool time_slice_check(uint64_t *last_ns, uint64_t now_ns) {
+    if (now_ns - *last_ns < TIME_SLICE_NS / 4) {
+        return false;
+    }
+    *last_ns = now_ns;
+    (void)clock_thread_cpu_ns();
+    return true;
+}
+
 bool priority_set_realtime(uint32_t priority) {
     const struct attributes attributes = {
         .size_bytes = sizeof(attributes), .policy = SCHED_RR, .priority = priority};

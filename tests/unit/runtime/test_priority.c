@@ -39,6 +39,15 @@ Test(priority, threads_of_a_runtime_have_short_ones, .timeout = 120) {
     henge_close(node, 0);
 }
 
+Test(priority, a_busy_thread_lets_the_kernel_look_four_times_in_a_slice) {
+    uint64_t last_ns = 0;
+    unsigned calls = 0;
+    for (uint64_t now_ns = NS_PER_S; now_ns < NS_PER_S + 10 * TIME_SLICE_NS; now_ns += NS_PER_US) {
+        calls += time_slice_check(&last_ns, now_ns);
+    }
+    cr_expect_eq(calls, 40);
+}
+
 static _Atomic unsigned refusals;
 
 static void count_realtime(void *context, const char *name) {
