@@ -11,6 +11,7 @@ henge_room(membership
         protocol/name_conflict.c protocol/partition_healing.c protocol/pull.c
         protocol/refutation.c protocol/ring_spread.c protocol/seeds.c protocol/snapshot.c
         protocol/stale_peer_check.c protocol/stream_payload.c protocol/suspicion_check.c
+        protocol/load_shedding.c protocol/slow_reports.c state/record_marks.c
         detector/detector.c detector/notify.c detector/own_liveness.c
         detector/peer_interning.c detector/peers.c detector/probe.c detector/reachability.c
         detector/receive.c detector/relay.c detector/schedule.c detector/send.c

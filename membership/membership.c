@@ -45,6 +45,7 @@ void membership_destroy(struct membership *membership) {
         return;
     }
     struct node_state *state = &membership->state;
+    slow_reports_deinit(&membership->slow_reports, state);
     stale_peer_check_deinit(&membership->stale_peer_check);
     partition_healing_deinit(&membership->partition_healing);
     seeds_deinit(&membership->join.seeds);
@@ -235,8 +236,7 @@ uint64_t membership_deadline(const struct membership *membership) {
         membership->state.forget_ns,
         tombstones_deadline(&membership->state.tombstones),
         stream_payloads_deadline(&membership->anti_entropy.pulls.payloads),
-        flap_damping_deadline(&membership->flap_damping, &membership->state),
-        refutation_deadline(&membership->refutation, &membership->state),
+        own_record_deadline(membership),
         join_deadline(&membership->join),
         leave_deadline(&membership->leave),
         membership->eviction_notice.tell_ns,

@@ -15,6 +15,7 @@
 
 #include "core/base/memory.h"
 #include "henge/config.h"
+#include "henge/health.h"
 #include "henge/members.h"
 #include "membership/detector/detector_types.h"
 #include "membership/state/installed_ring.h"
@@ -125,6 +126,16 @@ bool membership_broadcast(struct membership *membership, const void *payload, si
  * fit into one datagram. */
 enum henge_status membership_set_payload(struct membership *membership,
                                          const struct record_fields *fields, uint64_t now_ns);
+
+/* The fields to change for membership_set_payload: those of this node's record, with the weight and
+ * the vnodes that its owner has set, which illness may have lowered there. */
+void membership_own_fields(const struct membership *membership, struct record_fields *fields_out);
+/* What the program says of its health: protocol/load_shedding.h. */
+enum henge_status membership_set_health(struct membership *membership, enum henge_health health,
+                                        uint64_t now_ns);
+/* The last generation of this node whose eviction it has undone (rejoins_after_eviction); 0: none.
+ * `evictor_out`: the name hash of the member that the eviction names; 0: none. */
+uint64_t membership_eviction_undone(const struct membership *membership, uint64_t *evictor_out);
 
 /* Sets the ring state that the operator wants. It holds until the next such call. */
 enum henge_status membership_set_ring_state(struct membership *membership,

@@ -18,11 +18,13 @@
 #include "membership/protocol/gossip.h"
 #include "membership/protocol/join.h"
 #include "membership/protocol/leave.h"
+#include "membership/protocol/load_shedding.h"
 #include "membership/protocol/message_io.h"
 #include "membership/protocol/name_conflict.h"
 #include "membership/protocol/partition_healing.h"
 #include "membership/protocol/refutation.h"
 #include "membership/protocol/ring_spread.h"
+#include "membership/protocol/slow_reports.h"
 #include "membership/protocol/snapshot.h"
 #include "membership/protocol/stale_peer_check.h"
 #include "membership/protocol/suspicion_check.h"
@@ -42,6 +44,7 @@ struct membership {
     struct pause pause;
     /* The own generation is a reading of this node's clock, not one above another generation. */
     bool is_generation_of_clock;
+    bool is_health_dirty; /* the own record does not show load_shedding and slow_reports yet */
 
     struct anti_entropy anti_entropy;
     struct broadcasts broadcasts;
@@ -50,10 +53,12 @@ struct membership {
     struct gossip gossip;
     struct join join;
     struct leave leave;
+    struct load_shedding load_shedding;
     struct name_conflict name_conflict;
     struct partition_healing partition_healing;
     struct refutation refutation;
     struct ring_spread ring_spread;
+    struct slow_reports slow_reports;
     struct stale_peer_check stale_peer_check;
     struct suspicion_check suspicion_check;
 };
@@ -106,5 +111,6 @@ enum henge_status own_record_renew(struct membership *membership);
 void own_record_keep_choices(struct membership *membership, const uint8_t *choices,
                              uint8_t choices_bytes);
 void own_record_step(struct membership *membership);
+uint64_t own_record_deadline(const struct membership *membership);
 
 #endif

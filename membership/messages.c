@@ -310,6 +310,9 @@ static void dispatch(struct membership *membership, struct incoming_message *inc
     case MESSAGE_RING:
         ring_spread_receive(&membership->ring_spread, state, incoming);
         return;
+    case MESSAGE_SLOW:
+        slow_reports_receive(&membership->slow_reports, state, incoming);
+        return;
     default:
         state->counters.unknown_type++;
     }

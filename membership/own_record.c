@@ -1,7 +1,8 @@
 /* membership/own_record.c - what this node says about itself: its generation, version and payload.
  *
  * Every change is gossiped before all other news. flap_damping.h decides the ring state: a node
- * that it keeps out of the ring says JOINING, even if its operator wants ACTIVE. */
+ * that it keeps out of the ring says JOINING, even if its operator wants ACTIVE. In the same way
+ * load_shedding.h may lower the weight or the vnodes that the owner has set. */
 #include "core/base/assert.h"
 #include "core/base/mutant.h"
 #include "membership/membership.h"
@@ -12,9 +13,21 @@ static const struct member *own_member(const struct membership *membership) {
     return &membership->state.table.members[0];
 }
 
+/* Without the feature the payload version has no marks: record_marks.h. */
+static bool has_marks(const struct membership *membership) {
+    return (record_features(own_member(membership)->record) & HENGE_FEATURE_HEALTH) != 0;
+}
+
+void membership_own_fields(const struct membership *membership, struct record_fields *fields_out) {
+    record_fields_of(own_member(membership)->record, fields_out);
+    fields_out->weight = membership->load_shedding.weight;
+    fields_out->vnodes = membership->load_shedding.vnodes;
+}
+
 bool own_record_create(struct membership *membership, const struct record_fields *settings) {
     struct node_state *state = &membership->state;
     struct record_fields fields = *settings;
+    load_shedding_init(&membership->load_shedding, settings);
     membership->is_generation_of_clock = fields.generation <= state->settings.wall_ms;
     if (fields.generation < state->settings.wall_ms) {
         fields.generation = state->settings.wall_ms;
@@ -48,8 +61,8 @@ bool own_record_create(struct membership *membership, const struct record_fields
     return true;
 }
 
-/* Makes a new record of this node. `changed` NULL: with the present content. Returns NULL without
- * memory. */
+/* Makes a new record of this node. `changed` NULL: with the present content. Its payload version is
+ * at least the given one. Returns NULL without memory. */
 static struct record *record_with(const struct membership *membership,
                                   const struct record_fields *changed, uint64_t generation,
                                   uint32_t payload_version) {
@@ -58,7 +71,7 @@ static struct record *record_with(const struct membership *membership,
     if (changed != NULL) {
         fields = *changed;
     } else {
-        record_fields_of(old, &fields);
+        membership_own_fields(membership, &fields);
     }
     if (fields.address.family == 0) {
         fields.address = old->address;
@@ -66,7 +79,10 @@ static struct record *record_with(const struct membership *membership,
     memcpy(fields.boot_id, old->boot_id, RECORD_BOOT_BYTES);
     leave_proof_commitment(&membership->state, generation, fields.leave_commitment);
     fields.generation = generation;
-    fields.payload_version = payload_version;
+    const uint32_t marks = load_shedding_apply(&membership->load_shedding, &fields) |
+                           (membership->slow_reports.is_found_slow ? MARK_FOUND_SLOW : 0U);
+    fields.payload_version =
+        has_marks(membership) ? payload_version_marked(payload_version, marks) : payload_version;
     fields.ring_state = flap_damping_ring_state(&membership->flap_damping);
     return record_store_get(membership->state.store, &fields);
 }
@@ -154,17 +170,20 @@ static enum henge_status put_payload(struct membership *membership,
     if (refutation->reported_payload_version > version) {
         version = refutation->reported_payload_version;
     }
-    if (version >= VERSION_MAX) {
+    if (version >= VERSION_MAX - (has_marks(membership) ? MARKS_ALL : 0U)) {
         if (!own_record_raise_generation(membership, member_generation(own))) {
             return HENGE_NO_MEMORY;
         }
-        version = 0;
+        version = own->record->payload_version;
     }
     struct record *record = record_with(membership, &checked, member_generation(own), version + 1);
     if (record == NULL) {
         return HENGE_NO_MEMORY;
     }
     refutation->reported_payload_version = 0;
+    membership->load_shedding.weight = checked.weight;
+    membership->load_shedding.vnodes = checked.vnodes;
+    membership->is_health_dirty = false;
     struct liveness liveness = {member_generation(own), own->version, own->status};
     merge_self(&membership->state, &liveness, record);
     gossip_own_news(&membership->gossip, &membership->state);
@@ -198,7 +217,7 @@ enum henge_status own_record_set(struct membership *membership,
 
 enum henge_status own_record_renew(struct membership *membership) {
     struct record_fields fields;
-    record_fields_of(own_member(membership)->record, &fields);
+    membership_own_fields(membership, &fields);
     return set_payload(membership, &fields);
 }
 
@@ -208,11 +227,35 @@ void own_record_keep_choices(struct membership *membership, const uint8_t *choic
         return;
     }
     struct record_fields fields;
-    record_fields_of(own_member(membership)->record, &fields);
+    membership_own_fields(membership, &fields);
     fields.choices = choices;
     fields.choices_bytes = choices_bytes;
     fields.ring_state = HENGE_RING_ACTIVE;
     (void)own_record_set(membership, &fields); /* if this fails, the node chooses new tokens */
+}
+
+enum henge_status membership_set_health(struct membership *membership, enum henge_health health,
+                                        uint64_t now_ns) {
+    const struct load_shedding before = membership->load_shedding;
+    if (health == before.health) {
+        return HENGE_OK;
+    }
+    membership->state.now_ns = now_ns;
+    load_shedding_set_health(&membership->load_shedding, &membership->state, health);
+    const enum henge_status status = own_record_renew(membership);
+    if (status != HENGE_OK) {
+        membership->load_shedding = before;
+    }
+    return status;
+}
+
+uint64_t membership_eviction_undone(const struct membership *membership, uint64_t *evictor_out) {
+    *evictor_out = membership->refutation.evictor;
+    return membership->refutation.evicted_generation;
+}
+
+static bool is_health_due(const struct membership *membership) {
+    return membership->is_health_dirty && node_state_can_speak(&membership->state);
 }
 
 void own_record_step(struct membership *membership) {
@@ -226,8 +269,21 @@ void own_record_step(struct membership *membership) {
     if (reported_generation != 0) {
         (void)own_record_raise_generation(membership, reported_generation);
     }
-    if (refutation_needs_payload(refutation, state)) {
+    membership->is_health_dirty |= load_shedding_step(&membership->load_shedding, state);
+    membership->is_health_dirty |= slow_reports_step(&membership->slow_reports, state);
+    if (is_health_due(membership) || refutation_needs_payload(refutation, state)) {
         (void)own_record_renew(membership);
     }
     refutation_step(refutation, state);
+}
+
+uint64_t own_record_deadline(const struct membership *membership) {
+    const struct node_state *state = &membership->state;
+    const uint64_t health_ns = is_health_due(membership)
+                                   ? state->now_ns + RETRY_NS
+                                   : time_earlier(membership->load_shedding.look_ns,
+                                                  slow_reports_deadline(&membership->slow_reports));
+    return time_earlier(health_ns,
+                        time_earlier(flap_damping_deadline(&membership->flap_damping, state),
+                                     refutation_deadline(&membership->refutation, state)));
 }

@@ -106,6 +106,8 @@ bool membership_report(struct membership *membership, const struct detector_repo
                                        is_member ? member->record->name_hash : 0);
         }
         return true;
+    case REPORT_PEER_SLOW:
+        return is_member && slow_reports_note(&membership->slow_reports, state, slot);
     case REPORT_PROBES:
         state->isolation.failed = report->number;
         return true;

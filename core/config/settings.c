@@ -95,6 +95,10 @@ static const struct setting settings[] = {
     SETTING("require_replay_protection", require_replay_protection, yes_no, "yes | no", ALWAYS(0),
             "Refuses packets of members that run a version without replay protection. Set it "
             "once every member is upgraded."),
+    SETTING(
+        "rejoin_after_eviction", rejoin_after_eviction, yes_no, "yes | no", CHANGES(ALWAYS(0)),
+        "A running node that is evicted comes back by itself, and logs who ordered it. No member "
+        "can then keep a healthy one out; to remove one, stop it or make it leave."),
 
     /* ---- how it runs ---- */
     SETTING("transport", transport, choice, "auto | io_uring | epoll | memory | tcp",
@@ -210,6 +214,21 @@ static const struct setting settings[] = {
          CHANGES(PRESET(2000, 2000, 2000)),
          "The longest that a change waits for its ring while others keep coming. Raise it if "
          "each new ring moves data."),
+
+    /* ---- gray failures ---- */
+    NUMBER(
+        "health.slow_percent", health_slow_percent, 0, 100, CHANGES(ALWAYS(50)),
+        "The part of its keys that this node keeps while it says that it is slow. 0 takes it out "
+        "of the ring, 100 moves no keys."),
+    NUMBER("health.failing_percent", health_failing_percent, 0, 100, CHANGES(ALWAYS(0)),
+           "The part of its keys that this node keeps while it says that it is failing. 0 takes it "
+           "out of the ring, 100 moves no keys."),
+    NUMBER("health.members_percent", health_members_percent, 0, 50, CHANGES(ALWAYS(25)),
+           "The part of the members that may give up keys at a time because they are ill; one "
+           "always may. Raise it if the healthy ones can bear more load."),
+    TIME("health.slow_ms", health_slow_ms, 1, 0, 60000, PRESET(100, 1000, 100),
+         "A member that answers probes later is slow for this node; one that is slow for many is "
+         "reported. Keep it above the longest normal round trip; 0 turns it off."),
 };
 
 enum { SETTINGS_COUNT = sizeof(settings) / sizeof(settings[0]) };

@@ -14,8 +14,23 @@ static void on_contact(void *context, uint32_t slot, uint64_t now_ns, uint32_t r
     live_status_contact(node->live_status, slot, now_ns, rtt_us);
 }
 
-static void on_round_trip(void *context, uint64_t round_trip_ns) {
-    const struct detector_node *node = context;
+/* A slow answer is reported only if the two before it were in time, or came from the same member.
+ * Otherwise the cause is likely this node or the whole network, and reports would add to the
+ * load. */
+static void judge_round_trip(struct detector_node *node, uint32_t slot, uint64_t round_trip_ns) {
+    const bool is_slow = node->slow_ns > 0 && round_trip_ns > node->slow_ns;
+    uint32_t *before = node->slow_slots;
+    if (is_slow && (before[0] == 0 || before[0] == slot) && (before[1] == 0 || before[1] == slot)) {
+        const struct detector_report report = {.kind = REPORT_PEER_SLOW, .slot = slot};
+        (void)on_report(node, &report);
+    }
+    before[1] = before[0];
+    before[0] = is_slow ? slot : 0;
+}
+
+static void on_round_trip(void *context, uint32_t slot, uint64_t round_trip_ns) {
+    struct detector_node *node = context;
+    judge_round_trip(node, slot, round_trip_ns);
     if (node->hooks.on_round_trip != NULL) {
         node->hooks.on_round_trip(node->hooks.context, round_trip_ns);
     }
@@ -31,6 +46,7 @@ struct detector_node *detector_node_create(const struct detector_settings *setti
         return NULL;
     }
     node->id = id;
+    node->slow_ns = settings->slow_ns;
     node->hooks = *hooks;
     node->memory = memory;
     node->live_status = live_status;

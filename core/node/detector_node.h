@@ -21,6 +21,8 @@ struct detector_node {
     struct memory *memory;
     struct live_status *live_status;
     struct detector *detector;
+    uint64_t slow_ns;
+    uint32_t slow_slots[2]; /* of the last two answers; 0: it came in time */
     counter counters[COUNTERS_OF(struct detector_counters)]; /* detector_node_counters */
 };
 

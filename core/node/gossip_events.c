@@ -4,6 +4,7 @@
  * Per member: (joined (updated | suspected | recovered)* (left | failed | evicted))*. */
 #include "core/node/gossip_node.h"
 #include "core/base/mutant.h"
+#include "membership/state/record_marks.h"
 #include <string.h>
 
 _Static_assert(sizeof(struct henge_event) == 168,
@@ -18,7 +19,14 @@ const char *henge_event_cause_text(enum henge_event_cause cause) {
                                         [HENGE_CAUSE_RESTARTED] = "restarted",
                                         [HENGE_CAUSE_RETURNED] = "was declared dead, but is alive",
                                         [HENGE_CAUSE_LEFT] = "left",
-                                        [HENGE_CAUSE_EVICTED] = "evicted by an operator"};
+                                        [HENGE_CAUSE_EVICTED] = "evicted by an operator",
+                                        [HENGE_CAUSE_HEALTHY] = "says that it is healthy",
+                                        [HENGE_CAUSE_SLOW] = "says that it is slow",
+                                        [HENGE_CAUSE_FAILING] = "says that it is failing",
+                                        [HENGE_CAUSE_REDUCED] = "gives up keys because it is ill",
+                                        [HENGE_CAUSE_RESTORED] = "takes its keys back",
+                                        [HENGE_CAUSE_FOUND_SLOW] = "is slow for many members",
+                                        [HENGE_CAUSE_FOUND_FAST] = "answers in time again"};
     return (unsigned)cause < sizeof(texts) / sizeof(texts[0]) ? texts[cause] : "";
 }
 
@@ -91,11 +99,33 @@ static void event_end(struct gossip_node *node, const struct member_change *chan
     }
 }
 
-/* A generation can rise without a restart; a process has one boot id. */
-static bool is_restart(const struct gossip_node *node, const struct member_change *change) {
+/* Where one update has several changes, the first of these is named. */
+static enum henge_event_cause update_cause(const struct gossip_node *node,
+                                           const struct member_change *change) {
     const struct record *record = membership_member(node->membership, change->slot)->record;
-    return change->generation_changed && change->before_record != NULL &&
-           memcmp(change->before_record->boot_id, record->boot_id, RECORD_BOOT_BYTES) != 0;
+    const struct record *before = change->before_record;
+    if (before == NULL) {
+        return HENGE_CAUSE_UNKNOWN;
+    }
+    /* A generation can rise without a restart; a process has one boot id. */
+    if (change->generation_changed &&
+        memcmp(before->boot_id, record->boot_id, RECORD_BOOT_BYTES) != 0) {
+        return HENGE_CAUSE_RESTARTED;
+    }
+    const uint32_t marks = record_health_marks(record);
+    const uint32_t changed = marks ^ record_health_marks(before);
+    if ((changed & MARK_HEALTH) != 0) {
+        return (enum henge_event_cause)(HENGE_CAUSE_HEALTHY + (int)marks_health(marks));
+    }
+    const bool is_reduced = (marks & MARK_REDUCED) != 0;
+    if ((changed & MARK_REDUCED) != 0 ||
+        (is_reduced && record->weight == 0 && before->weight > 0)) {
+        return is_reduced ? HENGE_CAUSE_REDUCED : HENGE_CAUSE_RESTORED;
+    }
+    if ((changed & MARK_FOUND_SLOW) != 0) {
+        return (marks & MARK_FOUND_SLOW) != 0 ? HENGE_CAUSE_FOUND_SLOW : HENGE_CAUSE_FOUND_FAST;
+    }
+    return HENGE_CAUSE_UNKNOWN;
 }
 
 void gossip_node_event_change(struct gossip_node *node, const struct member_change *change) {
@@ -113,8 +143,7 @@ void gossip_node_event_change(struct gossip_node *node, const struct member_chan
         event_because(node, HENGE_MEMBER_JOINED, change,
                       is_back ? HENGE_CAUSE_RETURNED : HENGE_CAUSE_UNKNOWN);
     } else if (change->payload_changed || change->generation_changed) {
-        event_because(node, HENGE_MEMBER_UPDATED, change,
-                      is_restart(node, change) ? HENGE_CAUSE_RESTARTED : HENGE_CAUSE_UNKNOWN);
+        event_because(node, HENGE_MEMBER_UPDATED, change, update_cause(node, change));
     }
     uint8_t before = was_in ? change->before_status : HENGE_ALIVE;
     if (before == HENGE_ALIVE && change->status == HENGE_SUSPECT) {

@@ -62,7 +62,7 @@ static enum henge_status set_payload(struct gossip_node *node, const struct reco
 static enum henge_status make_active(struct gossip_node *node, const uint8_t *choices,
                                      uint8_t choices_bytes, uint64_t now_ns) {
     struct record_fields fields;
-    record_fields_of(membership_member(node->membership, 0)->record, &fields);
+    membership_own_fields(node->membership, &fields);
     fields.ring_state = HENGE_RING_ACTIVE;
     return set_payload(node, &fields, choices, choices_bytes, now_ns);
 }
@@ -131,7 +131,7 @@ enum henge_status gossip_node_set_weight(struct gossip_node *node, uint16_t weig
     const uint32_t chosen = 2U * own->choices_bytes;
     const uint32_t kept = before > chosen ? before : chosen;
     struct record_fields fields;
-    record_fields_of(own, &fields);
+    membership_own_fields(node->membership, &fields);
     fields.weight = weight;
     self.weight = weight;
     uint8_t choices[RING_CHOICES_BYTES];

@@ -28,6 +28,7 @@ enum control_kind {
     CONTROL_SET_PAIR,
     CONTROL_SET_WEIGHT,
     CONTROL_SET_RING_STATE,
+    CONTROL_SET_HEALTH,
     CONTROL_AWAIT_DATA,
     CONTROL_MAINTAIN,
     CONTROL_JOIN_REPORT,
@@ -62,7 +63,7 @@ struct control {
     uint64_t ring_version;
     const uint8_t *ring_bytes;
     size_t ring_size;
-    uint32_t number; /* the weight, enum henge_ring_state, or 1: await the data */
+    uint32_t number; /* the weight, enum henge_ring_state or henge_health, or 1: await the data */
     struct henge_events *events;
     struct broadcast_taker *taker;
     const struct henge_config *config; /* RECONFIGURE */

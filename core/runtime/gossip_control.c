@@ -235,7 +235,7 @@ void gossip_role_outcomes(struct henge_node *node, uint64_t now_ns) {
 static enum henge_status set_pair(const struct control *control, uint64_t now_ns) {
     struct henge_node *node = control->node;
     struct record_fields fields;
-    record_fields_of(membership_member(node->gossip->membership, 0)->record, &fields);
+    membership_own_fields(node->gossip->membership, &fields);
     enum henge_status status = own_record_set_pair(&fields, control->key, control->value);
     if (status != HENGE_OK) {
         return status;
@@ -363,6 +363,9 @@ static enum henge_status change(struct gossip_role *role, struct control *contro
     case CONTROL_SET_RING_STATE:
         status =
             membership_set_ring_state(membership, (enum henge_ring_state)control->number, now_ns);
+        break;
+    case CONTROL_SET_HEALTH:
+        status = membership_set_health(membership, (enum henge_health)control->number, now_ns);
         break;
     case CONTROL_AWAIT_DATA:
         membership_await_data(membership, control->number != 0);

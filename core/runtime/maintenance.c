@@ -65,9 +65,11 @@ static struct installed_ring *installed_copy(const struct gossip_node *gossip,
 
 void maintenance_collect(struct gossip_node *gossip, struct node_facts *facts) {
     const struct member *self = membership_member(gossip->membership, 0);
+    struct record_fields own;
+    membership_own_fields(gossip->membership, &own);
     facts->generation = member_generation(self);
     facts->is_accepted = counter_get(&gossip->counters.is_joined) != 0;
-    facts->weight = self->record->weight;
+    facts->weight = own.weight;
     facts->is_draining = self->record->ring_state == HENGE_RING_DRAINING;
     facts->tokens = tokens_of(gossip);
     facts->peers_count =

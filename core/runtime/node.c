@@ -21,6 +21,8 @@
 #include "core/runtime/seed_source.h"
 #include "core/runtime/seed_names.h"
 #include "core/runtime/subscriptions.h"
+#include "core/runtime/versions.h"
+#include "membership/state/record_marks.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -121,6 +123,7 @@ static enum henge_status self_describe(const struct henge_node *node,
     self_out->generation = node->first_generation;
     self_out->address = node->address;
     memcpy(self_out->boot_id, node->boot_id, sizeof(self_out->boot_id));
+    boot_id_mark(self_out->boot_id, &own_version);
     if (ring->has_weight) {
         self_out->weight = (uint16_t)ring->weight;
     }

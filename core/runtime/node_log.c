@@ -72,6 +72,28 @@ static void tell_evicted(const struct node_log *log, const struct gossip_node *n
               log->config->name, by != NULL ? " on " : "", by != NULL ? by : "");
 }
 
+static void tell_eviction_undone(struct node_log *log, const struct gossip_node *node,
+                                 uint64_t now_ns) {
+    uint64_t evictor;
+    uint32_t withheld;
+    const uint64_t generation = membership_eviction_undone(node->membership, &evictor);
+    if (generation == log->evicted_generation) {
+        return;
+    }
+    log->evicted_generation = generation;
+    const uint32_t slot = membership_find(node->membership, evictor);
+    const char *by = slot != UINT32_MAX ? membership_member(node->membership, slot)->record->name
+                                        : "an unknown member";
+    if (log_pace_is_due(&log->evicted, by, now_ns, &withheld)) {
+        log_write(
+            log->log, HENGE_LOG_WARN,
+            "%s: evicted on %s, and comes back as a new generation (rejoin_after_eviction): to "
+            "remove this node, stop it or make it leave; if no operator ordered this, change "
+            "the cluster's key",
+            log->config->name, by);
+    }
+}
+
 static void tell_name_taken(const struct node_log *log, const struct gossip_node *node) {
     char address[HENGE_ADDRESS_TEXT_BYTES];
     log_write(log->log, HENGE_LOG_ERROR,
@@ -122,6 +144,7 @@ void node_log_step(struct node_log *log, const struct gossip_node *node, uint64_
     tell_ring_refused(log, node);
     tell_ring_conflict(log, node, now_ns);
     tell_silent(log, node);
+    tell_eviction_undone(log, node, now_ns);
     tell_self_unreachable(log, node, now_ns);
 }
 

@@ -198,7 +198,23 @@ struct henge_config {
     /* require_replay_protection: yes | no (no). The node refuses packets of members that run a
      * version without replay protection. Set it once every member is upgraded. */
     uint32_t require_replay_protection;
-    uint32_t reserved_2; /* 0 */
+    /* rejoin_after_eviction: yes | no (no). A running node that hears of its eviction comes back as
+     * a new generation, and logs who ordered it. Evictions then hold for dead members only. */
+    uint32_t rejoin_after_eviction;
+
+    /* Gray failures: see henge/health.h. */
+
+    /* health.slow_percent: 0..100 (50). health.failing_percent: 0..100 (0). How many of its virtual
+     * nodes this node keeps while its program says that it is slow, or failing. 100 moves no
+     * keys. */
+    uint32_t health_slow_percent;
+    uint32_t health_failing_percent;
+    /* health.members_percent: 0..50 (25). How many members may give up keys at a time; one always
+     * may. More put more load on the healthy ones. */
+    uint32_t health_members_percent;
+    /* health.slow_ms: 0..60000 (100, 1000, 100). A member that answers probes later is slow for
+     * this node. Keep it above the longest normal round trip. 0: this node finds nobody slow. */
+    uint32_t health_slow_ms;
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

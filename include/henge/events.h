@@ -37,7 +37,7 @@ extern "C" {
 
 enum henge_event_type {
     HENGE_MEMBER_JOINED = 0,
-    HENGE_MEMBER_UPDATED,   /* its metadata, role, zone, weight, address or generation changed */
+    HENGE_MEMBER_UPDATED,   /* its metadata, zone, weight, health, address or generation changed */
     HENGE_MEMBER_SUSPECTED, /* it did not answer; it fails unless it refutes this in time */
     HENGE_MEMBER_RECOVERED, /* SUSPECT -> ALIVE. A DEAD member that returns gives JOINED */
     HENGE_MEMBER_LEFT,
@@ -62,7 +62,15 @@ enum henge_event_cause {
     HENGE_CAUSE_RESTARTED,   /* UPDATED: a new process has the member's name */
     HENGE_CAUSE_RETURNED,    /* JOINED: it was declared dead but lives; it was cut off or paused */
     HENGE_CAUSE_LEFT,        /* LEFT: the member said so itself */
-    HENGE_CAUSE_EVICTED      /* EVICTED: an operator ordered it */
+    HENGE_CAUSE_EVICTED,     /* EVICTED: an operator ordered it */
+    /* The others are of UPDATED: henge/health.h. */
+    HENGE_CAUSE_HEALTHY, /* the member says so */
+    HENGE_CAUSE_SLOW,
+    HENGE_CAUSE_FAILING,
+    HENGE_CAUSE_REDUCED, /* it has given up keys because of its health */
+    HENGE_CAUSE_RESTORED,
+    HENGE_CAUSE_FOUND_SLOW, /* it is reachable, but slow for many members */
+    HENGE_CAUSE_FOUND_FAST
 };
 
 /* A mask has the bit 1 << type for each type. HENGE_EVENTS_ALL is fixed when the program is

@@ -36,6 +36,7 @@
 #include <henge/config.h>
 #include <henge/connections.h>
 #include <henge/events.h>
+#include <henge/health.h>
 #include <henge/installed_ring.h>
 #include <henge/keys.h>
 #include <henge/members.h>
@@ -48,5 +49,6 @@
 #include <henge/stats.h>
 #include <henge/status.h>
 #include <henge/transfers.h>
+#include <henge/versions.h>
 
 #endif

@@ -164,7 +164,7 @@ henge_node_reconfigure(struct henge_node *node, const struct henge_config *confi
 
 /* Removes a member by an operator's decision, whether it is alive or not. All members take its
  * present generation out. If the member is alive it stops talking, until it is told to join again
- * as a new generation.
+ * as a new generation. With its setting rejoin_after_eviction it does that by itself.
  *
  * HENGE_NOT_FOUND: no member of this name is ALIVE, SUSPECT or DEAD. HENGE_INVALID: the name is
  * this node's own; use henge_node_leave. [may block, about a millisecond] */

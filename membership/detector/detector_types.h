@@ -14,6 +14,7 @@ struct detector_settings {
     uint64_t generation;
     uint64_t period_ns;
     uint64_t timeout_min_ns, timeout_max_ns;
+    uint64_t slow_ns;        /* for the owner: a longer round trip is slow; 0: none is */
     uint32_t indirect;       /* helpers that are asked when a peer does not answer */
     uint32_t peers_max;      /* slots go from 0 to peers_max */
     uint32_t slots_expected; /* slots to allocate at once; 0: not known */
@@ -52,6 +53,7 @@ enum report_kind {
     REPORT_DECLARED_DEAD,
     /* The round trips to this peer are steady, but too long for the settings: `number` ms. */
     REPORT_PEER_FAR,
+    REPORT_PEER_SLOW,       /* it has answered late: protocol/slow_reports.h */
     REPORT_PEER_FINGERPRINT /* of the peer's member table; time_ns: its age */
 };
 
@@ -75,7 +77,7 @@ struct detector_observer {
      * smoothed round trip; 0: this message measured none. */
     void (*on_contact)(void *context, uint32_t slot, uint64_t now_ns, uint32_t rtt_us);
     /* A probe's round trip was measured. May be NULL. */
-    void (*on_round_trip)(void *context, uint64_t round_trip_ns);
+    void (*on_round_trip)(void *context, uint32_t slot, uint64_t round_trip_ns);
 };
 
 /* All fields are uint64_t, as core/node/counters.h needs them. */

@@ -121,7 +121,9 @@ static uint32_t measure(struct detector *detector, const struct incoming *incomi
     rtt_measured(&incoming->peer->rtt, round_trip_ns);
     rtt_measured(&detector->rtt_of_all, round_trip_ns);
     if (detector->observer.on_round_trip != NULL) {
-        detector->observer.on_round_trip(detector->observer.context, round_trip_ns);
+        detector->observer.on_round_trip(detector->observer.context,
+                                         peers_slot(&detector->peers, incoming->peer),
+                                         round_trip_ns);
     }
     const uint32_t smoothed_us = rtt_smoothed_us(&incoming->peer->rtt);
     if (schedule_is_far(detector, incoming->peer)) {

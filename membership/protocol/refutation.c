@@ -56,6 +56,21 @@ void refutation_surpass(struct refutation *refutation, const struct node_state *
     }
 }
 
+/* Requests a new generation, if the settings say so. False: the eviction holds. */
+static bool undo_eviction(struct refutation *refutation, const struct node_state *state,
+                          const struct update *eviction, const struct packet_source *source) {
+    if (!state->settings.rejoins_after_eviction || !node_state_can_speak(state)) {
+        return false;
+    }
+    if (refutation->evicted_generation != eviction->liveness.generation) {
+        refutation->evicted_generation = eviction->liveness.generation;
+        refutation->evictor = eviction->proof.evictor;
+    }
+    correct(refutation, &source->address);
+    refutation_surpass(refutation, state, eviction->liveness.generation);
+    return true;
+}
+
 static bool is_own_content(const struct record *own, const struct update *update) {
     return own->encoded_bytes == update->encoded_bytes &&
            memcmp(own->encoded, update->encoded, own->encoded_bytes) == 0;
@@ -100,9 +115,9 @@ struct own_news refutation_receive(struct refutation *refutation, struct node_st
         return news;
     }
     bool is_present = received->generation == member_generation(own);
-    /* An eviction is the order of an operator and is not refuted. */
+    /* An eviction ends the generation and cannot be refuted. Only a new one can follow. */
     if (is_present && received->status == HENGE_LEFT && update->proof.kind == PROOF_EVICTED) {
-        news.is_evicted = true;
+        news.is_evicted = !undo_eviction(refutation, state, update, source);
         return news;
     }
     bool is_other_boot =

@@ -29,6 +29,8 @@ struct refutation {
     struct henge_address corrections[CORRECTIONS_MAX];
     uint32_t corrections_count;
     bool corrections_due;
+    /* The last eviction that this node has undone, and the name hash in it; 0: none. */
+    uint64_t evicted_generation, evictor;
 };
 
 /* What an update says about this node, as far as others must react to it. */

@@ -37,6 +37,8 @@ struct membership_settings {
     /* How long it stays if possible when the table is nearly full, since it may still be in the
      * ring. */
     uint64_t dead_owner_ns;
+    uint32_t slow_percent, failing_percent, ill_members_percent; /* load_shedding.h */
+    bool rejoins_after_eviction;
     /* The peers before the last restart. The node contacts them for as long as it runs. Only
      * membership_create reads them. */
     const struct henge_address *former;

@@ -6,7 +6,7 @@ if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
 
     add_executable(test_compat test_compat.c test_compat_broadcast.c test_compat_reach.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c)
-    target_link_libraries(test_compat PRIVATE daemons henge_static PkgConfig::CRITERION)
+    target_link_libraries(test_compat PRIVATE daemons henge_static PkgConfig::CRITERION Threads::Threads)
     henge_integration_test(compat_daemons SCRIPT daemons.sh
         ARGUMENTS ${PROJECT_BINARY_DIR} $<TARGET_FILE:test_compat> ${HENGE_RESULTS}/compat_daemons.tap
         TIMEOUT 900)

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # tests/compat/daemons.sh BUILD PROGRAM TAP-FILE: runs test_compat with the programs of both versions.
+# HENGE_TEST_MEMBERS=30 upgrades so many daemons.
 # Exit code 77: the repository has no history of the released version.
 set -euo pipefail
 cd "$(dirname "$0")/../.."

@@ -3,12 +3,13 @@
  * programs. */
 #include "tests/support/daemons.h"
 #include <criterion/criterion.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { MEMBERS = 6, PATHS_MAX = 1024, PATH_BYTES = 96, KEYS = 200 };
+enum { PATHS_MAX = 1024, PATH_BYTES = 96 };
 
 enum version { RELEASED, PRESENT, VERSIONS };
 static const char *const version_names[VERSIONS] = {"the released version", "this version"};
@@ -144,6 +145,14 @@ Test(compat, commands_and_daemons_of_both_versions_understand_each_other, .timeo
     pair_end(daemons, directory);
 }
 
+static void wait_number(const struct daemon *observer, const char *who, const char *key,
+                        uint64_t value) {
+    for (uint64_t until_ms = daemon_now_ms() + DAEMON_WAIT_MS;
+         daemon_number_of(observer, who, key) != value; daemon_sleep_ms(20)) {
+        cr_assert_lt(daemon_now_ms(), until_ms, "%s of %s is not told", key, who);
+    }
+}
+
 /* Each command acts on the daemon of the other version. */
 Test(compat, commands_act_on_daemons_of_the_other_version, .timeout = 300) {
     char directory[128];
@@ -154,11 +163,7 @@ Test(compat, commands_act_on_daemons_of_the_other_version, .timeout = 300) {
         const struct daemon *observer = &daemons[version];
         free(ask((enum version)version, other, "set-meta shard=9"));
         free(ask((enum version)version, other, "set-weight 3"));
-        for (uint64_t until_ms = daemon_now_ms() + DAEMON_WAIT_MS;
-             daemon_number_of(observer, other->name, "weight") != 3;) {
-            cr_assert_lt(daemon_now_ms(), until_ms, "the weight is not told");
-            daemon_sleep_ms(20);
-        }
+        wait_number(observer, other->name, "weight", 3);
         free(ask((enum version)version, other, "drain"));
         cr_assert(daemon_wait_text(observer, other->name, "ring_state", "draining"));
         free(ask((enum version)version, other, "activate"));
@@ -205,12 +210,13 @@ struct site {
     char name[16];
     char address[64];
     char data[192];
+    const char *preset;
     enum version version;
 };
 
 static struct site site_make(const char *directory, int number, enum version version) {
     char command[512];
-    struct site site = {.address = "127.0.0.1:0", .version = version};
+    struct site site = {.address = "127.0.0.1:0", .preset = "local", .version = version};
     snprintf(site.name, sizeof(site.name), "n%d", number);
     snprintf(site.data, sizeof(site.data), "%.127s/%.15s.data", directory, site.name);
     snprintf(command, sizeof(command), "mkdir %s", site.data);
@@ -221,61 +227,165 @@ static struct site site_make(const char *directory, int number, enum version ver
 static void site_start(struct daemon *daemon, const char *directory, const struct site *site,
                        const char *seed) {
     char zone[] = {(char)('a' + site->name[1] % 3), '\0'};
-    const char *flags[] = {"--bind", site->address, "--zone",   zone,     "--ring-token-choices",
-                           "4",      "--data-dir",  site->data, "--join", seed,
-                           NULL};
+    const char *flags[] = {
+        "--preset", site->preset, "--bind",   site->address, "--zone", zone, "--ring-token-choices",
+        "4",        "--data-dir", site->data, "--join",      seed,     NULL};
     use(site->version);
     cr_assert(daemon_start(daemon, directory, site->name, flags), "%s of %s", site->name,
               version_names[site->version]);
 }
 
-/* Checks that all members see each other and name the same owners. */
-static void check_one_cluster(const struct daemon daemons[MEMBERS]) {
-    for (int i = 0; i < MEMBERS; i++) {
-        cr_assert(daemon_wait_info(&daemons[i], "members_alive", MEMBERS));
-        for (int j = 0; j < MEMBERS; j++) {
-            cr_assert(daemon_wait_text(&daemons[i], daemons[j].name, "ring_state", "active"));
-        }
+enum { MEMBERS_FEWEST = 4, MEMBERS_MOST = 100, OWNERS = 3 };
+
+/* A cluster that is upgraded, and a client that asks its members for owners all the time. */
+static struct {
+    char directory[128];
+    int count;
+    struct daemon daemons[MEMBERS_MOST];
+    struct site sites[MEMBERS_MOST];
+    uint64_t verdicts; /* of the daemons that have been stopped */
+
+    pthread_mutex_t lock; /* for the fields below; the client holds it during a lookup */
+    int away;             /* the member that is being replaced, and is not asked */
+    bool is_over;
+    uint64_t lookups, failures;
+} upgrade = {.lock = PTHREAD_MUTEX_INITIALIZER, .away = -1};
+
+/* A lookup has failed unless it names three owners, of which one at least is up. */
+static bool lookup_works(const struct daemon *daemon, uint64_t number) {
+    char key[32];
+    snprintf(key, sizeof(key), "key%llu", (unsigned long long)number);
+    json_t *reply = daemon_lookup(daemon, key, OWNERS);
+    const json_t *owners = json_object_get(reply, "owners");
+    bool is_up = false;
+    for (size_t i = 0; i < json_array_size(owners); i++) {
+        is_up |= json_is_true(json_object_get(json_array_get(owners, i), "up"));
     }
-    cr_assert(daemons_wait_agreement(daemons, MEMBERS));
+    const bool works = is_up && json_array_size(owners) == OWNERS;
+    json_decref(reply);
+    return works;
+}
+
+static void *client_run(void *unused) {
+    bool is_over = false;
+    for (int at = 0; !is_over; at = (at + 1) % upgrade.count) {
+        pthread_mutex_lock(&upgrade.lock);
+        if (at != upgrade.away) {
+            upgrade.failures += !lookup_works(&upgrade.daemons[at], upgrade.lookups++);
+        }
+        is_over = upgrade.is_over;
+        pthread_mutex_unlock(&upgrade.lock);
+        daemon_sleep_ms(1);
+    }
+    return unused;
+}
+
+static void client_tell(int away, bool is_over) {
+    pthread_mutex_lock(&upgrade.lock);
+    upgrade.away = away;
+    upgrade.is_over = is_over;
+    pthread_mutex_unlock(&upgrade.lock);
+}
+
+/* Waits until all members see each other, hold this one active, and name the same owners. */
+static void wait_one_cluster(int at) {
+    for (int i = 0; i < upgrade.count; i++) {
+        const struct daemon *daemon = &upgrade.daemons[i];
+        cr_assert(daemon_wait_info(daemon, "members_alive", (uint64_t)upgrade.count));
+        cr_assert(daemon_wait_text(daemon, upgrade.sites[at].name, "ring_state", "active"));
+        cr_assert(daemon_wait_info(daemon, "ring_pending", 0));
+    }
+    cr_assert(daemons_wait_agreement(upgrade.daemons, (size_t)upgrade.count));
 }
 
 /* Replaces a daemon as an upgrade does: the old process leaves the cluster, and the new one uses
  * its files. */
-static void site_replace(struct daemon daemons[MEMBERS], struct site sites[MEMBERS], int at,
-                         enum version version, const char *directory) {
-    const struct daemon *observer = &daemons[(at + 1) % MEMBERS];
-    const uint64_t before = daemon_number_of(observer, sites[at].name, "generation");
+static void site_replace(int at, enum version version) {
+    struct site *site = &upgrade.sites[at];
+    const struct daemon *observer = &upgrade.daemons[(at + 1) % upgrade.count];
+    const uint64_t before = daemon_number_of(observer, site->name, "generation");
     cr_assert_gt(before, 0);
-    cr_assert_eq(daemon_stop(&daemons[at], SIGTERM), 0);
-    sites[at].version = version;
-    site_start(&daemons[at], directory, &sites[at], observer->address);
-    check_one_cluster(daemons);
-    cr_assert_gt(daemon_number_of(observer, sites[at].name, "generation"), before);
+    client_tell(at, false);
+    upgrade.verdicts += daemon_info(&upgrade.daemons[at], "verdicts");
+    cr_assert_eq(daemon_stop(&upgrade.daemons[at], SIGTERM), 0);
+    site->version = version;
+    site_start(&upgrade.daemons[at], upgrade.directory, site, observer->address);
+    wait_one_cluster(at);
+    client_tell(-1, false);
+    cr_assert_gt(daemon_number_of(observer, site->name, "generation"), before);
 }
 
-Test(compat, a_cluster_is_upgraded_one_by_one_and_back, .timeout = 600) {
-    char directory[128];
-    struct daemon daemons[MEMBERS];
-    struct site sites[MEMBERS];
+/* The first daemon is of this version, and so many others are not. */
+static void expect_waiting_for(int older) {
+    use(PRESENT);
+    json_t *status = daemon_ask(&upgrade.daemons[0], "status");
+    const json_t *names = json_object_get(json_object_get(status, "features_waiting"), "health");
+    cr_assert_eq(json_integer_value(json_object_get(json_object_get(status, "versions"), "older")),
+                 older);
+    cr_assert_eq(json_array_size(names), (size_t)older);
+    cr_assert_eq(json_array_size(json_object_get(status, "features")) > 0, older == 0);
+    json_decref(status);
+}
+
+static void upgrade_begin(void) {
+    const char *count = getenv("HENGE_TEST_MEMBERS");
+    const long wanted = count != NULL ? strtol(count, NULL, 10) : MEMBERS_FEWEST;
+    cr_assert(wanted >= MEMBERS_FEWEST && wanted <= MEMBERS_MOST, "HENGE_TEST_MEMBERS: 4 to 100");
+    upgrade.count = (int)wanted;
     use(RELEASED);
-    daemons_begin(directory);
-    for (int i = 0; i < MEMBERS; i++) {
-        sites[i] = site_make(directory, i + 1, i % 2 == 0 ? RELEASED : PRESENT);
-        site_start(&daemons[i], directory, &sites[i], i == 0 ? "" : daemons[0].address);
-        snprintf(sites[i].address, sizeof(sites[i].address), "%s", daemons[i].address);
+    daemons_begin(upgrade.directory);
+    for (int i = 0; i < upgrade.count; i++) {
+        struct site *site = &upgrade.sites[i];
+        *site = site_make(upgrade.directory, i + 1, RELEASED);
+        site->preset = "lan"; /* a machine that stalls makes no verdicts */
+        site_start(&upgrade.daemons[i], upgrade.directory, site, upgrade.daemons[0].address);
+        snprintf(site->address, sizeof(site->address), "%.63s", upgrade.daemons[i].address);
     }
-    check_one_cluster(daemons);
-    for (int i = 0; i < MEMBERS; i += 2) {
-        site_replace(daemons, sites, i, PRESENT, directory);
+    for (int i = 0; i < upgrade.count; i++) {
+        wait_one_cluster(i);
     }
-    for (int i = 0; i < MEMBERS; i++) {
-        site_replace(daemons, sites, i, RELEASED, directory);
+}
+
+/* $HENGE_TEST_MEMBERS: so many daemons instead of four. */
+Test(compat, a_cluster_is_upgraded_one_by_one_and_back, .timeout = 800) {
+    pthread_t client;
+    upgrade_begin();
+    cr_assert_eq(pthread_create(&client, NULL, client_run, NULL), 0);
+    for (int i = 0; i < upgrade.count; i++) {
+        site_replace(i, PRESENT);
+        expect_waiting_for(upgrade.count - 1 - i);
     }
-    for (int i = 0; i < MEMBERS; i++) {
-        daemon_stop(&daemons[i], SIGKILL);
+    for (int i = 0; i < upgrade.count; i++) {
+        site_replace(i, RELEASED);
     }
-    daemons_end(directory);
+    client_tell(-1, true);
+    cr_assert_eq(pthread_join(client, NULL), 0);
+    for (int i = 0; i < upgrade.count; i++) {
+        upgrade.verdicts += daemon_info(&upgrade.daemons[i], "verdicts");
+    }
+    fprintf(stderr, "%d daemons upgraded and back: %llu of %llu lookups failed, %llu verdicts\n",
+            upgrade.count, (unsigned long long)upgrade.failures,
+            (unsigned long long)upgrade.lookups, (unsigned long long)upgrade.verdicts);
+    cr_assert(upgrade.lookups > 0 && upgrade.failures == 0 && upgrade.verdicts == 0);
+    for (int i = 0; i < upgrade.count; i++) {
+        daemon_stop(&upgrade.daemons[i], SIGKILL);
+    }
+    daemons_end(upgrade.directory);
+}
+
+Test(compat, a_released_daemon_follows_the_ring_of_an_ill_member, .timeout = 300) {
+    char directory[128];
+    struct daemon daemons[VERSIONS];
+    pair_start(daemons, directory);
+    run_ok(PRESENT, "-s $D/present.sock status | grep -q 'mixed: .*1 older'");
+    run_ok(PRESENT, "-s $D/present.sock set-health slow");
+    wait_number(&daemons[RELEASED], "present", "vnodes", 50);
+    run_ok(PRESENT, "-s $D/present.sock set-health failing");
+    wait_number(&daemons[RELEASED], "present", "weight", 0);
+    cr_assert(daemons_wait_agreement(daemons, VERSIONS));
+    cr_assert_eq(daemon_info(&daemons[RELEASED], "packets_malformed"), 0);
+    cr_assert_str_eq(daemon_text_of(&daemons[PRESENT], "released", "health_state"), "healthy");
+    pair_end(daemons, directory);
 }
 
 /* A whole cluster is killed and starts again in the new version, without seeds. It uses the

@@ -58,6 +58,7 @@ Test(commands, of_henge_report_what_is_wrong) {
         {"henge lookup k -n 99", 2, "99"},
         {"henge lookup \"$(printf '\\377')\"", 2, "UTF-8"},
         {"henge set-weight 101", 2, "101"},
+        {"henge set-health ill", 2, "must be healthy, slow or failing"},
         {"henge set-weight", 2, "missing weight: henge set-weight N"},
         {"henge set-meta pair", 2, "pair"},
         {"henge evict", 2, "missing member: henge evict NAME"},
@@ -222,7 +223,7 @@ Test(commands, all_have_help) {
         "cluster",      "cluster up",    "cluster down", "cluster status", "cluster kill",
         "cluster stop", "cluster start", "drain",        "activate",       "evict",
         "broadcast",    "status",        "check",        "wait",           "explain",
-        "completion",   "top",
+        "completion",   "top",           "set-health",
     };
     static char all[1 << 16];
     char usage[64];
@@ -293,9 +294,10 @@ Test(commands, print_the_documented_json) {
     cr_assert(daemons_cluster(daemons, 2, directory, patient));
     json_t *answer = daemon_ask(&daemons[0], "members");
     json_t *first = json_array_get(json_object_get(answer, "members"), 0);
-    expect_keys(answer, "members view self ring_pending former");
+    expect_keys(answer, "members view self features ring_pending former");
     expect_keys(first, "name address status ring_state zone region role weight vnodes choices "
-                       "generation version rtt_us last_seen_ms metadata");
+                       "generation version rtt_us last_seen_ms metadata health_state is_reduced "
+                       "is_found_slow henge_version features");
     cr_assert_str_eq(json_string_value(json_object_get(answer, "self")), "n1");
     cr_assert_str_eq(json_string_value(json_object_get(first, "status")), "ALIVE");
     json_decref(answer);

@@ -1,5 +1,5 @@
 /* tests/integration/test_verbs.c - commands that change a cluster or follow it: join, leave,
- * set-meta, set-weight, drain, events --follow; and `henge cluster` from up to down. */
+ * set-meta, set-weight, set-health, drain, events --follow; and `henge cluster` from up to down. */
 #include "tests/support/daemons.h"
 #include <criterion/criterion.h>
 #include <signal.h>
@@ -144,6 +144,32 @@ Test(verbs, set_meta_and_set_weight_reach_the_others) {
     cr_assert(daemon_wait_info(&daemons[1], "members_alive", 2));
     cr_assert_eq(act(&daemons[0], "set-weight 2"), 0, "%s", output);
     cr_assert(daemons_wait_agreement(daemons, TWO));
+    end();
+}
+
+/* Waits until the command prints the text, and returns its exit code. */
+static int wait_output(const struct daemon *daemon, const char *words, const char *text) {
+    for (uint64_t until_ms = daemon_now_ms() + DAEMON_WAIT_MS;; daemon_sleep_ms(100)) {
+        const int code = act(daemon, words);
+        if (strstr(output, text) != NULL) {
+            return code;
+        }
+        cr_assert_lt(daemon_now_ms(), until_ms, "%s: no \"%s\" in %s", words, text, output);
+    }
+}
+
+Test(verbs, set_health_is_shown_and_moves_keys) {
+    const char *const flags[] = {DAEMON_PATIENT, "--ring-rejoin-hold-ms", "100", NULL};
+    cr_assert(daemons_cluster(daemons, TWO, directory, flags));
+    cr_assert_eq(act(&daemons[0], "set-health failing"), 0, "%s", output);
+    wait_output(&daemons[1], "explain n1", "It owns no keys, because of its health");
+    cr_assert_eq(wait_output(&daemons[1], "check", "1 says that it is failing: n1 |"), 1);
+    wait_output(&daemons[1], "members", "failing");
+    wait_output(&daemons[1], "events", "n1  gives up keys because it is ill");
+    wait_output(&daemons[0], "config", "henge set-health");
+    cr_assert_eq(daemon_run("grep -q 'member n1 says that it is failing' $D/n2.log", NULL, 0), 0);
+    cr_assert_eq(act(&daemons[0], "set-health healthy"), 0, "%s", output);
+    wait_output(&daemons[1], "status", "2 owners");
     end();
 }
 

@@ -177,20 +177,26 @@ __attribute__((format(printf, 4, 5))) static void finding_add(json_t *findings,
     (void)json_array_insert_new(findings, place, finding);
 }
 
-/* The members of a list that have this status: "n1, n2, n3 and 4 more". */
+/* The members of a list that pass a test: "n1, n2, n3 and 4 more". */
 struct named {
     int64_t count;
     const json_t *first;
     char names[NAMES_BYTES];
 };
 
-static struct named names_of(const json_t *list, const char *status) {
+typedef bool member_test(const json_t *member, const char *text);
+
+static bool has_status(const json_t *member, const char *status) {
+    return strcmp(json_text(member, "status", ""), status) == 0;
+}
+
+static struct named names_of(const json_t *list, member_test *is_meant, const char *text) {
     struct named named = {0};
     size_t used = 0;
     size_t index;
     const json_t *member;
     json_array_foreach(list, index, member) {
-        if (strcmp(json_text(member, "status", ""), status) != 0) {
+        if (!is_meant(member, text)) {
             continue;
         }
         named.first = named.count == 0 ? member : named.first;
@@ -209,8 +215,8 @@ static struct named names_of(const json_t *list, const char *status) {
 static void members_judge(json_t *findings, const json_t *reply) {
     const json_t *present = json_object_get(reply, "members");
     const json_t *former = json_object_get(reply, "former");
-    const struct named suspect = names_of(present, "SUSPECT");
-    const struct named dead = names_of(former != NULL ? former : present, "DEAD");
+    const struct named suspect = names_of(present, has_status, "SUSPECT");
+    const struct named dead = names_of(former != NULL ? former : present, has_status, "DEAD");
     if (suspect.count > 0) {
         finding_add(findings, HEALTH_WARNING,
                     "within seconds each of them answers again, or is declared dead",
@@ -229,6 +235,47 @@ static void members_judge(json_t *findings, const json_t *reply) {
                     "'henge explain NAME' tells why; start them again, or 'henge evict NAME' "
                     "those that will not return",
                     "%" PRId64 " members are dead: %s", dead.count, dead.names);
+    }
+}
+
+static bool says(const json_t *member, const char *health) {
+    return is_present(member) && strcmp(json_text(member, "health_state", ""), health) == 0;
+}
+
+static bool has_flag(const json_t *member, const char *key) {
+    return is_present(member) && json_flag(member, key);
+}
+
+static bool says_and_is_reduced(const json_t *member, const char *health) {
+    return says(member, health) && json_flag(member, "is_reduced");
+}
+
+static void illness_judge(json_t *findings, const json_t *members, const char *health) {
+    const struct named ill = names_of(members, says, health);
+    const int64_t kept = ill.count - names_of(members, says_and_is_reduced, health).count;
+    char keys[64] = "";
+    if (ill.count == 0) {
+        return;
+    }
+    if (kept > 0) {
+        snprintf(keys, sizeof(keys), "; %" PRId64 " with all keys still", kept);
+    }
+    finding_add(
+        findings, HEALTH_WARNING,
+        "'henge explain NAME' tells more; after the repair, 'henge set-health healthy' there",
+        "%" PRId64 " %s %s: %s%s", ill.count,
+        ill.count == 1 ? "says that it is" : "say that they are", health, ill.names, keys);
+}
+
+static void gray_failures_judge(json_t *findings, const json_t *members) {
+    const struct named slow = names_of(members, has_flag, "is_found_slow");
+    illness_judge(findings, members, "failing");
+    illness_judge(findings, members, "slow");
+    if (slow.count > 0) {
+        finding_add(findings, HEALTH_WARNING,
+                    "look at the CPU and the network there; if the distance is the cause, raise "
+                    "health.slow_ms on all nodes",
+                    "%" PRId64 " reachable, but slow for many members: %s", slow.count, slow.names);
     }
 }
 
@@ -279,6 +326,62 @@ static void agreement_judge(json_t *findings, const json_t *info) {
     }
 }
 
+/* ---- versions ---- */
+
+static bool has_feature(const json_t *owner, const char *feature) {
+    size_t index;
+    const json_t *element;
+    json_array_foreach(json_object_get(owner, "features"), index, element) {
+        if (json_is_string(element) && strcmp(json_string_value(element), feature) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* For each feature of this node that some members lack: their names. */
+static json_t *features_waiting(const json_t *info, const json_t *members) {
+    json_t *waiting = json_object();
+    const json_t *features = json_object_get(info, "features");
+    for (size_t i = 0; i < json_array_size(features); i++) {
+        const char *feature = json_string_value(json_array_get(features, i));
+        json_t *names = json_array();
+        size_t index;
+        const json_t *member;
+        json_array_foreach(members, index, member) {
+            if (feature != NULL && is_present(member) && !has_feature(member, feature)) {
+                json_append_text(names, json_text(member, "name", "?"));
+            }
+        }
+        if (json_array_size(names) > 0) {
+            json_put(waiting, feature, json_incref(names));
+        }
+        json_decref(names);
+    }
+    return waiting;
+}
+
+/* An older daemon tells no versions. */
+static void versions_put(json_t *document, const json_t *info, const json_t *reply) {
+    const json_t *members = json_object_get(reply, "members");
+    json_t *features = json_object_get(reply, "features");
+    size_t index;
+    const json_t *member;
+    if (features == NULL) {
+        return;
+    }
+    json_t *versions = json_object();
+    json_array_foreach(members, index, member) {
+        const char *version = json_text(member, "henge_version", "");
+        if (is_present(member)) {
+            count_add(versions, version[0] != '\0' ? version : "older");
+        }
+    }
+    json_put(document, "versions", versions);
+    json_put(document, "features", json_incref(features));
+    json_put(document, "features_waiting", features_waiting(info, members));
+}
+
 /* ---- the document ---- */
 
 static json_t *self_summary(const json_t *info) {
@@ -303,6 +406,7 @@ json_t *health_document(const json_t *info, const json_t *members, const json_t 
     node_judge(findings, info);
     zones_judge(findings, zones);
     members_judge(findings, members);
+    gray_failures_judge(findings, json_object_get(members, "members"));
     agreement_judge(findings, info);
     const json_t *worst = json_array_get(findings, 0);
     json_put_text(document, "level", json_text(worst, "level", health_level_text(HEALTH_OK)));
@@ -312,6 +416,7 @@ json_t *health_document(const json_t *info, const json_t *members, const json_t 
     json_put(document, "agreement", json_real(json_fraction(info, "agreement", 1)));
     json_put(document, "ring", summary);
     json_put(document, "zones", zones);
+    versions_put(document, info, members);
     json_put(document, "findings", findings);
     return document;
 }

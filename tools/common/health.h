@@ -20,11 +20,13 @@ const char *health_level_text(enum health_level level); /* "OK", "WARNING", ... 
  *      "alive","suspect","dead","left","agreement",
  *      "ring":{"version","fingerprint","is_pending","owners","points","load_max","fullest"},
  *      "zones":[{"zone","alive","suspect","dead","share"}],
+ *      "versions":{VERSION or "older":count},"features":[],"features_waiting":{FEATURE:[names]},
  *      "findings":[{"level","text","remedy"}]}
  *
  * "load_max" is how many times its due share, by weight, the "fullest" member owns. Findings are
  * ordered by level, the worst first. "dead" are members that have neither returned nor been
- * evicted. */
+ * evicted. All live members know "features"; the three keys of that line are missing if the daemon
+ * is older. */
 json_t *health_document(const json_t *info, const json_t *members, const json_t *ring);
 
 enum health_level health_level_of(const json_t *document);

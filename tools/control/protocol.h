@@ -26,6 +26,7 @@
  *     leave       [timeout_ms]
  *     set-meta    pairs {"key":"value"}       null instead of a value removes the pair
  *     set-weight  weight 0..100
+ *     set-health  health "healthy" | "slow" | "failing"
  *     evict       name
  *     drain
  *     activate

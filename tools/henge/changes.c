@@ -1,11 +1,12 @@
 /* changes.c - the commands that change the daemon's node or its membership, or tell all members
- * something: join, leave, set-meta, set-weight, evict, broadcast, drain and activate. One row of
- * the table says what each takes and tells. */
+ * something: join, leave, set-meta, set-weight, set-health, evict, broadcast, drain and activate.
+ * One row of the table says what each takes and tells. */
 #include "tools/common/json_tools.h"
 #include "tools/henge/command.h"
 #include "tools/henge/verbs.h"
 
 #include <henge/config.h>
+#include <henge/health.h>
 
 #include <errno.h>
 #include <stdlib.h>
@@ -65,6 +66,20 @@ static error_t take_weight(json_t *request, char *argument, struct argp_state *s
     return 0;
 }
 
+static error_t take_health(json_t *request, char *argument, struct argp_state *state) {
+    if (json_object_get(request, "health") != NULL) {
+        return ARGP_ERR_UNKNOWN;
+    }
+    for (int health = HENGE_HEALTHY; health <= HENGE_FAILING; health++) {
+        if (strcmp(argument, henge_health_text((enum henge_health)health)) == 0) {
+            json_put_text(request, "health", argument);
+            return 0;
+        }
+    }
+    argp_error(state, "the health must be healthy, slow or failing, not \"%s\"", argument);
+    return EINVAL;
+}
+
 static error_t take_name(json_t *request, char *argument, struct argp_state *state) {
     json_t *name = json_string(argument);
     if (json_object_get(request, "name") != NULL) {
@@ -114,9 +129,15 @@ static const struct change {
      "Changes the node's weight, 0 to 100. A node of weight 2 owns twice as many keys as a node of "
      "weight 1; a node of weight 0 owns none. With a data_dir the weight survives a restart of the "
      "daemon, until the configured weight changes."},
+    {"set-health", take_health, "healthy|slow|failing",
+     "missing state: henge set-health healthy, slow or failing", false, "has told its health",
+     "Tells all members how this node is, until the next such command or a restart. By default a "
+     "slow node gives up half of its keys and a failing one all, unless too many members are ill. "
+     "The settings health.* change that rule."},
     {"evict", take_name, "NAME", "missing member: henge evict NAME", false, "has evicted",
      "Removes another member from the cluster, dead or alive. The daemon of a live member keeps "
-     "running outside the cluster; `henge join` makes it a member again."},
+     "running outside the cluster; `henge join` makes it a member again. One with "
+     "rejoin_after_eviction comes back by itself."},
     {"broadcast", take_text, "TEXT", "missing text: henge broadcast TEXT", false,
      "has told all members",
      "Sends up to 512 bytes to all live members, such as \"reload the schema\". Programs that "

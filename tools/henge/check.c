@@ -63,11 +63,12 @@ int verb_check(int argc, char **argv) {
     static const struct argp argp = {
         .options = list,
         .parser = check_parse,
-        .doc = "Checks the cluster for a monitor: prints one line and exits with 0 (ok), 1 "
-               "(warning), 2 (critical) or 3 (unknown: wrong usage).\vA member that is dead is a "
-               "warning until it is back or was evicted; critical are a zone without a live "
-               "member, a node that is cut off or no member, and no answer. 'henge status' shows "
-               "more.",
+        .doc =
+            "Checks the cluster for a monitor: prints one line and exits with 0 (ok), 1 "
+            "(warning), 2 (critical) or 3 (unknown: wrong usage).\vA member that is dead is a "
+            "warning until it is back or was evicted, and so is one that is slow or failing; "
+            "critical are a zone without a live member, a node that is cut off or no member, and "
+            "no answer. 'henge status' shows more.",
         .children = common_options_child};
     struct check_options options = {.timeout_s = TIMEOUT_S};
     argp_err_exit_status = HEALTH_UNKNOWN;

@@ -68,6 +68,8 @@ static void ring_explain(const json_t *document, const json_t *member, FILE *out
                   "that.\n",
                   out);
         }
+    } else if (json_flag(member, "is_reduced") && json_number(member, "weight", 1) == 0) {
+        fputs("It owns no keys, because of its health.\n", out);
     } else if (json_number(member, "weight", 1) == 0) {
         fputs("It owns no keys, because its weight is 0: 'henge set-weight 1' there.\n", out);
     } else if (is_text(member, "ring_state", "joining")) {
@@ -82,6 +84,35 @@ static void ring_explain(const json_t *document, const json_t *member, FILE *out
         fputs("It owns no keys: the program has installed a ring without it, or it has another "
               "role.\n",
               out);
+    }
+}
+
+static void health_explain(const json_t *member, FILE *out) {
+    const char *health = json_text(member, "health_state", "healthy");
+    const bool is_reduced = json_flag(member, "is_reduced");
+    if (strcmp(health, "healthy") != 0) {
+        fprintf(out, "It says that it is %s. 'henge set-health healthy' there undoes that.\n",
+                health);
+        if (is_reduced) {
+            fprintf(out, "It has given up keys, by its setting health.%s_percent.\n", health);
+        } else {
+            fprintf(out,
+                    "It keeps its keys: it has just said so, its health.%s_percent is 100,\nor too "
+                    "many members are ill (health.members_percent).\n",
+                    health);
+        }
+    } else if (is_reduced) {
+        fputs("It is healthy again, and takes its keys back after ring.rejoin_hold_ms.\n", out);
+    }
+    if (json_flag(member, "is_found_slow")) {
+        fputs(
+            "It is reachable, but slow for many members: it answers them later than\n"
+            "health.slow_ms. Look at the CPU and the network of its host. 'henge set-health slow'\n"
+            "there moves keys away.\n",
+            out);
+    }
+    if (is_text(member, "henge_version", "") && json_object_get(member, "features") != NULL) {
+        fputs("It runs an older henge, which tells neither version nor health.\n", out);
     }
 }
 
@@ -114,6 +145,7 @@ static void present_explain(const json_t *document, const json_t *member, FILE *
               "until then it keeps its keys, and lookups say that it is down.\n",
               out);
     }
+    health_explain(member, out);
     ring_explain(document, member, out);
 }
 
@@ -248,7 +280,8 @@ int verb_explain(int argc, char **argv) {
         .options = list,
         .parser = explain_parse,
         .args_doc = "MEMBER\n--key KEY",
-        .doc = "Explains why a member is suspected, gone or without keys, and what to do; or why "
+        .doc = "Explains why a member is suspected, slow, gone or without keys, and what to do; "
+               "or why "
                "a key has its three owners.",
         .children = common_options_child};
     struct explain_options options = {0};

@@ -25,16 +25,16 @@ static bool is_nothing(const json_t *value) {
 }
 
 void show_info(const json_t *document, FILE *out) {
-    static const char *const always[] = {"name",         "address",          "status",
-                                         "ring_state",   "weight",           "members_alive",
-                                         "ring_version", "ring_fingerprint", "agreement",
-                                         "transport",    "is_joined",        "henge_version"};
+    static const char *const always[] = {
+        "name",          "address",      "status",           "ring_state", "weight",
+        "members_alive", "ring_version", "ring_fingerprint", "agreement",  "transport",
+        "is_joined",     "health_state", "henge_version"};
     /* Shown only if they are set: they tell that something is wrong or unusual. */
-    static const char *const remarkable[] = {"zone",           "label",           "members_suspect",
-                                             "members_dead",   "health",          "insecure",
-                                             "ring_pending",   "is_partitioned",  "is_evicted",
-                                             "packets_forged", "members_refused", "rings_refused",
-                                             "views_delayed",  "events_lost"};
+    static const char *const remarkable[] = {
+        "zone",          "label",          "members_suspect", "members_dead",
+        "health",        "insecure",       "ring_pending",    "is_partitioned",
+        "is_evicted",    "packets_forged", "members_refused", "rings_refused",
+        "views_delayed", "events_lost",    "is_reduced",      "is_found_slow"};
     for (size_t i = 0; i < sizeof(always) / sizeof(always[0]); i++) {
         const json_t *value = json_object_get(document, always[i]);
         if (value != NULL) {

@@ -165,6 +165,57 @@ static void member_cells(struct table *table, const json_t *member, const char *
     table_cell(table, "%s", seen_text(member, strcmp(name, self) == 0, seen));
 }
 
+static const char *health_text(const json_t *member) {
+    const char *said = json_text(member, "health_state", "healthy");
+    return strcmp(said, "healthy") == 0 && json_flag(member, "is_found_slow") ? "found slow" : said;
+}
+
+static const char *version_text(const json_t *member) {
+    const char *version = json_text(member, "henge_version", "");
+    return version[0] != '\0' ? version : "older";
+}
+
+/* Two columns that are shown only when they tell something. */
+struct further_columns {
+    bool has_health;  /* a member is ill */
+    bool has_version; /* the members differ */
+};
+
+static struct further_columns further_columns_of(const json_t *members) {
+    struct further_columns columns = {false, false};
+    const char *first = NULL;
+    size_t index;
+    const json_t *member;
+    json_array_foreach(members, index, member) {
+        if (is_status(member, "ALIVE") || is_status(member, "SUSPECT")) {
+            first = first != NULL ? first : version_text(member);
+            columns.has_health |= strcmp(health_text(member), "healthy") != 0;
+            columns.has_version |= strcmp(version_text(member), first) != 0;
+        }
+    }
+    return columns;
+}
+
+#define MEMBER_HEADINGS                                                                            \
+    "NAME", "ADDRESS", "STATUS", "RING", "ZONE", "ROLE", "INCARNATION", ">RTT", ">SEEN"
+
+static struct table *members_table(struct further_columns columns) {
+    static const char *const headings[2][2][12] = {
+        {{MEMBER_HEADINGS}, {MEMBER_HEADINGS, "VERSION"}},
+        {{MEMBER_HEADINGS, "HEALTH"}, {MEMBER_HEADINGS, "HEALTH", "VERSION"}}};
+    return table_create(headings[columns.has_health][columns.has_version]);
+}
+
+static void further_cells(struct table *table, const json_t *member,
+                          struct further_columns columns) {
+    if (columns.has_health) {
+        table_cell(table, "%s", health_text(member));
+    }
+    if (columns.has_version) {
+        table_cell(table, "%s", version_text(member));
+    }
+}
+
 /* n2 before n10. */
 static int by_name(const void *a, const void *b) {
     const json_t *const *first = a;
@@ -178,7 +229,8 @@ static int by_trouble(const void *a, const void *b) {
     int calm[2];
     for (int i = 0; i < 2; i++) {
         calm[i] = is_status(*members[i], "ALIVE") &&
-                  strcmp(json_text(*members[i], "ring_state", "active"), "active") == 0;
+                  strcmp(json_text(*members[i], "ring_state", "active"), "active") == 0 &&
+                  strcmp(health_text(*members[i]), "healthy") == 0;
     }
     return calm[0] != calm[1] ? calm[0] - calm[1] : by_name(a, b);
 }
@@ -186,9 +238,8 @@ static int by_trouble(const void *a, const void *b) {
 /* Shows `most` members at most. A daemon that sends a list of former members has the dead and the
  * left in it: they are left out here. */
 static void show_present(const json_t *document, bool has_former, size_t most, FILE *out) {
-    static const char *const headings[] = {"NAME", "ADDRESS",     "STATUS", "RING",  "ZONE",
-                                           "ROLE", "INCARNATION", ">RTT",   ">SEEN", NULL};
     const json_t *members = json_object_get(document, "members");
+    const struct further_columns columns = further_columns_of(members);
     const char *self = json_text(document, "self", "");
     const size_t count = json_array_size(members);
     size_t alive = 0;
@@ -202,7 +253,7 @@ static void show_present(const json_t *document, bool has_former, size_t most, F
         sorted[i] = json_array_get(members, i);
     }
     qsort(sorted, count, sizeof(*sorted), count > most ? by_trouble : by_name);
-    struct table *table = table_create(headings);
+    struct table *table = members_table(columns);
     for (size_t i = 0; i < count; i++) {
         const bool is_alive = is_status(sorted[i], "ALIVE");
         const bool is_suspect = is_status(sorted[i], "SUSPECT");
@@ -211,6 +262,7 @@ static void show_present(const json_t *document, bool has_former, size_t most, F
         if ((is_alive || is_suspect || !has_former) && shown < most) {
             shown++;
             member_cells(table, sorted[i], self);
+            further_cells(table, sorted[i], columns);
         }
     }
     free(sorted);

@@ -14,6 +14,7 @@ enum {
     LINES = 23,
     SUMMARY_LINES = 4,
     ZONES_SHOWN = 6,
+    NAMES_SHOWN = 3,
     LABEL_WIDTH = 11
 };
 
@@ -92,6 +93,57 @@ static void ring_print(const json_t *ring, FILE *out) {
             json_flag(ring, "is_pending") ? ", changing" : "");
 }
 
+/* "health, key-rotation wait for n1, n2, n3 and 4 more": the members of the feature that waits for
+ * most. */
+static void waiting_text(const json_t *waiting, char *text, size_t bytes) {
+    const json_t *most = NULL;
+    const char *feature;
+    json_t *names;
+    text[0] = '\0';
+    FILE *out = fmemopen(text, bytes, "w");
+    if (out == NULL) {
+        return;
+    }
+    json_object_foreach((json_t *)(uintptr_t)waiting, feature, names) {
+        fprintf(out, "%s%s", most != NULL ? ", " : "", feature);
+        most = json_array_size(names) >= json_array_size(most) ? names : most;
+    }
+    fputs(json_object_size(waiting) == 1 ? " waits for the upgrade of" : " wait for the upgrade of",
+          out);
+    for (size_t i = 0; i < json_array_size(most) && i < NAMES_SHOWN; i++) {
+        fprintf(out, "%s %s", i > 0 ? "," : "", json_string_value(json_array_get(most, i)));
+    }
+    if (json_array_size(most) > NAMES_SHOWN) {
+        fprintf(out, " and %zu more", json_array_size(most) - NAMES_SHOWN);
+    }
+    fclose(out);
+}
+
+/* Only while the members differ. Returns the number of lines. */
+static size_t versions_print(const json_t *document, FILE *out) {
+    json_t *versions = json_object_get(document, "versions");
+    const json_t *waiting = json_object_get(document, "features_waiting");
+    const char *version, *separator = "mixed: ";
+    json_t *count;
+    char text[512];
+    if (json_object_size(versions) < 2 && json_object_size(waiting) == 0) {
+        return 0;
+    }
+    label_print("versions", out);
+    json_object_foreach(versions, version, count) {
+        fprintf(out, "%s%lld %s%s", separator, (long long)json_integer_value(count),
+                strcmp(version, "older") != 0 ? "with " : "", version);
+        separator = ", ";
+    }
+    fputc('\n', out);
+    if (json_object_size(waiting) == 0) {
+        return 1;
+    }
+    waiting_text(waiting, text, sizeof(text));
+    label_print("", out);
+    return 1 + wrapped_print(text, out);
+}
+
 /* Zones with trouble come first where not all have room. */
 static bool is_troubled(const json_t *zone) {
     return json_number(zone, "dead", 0) + json_number(zone, "suspect", 0) > 0;
@@ -165,7 +217,8 @@ void show_summary(const json_t *document, FILE *out) {
 
 void show_status(const json_t *document, FILE *out) {
     show_summary(document, out);
-    const size_t lines = SUMMARY_LINES + zones_print(json_object_get(document, "zones"), out);
+    size_t lines = SUMMARY_LINES + versions_print(document, out);
+    lines += zones_print(json_object_get(document, "zones"), out);
     findings_print(json_object_get(document, "findings"), LINES - lines, out);
 }
 
@@ -188,8 +241,9 @@ json_t *health_ask(bool with_ring, unsigned timeout_ms) {
 
 int verb_status(int argc, char **argv) {
     static const struct argp argp = {
-        .doc = "Shows the cluster as this daemon sees it, on one screen: members by state and "
-               "zone, whether they agree, the ring, and what is wrong with a remedy.",
+        .doc =
+            "Shows the cluster as this daemon sees it, on one screen: members by state and "
+            "zone, whether they agree, the ring, mixed versions, and what is wrong with a remedy.",
         .children = common_options_child};
     command_parse(&argp, argc, argv, NULL);
     json_t *document = health_ask(true, COMMAND_ASK_MS);

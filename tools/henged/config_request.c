@@ -52,7 +52,8 @@ static bool is_commanded(const struct henge_member *self, const struct henge_con
                   {"region", self->region, config->region},
                   {"zone", self->zone, config->zone}};
     if (strcmp(out->key, "weight") == 0) {
-        out->command = "henge set-weight";
+        const bool is_ill = self->weight == 0 && henge_member_is_reduced(self);
+        out->command = is_ill ? "henge set-health" : "henge set-weight";
         snprintf(out->value, sizeof(out->value), "%u", (unsigned)self->weight);
         return self->weight != config->weight;
     }

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { MESSAGE_BYTES = 1024, KIND_RESTART = HENGE_EVENT_TYPE_COUNT };
+enum { MESSAGE_BYTES = 1024, KIND_RESTART = HENGE_EVENT_TYPE_COUNT, KIND_ILL, KIND_WELL };
 
 /* The level of each kind, and the text after the number in a summary. */
 static const struct event_kind {
@@ -26,11 +26,27 @@ static const struct event_kind {
     [HENGE_NAME_CONFLICT] = {HENGE_LOG_ERROR, "more name conflicts"},
     [HENGE_RESYNC] = {HENGE_LOG_WARN, "more gaps in the events"},
     [KIND_RESTART] = {HENGE_LOG_INFO, "more members restarted"},
+    [KIND_ILL] = {HENGE_LOG_WARN, "more reports of ill or slow members"},
+    [KIND_WELL] = {HENGE_LOG_INFO, "more reports of members that are well again"},
 };
 
-/* True for a member that restarted so fast that it was never declared dead. */
-static bool is_restart(const struct henge_event *event) {
-    return event->type == HENGE_MEMBER_UPDATED && event->cause == HENGE_CAUSE_RESTARTED;
+/* Some causes of MEMBER_UPDATED matter more than others, and are kinds of their own. */
+static size_t kind_of(const struct henge_event *event) {
+    switch (event->type == HENGE_MEMBER_UPDATED ? event->cause : HENGE_CAUSE_UNKNOWN) {
+    case HENGE_CAUSE_RESTARTED: /* so fast that it was never declared dead */
+        return KIND_RESTART;
+    case HENGE_CAUSE_SLOW:
+    case HENGE_CAUSE_FAILING:
+    case HENGE_CAUSE_REDUCED:
+    case HENGE_CAUSE_FOUND_SLOW:
+        return KIND_ILL;
+    case HENGE_CAUSE_HEALTHY:
+    case HENGE_CAUSE_RESTORED:
+    case HENGE_CAUSE_FOUND_FAST:
+        return KIND_WELL;
+    default:
+        return event->type;
+    }
 }
 
 void event_log_init(struct event_log *log) {
@@ -100,8 +116,13 @@ static void member_message(const struct henge_event *event, const struct event_d
     const struct verb *verb = &verbs[event->type];
     if (event->type == HENGE_MEMBER_JOINED) {
         joined_message(event, details, where, text_out, bytes);
-    } else if (is_restart(event)) {
+    } else if (kind_of(event) == KIND_RESTART) {
         snprintf(text_out, bytes, "member %s restarted%s", event->name, where);
+    } else if (kind_of(event) > KIND_RESTART) {
+        snprintf(text_out, bytes, "member %s %s%s%s", event->name, details->reason, where,
+                 event->cause == HENGE_CAUSE_FOUND_SLOW
+                     ? ": look at the CPU and the network of its host"
+                     : "");
     } else if (verb->before_reason != NULL && details->reason[0] != '\0') {
         snprintf(text_out, bytes, "member %s %s%s%s%s", event->name, verb->text,
                  verb->before_reason, details->reason, where);
@@ -145,7 +166,7 @@ static void message_of(const struct henge_event *event, const struct event_detai
         conflict_message(event, text_out, bytes);
         break;
     default:
-        if (details->is_self) {
+        if (details->is_self && kind_of(event) <= KIND_RESTART) {
             self_message(event, text_out, bytes);
         } else {
             member_message(event, details, text_out, bytes);
@@ -163,7 +184,7 @@ void event_log_add(struct event_log *log, const struct henge_event *event,
                    const struct event_details *details, uint64_t now_ms) {
     event_log_turn(log, now_ms);
     window_begin(log, now_ms);
-    const size_t index = is_restart(event) ? KIND_RESTART : event->type;
+    const size_t index = kind_of(event);
     struct event_log_kind *kind = &log->kinds[index];
     if (kind->lines == EVENT_LOG_LINES) {
         if (kind->more < EVENT_LOG_NAMES) {
@@ -196,7 +217,7 @@ static void summary_write(size_t index, const struct event_log_kind *kind) {
     }
     json_t *fields = json_object();
     json_put_text(fields, "event",
-                  henge_event_type_text(index == KIND_RESTART ? HENGE_MEMBER_UPDATED
+                  henge_event_type_text(index >= KIND_RESTART ? HENGE_MEMBER_UPDATED
                                                               : (enum henge_event_type)index));
     json_put_u64(fields, "count", kind->more);
     henged_log_fields(kinds[index].level, text, fields);

@@ -19,7 +19,7 @@ enum {
     EVENT_LOG_WINDOW_MS = 5000,
     EVENT_LOG_LINES = 10,
     EVENT_LOG_NAMES = 8,
-    EVENT_LOG_KINDS = HENGE_EVENT_TYPE_COUNT + 1 /* the types, and restarts */
+    EVENT_LOG_KINDS = HENGE_EVENT_TYPE_COUNT + 3 /* the types; restarts, illness and recovery */
 };
 
 /* What is known about the member besides the event. */

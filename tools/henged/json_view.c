@@ -22,6 +22,28 @@ static void put_address(json_t *object, const struct henge_address *address) {
     json_put_text(object, "address", henge_address_format(address, text));
 }
 
+static json_t *features_json(uint32_t features) {
+    json_t *list = json_array();
+    for (uint32_t bit = 1; bit != 0 && bit <= features; bit <<= 1) {
+        const char *text = (features & bit) != 0 ? henge_feature_text(bit) : NULL;
+        if (text != NULL) {
+            json_append_text(list, text);
+        }
+    }
+    return list;
+}
+
+/* "" and no features for a member that is too old to tell them. */
+static void put_version(json_t *object, const struct henge_member *member) {
+    struct henge_version version = {0};
+    char text[16] = "";
+    if (henge_member_version(member, &version) == HENGE_OK) {
+        snprintf(text, sizeof(text), "%u.%u.%u", version.major, version.minor, version.patch);
+    }
+    json_put_text(object, "henge_version", text);
+    json_put(object, "features", features_json(version.features));
+}
+
 json_t *json_member(const struct henge_member *member) {
     json_t *object = json_object();
     json_put_text(object, "name", member->name);
@@ -42,6 +64,10 @@ json_t *json_member(const struct henge_member *member) {
              member->last_seen_ms == UINT64_MAX ? json_null()
                                                 : json_integer((json_int_t)member->last_seen_ms));
     json_put(object, "metadata", member_metadata(member));
+    json_put_text(object, "health_state", henge_health_text(henge_member_health(member)));
+    json_put_bool(object, "is_reduced", henge_member_is_reduced(member));
+    json_put_bool(object, "is_found_slow", henge_member_is_found_slow(member));
+    put_version(object, member);
     return object;
 }
 
@@ -59,6 +85,7 @@ json_t *json_members(const struct henge_view *view, const struct henge_selection
     json_put(document, "members", list);
     json_put_u64(document, "view", henge_view_number(view));
     json_put_text(document, "self", self);
+    json_put(document, "features", features_json(henge_view_features(view)));
     json_put_bool(document, "ring_pending", henge_view_is_ring_pending(view));
     return document;
 }

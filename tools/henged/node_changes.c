@@ -259,6 +259,18 @@ json_t *change_set_weight(struct worker_context *context, const json_t *request)
     return status == HENGE_OK ? ring_setting_changed(context) : failed("set-weight", status);
 }
 
+json_t *change_set_health(struct worker_context *context, const json_t *request) {
+    const char *text = json_text(request, "health", "");
+    for (int health = HENGE_HEALTHY; health <= HENGE_FAILING; health++) {
+        if (strcmp(text, henge_health_text((enum henge_health)health)) == 0) {
+            enum henge_status status =
+                henge_node_set_health(context->node, (enum henge_health)health);
+            return status == HENGE_OK ? record_changed(context) : failed("set-health", status);
+        }
+    }
+    return control_error("invalid", "the health must be healthy, slow or failing");
+}
+
 json_t *change_drain(struct worker_context *context, const json_t *request) {
     (void)request;
     enum henge_status status = henge_node_set_ring_state(context->node, HENGE_RING_DRAINING);

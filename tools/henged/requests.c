@@ -45,6 +45,7 @@ static const struct verb {
     {"leave", .change = change_leave},
     {"set-meta", .change = change_set_meta},
     {"set-weight", .change = change_set_weight},
+    {"set-health", .change = change_set_health},
     {"evict", .read = evict_former, .change = change_evict},
     {"drain", .change = change_drain},
     {"activate", .change = change_activate},

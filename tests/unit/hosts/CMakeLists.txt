@@ -2,3 +2,6 @@
 henge_unit_test(test_hosts
     SOURCES test_keys.c test_no_memory.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
     LINK messenger)
+henge_unit_test(test_gray_failures
+    SOURCES test_eviction.c test_health.c ${PROJECT_SOURCE_DIR}/tests/support/hosts.c
+    LINK messenger)

@@ -11,6 +11,7 @@ henge_unit_test(test_membership
         test_leave_proof.c test_merge.c test_name_conflict.c test_partition_healing.c
         test_reachable.c test_record.c test_ring_spread.c test_seeds.c test_small_modules.c
         test_stale_peer_check.c test_suspicion.c test_verdicts.c
+        test_record_marks.c
         ${PROJECT_SOURCE_DIR}/tests/support/cluster.c
         ${PROJECT_SOURCE_DIR}/tests/support/cluster_network.c
     LINK membership m)

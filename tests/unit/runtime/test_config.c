@@ -39,6 +39,10 @@ static const struct number_key {
     {"ring.token_choices", 1, 16, 1},
     {"publish.window_ms", 0, 60000, 250},
     {"publish.window_max_ms", 0, 60000, 2000},
+    {"health.slow_percent", 0, 100, 50},
+    {"health.failing_percent", 0, 100, 0},
+    {"health.members_percent", 0, 50, 25},
+    {"health.slow_ms", 0, 60000, 100},
 };
 
 Test(config, a_number_is_accepted_up_to_its_limits_only) {
@@ -253,7 +257,7 @@ Test(config, every_setting_is_described_once_and_can_be_read_back) {
     }
     struct fixture untouched = config_fresh();
     cr_assert_eq(memcmp(&untouched.config, &fixture.config, sizeof(fixture.config)), 0);
-    size_t others = 22; /* settings that are no numbers */
+    size_t others = 23; /* settings that are no numbers */
     cr_assert_eq(count, sizeof(number_keys) / sizeof(number_keys[0]) + others);
     cr_assert_null(henge_config_describe(SIZE_MAX));
 }

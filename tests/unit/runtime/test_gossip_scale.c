@@ -14,7 +14,7 @@ enum {
     PER_MESSAGE = 10,
     GENERATION = 1000,
     BYTES_PER_MEMBER = 48,
-    BYTES_ALONE = 6400
+    BYTES_ALONE = 6656
 };
 
 static struct scale {

@@ -300,3 +300,47 @@ enum henge_status henge_node_set_weight(struct henge_node *node, unsigned weight
     atomic_store(&fake.weight, weight);
     return (enum henge_status)atomic_load(&fake.set_status);
 }
+
+enum henge_status henge_node_set_health(struct henge_node *node, enum henge_health health) {
+    (void)node;
+    (void)health;
+    return (enum henge_status)fake.set_status;
+}
+
+/* Every member is healthy, and too old to tell its version. */
+
+const char *henge_health_text(enum henge_health health) {
+    return health == HENGE_HEALTHY ? "healthy" : "ill";
+}
+
+enum henge_health henge_member_health(const struct henge_member *member) {
+    (void)member;
+    return HENGE_HEALTHY;
+}
+
+bool henge_member_is_reduced(const struct henge_member *member) {
+    (void)member;
+    return false;
+}
+
+bool henge_member_is_found_slow(const struct henge_member *member) {
+    (void)member;
+    return false;
+}
+
+enum henge_status henge_member_version(const struct henge_member *member,
+                                       struct henge_version *version_out) {
+    (void)member;
+    (void)version_out;
+    return HENGE_NOT_FOUND;
+}
+
+uint32_t henge_view_features(const struct henge_view *view) {
+    (void)view;
+    return 0;
+}
+
+const char *henge_feature_text(uint32_t feature) {
+    (void)feature;
+    return NULL;
+}

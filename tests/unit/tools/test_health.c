@@ -103,6 +103,47 @@ Test(health, a_zone_without_live_members_is_critical) {
     json_decref(members);
 }
 
+/* Three live members of which n1 is up to date and well, and one that has left. */
+static json_t *document_with(const char *n2, const char *n3) {
+    char text[1024];
+    snprintf(text, sizeof(text),
+             "{\"features\":[],\"members\":["
+             "{\"name\":\"n1\",\"status\":\"ALIVE\",\"henge_version\":\"0.2.0\","
+             "\"features\":[\"a\",\"b\"]},"
+             "{\"name\":\"n2\",\"status\":\"ALIVE\",%s},{\"name\":\"n3\",\"status\":\"ALIVE\",%s},"
+             "{\"name\":\"n4\",\"status\":\"LEFT\",\"health_state\":\"failing\"}]}",
+             n2, n3);
+    json_t *members = json_loads(text, 0, NULL);
+    json_t *info = info_of(1000, NULL);
+    json_put(info, "features", json_pack("[ss]", "a", "b"));
+    json_t *document = health_document(info, members, NULL);
+    json_decref(info);
+    json_decref(members);
+    return document;
+}
+
+Test(health, ill_and_slow_members_are_named) {
+    const char *slow = "\"health_state\":\"slow\"";
+    expect_check(document_with(slow, "\"health_state\":\"slow\",\"is_reduced\":true"),
+                 HEALTH_WARNING, "2 say that they are slow: n2, n3; 1 with all keys still |");
+    expect_check(document_with("\"is_found_slow\":true", "\"is_found_slow\":false"), HEALTH_WARNING,
+                 "1 reachable, but slow for many members: n2 |");
+}
+
+Test(health, mixed_versions_are_shown_and_are_no_warning) {
+    json_t *document = document_with("\"henge_version\":\"\",\"features\":[]",
+                                     "\"henge_version\":\"0.1.0\",\"features\":[\"a\"]");
+    char *text = shown(show_status, document);
+    cr_expect_not_null(strstr(text, "versions   mixed: 1 with 0.2.0, 1 older, 1 with 0.1.0\n"
+                                    "           a, b wait for the upgrade of n2, n3\n"),
+                       "%s", text);
+    cr_expect_eq(
+        json_array_size(json_object_get(json_object_get(document, "features_waiting"), "a")), 1);
+    cr_expect_eq(health_level_of(document), HEALTH_OK);
+    free(text);
+    json_decref(document);
+}
+
 Test(health, too_few_members_are_critical) {
     json_t *document = document_of(info_of(1000, NULL), 3, 3, 0, 1);
     health_require_alive(document, 3);

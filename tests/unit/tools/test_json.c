@@ -54,8 +54,10 @@ Test(json, members_have_the_documented_keys) {
                 "\"region\": \"eu\", \"role\": \"\", \"weight\": 1, "
                 "\"vnodes\": 100, \"choices\": \"0fa1\", "
                 "\"generation\": 1700000000000000, \"version\": 3, \"rtt_us\": 120, "
-                "\"last_seen_ms\": null, \"metadata\": {\"disk\": \"ssd\"}}], \"view\": 12, "
-                "\"self\": \"n1\", \"ring_pending\": false}\n");
+                "\"last_seen_ms\": null, \"metadata\": {\"disk\": \"ssd\"}, "
+                "\"health_state\": \"healthy\", \"is_reduced\": false, \"is_found_slow\": false, "
+                "\"henge_version\": \"\", \"features\": []}], \"view\": 12, "
+                "\"self\": \"n1\", \"features\": [], \"ring_pending\": false}\n");
 }
 
 Test(json, text_that_is_not_utf8_is_read_as_latin1) {

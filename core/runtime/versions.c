@@ -1,0 +1,39 @@
+/* core/runtime/versions.c - the functions of henge/versions.h. */
+#include "core/runtime/versions.h"
+#include "membership/state/record_marks.h"
+
+/* In the order of their bits. */
+static const char *const feature_texts[] = {"broadcast", "installed-ring", "key-rotation",
+                                            "replay-protection", "health"};
+enum { FEATURES = sizeof(feature_texts) / sizeof(feature_texts[0]) };
+
+/* The numbers are those of henge_version_text. */
+const struct henge_version own_version = {
+    .major = 0, .minor = 1, .patch = 0, .features = (1U << FEATURES) - 1};
+
+const char *henge_feature_text(uint32_t feature) {
+    for (unsigned bit = 0; bit < FEATURES; bit++) {
+        if (feature == 1U << bit) {
+            return feature_texts[bit];
+        }
+    }
+    return NULL;
+}
+
+enum henge_status henge_member_version(const struct henge_member *member,
+                                       struct henge_version *version_out) {
+    const struct record *record = member->record;
+    return record != NULL && boot_id_version(record->boot_id, version_out) ? HENGE_OK
+                                                                           : HENGE_NOT_FOUND;
+}
+
+uint32_t henge_view_features(const struct henge_view *view) {
+    uint32_t features = own_version.features;
+    struct henge_member member;
+    for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
+        if (member.status <= HENGE_SUSPECT) {
+            features &= record_features(member.record);
+        }
+    }
+    return features;
+}

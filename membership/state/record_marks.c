@@ -1,0 +1,45 @@
+/* membership/state/record_marks.c - see record_marks.h. */
+#include "membership/state/record_marks.h"
+#include "core/base/hash.h"
+
+enum { RANDOM_BYTES = 7, CHECKED_BYTES = 12 };
+
+void boot_id_mark(uint8_t boot_id[RECORD_BOOT_BYTES], const struct henge_version *version) {
+    struct bytes_writer writer =
+        bytes_writer_of(boot_id + RANDOM_BYTES, RECORD_BOOT_BYTES - RANDOM_BYTES);
+    bytes_put_u8(&writer, version->major);
+    bytes_put_u8(&writer, version->minor);
+    bytes_put_u8(&writer, version->patch);
+    bytes_put_u16(&writer, (uint16_t)version->features);
+    bytes_put_u32(&writer, (uint32_t)hash64(boot_id, CHECKED_BYTES));
+}
+
+bool boot_id_version(const uint8_t boot_id[RECORD_BOOT_BYTES], struct henge_version *version_out) {
+    struct bytes_reader reader =
+        bytes_reader_of(boot_id + RANDOM_BYTES, RECORD_BOOT_BYTES - RANDOM_BYTES);
+    struct henge_version version;
+    version.major = bytes_get_u8(&reader);
+    version.minor = bytes_get_u8(&reader);
+    version.patch = bytes_get_u8(&reader);
+    version.features = bytes_get_u16(&reader);
+    if (bytes_get_u32(&reader) != (uint32_t)hash64(boot_id, CHECKED_BYTES)) {
+        return false;
+    }
+    *version_out = version;
+    return true;
+}
+
+uint32_t record_features(const struct record *record) {
+    struct henge_version version;
+    return boot_id_version(record->boot_id, &version) ? version.features : 0;
+}
+
+uint32_t record_health_marks(const struct record *record) {
+    const uint32_t marks = record->payload_version & MARKS_ALL;
+    return marks != 0 && (record_features(record) & HENGE_FEATURE_HEALTH) != 0 ? marks : 0;
+}
+
+enum henge_health marks_health(uint32_t marks) {
+    const uint32_t health = marks & MARK_HEALTH;
+    return health < HENGE_FAILING ? (enum henge_health)health : HENGE_FAILING;
+}
