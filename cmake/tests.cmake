@@ -33,12 +33,12 @@ function(henge_register_test name label timeout)
     endif()
     set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout}
         SKIP_RETURN_CODE 77 ENVIRONMENT "${HENGE_TEST_ENVIRONMENT}")
-    # In quarters of a processor, as tools/test counts them. Two programs that calculate leave room for
-    # two that wait (henge_waits). Threads that must truly run side by side have two whole processors.
+    # In sixths of a processor, as tools/test counts them. Two programs that calculate leave room for
+    # four that wait (henge_waits). Threads that must truly run side by side have two whole processors.
     if(label STREQUAL "stress")
-        set_tests_properties(${name} PROPERTIES PROCESSORS 8)
+        set_tests_properties(${name} PROPERTIES PROCESSORS 12)
     else()
-        set_tests_properties(${name} PROPERTIES PROCESSORS 3 COST 100)
+        set_tests_properties(${name} PROPERTIES PROCESSORS 4 COST 100)
     endif()
 endfunction()
 
@@ -47,9 +47,18 @@ function(henge_waits cost)
     set_tests_properties(${ARGN} PROPERTIES PROCESSORS 1 COST ${cost})
 endfunction()
 
+# Criterion's assertions are large macros. Optimising them triples the time to compile a file of cases,
+# which is most of a build. What such files call is optimised, and so are those with "inline" in their name.
+function(henge_cases_unoptimised)
+    list(FILTER ARGN INCLUDE REGEX "(^|/)test_[^/]*$")
+    list(FILTER ARGN EXCLUDE REGEX "inline")
+    set_property(SOURCE ${ARGN} PROPERTY COMPILE_OPTIONS -O0 -U_FORTIFY_SOURCE)
+endfunction()
+
 function(henge_unit_test name)
     cmake_parse_arguments(TEST "" "" "SOURCES;LINK" ${ARGN})
     add_executable(${name} ${TEST_SOURCES})
+    henge_cases_unoptimised(${TEST_SOURCES})
     target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
     target_link_libraries(${name} PRIVATE ${TEST_LINK} PkgConfig::CRITERION)
     add_dependencies(unit_tests ${name})

@@ -11,6 +11,7 @@ endfunction()
 
 function(henge_daemon_test name)
     add_executable(${name} ${name}.c)
+    henge_cases_unoptimised(${name}.c)
     target_link_libraries(${name} PRIVATE daemons PkgConfig::CRITERION ${ARGN})
     add_dependencies(integration_tests ${name})
     henge_daemon_run(${name} ${name})
