@@ -50,14 +50,17 @@ static int milliseconds_up(uint64_t timeout_ns) {
     return ms > INT_MAX ? INT_MAX : (int)ms;
 }
 
-int event_set_wait(const struct event_set *set, struct epoll_event *events, int events_max,
+int event_set_wait(struct event_set *set, struct epoll_event *events, int events_max,
                    uint64_t timeout_ns) {
     int count = 0;
     if (set->has_pwait2) {
         struct timespec limit = {.tv_sec = (time_t)(timeout_ns / NS_PER_S),
                                  .tv_nsec = (long)(timeout_ns % NS_PER_S)};
         count = wait_exactly(set, events, events_max, timeout_ns == TIME_NEVER ? NULL : &limit);
-    } else {
+        /* The program may have installed a seccomp filter since. */
+        set->has_pwait2 = count >= 0 || (errno != ENOSYS && errno != EPERM);
+    }
+    if (!set->has_pwait2) {
         /* Upwards: a turn that ends before its deadline would be followed by one that spins. */
         count = epoll_wait(set->epoll, events, events_max, milliseconds_up(timeout_ns));
     }

@@ -23,7 +23,7 @@ bool event_set_open(struct event_set *set, const struct transport_settings *sett
 /* Does nothing for descriptors that are -1. */
 void event_set_close(struct event_set *set);
 /* The number of events; an interruption by a signal counts as none. */
-int event_set_wait(const struct event_set *set, struct epoll_event *events, int events_max,
+int event_set_wait(struct event_set *set, struct epoll_event *events, int events_max,
                    uint64_t timeout_ns);
 /* Any thread. */
 void event_set_wake(const struct event_set *set);
