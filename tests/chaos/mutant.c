@@ -1,0 +1,11 @@
+/* tests/chaos/mutant.c - makes a henged with the bug of core/base/mutant.h whose number is in
+ * $PLANTED_MUTANT. */
+#include "core/base/mutant.h"
+#include <stdlib.h>
+
+enum mutant mutant_active;
+
+__attribute__((constructor)) static void mutant_choose(void) {
+    const char *number = getenv("PLANTED_MUTANT");
+    mutant_active = number != NULL ? (enum mutant)strtol(number, NULL, 10) : MUTANT_NONE;
+}
