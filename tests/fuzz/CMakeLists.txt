@@ -1,7 +1,44 @@
 # Programs for libFuzzer, which tools/fuzz builds and runs.
-foreach(name cluster config data_dir ring wire)
-    add_executable(fuzz_${name} fuzz_${name}.c)
-    target_link_libraries(fuzz_${name} PRIVATE messenger connections)
-    target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
+add_compile_options(-Wno-unused-parameter) # stand-ins ignore most of theirs
+set(support ${PROJECT_SOURCE_DIR}/tests/support)
+set(tools ${PROJECT_SOURCE_DIR}/tools)
+
+# henge_fuzzer(name [SOURCES ...] [LINK ...] [WRAP functions ...]): fuzz_NAME.c has __wrap_FUNCTION.
+function(henge_fuzzer name)
+    cmake_parse_arguments(FUZZ "" "" "SOURCES;LINK;WRAP" ${ARGN})
+    list(TRANSFORM FUZZ_WRAP PREPEND LINKER:--wrap=)
+    add_executable(fuzz_${name} fuzz_${name}.c ${FUZZ_SOURCES})
+    henge_tool_settings(fuzz_${name})
+    target_link_libraries(fuzz_${name} PRIVATE ${FUZZ_LINK} messenger connections)
+    target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer ${FUZZ_WRAP})
+endfunction()
+
+add_library(fuzz_hosts STATIC ${support}/hosts.c small_runtime.c)
+target_link_libraries(fuzz_hosts PUBLIC messenger)
+target_link_options(fuzz_hosts INTERFACE LINKER:--wrap=pool_sizes_of,--undefined=__wrap_pool_sizes_of)
+
+# henged without its main function and its worker thread.
+get_target_property(handlers henged SOURCES)
+list(FILTER handlers EXCLUDE REGEX "henged/(henged|own_node)\\.c")
+list(TRANSFORM handlers PREPEND ${tools}/)
+add_library(fuzz_daemon STATIC daemon.c ${handlers}
+    "$<FILTER:$<TARGET_OBJECTS:henged_parts>,EXCLUDE,/worker\\.c>")
+henge_tool_settings(fuzz_daemon)
+target_link_libraries(fuzz_daemon PRIVATE henged_settings henged_log ring_plan tools_common PUBLIC fuzz_hosts)
+target_link_options(fuzz_daemon INTERFACE LINKER:--wrap=resolve_seed,--wrap=clock_ms)
+
+foreach(name config data_dir greeting installed keys_file probe ring wire)
+    henge_fuzzer(${name})
 endforeach()
-target_sources(fuzz_cluster PRIVATE ${PROJECT_SOURCE_DIR}/tests/support/hosts.c)
+henge_fuzzer(cluster SOURCES meddling.c LINK fuzz_hosts WRAP seal_open)
+henge_fuzzer(control LINK fuzz_daemon)
+henge_fuzzer(former LINK fuzz_daemon)
+henge_fuzzer(http SOURCES ${tools}/http/circle.c ${tools}/http/history.c ${tools}/http/listen.c
+    ${tools}/http/henge_http.c ${tools}/http/routes.c LINK fuzz_daemon microhttpd WRAP MHD_start_daemon)
+set_property(SOURCE ${tools}/http/henge_http.c PROPERTY COMPILE_OPTIONS -Dmain=http_main -Wno-missing-prototypes)
+henge_fuzzer(keys SOURCES meddling.c LINK fuzz_hosts WRAP seal_open seal_box_open)
+henge_fuzzer(messenger LINK fuzz_hosts WRAP socketpair seal_session_close seal_session_open)
+henge_fuzzer(reply LINK henge_command control_client fuzz_daemon WRAP control_client_ask)
+henge_fuzzer(scenario LINK sim_runs)
+henge_fuzzer(seeds SOURCES ${support}/fake_resolver.c ${support}/nodes.c)
+henge_fuzzer(tcp SOURCES connection.c)

@@ -2,7 +2,6 @@
 #include "core/runtime/installed_file.h"
 #include "core/runtime/keys_file.h"
 #include "tests/fuzz/fuzz.h"
-#include <unistd.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static const char *const names[] = {"n.generation", "n.place",     "n.peers",

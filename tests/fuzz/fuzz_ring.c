@@ -1,7 +1,7 @@
-/* The input as the members of an installed ring; and as changes to a saved ring, whose checksum is
- * then made right. A ring that is accepted can be used, and is saved as the same bytes. */
+/* The input as changes to a saved ring, whose checksum is then made right. A ring that is accepted
+ * can be used, and is saved as the same bytes. */
 #include "core/base/hash.h"
-#include "ring/member_list.h"
+#include "henge/ring.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { SAVED_BYTES_MAX = 256 };
@@ -24,14 +24,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     uint8_t saved[SAVED_BYTES_MAX], again[SAVED_BYTES_MAX];
     struct henge_ring *ring;
     struct henge_route route;
-    struct ring_member *members;
-    struct memory memory;
-    uint32_t count;
-    memory_init(&memory, NULL);
-    if (member_list_read(&memory, data, size, &members, &count) == HENGE_OK) {
-        memory_release(&memory, members, count * sizeof(*members), HENGE_MEMORY_RING);
-    }
-    const size_t bytes = ring_save_small(saved);
+    static uint8_t original[SAVED_BYTES_MAX];
+    static size_t bytes;
+    bytes = bytes != 0 ? bytes : ring_save_small(original);
+    memcpy(saved, original, bytes);
     for (size_t i = 0; i + 1 < size; i += 2) {
         saved[data[i] % bytes] = data[i + 1];
     }

@@ -1,0 +1,23 @@
+/* The input as NAME.former, henged's list of the members that are gone. */
+#include "tests/fuzz/fuzz.h"
+#include "tools/common/json_tools.h"
+#include "tools/henged/former_members.h"
+#include "tools/henged/log.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    static const struct henge_config config = {.name = "n", .data_dir = "."};
+    static struct former_members former;
+    size_t bytes;
+    henged_log_change(HENGE_LOG_ERROR, false);
+    file_put("n.former", data, size);
+    former.count = 0;
+    former_members_open(&former, &config);
+    (void)former_members_evict(&former, "a", 1);
+    ASSERT(former_members_dead(&former, 0) <= former.count && !former_members_has(&former, "n"));
+    json_t *list = former_members_json(&former, 1000);
+    char *line = json_line(list, &bytes);
+    ASSERT(line != NULL && json_array_size(list) <= former.count);
+    free(line);
+    json_decref(list);
+    return 0;
+}
