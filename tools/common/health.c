@@ -98,18 +98,18 @@ static void members_count(json_t *document, json_t *zones, const json_t *reply) 
 static json_t *ring_summary(const json_t *reply, json_t *zones) {
     const json_t *members = json_object_get(reply, "members");
     json_t *ring = json_object();
-    int64_t weights = 0;
+    double weights = 0;
     double load_max = 0;
     const char *fullest = "";
     size_t index;
     const json_t *member;
     json_array_foreach(members, index, member) {
-        weights += json_number(member, "weight", 0);
+        weights += (double)json_number(member, "weight", 0);
     }
     json_array_foreach(members, index, member) {
         const double share = json_fraction(member, "share", 0);
         const int64_t weight = json_number(member, "weight", 0);
-        const double load = weight > 0 ? share * (double)weights / (double)weight : 0;
+        const double load = weight > 0 ? share * weights / (double)weight : 0;
         json_t *zone = zone_of(zones, json_text(member, "zone", ""));
         json_put(zone, "share", json_real(json_fraction(zone, "share", 0) + share));
         if (load > load_max) {

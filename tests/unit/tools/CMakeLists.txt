@@ -5,6 +5,7 @@ henge_unit_test(test_henge
         test_cluster_files.c
         test_control_client.c
         test_health.c
+        test_hostile_replies.c
         test_keygen.c
         test_ring_diff.c
         test_show.c
