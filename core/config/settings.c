@@ -207,6 +207,13 @@ static const struct setting settings[] = {
     SETTING("ring.compact", ring_compact, yes_no, "yes | no", ALWAYS(0),
             "Rings take a third of the memory, and a lookup ten times as long. For programs that "
             "look up few keys."),
+    NUMBER(
+        "ring.points_max", ring_points_max, 1000, 16777216, ALWAYS(16777216),
+        "While all members together have more virtual nodes, the ring stays as it is. Lower it to "
+        "bound the memory that members can make this node use; the same on all nodes."),
+    NUMBER("ring.installed_bytes_max", ring_installed_bytes_max, 1024, 33554432, ALWAYS(33554432),
+           "A larger installed ring is refused; each of its members takes 10 bytes and its texts. "
+           "Lower it to bound memory; the same on all nodes."),
     TIME("publish.window_ms", publish_window_ms, 1, 0, 60000, CHANGES(PRESET(250, 250, 250)),
          "How long changes of the members are gathered before a new ring. Raise it for fewer "
          "rings; readers then see a change later."),

@@ -45,6 +45,7 @@ struct gossip_node_settings {
     uint64_t publish_window_ns;
     uint64_t publish_window_max_ns;
     uint32_t live_views_max;
+    uint32_t ring_points_max;
     uint32_t token_choices; /* candidates for each virtual node; 1: each has its first */
     bool has_compact_rings;
     /* Nobody reads, until gossip_node_read: numbers and fingerprints are kept as if views and rings

@@ -10,7 +10,7 @@
  * may come back at once, each of them JOINING for a while (membership/protocol/flap_damping.h).
  * Where no ACTIVE or DRAINING member has a weight, the JOINING ones own the keys.
  *
- * If the members have more points than a ring can have (RING_POINTS_MAX), the last ring stays, and
+ * If the members have more points than a ring can have (ring.points_max), the last ring stays, and
  * views do not show who joins or drains. A first ring is empty then. */
 #include "core/base/hash.h"
 #include "core/base/mutant.h"
@@ -160,7 +160,7 @@ static void content_sum(const struct gossip_node *node, struct content *content)
     } else {
         members_add(node, content);
     }
-    content->is_too_large = content->points > RING_POINTS_MAX;
+    content->is_too_large = content->points > node->settings.ring_points_max;
     if (content->is_too_large) {
         content->slots_sum = content->sum = 0;
         content->count = 0;

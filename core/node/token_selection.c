@@ -74,6 +74,13 @@ static enum henge_status choose_among(const struct gossip_node *node, struct rin
                                       uint64_t now_ns, uint8_t *choices_out) {
     const struct ring_parameters parameters = gossip_node_ring_parameters(node, 0);
     const size_t count = gossip_node_ring_gather(node, HENGE_RING_CURRENT, now_ns, members);
+    uint64_t points = 0;
+    for (size_t i = 0; i < count; i++) {
+        points += (uint64_t)members[i].vnodes * members[i].weight;
+    }
+    if (points > node->settings.ring_points_max) {
+        return HENGE_INVALID;
+    }
     struct henge_ring *ring = NULL;
     enum henge_status status = ring_build(node->memory, &parameters, members, count, &ring);
     if (status != HENGE_OK) {

@@ -17,6 +17,9 @@ static void explain(enum henge_status status, uint64_t version, uint64_t install
         snprintf(reason, room,
                  "version %" PRIu64 " is installed with other members: take a higher version",
                  version);
+    } else if (status == HENGE_FULL) {
+        snprintf(reason, room,
+                 "the ring is too large: raise ring.installed_bytes_max on every node");
     } else {
         snprintf(reason, room, "%s", henge_status_text(status));
     }

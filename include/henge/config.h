@@ -215,6 +215,15 @@ struct henge_config {
     /* health.slow_ms: 0..60000 (100, 1000, 100). A member that answers probes later is slow for
      * this node. Keep it above the longest normal round trip. 0: this node finds nobody slow. */
     uint32_t health_slow_ms;
+
+    /* Limits that decide most of henge_memory_bound. Use the same on all nodes. */
+
+    /* ring.points_max: 1000..16777216 (16777216). While all members together have more virtual
+     * nodes (vnodes * weight), the ring stays as it is. */
+    uint32_t ring_points_max;
+    /* ring.installed_bytes_max: 1024..33554432 (33554432). A larger installed ring is refused. A
+     * member of one takes 10 bytes, its texts and its token choices. */
+    uint32_t ring_installed_bytes_max;
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

@@ -56,6 +56,7 @@ extern "C" {
  *   HENGE_OK       It is installed, or was already, with the same members.
  *   HENGE_STALE    A higher version is installed.
  *   HENGE_REFUSED  This version is installed with other members. Nothing was changed.
+ *   HENGE_FULL     It is larger than the setting ring.installed_bytes_max.
  *   HENGE_INVALID  The version is 0, or henge_ring_build would refuse the members, or a zone,
  *                  region or role has more than 63 bytes.
  *

@@ -182,6 +182,18 @@ HENGE_PUBLIC const char *henge_runtime_transport(const struct henge_runtime *run
  * Any thread. [wait-free] */
 HENGE_PUBLIC const char *henge_runtime_transport_reason(const struct henge_runtime *runtime);
 
+/* Returns the most bytes that a runtime with one node of this config ever holds from its allocator,
+ * whatever other members send, and however long readers keep views. For n nodes, n times as much is
+ * a bound. 0: henge_config_validate refuses the config.
+ *
+ * Not included is what the program creates and sizes itself: messengers, subscriptions, sessions,
+ * connections, transfers, and rings of its own. Nor are the stacks of threads and kernel memory.
+ *
+ * This is a worst case, far above what a node usually has. With the defaults it is mostly rings of
+ * 16 million points. ring.points_max, ring.installed_bytes_max, members_max and live_views_max
+ * lower it. Any thread. [non-blocking] */
+HENGE_PUBLIC uint64_t henge_memory_bound(const struct henge_config *config);
+
 HENGE_PUBLIC const char *henge_version_text(void); /* "0.1.0" */
 HENGE_PUBLIC unsigned henge_abi_version(void);     /* rises when a binary must be rebuilt */
 

@@ -85,9 +85,16 @@ static void payload_drop(struct ring_spread *spread) {
     }
 }
 
+static bool is_too_large(const struct node_state *state, size_t size) {
+    return state->settings.ring_bytes_max != 0 && size > state->settings.ring_bytes_max;
+}
+
 static enum henge_status take(struct ring_spread *spread, struct node_state *state,
                               uint64_t version, const void *bytes, size_t size) {
     const struct membership_observer *observer = &state->observer;
+    if (is_too_large(state, size)) {
+        return HENGE_FULL;
+    }
     struct installed_ring *ring = installed_ring_create(spread->memory, version, bytes, size);
     if (ring == NULL) {
         return HENGE_NO_MEMORY;
@@ -251,6 +258,12 @@ static void receive_part(struct ring_spread *spread, struct node_state *state,
     }
     if (fetch->stream != source->stream) {
         return; /* from an earlier stream to the same member */
+    }
+    if (is_too_large(state, fetch->size + part->part_bytes)) {
+        state->counters.rings_too_large++;
+        spread->refused = part->id;
+        fetch_end(spread);
+        return;
     }
     if (part->part_bytes == 0 || !append(spread, part)) {
         fetch_failed(spread, state);

@@ -55,7 +55,7 @@ void ring_spread_deinit(struct ring_spread *spread);
 
 /* The program has installed a ring on this node. HENGE_OK: it is taken, or was already.
  * HENGE_STALE: a later version is held. HENGE_REFUSED: the version is held with another content.
- * Else what the observer said, or HENGE_NO_MEMORY. */
+ * HENGE_FULL: it is larger than ring_bytes_max. Else what the observer said, or HENGE_NO_MEMORY. */
 enum henge_status ring_spread_install(struct ring_spread *spread, struct node_state *state,
                                       uint64_t version, const void *bytes, size_t size);
 

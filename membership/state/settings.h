@@ -30,6 +30,7 @@ struct membership_settings {
     uint32_t packets_per_s, packets_burst;
     uint32_t payload_bytes_max; /* the largest message in a datagram, without encryption overhead */
     uint32_t members_max;
+    uint32_t ring_bytes_max; /* of an installed ring; 0: RING_BYTES_MAX */
     uint32_t slots_expected; /* slots to allocate at once; 0: not known */
     uint64_t tombstone_ns;
     uint64_t rejoin_hold_ns; /* flap_damping.h; 0: no hold */
@@ -116,6 +117,7 @@ struct membership_counters {
     /* Evictions ordered on this node; leaves without a valid proof. */
     uint64_t evictions, leaves_refused;
     uint64_t ring_conflicts;  /* messages about another ring of the installed version */
+    uint64_t rings_too_large; /* installed ones above ring_bytes_max */
     uint64_t members_refused; /* refused because the table was full; each attempt counts */
     uint64_t alive, suspect, dead, left;
     uint64_t agreement_permille;

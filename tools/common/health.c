@@ -308,7 +308,8 @@ static void node_judge(json_t *findings, const json_t *info) {
                     "the member table was full: members were refused");
     }
     if (json_number(info, "rings_refused", 0) > 0) {
-        finding_add(findings, HEALTH_CRITICAL, "lower vnodes or the weights",
+        finding_add(findings, HEALTH_CRITICAL,
+                    "lower vnodes or the weights, or raise ring.points_max",
                     "the ring does not follow its members: it would have too many points");
     }
 }

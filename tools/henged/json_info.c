@@ -102,6 +102,7 @@ static void put_runtime(json_t *document, const struct henge_node *node,
     const struct henge_runtime *runtime = henge_node_runtime(node);
     json_put_text(document, "transport", henge_runtime_transport(runtime));
     json_put_text(document, "transport_reason", henge_runtime_transport_reason(runtime));
+    json_put_u64(document, "memory_bound_bytes", henge_memory_bound(config));
     json_put_u64(document, "threads", config->threads);
     char profile[16] = "";
     if (henge_config_get(config, "profile", profile, sizeof(profile)) == HENGE_OK) {

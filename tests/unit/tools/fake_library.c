@@ -344,3 +344,7 @@ const char *henge_feature_text(uint32_t feature) {
     (void)feature;
     return NULL;
 }
+
+uint64_t henge_memory_bound(const struct henge_config *config) {
+    return config->members_max;
+}
