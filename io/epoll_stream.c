@@ -67,7 +67,8 @@ static int32_t connect_begin(struct epoll_loop *loop, uint32_t slot) {
     if (errno == EINPROGRESS && epoll_watch_stream(loop, slot, EPOLLOUT)) {
         return -EAGAIN; /* tried again when there is an event */
     }
-    return -errno;
+    /* EAGAIN of connect is a shortage in the kernel: no event would follow. */
+    return errno == EAGAIN ? -ENOBUFS : -errno;
 }
 
 static int32_t connect_result(struct epoll_loop *loop, uint32_t slot) {
