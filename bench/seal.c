@@ -40,9 +40,12 @@ static struct {
     size_t rows_count;
 } world;
 
+static const struct seal_envelope envelope = {
+    .channel = 1, .receiver = 1, .generation = 1, .run = 1};
+
 static void seal_many(size_t bytes) {
     for (int i = 0; i < PACKETS; i++) {
-        (void)seal_close(&world.keyring, &world.sender, world.packet, bytes, 1, 1);
+        (void)seal_close(&world.keyring, &world.sender, &envelope, world.packet, bytes);
     }
 }
 
@@ -86,7 +89,7 @@ static void copy_many(size_t bytes) {
 static void sealed_make(size_t bytes) {
     const uint8_t nonce[crypto_aead_xchacha20poly1305_ietf_NPUBBYTES] = {0};
     memset(world.packet, 'x', sizeof(world.packet));
-    (void)seal_close(&world.keyring, &world.sender, world.packet, bytes, 1, 1);
+    (void)seal_close(&world.keyring, &world.sender, &envelope, world.packet, bytes);
     memcpy(world.sealed, world.packet, bytes + SEAL_OVERHEAD_BYTES);
     memset(world.packet, 'x', sizeof(world.packet));
     (void)crypto_aead_xchacha20poly1305_ietf_encrypt(world.boxed, NULL, world.packet, bytes,
@@ -151,7 +154,7 @@ int main(int argc, char **argv) {
         fputs("henge bench seal: libsodium cannot start\n", stderr);
         return 1;
     }
-    seal_sender_renew(&world.sender, 0);
+    seal_sender_renew(&world.sender, 0, 0);
     report_pin();
     for (int at = 0; at < SIZES; at++) {
         measure(sizes[at]);

@@ -16,6 +16,7 @@ henge_room(io
         proactor.c
         proactor_stream.c
         reason.c
+        replay_window.c
         reply_source.c
         seal.c
         seal_session.c

@@ -9,6 +9,7 @@
 #include "core/base/clock.h"
 #include "core/base/memory.h"
 #include "henge/address.h"
+#include "io/seal.h"
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
@@ -42,7 +43,9 @@ struct buffer {
     uint32_t payload_bytes; /* payload = packet + SEAL_HEADER_BYTES */
     uint32_t endpoint;      /* which node's sockets: transport endpoint id */
     uint32_t stream;        /* frame of this stream, or 0 for a datagram */
+    uint32_t run_tag;       /* of the peer (io/seal.h); 0: not known */
     uint8_t channel;
+    bool is_returned;  /* on receive: goes back to its sender as it is, on `channel` */
     uint8_t key_id;    /* on send, 0 is the key in use */
     uint8_t holder;    /* enum buffer_holder */
     bool has_local;    /* on receive by a wildcard socket: */
@@ -55,6 +58,16 @@ struct buffer {
     struct sockaddr_storage socket_address;
     _Alignas(struct cmsghdr) uint8_t control[48];
 };
+
+/* Notes what seal_open has found. */
+static inline void buffer_opened(struct buffer *buffer, const struct seal_opened *opened) {
+    buffer->key_id = opened->envelope.key_id;
+    buffer->channel = opened->envelope.channel;
+    buffer->destination_generation = opened->envelope.generation;
+    buffer->run_tag = seal_run_tag(opened->envelope.run);
+    buffer->payload_bytes = (uint32_t)opened->payload_bytes;
+    buffer->is_returned = false;
+}
 
 /* The buffer that was given back last is taken first, and one that was never used only when there
  * is no other: so memory is touched only for as many as were ever out at once.

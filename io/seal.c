@@ -16,16 +16,18 @@ enum {
     OFFSET_CHANNEL = 2,
     OFFSET_RESERVED = 3,
     OFFSET_GENERATION = 4,
-    OFFSET_BOOT = 12,
-    OFFSET_COUNTER = OFFSET_BOOT + SEAL_BOOT_BYTES,
-    ASSOCIATED_BYTES = OFFSET_BOOT, /* of the header; boot id and counter are the nonce */
+    OFFSET_NONCE = 12,
+    OFFSET_RUN = 18,
+    OFFSET_RECEIVER = 24,
+    OFFSET_COUNTER = 28,
+    ASSOCIATED_BYTES = OFFSET_NONCE, /* of the header; the rest of it is the nonce */
     ASSOCIATED_BYTES_MAX = ASSOCIATED_BYTES + HENGE_LABEL_BYTES,
     KEY_BYTES = 32
 };
 
 _Static_assert(OFFSET_COUNTER + 8 == SEAL_HEADER_BYTES, "the header has no gap");
-_Static_assert(SEAL_HEADER_BYTES - OFFSET_BOOT == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES,
-               "boot id and counter fill the nonce");
+_Static_assert(SEAL_HEADER_BYTES - OFFSET_NONCE == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES,
+               "the rest of the header fills the nonce");
 _Static_assert(SEAL_TAG_BYTES == crypto_aead_xchacha20poly1305_ietf_ABYTES, "tag bytes");
 _Static_assert(KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "key bytes");
 _Static_assert(SEAL_TAG_BYTES == sizeof(struct hash128), "the insecure tag fills the same place");
@@ -34,7 +36,10 @@ _Static_assert(SEAL_TAG_BYTES == sizeof(struct hash128), "the insecure tag fills
 static const char PURPOSE_PACKET[] = "henge packet key 1";
 static const char PURPOSE_KEY_ID[] = "henge key id 1";
 
-#define SENDER_NS (1 * NS_PER_MS) /* a boot id is used for so long */
+#define SENDER_NS (1 * NS_PER_MS)   /* random bytes are used for so long */
+#define HAS_RUN (UINT64_C(1) << 63) /* in the counter */
+#define RUN_MASK ((UINT64_C(1) << 48) - 1)
+#define WALL_MS_MAX (HAS_RUN / 4 * 3 / NS_PER_MS) /* the year 2189; leaves the counter 73 years */
 
 static void store_u64(uint8_t *to, uint64_t value) {
     uint64_t word = htole64(value);
@@ -105,13 +110,29 @@ enum henge_status seal_keyring_init(struct seal_keyring *keyring, const uint8_t 
     return key == NULL || seal_key_derive(key, label, &keyring->keys[0]) ? HENGE_OK : HENGE_SYSTEM;
 }
 
-void seal_sender_renew(struct seal_sender *sender, uint64_t now_ns) {
-    if (now_ns < sender->renew_ns) {
-        return;
-    }
-    randombytes_buf(sender->boot_id, sizeof(sender->boot_id));
+void seal_sender_renew(struct seal_sender *sender, uint64_t now_ns, uint64_t wall_ms) {
+    const uint64_t wall_ns = (wall_ms < WALL_MS_MAX ? wall_ms : WALL_MS_MAX) * NS_PER_MS;
+    randombytes_buf(sender->random, sizeof(sender->random));
     sender->renew_ns = now_ns + SENDER_NS;
-    sender->counter = now_ns > sender->counter ? now_ns : sender->counter;
+    if (wall_ns > now_ns + sender->ahead_ns) {
+        sender->ahead_ns = wall_ns - now_ns;
+    }
+    if (now_ns + sender->ahead_ns > sender->counter) {
+        sender->counter = now_ns + sender->ahead_ns;
+    }
+}
+
+uint64_t seal_run_draw(void) {
+    uint64_t run;
+    randombytes_buf(&run, sizeof(run));
+    return (run & RUN_MASK) | (seal_run_tag(run) == 0);
+}
+
+uint32_t seal_address_tag(const struct henge_address *address) {
+    const uint64_t host = hash64_pair(load_u64(address->bytes), load_u64(address->bytes + 8));
+    const uint32_t tag =
+        (uint32_t)hash64_pair(host, (uint64_t)address->family << 16 | address->port);
+    return tag != 0 ? tag : 1;
 }
 
 void seal_keyring_wipe(struct seal_keyring *keyring) {
@@ -142,27 +163,30 @@ static void insecure_tag(const struct seal_keyring *keyring, const uint8_t *pack
     store_u64(tag_out + 8, hash.high);
 }
 
-size_t seal_close(const struct seal_keyring *keyring, struct seal_sender *sender, uint8_t *packet,
-                  size_t payload_bytes, uint8_t channel, uint64_t destination_generation) {
-    return seal_close_under(keyring, keyring->keys[0].id, sender, packet, payload_bytes, channel,
-                            destination_generation);
+static void nonce_write(struct seal_sender *sender, const struct seal_envelope *envelope,
+                        uint8_t *packet) {
+    memcpy(packet + OFFSET_NONCE, sender->random, sizeof(sender->random));
+    /* Before use: no failure behind this line can lead to a nonce being used twice. */
+    uint64_t counter = ++sender->counter & ~HAS_RUN;
+    if (envelope->run != 0) { /* each store overwrites the excess of the one before */
+        store_u64(packet + OFFSET_RUN, envelope->run);
+        store_u64(packet + OFFSET_RECEIVER, envelope->receiver);
+        counter |= HAS_RUN;
+    }
+    store_u64(packet + OFFSET_COUNTER, counter);
 }
 
-size_t seal_close_under(const struct seal_keyring *keyring, uint8_t key_id,
-                        struct seal_sender *sender, uint8_t *packet, size_t payload_bytes,
-                        uint8_t channel, uint64_t destination_generation) {
-    const struct seal_key *found = seal_key_find(keyring, key_id);
+size_t seal_close(const struct seal_keyring *keyring, struct seal_sender *sender,
+                  const struct seal_envelope *envelope, uint8_t *packet, size_t payload_bytes) {
+    const struct seal_key *found = seal_key_find(keyring, envelope->key_id);
     const struct seal_key *key = found != NULL ? found : &keyring->keys[0];
     uint8_t *payload = packet + SEAL_HEADER_BYTES;
     packet[OFFSET_VERSION] = FORMAT_VERSION;
     packet[OFFSET_KEY_ID] = key->id;
-    packet[OFFSET_CHANNEL] = channel;
+    packet[OFFSET_CHANNEL] = envelope->channel;
     packet[OFFSET_RESERVED] = 0;
-    store_u64(packet + OFFSET_GENERATION, destination_generation);
-    memcpy(packet + OFFSET_BOOT, sender->boot_id, SEAL_BOOT_BYTES);
-    /* Before use: no failure behind this line can lead to a nonce being used twice. */
-    sender->counter++;
-    store_u64(packet + OFFSET_COUNTER, sender->counter);
+    store_u64(packet + OFFSET_GENERATION, envelope->generation);
+    nonce_write(sender, envelope, packet);
     if (key->id == KEY_ID_INSECURE) {
         insecure_tag(keyring, packet, payload_bytes, payload + payload_bytes);
     } else {
@@ -170,7 +194,7 @@ size_t seal_close_under(const struct seal_keyring *keyring, uint8_t key_id,
         size_t associated_bytes = associated_data(keyring, packet, associated);
         (void)crypto_aead_xchacha20poly1305_ietf_encrypt(payload, NULL, payload, payload_bytes,
                                                          associated, associated_bytes, NULL,
-                                                         packet + OFFSET_BOOT, key->secret);
+                                                         packet + OFFSET_NONCE, key->secret);
     }
     return SEAL_OVERHEAD_BYTES + payload_bytes;
 }
@@ -187,7 +211,7 @@ static bool is_authentic(const struct seal_keyring *keyring, const struct seal_k
     size_t associated_bytes = associated_data(keyring, packet, associated);
     return crypto_aead_xchacha20poly1305_ietf_decrypt(
                payload, NULL, NULL, payload, payload_bytes + SEAL_TAG_BYTES, associated,
-               associated_bytes, packet + OFFSET_BOOT, key->secret) == 0;
+               associated_bytes, packet + OFFSET_NONCE, key->secret) == 0;
 }
 
 bool seal_open(const struct seal_keyring *keyring, uint8_t *packet, size_t packet_bytes,
@@ -202,12 +226,17 @@ bool seal_open(const struct seal_keyring *keyring, uint8_t *packet, size_t packe
     if (key == NULL || !is_authentic(keyring, key, packet, payload_bytes)) {
         return false;
     }
-    opened_out->key_id = key->id;
-    opened_out->channel = packet[OFFSET_CHANNEL];
-    opened_out->destination_generation = load_u64(packet + OFFSET_GENERATION);
-    memcpy(opened_out->boot_id, packet + OFFSET_BOOT, SEAL_BOOT_BYTES);
-    opened_out->counter = load_u64(packet + OFFSET_COUNTER);
-    opened_out->payload_bytes = payload_bytes;
+    const uint64_t counter = load_u64(packet + OFFSET_COUNTER);
+    *opened_out =
+        (struct seal_opened){.envelope = {.key_id = key->id,
+                                          .channel = packet[OFFSET_CHANNEL],
+                                          .generation = load_u64(packet + OFFSET_GENERATION)},
+                             .counter = counter & ~HAS_RUN,
+                             .payload_bytes = payload_bytes};
+    if ((counter & HAS_RUN) != 0) {
+        opened_out->envelope.run = load_u64(packet + OFFSET_RUN) & RUN_MASK;
+        opened_out->envelope.receiver = (uint32_t)load_u64(packet + OFFSET_RECEIVER);
+    }
     return true;
 }
 
@@ -242,6 +271,10 @@ const char *seal_refusal_text(enum seal_refusal refusal) {
                              "key_file",
         [SEAL_REFUSED_TAG] = "the sender has another cluster label, or they were damaged on the "
                              "way; give both nodes the same label",
+        [SEAL_REFUSED_REPLAY] =
+            "they were received before, or are old; the network doubles them, somebody replays them, or the sender was restored from a snapshot and needs its clock set",
+        [SEAL_REFUSED_OLD_VERSION] =
+            "the sender's version of henge has no replay protection; upgrade it, or set require_replay_protection = no",
     };
     return texts[refusal];
 }

@@ -7,24 +7,28 @@
  *      2  u8   channel: which role of the receiver it is for; opaque to io
  *      3  u8   0
  *      4  u64  generation of the destination, 0 = not known to the sender
- *     12  16   boot id: random, renewed while the sender runs
- *     28  u64  counter: rises with each packet of this boot id
+ *     12  6    random, renewed while the sender runs
+ *     18  6    run: the sender's random id of this start
+ *     24  u32  receiver: the tag of its run or of its address, 0 = not known to the sender
+ *     28  u64  bits 0..62: counter, which rises with each packet of the run
+ *              bit 63: run and receiver are there; without it bytes 12..27 are all random
  *     36  ...  payload, encrypted
  *      n  16   tag
  *
- * XChaCha20-Poly1305 (IETF draft-irtf-cfrg-xchacha); the nonce is boot id || counter (24 bytes);
+ * XChaCha20-Poly1305 (IETF draft-irtf-cfrg-xchacha); the nonce is bytes 12..35;
  * the associated data is bytes 0..11 and the cluster label. The cluster label also goes into the
  * key (BLAKE2b). With key id 0 the tag is a 128-bit XXH3 of label, header and payload: it detects
  * damage and other labels, not attackers.
  *
  * A virtual machine may be cloned while it runs, or set back to a snapshot. Two copies of a sender
- * must not use one nonce for different packets, so the boot id is renewed from the kernel's
+ * must not use one nonce for different packets, so the random bytes are renewed from the kernel's
  * generator every millisecond in which something is sent. The kernel reseeds that when the machine
  * has a generation id device (VMGENID), and without one within a minute. Until then the copies
  * probably differ in the counter, which follows the clock's nanoseconds; that is not certain. */
 #ifndef IO_SEAL_H
 #define IO_SEAL_H
 
+#include "henge/address.h"
 #include "henge/config.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -57,9 +61,10 @@ struct seal_keyring {
 
 /* The source of nonces for all nodes of an io thread, which owns it. Begins zeroed. */
 struct seal_sender {
-    uint8_t boot_id[SEAL_BOOT_BYTES];
+    uint8_t random[SEAL_BOOT_BYTES];
     uint64_t counter;
     uint64_t renew_ns;
+    uint64_t ahead_ns; /* the most that the wall clock was ever ahead of now_ns */
 };
 
 /* key NULL = insecure. HENGE_SYSTEM when libsodium cannot start. */
@@ -70,24 +75,38 @@ uint8_t seal_key_id(uint64_t fingerprint);
 /* NULL: none has this id. */
 const struct seal_key *seal_key_find(const struct seal_keyring *keyring, uint8_t id);
 bool seal_keyring_has(const struct seal_keyring *keyring, const struct seal_key *key);
-/* To be called before packets are sealed. Makes a new boot id if this one is a millisecond old. */
-void seal_sender_renew(struct seal_sender *sender, uint64_t now_ns);
+static inline bool seal_sender_is_due(const struct seal_sender *sender, uint64_t now_ns) {
+    return now_ns >= sender->renew_ns;
+}
+/* Before packets are sealed, if it is due. The counter follows the wall clock forwards, so that
+ * the packets of a machine that was set back to a snapshot are soon new again. */
+void seal_sender_renew(struct seal_sender *sender, uint64_t now_ns, uint64_t wall_ms);
 void seal_keyring_wipe(struct seal_keyring *keyring);
+
+/* A new run id: 48 bits, with a tag that is not 0. libsodium has been started. */
+uint64_t seal_run_draw(void);
+static inline uint32_t seal_run_tag(uint64_t run) {
+    return (uint32_t)run;
+}
+/* Never 0. */
+uint32_t seal_address_tag(const struct henge_address *address);
+
+/* What a packet says in the clear. */
+struct seal_envelope {
+    uint8_t key_id; /* to seal: the first key is taken if none has this id */
+    uint8_t channel;
+    uint32_t receiver;
+    uint64_t generation; /* of the destination */
+    uint64_t run;        /* 0: a version without replay protection, and no receiver */
+};
 
 /* Seals in place: the payload stands at packet + SEAL_HEADER_BYTES, room for the tag behind it.
  * Returns the packet's bytes. */
-size_t seal_close(const struct seal_keyring *keyring, struct seal_sender *sender, uint8_t *packet,
-                  size_t payload_bytes, uint8_t channel, uint64_t destination_generation);
-/* The same under the key with this id, if there is one. */
-size_t seal_close_under(const struct seal_keyring *keyring, uint8_t key_id,
-                        struct seal_sender *sender, uint8_t *packet, size_t payload_bytes,
-                        uint8_t channel, uint64_t destination_generation);
+size_t seal_close(const struct seal_keyring *keyring, struct seal_sender *sender,
+                  const struct seal_envelope *envelope, uint8_t *packet, size_t payload_bytes);
 
 struct seal_opened {
-    uint8_t key_id;
-    uint8_t channel;
-    uint64_t destination_generation;
-    uint8_t boot_id[SEAL_BOOT_BYTES];
+    struct seal_envelope envelope;
     uint64_t counter;
     size_t payload_bytes; /* at packet + SEAL_HEADER_BYTES, decrypted in place */
 };
@@ -95,7 +114,7 @@ struct seal_opened {
 bool seal_open(const struct seal_keyring *keyring, uint8_t *packet, size_t packet_bytes,
                struct seal_opened *opened_out);
 
-/* Why seal_open refused a packet. Each value completes "packets from HOST are refused: ". */
+/* Why a packet is refused. Each value completes "packets from HOST are refused: ". */
 enum seal_refusal {
     SEAL_REFUSED_FOREIGN = 0, /* not a packet of henge */
     SEAL_REFUSED_FORMAT,      /* another format version */
@@ -103,6 +122,8 @@ enum seal_refusal {
     SEAL_REFUSED_ENCRYPTED,   /* the reverse */
     SEAL_REFUSED_KEY,         /* the sender has another key */
     SEAL_REFUSED_TAG,         /* another label, or damage */
+    SEAL_REFUSED_REPLAY,      /* authentic, but not new */
+    SEAL_REFUSED_OLD_VERSION, /* authentic, but without the replay protection that is required */
     SEAL_REFUSAL_COUNT
 };
 /* Reads the header of a packet that seal_open has refused, and computes nothing. */

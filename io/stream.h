@@ -5,10 +5,13 @@
  * (io/seal.h), so both sides use the same buffers, quotas and decoders. A caller lends what it
  * wants to send, as consecutive records [u16 message bytes][message], until on_stream_payload_done.
  *
+ * The frames of an answer carry the run of the request, and its counter in place of a receiver. So
+ * a recorded answer fits no other request.
+ *
  * io thread only. A stream is closed
  * - when a client has not sent a whole authentic first frame within STREAM_FIRST_FRAME_MS,
  * - when its answer does not begin, or does not move, for STREAM_IDLE_MS, whatever else the client
- *   sends: sealed packets can be recorded and repeated,
+ *   sends,
  * - when a server sends no whole authentic frame for STREAM_IDLE_MS. */
 #ifndef IO_STREAM_H
 #define IO_STREAM_H
@@ -31,12 +34,16 @@ struct stream_hub_settings {
 /* The hub's callbacks. */
 struct stream_sink {
     void *context;
-    /* A frame arrived and is authentic: payload_bytes, channel, destination_generation, endpoint,
+    /* Asked once of each authentic frame, unless it belongs to an answer and is bound to its
+     * request. False closes the stream. */
+    bool (*admits)(void *context, const struct buffer *buffer, const struct seal_opened *opened);
+    /* A frame arrived and is admitted: payload_bytes, channel, destination_generation, endpoint,
      * stream, peer, received_ns are set. Takes the buffer (to be returned by stream_buffer_give)
      * and answers true, or answers false for "no room now": the stream stops reading until
      * stream_hub_resume. */
     bool (*on_frame)(void *context, struct buffer *buffer);
-    /* A frame that is not authentic: the stream is closed after this. */
+    /* A frame that is not authentic, or answers another request: the stream is closed after this.
+     */
     void (*on_forged)(void *context, uint32_t endpoint, const struct henge_address *peer,
                       enum seal_refusal refusal);
     /* The payload lent to stream_request or stream_answer is not referred to any more. */
@@ -59,7 +66,7 @@ void stream_hub_destroy(struct stream_hub *hub);
 /* Connects to peer and sends the payload. request_token comes back in on_stream_ended. False when
  * there is no stream to be had (payload not taken). */
 bool stream_request(struct stream_hub *hub, uint32_t endpoint, const struct henge_address *peer,
-                    uint64_t destination_generation, uint8_t channel, const uint8_t *payload,
+                    const struct seal_envelope *envelope, const uint8_t *payload,
                     size_t payload_bytes, uint64_t payload_token, uint64_t request_token);
 /* Sends the payload on a stream that brought a request, then closes it. Its frames name no
  * destination generation. False when the stream is gone or answered (payload not taken). */

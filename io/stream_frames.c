@@ -40,20 +40,42 @@ static void forged(struct stream_hub *hub, struct hub_stream *stream, enum seal_
     hub->sink.on_forged(hub->sink.context, stream->endpoint, &peer, refusal);
 }
 
-static bool open_frame(const struct stream_hub *hub, const struct hub_stream *stream,
-                       struct buffer *buffer) {
-    struct seal_opened opened;
-    if (!seal_open(hub->settings.keyring, buffer->packet, buffer->packet_bytes, &opened)) {
+/* False: the stream is closed. */
+static bool admit(struct stream_hub *hub, struct hub_stream *stream, const struct buffer *buffer,
+                  const struct seal_opened *opened) {
+    const struct seal_envelope *envelope = &opened->envelope;
+    if (!stream->is_server && envelope->run != 0) {
+        const bool is_answer =
+            envelope->run == stream->envelope.run && envelope->receiver == stream->request_counter;
+        if (!is_answer) {
+            forged(hub, stream, SEAL_REFUSED_REPLAY);
+        }
+        return is_answer;
+    }
+    if (!hub->sink.admits(hub->sink.context, buffer, opened)) {
+        hub_close(hub, stream, false);
         return false;
     }
-    buffer->key_id = opened.key_id;
-    buffer->channel = opened.channel;
-    buffer->destination_generation = opened.destination_generation;
-    buffer->payload_bytes = (uint32_t)opened.payload_bytes;
+    if (stream->is_server && stream->frames == 0) {
+        stream->envelope.run = envelope->run;
+        stream->envelope.receiver = (uint32_t)opened->counter;
+    }
+    return true;
+}
+
+/* False: the stream is closed. */
+static bool open_frame(struct stream_hub *hub, struct hub_stream *stream, struct buffer *buffer) {
+    const struct seal_keyring *keyring = hub->settings.keyring;
+    struct seal_opened opened;
+    if (!seal_open(keyring, buffer->packet, buffer->packet_bytes, &opened)) {
+        forged(hub, stream, seal_refusal_of(keyring, buffer->packet, buffer->packet_bytes));
+        return false;
+    }
+    buffer_opened(buffer, &opened);
     buffer->endpoint = stream->endpoint;
     buffer->stream = stream->id;
     buffer->peer = stream->peer;
-    return true;
+    return admit(hub, stream, buffer, &opened);
 }
 
 /* The frame at `in + at`: its bytes with the head, 0 when it is not whole, or UINT32_MAX when
@@ -78,10 +100,7 @@ static bool take_frame(struct stream_hub *hub, struct hub_stream *stream, uint32
     buffer->received_ns = now_ns;
     memcpy(buffer->packet, stream->in + at + FRAME_HEAD_BYTES, buffer->packet_bytes);
     if (!open_frame(hub, stream, buffer)) {
-        const enum seal_refusal refusal =
-            seal_refusal_of(hub->settings.keyring, buffer->packet, buffer->packet_bytes);
         stream_buffer_give(hub, buffer);
-        forged(hub, stream, refusal);
         return false;
     }
     stream->frames++;
@@ -162,8 +181,11 @@ static void seal_records(struct stream_hub *hub, struct hub_stream *stream) {
         uint8_t *frame = stream->out + stream->out_end;
         uint8_t *packet = frame + FRAME_HEAD_BYTES;
         memcpy(packet + SEAL_HEADER_BYTES, record + FRAME_HEAD_BYTES, payload_bytes);
-        store_u16(frame, (uint32_t)seal_close(hub->settings.keyring, sender, packet, payload_bytes,
-                                              stream->channel, stream->destination_generation));
+        store_u16(frame, (uint32_t)seal_close(hub->settings.keyring, sender, &stream->envelope,
+                                              packet, payload_bytes));
+        if (stream->payload_at == 0) {
+            stream->request_counter = (uint32_t)sender->counter;
+        }
         stream->out_end += (uint32_t)frame_bytes;
         stream->payload_at += FRAME_HEAD_BYTES + payload_bytes;
     }

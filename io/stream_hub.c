@@ -130,8 +130,8 @@ void hub_touch(struct stream_hub *hub, struct hub_stream *stream) {
 void hub_payload_done(struct stream_hub *hub, struct hub_stream *stream) {
     if (stream->payload != NULL) {
         stream->payload = NULL;
-        hub->sink.on_stream_payload_done(hub->sink.context, stream->endpoint, stream->channel,
-                                         stream->payload_token);
+        hub->sink.on_stream_payload_done(hub->sink.context, stream->endpoint,
+                                         stream->envelope.channel, stream->payload_token);
     }
 }
 
@@ -179,10 +179,10 @@ static void finish(struct stream_hub *hub, struct hub_stream *stream) {
     hub->in_use[ended.endpoint]--;
     hub->open_count--;
     if (ended.payload != NULL) {
-        hub->sink.on_stream_payload_done(hub->sink.context, ended.endpoint, ended.channel,
+        hub->sink.on_stream_payload_done(hub->sink.context, ended.endpoint, ended.envelope.channel,
                                          ended.payload_token);
     }
-    hub->sink.on_stream_ended(hub->sink.context, ended.endpoint, ended.id, ended.channel,
+    hub->sink.on_stream_ended(hub->sink.context, ended.endpoint, ended.id, ended.envelope.channel,
                               ended.request_token, !ended.is_good);
 }
 
@@ -193,11 +193,11 @@ static void lend_payload(struct hub_stream *stream, uint8_t channel, const uint8
     stream->payload = payload;
     stream->payload_bytes = payload_bytes;
     stream->payload_token = payload_token;
-    stream->channel = channel;
+    stream->envelope.channel = channel;
 }
 
 bool stream_request(struct stream_hub *hub, uint32_t endpoint, const struct henge_address *peer,
-                    uint64_t destination_generation, uint8_t channel, const uint8_t *payload,
+                    const struct seal_envelope *envelope, const uint8_t *payload,
                     size_t payload_bytes, uint64_t payload_token, uint64_t request_token) {
     uint32_t id = stream_connect(hub->settings.transport, endpoint, peer);
     if (id == TRANSPORT_NO_STREAM) {
@@ -208,8 +208,8 @@ bool stream_request(struct stream_hub *hub, uint32_t endpoint, const struct heng
         stream_close(hub->settings.transport, id);
         return false;
     }
-    lend_payload(stream, channel, payload, payload_bytes, payload_token);
-    stream->destination_generation = destination_generation;
+    stream->envelope = *envelope;
+    lend_payload(stream, envelope->channel, payload, payload_bytes, payload_token);
     stream->request_token = request_token;
     return true;
 }

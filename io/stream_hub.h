@@ -45,10 +45,10 @@ struct hub_stream {
     size_t payload_bytes;
     size_t payload_at;
     uint64_t payload_token;
-    bool has_payload; /* there was one, so there is no second */
-    uint8_t channel;
-    uint64_t destination_generation;
-    uint8_t *out; /* STREAM_BUFFER_BYTES: sealed frames */
+    bool has_payload;              /* there was one, so there is no second */
+    struct seal_envelope envelope; /* of the frames that are sent */
+    uint32_t request_counter;      /* the client's: of its first frame */
+    uint8_t *out;                  /* STREAM_BUFFER_BYTES: sealed frames */
     uint32_t out_start;
     uint32_t out_end;
 

@@ -199,7 +199,8 @@ int transport_descriptor(struct transport *transport);
  * is readable. */
 uint64_t transport_due(struct transport *transport);
 
-/* io thread: datagrams to the endpoint that the kernel had no room for, since it was opened. */
+/* Any thread, while the endpoint is open: datagrams to it that the kernel had no room for, since it
+ * was opened. */
 uint32_t endpoint_drops(struct transport *transport, uint32_t endpoint);
 
 struct transport_counters {

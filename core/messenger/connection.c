@@ -84,6 +84,7 @@ struct connection *connection_open(struct henge_messenger *messenger,
     }
     memcpy(connection->name, member->name, strlen(member->name));
     connection->generation = member->generation;
+    connection->address_tag = seal_address_tag(&member->address);
     connection->slot = member->slot;
     begin(messenger, connection, stream);
     return connection;
@@ -99,10 +100,14 @@ static void greet(struct henge_messenger *messenger, struct connection *connecti
     seal_offer_make(&connection->offer);
     memcpy(greeting.public_key, connection->offer.public_key, sizeof(greeting.public_key));
     memcpy(greeting.name, messenger->node->config.name, sizeof(greeting.name));
-    seal_sender_renew(&messenger->sender, clock_monotonic_ns());
-    const size_t bytes = seal_close(keyring, &messenger->sender, packet,
-                                    greeting_write(&greeting, packet + SEAL_HEADER_BYTES),
-                                    CHANNEL_MESSENGER, connection->generation);
+    const struct henge_runtime *runtime = messenger->node->runtime;
+    const struct seal_envelope envelope = {.channel = CHANNEL_MESSENGER,
+                                           .receiver = connection->address_tag,
+                                           .generation = connection->generation,
+                                           .run = messenger->run};
+    const size_t bytes =
+        seal_close(keyring, runtime_sender(runtime, &messenger->sender, clock_monotonic_ns()),
+                   &envelope, packet, greeting_write(&greeting, packet + SEAL_HEADER_BYTES));
     const uint16_t head = htole16((uint16_t)bytes);
     memcpy(connection->greeting_out, &head, sizeof(head));
     connection->greeting_bytes = FRAME_HEAD_BYTES + (uint32_t)bytes;
@@ -229,11 +234,12 @@ static enum greeting_result greeted(struct henge_messenger *messenger,
     if (connection->in_end < FRAME_HEAD_BYTES + bytes) {
         return GREETED_IN_PART;
     }
-    if (!seal_open(keyring, packet, bytes, &opened) || opened.channel != CHANNEL_MESSENGER ||
-        opened.destination_generation != messenger->generation ||
+    if (!seal_open(keyring, packet, bytes, &opened) ||
+        opened.envelope.channel != CHANNEL_MESSENGER ||
+        opened.envelope.generation != messenger->generation ||
         !greeting_read(packet + SEAL_HEADER_BYTES, opened.payload_bytes, &greeting) ||
         greeting.generation != connection->generation ||
-        !agree(messenger, connection, &greeting, opened.key_id)) {
+        !agree(messenger, connection, &greeting, opened.envelope.key_id)) {
         return GREETED_WRONGLY;
     }
     connection->in_start = FRAME_HEAD_BYTES + bytes;

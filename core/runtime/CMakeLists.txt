@@ -2,7 +2,8 @@ henge_room(runtime
     SOURCES
         health.c memory_bound.c versions.c
         affinity.c broadcasts.c control.c data_file.c detector_role.c gossip_control.c gossip_role.c
-        inbox.c installed_file.c installed_ring.c io_receive.c io_role.c key_set.c key_spread.c keys.c
+        inbox.c installed_file.c installed_ring.c io_admission.c io_receive.c
+        io_role.c key_set.c key_spread.c keys.c
         keys_file.c maintenance.c members.c node.c node_calls.c node_files.c node_join.c node_log.c
         program_loop.c reader.c reconfigure.c registry.c resolve.c role_loop.c role_queues.c runtime.c
         runtime_parts.c seed_names.c seed_source.c socket_address.c stats.c subscriptions.c thread.c priority.c waker.c

@@ -52,7 +52,9 @@ static void on_packet(struct gossip_role *role, uint32_t id, struct buffer *buff
         struct packet_source source;
         role_loop_receive(loop, buffer, &source);
         loop->current = node;
-        if (key_spread_takes(&role->keys, buffer)) {
+        if (buffer->is_returned) {
+            role_loop_send_back(loop);
+        } else if (key_spread_takes(&role->keys, buffer)) {
             key_spread_receive(&role->keys, buffer, role->controls, now_ns);
         } else {
             gossip_node_receive(node->gossip, buffer->packet + SEAL_HEADER_BYTES,

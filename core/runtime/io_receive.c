@@ -30,17 +30,48 @@ static enum buffer_holder holder_of(uint8_t channel) {
 static const char unknown_channel_text[] =
     "this version of henge does not know their kind; the sender runs a newer one";
 
-static void packet_refused(struct io_role *role, const struct henge_node *node,
-                           const struct henge_address *sender, const char *why) {
-    refusal_log_write(&role->refusals, node->config.name, sender, why, role->now_ns);
+/* Each connection comes from another port, so for a stream only the host is named. */
+static void log_refused(struct io_role *role, const struct henge_node *node,
+                        struct henge_address sender, bool is_stream, const char *why) {
+    sender.port = is_stream ? 0 : sender.port;
+    refusal_log_write(&role->refusals, node->config.name, &sender, why, role->now_ns);
 }
 
-/* Each connection comes from another port, so only the host is named. */
-static void stream_refused(struct io_role *role, const struct henge_node *node,
-                           const struct henge_address *peer, const char *why) {
-    struct henge_address host = *peer;
-    host.port = 0;
-    packet_refused(role, node, &host, why);
+static void refuse(struct io_role *role, struct henge_node *node, struct henge_address sender,
+                   bool is_stream, enum seal_refusal refusal) {
+    counter_add(&node->io.refused[refusal], 1);
+    log_refused(role, node, sender, is_stream, seal_refusal_text(refusal));
+}
+
+/* Counts the verdict. A packet for another node is not logged: each restart leaves some. */
+static enum admission_verdict judge(struct io_role *role, struct henge_node *node,
+                                    const struct buffer *buffer, const struct seal_opened *opened) {
+    const bool is_frame = buffer->stream != 0;
+    const enum admission_verdict verdict =
+        admission_judge(&node->admission, opened, is_frame, role->now_ns + role->sender.ahead_ns);
+    switch (verdict) {
+    case ADMISSION_UNPROTECTED:
+        counter_add(&node->io.unprotected, 1);
+        break;
+    case ADMISSION_CHALLENGE:
+        counter_add(&node->io.challenges, 1);
+        break;
+    case ADMISSION_REPLAYED:
+        refuse(role, node, buffer->peer, is_frame, SEAL_REFUSED_REPLAY);
+        break;
+    case ADMISSION_OLD_VERSION:
+        refuse(role, node, buffer->peer, is_frame, SEAL_REFUSED_OLD_VERSION);
+        break;
+    case ADMISSION_MISDIRECTED:
+        counter_add(&node->io.misdirected, 1);
+        break;
+    case ADMISSION_NO_MEMORY:
+        counter_add(&node->io.dropped_quota, 1);
+        break;
+    default:
+        break;
+    }
+    return verdict;
 }
 
 static bool datagram_open(struct io_role *role, struct henge_node *node, struct buffer *buffer) {
@@ -48,19 +79,26 @@ static bool datagram_open(struct io_role *role, struct henge_node *node, struct 
     counter_add(&node->io.packets_received, 1);
     counter_add(&node->io.bytes_received, buffer->packet_bytes);
     if (!seal_open(io_keyring(role), buffer->packet, buffer->packet_bytes, &opened)) {
-        const enum seal_refusal refusal =
-            seal_refusal_of(io_keyring(role), buffer->packet, buffer->packet_bytes);
-        counter_add(&node->io.forged, 1);
-        packet_refused(role, node, &buffer->peer, seal_refusal_text(refusal));
+        refuse(role, node, buffer->peer, false,
+               seal_refusal_of(io_keyring(role), buffer->packet, buffer->packet_bytes));
+        return false;
+    }
+    buffer_opened(buffer, &opened);
+    buffer->stream = 0;
+    const enum admission_verdict verdict = judge(role, node, buffer, &opened);
+    if (!admission_is_new(verdict)) {
         return false;
     }
     transport_trust(role->runtime->transport, buffer);
-    buffer->key_id = opened.key_id;
-    buffer->channel = opened.channel;
-    buffer->destination_generation = opened.destination_generation;
-    buffer->payload_bytes = (uint32_t)opened.payload_bytes;
-    buffer->stream = 0;
-    return true;
+    heard_runs_note(&role->heard, buffer, role->now_ns);
+    /* The gossip role sends these back, since it has the buffers for that. */
+    if (verdict == ADMISSION_CHALLENGE || verdict == ADMISSION_REPEAT) {
+        const bool is_challenge = verdict == ADMISSION_CHALLENGE;
+        buffer->is_returned = true;
+        buffer->channel = is_challenge ? CHANNEL_CHALLENGE : CHANNEL_GOSSIP;
+        buffer->destination_generation = is_challenge ? opened.counter : 0;
+    }
+    return verdict != ADMISSION_LATE;
 }
 
 static void on_datagram(void *context, struct buffer *buffer) {
@@ -70,10 +108,11 @@ static void on_datagram(void *context, struct buffer *buffer) {
         transport_recycle(role->runtime->transport, buffer);
         return;
     }
-    enum buffer_holder holder = holder_of(buffer->channel);
+    const enum buffer_holder holder =
+        buffer->is_returned ? BUFFER_HOLDER_GOSSIP : holder_of(buffer->channel);
     if (holder == BUFFER_HOLDER_IO) {
         counter_add(&node->io.unknown_channel, 1);
-        packet_refused(role, node, &buffer->peer, unknown_channel_text);
+        log_refused(role, node, buffer->peer, false, unknown_channel_text);
         transport_recycle(role->runtime->transport, buffer);
         return;
     }
@@ -113,6 +152,12 @@ static void connection_hand_over(struct io_role *role, struct henge_node *node,
     }
 }
 
+static bool admits(void *context, const struct buffer *buffer, const struct seal_opened *opened) {
+    struct io_role *role = context;
+    struct henge_node *node = node_of(role, buffer->endpoint);
+    return node != NULL && admission_is_new(judge(role, node, buffer, opened));
+}
+
 static bool on_frame(void *context, struct buffer *buffer) {
     struct io_role *role = context;
     struct henge_node *node = node_of(role, buffer->endpoint);
@@ -125,7 +170,7 @@ static bool on_frame(void *context, struct buffer *buffer) {
     if (node == NULL || holder == BUFFER_HOLDER_IO) {
         if (node != NULL) {
             counter_add(&node->io.unknown_channel, 1);
-            stream_refused(role, node, &buffer->peer, unknown_channel_text);
+            log_refused(role, node, buffer->peer, true, unknown_channel_text);
         }
         stream_buffer_give(role->hub, buffer);
         return true;
@@ -146,8 +191,7 @@ static void on_forged(void *context, uint32_t endpoint, const struct henge_addre
     struct io_role *role = context;
     struct henge_node *node = node_of(role, endpoint);
     if (node != NULL) {
-        counter_add(&node->io.forged, 1);
-        stream_refused(role, node, peer, seal_refusal_text(refusal));
+        refuse(role, node, *peer, true, refusal);
     }
 }
 
@@ -274,8 +318,7 @@ static void on_stream_ended(void *context, uint32_t endpoint, uint32_t stream, u
 /* Reads the clock: streams are also written after a sleep, when the time of the turn is old. */
 static struct seal_sender *sender_of(void *context) {
     struct io_role *role = context;
-    seal_sender_renew(&role->sender, runtime_now_ns(role->runtime));
-    return &role->sender;
+    return runtime_sender(role->runtime, &role->sender, runtime_now_ns(role->runtime));
 }
 
 struct transport_sink io_transport_sink(struct io_role *role) {
@@ -296,6 +339,7 @@ struct transport_sink io_transport_sink(struct io_role *role) {
 struct stream_sink io_stream_sink(struct io_role *role) {
     return (struct stream_sink){
         .context = role,
+        .admits = admits,
         .on_frame = on_frame,
         .on_forged = on_forged,
         .on_stream_payload_done = on_stream_payload_done,

@@ -64,10 +64,15 @@ static void send_datagram(struct io_role *role, const struct role_message *messa
         io_role_return_sent(role, buffer);
         return;
     }
-    seal_sender_renew(&role->sender, role->now_ns);
-    buffer->packet_bytes = (uint32_t)seal_close_under(
-        io_keyring(role), buffer->key_id, &role->sender, buffer->packet, buffer->payload_bytes,
-        buffer->channel, buffer->destination_generation);
+    const struct seal_envelope envelope = {
+        .key_id = buffer->key_id,
+        .channel = buffer->channel,
+        .receiver = admission_receiver_of(&role->heard, buffer, role->now_ns),
+        .generation = buffer->destination_generation,
+        .run = node->admission.run};
+    buffer->packet_bytes = (uint32_t)seal_close(
+        io_keyring(role), runtime_sender(role->runtime, &role->sender, role->now_ns), &envelope,
+        buffer->packet, buffer->payload_bytes);
     if (!transport_send(role->runtime->transport, buffer)) {
         counter_add(&node->io.dropped_send, 1);
         io_role_return_sent(role, buffer);
@@ -84,10 +89,18 @@ static uint8_t channel_of(enum buffer_holder holder) {
 static void request_stream(struct io_role *role, enum buffer_holder from,
                            const struct role_message *message) {
     struct henge_node *node = role->nodes[message->node];
-    uint64_t request_token = message->as.request.request_token;
+    const struct henge_address *address = &message->as.request.address;
+    const uint64_t generation = message->as.request.generation;
+    const uint64_t request_token = message->as.request.request_token;
     ASSERT(node); /* only an attached node's halves ask */
-    if (stream_request(role->hub, node->endpoint, &message->as.request.address,
-                       message->as.request.generation, channel_of(from),
+    const struct seal_envelope envelope = {
+        .channel = channel_of(from),
+        .receiver = from == BUFFER_HOLDER_DETECTOR /* a PING: see admission_receiver_of */
+                        ? seal_address_tag(address)
+                        : admission_receiver(&role->heard, address, generation, role->now_ns),
+        .generation = generation,
+        .run = node->admission.run};
+    if (stream_request(role->hub, node->endpoint, address, &envelope,
                        message->as.request.stream_payload, message->as.request.stream_payload_bytes,
                        message->as.request.stream_payload_token, request_token)) {
         counter_add(&node->io.streams_opened, 1);
@@ -114,6 +127,7 @@ static void attach(struct io_role *role, uint32_t id) {
     struct henge_runtime *runtime = role->runtime;
     struct henge_node *node = runtime_node(runtime, id);
     role->nodes[id] = node;
+    admission_init(&node->admission, &node->config, &node->address, &runtime->memory);
     bool mapped = map_set(&role->endpoints, node->endpoint, id);
     ASSERT(mapped); /* made with room for all nodes */
     endpoint_attach(runtime->transport, node->endpoint);

@@ -36,6 +36,7 @@ struct io_role {
     uint8_t wakes;         /* 1 << role that has been given something */
     struct refusal_log refusals;
     struct seal_sender sender;
+    struct heard_runs heard;
     struct keys_copy keys;
 };
 

@@ -174,7 +174,11 @@ bool key_spread_takes(const struct key_spread *spread, const struct buffer *buff
 void key_spread_receive(struct key_spread *spread, const struct buffer *buffer,
                         const struct control *controls, uint64_t now_ns) {
     struct keys_message message;
-    if (!decode(buffer, &message) || is_out(spread->loop->current)) {
+    if (!decode(buffer, &message)) {
+        counter_add(&spread->loop->current->keys_malformed, 1);
+        return;
+    }
+    if (is_out(spread->loop->current)) {
         return;
     }
     confirm(spread->loop->current, &message, controls);
@@ -190,13 +194,19 @@ void key_spread_receive(struct key_spread *spread, const struct buffer *buffer,
     }
 }
 
+static bool is_for(const struct henge_node *node, const struct buffer *buffer) {
+    const uint64_t own = member_generation(membership_member(node->gossip->membership, 0));
+    return buffer->destination_generation == 0 || buffer->destination_generation == own;
+}
+
 void key_spread_notice(struct key_spread *spread, const struct buffer *buffer, uint64_t now_ns) {
     const struct key_set *set = held(spread);
     const uint8_t type = type_of(buffer);
     if (set->version > 0 && type != 0 &&
         (type == MESSAGE_JOIN || type == MESSAGE_SYNC ||
          buffer->key_id != set->keyring.keys[0].id) &&
-        !is_out(spread->loop->current) && token_bucket_take(&spread->answers, now_ns)) {
+        is_for(spread->loop->current, buffer) && !is_out(spread->loop->current) &&
+        token_bucket_take(&spread->answers, now_ns)) {
         (void)tell(spread, &buffer->peer, 0, NULL);
     }
 }

@@ -4,6 +4,7 @@
  * moment in which the old and the new one exist. tests/unit/hosts/test_memory_bound.c fills all at
  * once. */
 #include "core/config/config.h"
+#include "core/runtime/io_admission.h"
 #include "core/runtime/role_queues.h"
 #include "henge/runtime.h"
 #include "io/stream_hub.h"
@@ -23,7 +24,6 @@ enum {
     MEMBER_BYTES = 1024,
     VIEW_MEMBER_BYTES = 64,
     TOMBSTONE_BYTES = 128,
-    REPLAY_MEMBER_BYTES = 128,
     SNAPSHOT_MEMBER_BYTES = MESSAGE_BYTES_MAX + 2, /* a message of its own */
     SNAPSHOT_TOMBSTONE_BYTES = 64,
     POINT_BYTES = 32,         /* itself, and its part of a cell that is half full */
@@ -59,10 +59,6 @@ static uint64_t members_bytes(const struct henge_config *config) {
     const uint64_t views = config->live_views_max + UINT64_C(1); /* one is being built */
     return members * (MEMBER_BYTES + views * (RECORD_BYTES + VIEW_MEMBER_BYTES)) +
            least(2 * members, TOMBSTONES_MAX) * TOMBSTONE_BYTES;
-}
-
-static uint64_t replay_bytes(const struct henge_config *config) {
-    return 64 * KIB + (uint64_t)config->members_max * REPLAY_MEMBER_BYTES;
 }
 
 /* What is being sent over streams: tables, or installed rings. */
@@ -111,6 +107,6 @@ uint64_t henge_memory_bound(const struct henge_config *config) {
     }
     config_copy(&own, config);
     explicit_bzero(own.key, sizeof(own.key));
-    return runtime_bytes(&own) + members_bytes(&own) + replay_bytes(&own) + payloads_bytes(&own) +
-           rings_bytes(&own);
+    return runtime_bytes(&own) + members_bytes(&own) + admission_bytes_max(own.members_max) +
+           payloads_bytes(&own) + rings_bytes(&own);
 }

@@ -253,6 +253,7 @@ void node_free(struct henge_node *node) {
     inboxes_destroy(inboxes, node->runtime->transport, memory);
     memory_release(memory, node->subscriptions, sizeof(*node->subscriptions), HENGE_MEMORY_EVENT);
     live_status_deinit(&node->live_status, memory);
+    admission_deinit(&node->admission);
     memory_release(memory, node, sizeof(*node), HENGE_MEMORY_CORE);
 }
 

@@ -35,6 +35,7 @@ static void outbox_commit(void *context, const struct packet_target *target, siz
     const bool is_answer = loop->received != NULL && memcmp(&loop->received->peer, &target->address,
                                                             sizeof(target->address)) == 0;
     buffer->key_id = is_answer ? loop->received->key_id : loop->key_id;
+    buffer->run_tag = is_answer ? loop->received->run_tag : 0;
     buffer->payload_bytes = (uint32_t)bytes;
     buffer->peer = target->address;
     buffer->destination_generation = target->generation;
@@ -189,6 +190,19 @@ void role_loop_receive(struct role_loop *loop, const struct buffer *buffer,
                                      .destination_generation = buffer->destination_generation,
                                      .received_ns = buffer->received_ns,
                                      .stream = buffer->stream};
+}
+
+void role_loop_send_back(struct role_loop *loop) {
+    const struct buffer *buffer = loop->received;
+    const struct packet_target target = {.address = buffer->peer,
+                                         .generation = buffer->destination_generation,
+                                         .channel = buffer->channel};
+    size_t capacity; /* of its own datagrams; the buffer holds whatever has arrived */
+    uint8_t *room = outbox_begin(loop, &capacity);
+    if (room != NULL) {
+        memcpy(room, buffer->packet + SEAL_HEADER_BYTES, buffer->payload_bytes);
+        outbox_commit(loop, &target, buffer->payload_bytes);
+    }
 }
 
 /* Time. */

@@ -80,6 +80,9 @@ void role_loop_return(struct role_loop *loop, struct buffer *buffer);
 void role_loop_receive(struct role_loop *loop, const struct buffer *buffer,
                        struct packet_source *source_out);
 
+/* Sends the packet that is being handled back: core/runtime/io_admission.h. */
+void role_loop_send_back(struct role_loop *loop);
+
 /* Sets a node's timer; of several nodes they may be a little late: coalesced_deadline. One that
  * waits for the watermark is not called before the answer. */
 void role_loop_timer(struct role_loop *loop, uint32_t node, struct node_timer timer,

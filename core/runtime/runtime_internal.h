@@ -14,6 +14,7 @@
 #include "core/runtime/control.h"
 #include "core/runtime/durations.h"
 #include "core/runtime/inbox.h"
+#include "core/runtime/io_admission.h"
 #include "core/runtime/node_files.h"
 #include "core/runtime/node_log.h"
 #include "core/runtime/program_loop.h"
@@ -113,6 +114,15 @@ static inline uint64_t runtime_wall_ms(const struct henge_runtime *runtime) {
     return wall_ms_of(&runtime->clock);
 }
 
+/* The source of nonces of the calling thread, ready for use. */
+static inline struct seal_sender *runtime_sender(const struct henge_runtime *runtime,
+                                                 struct seal_sender *sender, uint64_t now_ns) {
+    if (seal_sender_is_due(sender, now_ns)) {
+        seal_sender_renew(sender, now_ns, runtime_wall_ms(runtime));
+    }
+    return sender;
+}
+
 /* A burst is over sooner. */
 #define BACKLOG_LEAST_NS (5 * NS_PER_MS)
 
@@ -125,7 +135,8 @@ static inline uint64_t runtime_backlog(const struct henge_runtime *runtime, uint
 /* Counted by the io thread. */
 struct io_node_counters {
     counter packets_received, packets_sent, bytes_received, bytes_sent;
-    counter forged, dropped_quota, dropped_send, dropped_kernel, unknown_channel;
+    counter refused[SEAL_REFUSAL_COUNT], misdirected, unprotected, challenges;
+    counter dropped_quota, dropped_send, dropped_kernel, unknown_channel;
     counter streams_opened, streams_accepted, streams_failed;
 };
 
@@ -153,6 +164,7 @@ struct henge_node {
     bool is_detached;           /* the round of DETACH is done */
     uint64_t wall_due_ns;       /* when to look at the wall clock */
     struct node_log log;
+    counter keys_malformed;                                              /* read by anyone */
     struct durations members_publication, ring_publication, convergence; /* read by anyone */
     struct subscriptions *subscriptions;
     struct broadcast_taker *broadcast_takers;          /* messengers that get broadcasts */
@@ -175,6 +187,7 @@ struct henge_node {
 
     /* Io thread. */
     struct io_node_counters io;
+    struct admission admission;
     uint64_t received_looked; /* packets, when the kernel's drops were asked for */
 
     /* Made by the first messenger, and there until the node is freed. */

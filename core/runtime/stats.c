@@ -83,7 +83,19 @@ static void io_stats(const struct io_node_counters *from, struct henge_stats *to
     to->packets_sent = counter_get(&from->packets_sent);
     to->bytes_received = counter_get(&from->bytes_received);
     to->bytes_sent = counter_get(&from->bytes_sent);
-    to->packets_forged = counter_get(&from->forged);
+    to->packets_refused_foreign = counter_get(&from->refused[SEAL_REFUSED_FOREIGN]);
+    to->packets_refused_format = counter_get(&from->refused[SEAL_REFUSED_FORMAT]);
+    to->packets_refused_plaintext = counter_get(&from->refused[SEAL_REFUSED_PLAINTEXT]);
+    to->packets_refused_encrypted = counter_get(&from->refused[SEAL_REFUSED_ENCRYPTED]);
+    to->packets_refused_key = counter_get(&from->refused[SEAL_REFUSED_KEY]);
+    to->packets_refused_tag = counter_get(&from->refused[SEAL_REFUSED_TAG]);
+    to->packets_forged = to->packets_refused_foreign + to->packets_refused_format +
+                         to->packets_refused_plaintext + to->packets_refused_encrypted +
+                         to->packets_refused_key + to->packets_refused_tag;
+    to->packets_refused_replay = counter_get(&from->refused[SEAL_REFUSED_REPLAY]);
+    to->packets_refused_old_version = counter_get(&from->refused[SEAL_REFUSED_OLD_VERSION]);
+    to->packets_unprotected = counter_get(&from->unprotected);
+    to->packets_challenged = counter_get(&from->challenges);
     to->packets_dropped_quota = counter_get(&from->dropped_quota);
     to->packets_dropped_kernel = counter_get(&from->dropped_kernel);
     to->packets_dropped_send = counter_get(&from->dropped_send);
@@ -150,10 +162,12 @@ enum henge_status henge_stats_get(const struct henge_node *node, struct henge_st
     detector_stats(&detector, &all);
     io_stats(&node->io, &all);
     durations_stats(node, &all);
-    all.packets_malformed = gossip.malformed + detector.malformed;
+    all.packets_malformed =
+        gossip.malformed + detector.malformed + counter_get(&node->keys_malformed);
     all.packets_unknown =
         gossip.unknown_type + detector.unknown_type + counter_get(&node->io.unknown_channel);
-    all.packets_misdirected = gossip.misdirected + detector.misdirected;
+    all.packets_misdirected =
+        gossip.misdirected + detector.misdirected + counter_get(&node->io.misdirected);
     all.events_lost = counter_get(&node->subscriptions->lost);
     section_stats(node, &all);
     runtime_stats(node->runtime, &all);
@@ -206,7 +220,7 @@ static const struct metric {
     COUNTER(packets_forged, "Packets that were not authentic."),
     COUNTER(packets_malformed, "Authentic packets that were not a message."),
     COUNTER(packets_unknown, "Packets of a later version, skipped whole or in part."),
-    COUNTER(packets_misdirected, "Packets for another incarnation."),
+    COUNTER(packets_misdirected, "Packets for another incarnation or node."),
     COUNTER(packets_dropped_quota, "Packets dropped because their consumer was full."),
     COUNTER(packets_dropped_send, "Packets that could not be sent."),
     COUNTER(packets_dropped_kernel, "Packets that the kernel had no room for."),
@@ -261,6 +275,20 @@ static uint64_t metric_value(const struct henge_stats *stats, const struct metri
     return wide;
 }
 
+static const struct metric admission_metrics[] = {
+    COUNTER(packets_unprotected, "Packets accepted without replay protection."),
+    COUNTER(packets_challenged, "Packets that named no receiver and were sent back."),
+};
+
+#define REASON(reason)                                                                             \
+    { #reason, offsetof(struct henge_stats, packets_refused_##reason) }
+
+static const struct reason {
+    const char *name;
+    size_t offset;
+} reasons[] = {REASON(foreign), REASON(format), REASON(plaintext), REASON(encrypted),
+               REASON(key),     REASON(tag),    REASON(replay),    REASON(old_version)};
+
 #define HISTOGRAM(field, help)                                                                     \
     { "henge_" #field "_seconds", help, offsetof(struct henge_stats, field) }
 
@@ -295,6 +323,25 @@ __attribute__((format(printf, 2, 3))) static void text_add(struct text *text, co
 
 static void metric_head(struct text *text, const char *name, const char *help, const char *kind) {
     text_add(text, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind);
+}
+
+static void metrics_add(struct text *text, const struct metric *list, size_t count,
+                        const struct henge_stats *stats, const char *node) {
+    for (const struct metric *metric = list; metric < list + count; metric++) {
+        metric_head(text, metric->name, metric->help, metric->kind);
+        text_add(text, "%s{node=\"%s\"} %" PRIu64 "\n", metric->name, node,
+                 metric_value(stats, metric));
+    }
+}
+
+static void refusals_add(struct text *text, const struct henge_stats *stats, const char *node) {
+    static const char name[] = "henge_packets_refused_total";
+    metric_head(text, name, "Packets that were not authentic or not new.", "counter");
+    for (size_t index = 0; index < sizeof(reasons) / sizeof(reasons[0]); index++) {
+        const struct metric metric = {.offset = reasons[index].offset, .bytes = sizeof(uint64_t)};
+        text_add(text, "%s{node=\"%s\",reason=\"%s\"} %" PRIu64 "\n", name, node,
+                 reasons[index].name, metric_value(stats, &metric));
+    }
 }
 
 /* "0.00025", "1", "2.5": printf would write the comma of some locales. */
@@ -339,20 +386,18 @@ enum henge_status henge_stats_prometheus(const struct henge_node *node, char *te
     char seconds[32];
     const char *name = henge_node_name(node);
     struct text text = {.start = text_out, .room = text_bytes};
-    for (size_t index = 0; index < sizeof(metrics) / sizeof(metrics[0]); index++) {
-        const struct metric *metric = &metrics[index];
-        metric_head(&text, metric->name, metric->help, metric->kind);
-        text_add(&text, "%s{node=\"%s\"} %" PRIu64 "\n", metric->name, name,
-                 metric_value(&stats, metric));
-    }
+    metrics_add(&text, metrics, sizeof(metrics) / sizeof(metrics[0]), &stats, name);
     metric_head(&text, section_seconds, SECTION_HELP, "gauge");
     text_add(&text, "%s{node=\"%s\"} %s\n", section_seconds, name,
              seconds_text(stats.oldest_section_ms * 1000, seconds));
     if (text.is_full) {
         return HENGE_FULL;
     }
-    /* Programs of earlier versions may have room for the numbers only. */
+    /* Programs of earlier versions may have no room for more. */
     const size_t numbers_bytes = text.used;
+    refusals_add(&text, &stats, name);
+    metrics_add(&text, admission_metrics, sizeof(admission_metrics) / sizeof(admission_metrics[0]),
+                &stats, name);
     for (size_t index = 0; index < sizeof(histograms) / sizeof(histograms[0]); index++) {
         const uint8_t *at = (const uint8_t *)&stats + histograms[index].offset;
         histogram_add(&text, &histograms[index], (const struct henge_durations *)(const void *)at,

@@ -53,7 +53,7 @@ struct henge_stats {
     uint64_t packets_forged;         /* not authentic: wrong key or label, or damaged */
     uint64_t packets_malformed;      /* authentic, but not a valid message */
     uint64_t packets_unknown;        /* from a later version: skipped, in part or as a whole */
-    uint64_t packets_misdirected;    /* addressed to another generation */
+    uint64_t packets_misdirected;    /* addressed to another generation, or another node */
     uint64_t packets_dropped_quota;  /* gossip or detector had no receive buffers left */
     uint64_t packets_dropped_send;   /* no send buffer was free, or the socket was full */
     uint64_t packets_dropped_kernel; /* the socket's receive queue was full */
@@ -101,6 +101,18 @@ struct henge_stats {
     /* From a change of the members until readers can see it, and until the ring follows it. Several
      * changes that are published together count once, from the first one on. */
     struct henge_durations members_publication, ring_publication;
+    /* packets_forged by its reason: */
+    uint64_t packets_refused_foreign;   /* not a packet of henge */
+    uint64_t packets_refused_format;    /* of an unknown format */
+    uint64_t packets_refused_plaintext; /* the sender has no key */
+    uint64_t packets_refused_encrypted; /* this node has no key */
+    uint64_t packets_refused_key;       /* the sender has another key */
+    uint64_t packets_refused_tag;       /* another label, or damaged */
+    /* Authentic packets: */
+    uint64_t packets_refused_replay;      /* received before, or too old */
+    uint64_t packets_refused_old_version; /* by require_replay_protection */
+    uint64_t packets_unprotected;         /* accepted from a version without replay protection */
+    uint64_t packets_challenged; /* named no receiver, as a JOIN does: sent back to be named */
 };
 
 /* Fills in as many fields as size_bytes of the caller's struct covers. [non-blocking] */
@@ -109,9 +121,9 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_stats_get(const struct hen
 
 /* Writes the stats as Prometheus text (exposition format 0.0.4) with a NUL. Names begin with
  * henge_, and those of counters end in _total. Values that cannot be added or averaged are left
- * out. *bytes_out is the length without the NUL. 32 KiB are enough. With less, the histograms are
- * left out if they do not fit. HENGE_FULL: the rest does not fit either; 16 KiB are enough for it.
- * [non-blocking] */
+ * out. *bytes_out is the length without the NUL. 32 KiB are enough. With less, the histograms and
+ * the counters of refusals are left out if they do not fit. HENGE_FULL: the rest does not fit
+ * either; 16 KiB are enough for it. [non-blocking] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_stats_prometheus(const struct henge_node *node, char *text_out, size_t text_bytes,
                        size_t *bytes_out);

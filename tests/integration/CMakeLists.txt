@@ -99,6 +99,8 @@ if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
 endif()
 henge_integration_test(bench_limits SCRIPT bench_limits.sh)
 henge_integration_test(bench_messages_lose_none SCRIPT bench_messages.sh)
+henge_integration_test(flood SCRIPT flood.sh)
+add_dependencies(integration_tests bench_flood)
 henge_integration_test(link_local SCRIPT link_local.sh)
 henge_integration_test(demo SCRIPT ${PROJECT_SOURCE_DIR}/tools/demo TIMEOUT 300)
 set_property(TEST demo APPEND PROPERTY ENVIRONMENT "HENGE_DEMO_BIN=${PROJECT_BINARY_DIR}/tools"

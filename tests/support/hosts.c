@@ -12,6 +12,7 @@ enum { FIRST_PORT = 7000, WAITING_MAX = 128, STEP_MS = 10 };
 
 struct host hosts[HOSTS_MAX];
 bool (*hosts_tap)(struct host_datagram *datagram);
+void (*hosts_stream_tap)(const void *bytes, size_t count);
 
 static uint64_t now_ns;
 static struct port {
@@ -24,7 +25,7 @@ static struct port {
 
 /* The network. */
 
-static struct henge_address address_of(int host) {
+struct henge_address host_address(int host) {
     return (struct henge_address){
         .family = 4, .bytes = {127, 0, 0, 1}, .port = (uint16_t)(FIRST_PORT + host)};
 }
@@ -79,7 +80,7 @@ static int port_receive(void *context, int host, struct henge_address *from_out,
     }
     const struct host_datagram *datagram = &port->datagrams[port->taken++ % WAITING_MAX];
     const size_t bytes = datagram->bytes < room_bytes ? datagram->bytes : room_bytes;
-    *from_out = address_of(datagram->from);
+    *from_out = host_address(datagram->from);
     memcpy(room, datagram->data, bytes);
     return (int)bytes;
 }
@@ -99,13 +100,19 @@ static int port_connect(void *context, const struct henge_address *from,
     return ends[0];
 }
 
+int hosts_connect(int from, int to) {
+    const struct henge_address address = host_address(to);
+    hosts[to].runtime->loop.next_ns = 0;
+    return port_connect(&hosts[from], NULL, &address);
+}
+
 static int port_accept(void *context, int host, struct henge_address *from_out) {
     struct port *port = &ports[host];
     (void)context;
     if (port->streams_count == 0) {
         return -EAGAIN;
     }
-    *from_out = address_of(port->callers[--port->streams_count]);
+    *from_out = host_address(port->callers[--port->streams_count]);
     return port->streams[port->streams_count];
 }
 
@@ -124,6 +131,9 @@ static int end_read(void *context, int end, void *room, size_t room_bytes) {
 static int end_write(void *context, int end, const void *from, size_t count) {
     const ssize_t bytes = send(end, from, count, MSG_NOSIGNAL);
     (void)context;
+    if (bytes > 0 && hosts_stream_tap != NULL) {
+        hosts_stream_tap(from, (size_t)bytes);
+    }
     return bytes >= 0 ? (int)bytes : -errno;
 }
 
@@ -186,6 +196,7 @@ void hosts_key(uint64_t number, uint8_t key_out[32]) {
 void hosts_begin(uint64_t seed) {
     now_ns = NS_PER_S;
     hosts_tap = NULL;
+    hosts_stream_tap = NULL;
     for (int i = 0; i < HOSTS_MAX; i++) {
         struct henge_config *config = &hosts[i].config;
         hosts[i] = (struct host){0};

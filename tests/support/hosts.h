@@ -27,6 +27,8 @@ struct host {
 extern struct host hosts[HOSTS_MAX];
 /* Sees each datagram that is sent. False: it is lost. */
 extern bool (*hosts_tap)(struct host_datagram *datagram);
+/* Sees what is written to a stream. */
+extern void (*hosts_stream_tap)(const void *bytes, size_t count);
 
 void hosts_begin(uint64_t seed);
 void hosts_end(void);
@@ -40,6 +42,9 @@ struct henge_stats host_stats(int host);
 
 /* Past the tap. */
 void hosts_deliver(const struct host_datagram *datagram);
+/* A descriptor for the test to use and to close; below 0: refused. */
+int hosts_connect(int from, int to);
+struct henge_address host_address(int host);
 uint64_t hosts_now_ms(void);
 void hosts_run(uint64_t ms);
 /* Until each host that runs and is not cut off holds as many ALIVE as there are. False: not in

@@ -30,11 +30,25 @@ void show_info(const json_t *document, FILE *out) {
         "members_alive", "ring_version", "ring_fingerprint", "agreement",  "transport",
         "is_joined",     "health_state", "henge_version"};
     /* Shown only if they are set: they tell that something is wrong or unusual. */
-    static const char *const remarkable[] = {
-        "zone",          "label",          "members_suspect", "members_dead",
-        "health",        "insecure",       "ring_pending",    "is_partitioned",
-        "is_evicted",    "packets_forged", "members_refused", "rings_refused",
-        "views_delayed", "events_lost",    "is_reduced",      "is_found_slow"};
+    static const char *const remarkable[] = {"zone",
+                                             "label",
+                                             "members_suspect",
+                                             "members_dead",
+                                             "health",
+                                             "insecure",
+                                             "ring_pending",
+                                             "is_partitioned",
+                                             "is_evicted",
+                                             "packets_forged",
+                                             "members_refused",
+                                             "rings_refused",
+                                             "views_delayed",
+                                             "events_lost",
+                                             "is_reduced",
+                                             "is_found_slow",
+                                             "packets_refused_replay",
+                                             "packets_refused_old_version",
+                                             "packets_unprotected"};
     for (size_t i = 0; i < sizeof(always) / sizeof(always[0]); i++) {
         const json_t *value = json_object_get(document, always[i]);
         if (value != NULL) {

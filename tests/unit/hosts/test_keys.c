@@ -211,7 +211,8 @@ static void ask_for_keys(const char *name) {
     message[0] = TYPE_KEYS;
     store_u64(message + 2, henge_ring_hash(name, strlen(name)));
     message[35] = 9; /* a public key */
-    datagram.bytes = seal_close(&old, &sender, datagram.data, 67, CHANNEL_GOSSIP, 0);
+    datagram.bytes = seal_close(&old, &sender, &(struct seal_envelope){.channel = CHANNEL_GOSSIP},
+                                datagram.data, 67);
     hosts_deliver(&datagram);
     hosts_run(100);
 }

@@ -10,6 +10,7 @@ henge_unit_test(test_io
         stream_world.c
         test_buffers.c
         test_epoll_faults.c
+        test_replay_window.c
         test_seal.c
         test_socket.c
         test_stream.c

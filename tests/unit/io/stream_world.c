@@ -57,9 +57,12 @@ void stream_payload_destroy(struct stream_payload *stream_payload) {
 size_t frame_make(struct stream_world *world, const struct seal_keyring *keyring, uint32_t number,
                   uint8_t *frame_out) {
     uint8_t *packet = frame_out + 2;
+    const struct seal_envelope envelope = {.channel = STREAM_WORLD_CHANNEL,
+                                           .receiver = world->frame_receiver,
+                                           .generation = GENERATION,
+                                           .run = world->frame_run};
     payload_fill(packet + SEAL_HEADER_BYTES, number);
-    size_t bytes = seal_close(keyring, &world->sender, packet, payload_bytes_of(number),
-                              STREAM_WORLD_CHANNEL, GENERATION);
+    size_t bytes = seal_close(keyring, &world->sender, &envelope, packet, payload_bytes_of(number));
     uint16_t head = htole16((uint16_t)bytes);
     memcpy(frame_out, &head, sizeof(head));
     return sizeof(head) + bytes;
@@ -83,6 +86,13 @@ static void request_frame(struct stream_world *world, struct seen_stream *seen) 
         cr_assert(stream_answer(world->hub, seen->id, STREAM_WORLD_CHANNEL, world->answer->bytes,
                                 world->answer->size, world->answer_token++));
     }
+}
+
+static bool admits(void *context, const struct buffer *buffer, const struct seal_opened *opened) {
+    (void)context;
+    (void)buffer;
+    (void)opened;
+    return true;
 }
 
 static bool on_frame(void *context, struct buffer *buffer) {
@@ -271,6 +281,7 @@ static void hub_create(struct stream_world *world) {
                                            .buffers = STREAM_WORLD_BUFFERS,
                                            .endpoints_max = 2};
     struct stream_sink sink = {.context = world,
+                               .admits = admits,
                                .on_frame = on_frame,
                                .on_forged = on_forged,
                                .on_stream_payload_done = on_stream_payload_done,
@@ -302,7 +313,7 @@ struct stream_world *stream_world_create(enum henge_transport kind) {
     world->room = UINT32_MAX;
     world->now_ns = NS_PER_S;
     cr_assert_eq(seal_keyring_init(&world->keyring, KEY, "streams"), HENGE_OK);
-    seal_sender_renew(&world->sender, 0);
+    seal_sender_renew(&world->sender, 0, 0);
     cr_assert_eq(
         transport_create(&settings, &world->memory, &world->transport, reason, sizeof(reason)),
         HENGE_OK, "%s", reason);
@@ -358,9 +369,10 @@ void stream_world_give_held(struct stream_world *world) {
 
 bool stream_world_request(struct stream_world *world, const struct stream_payload *stream_payload,
                           uint64_t token) {
-    return stream_request(world->hub, world->client, &world->server_bound, GENERATION,
-                          STREAM_WORLD_CHANNEL, stream_payload->bytes, stream_payload->size, token,
-                          token);
+    const struct seal_envelope envelope = {
+        .channel = STREAM_WORLD_CHANNEL, .generation = GENERATION, .run = STREAM_WORLD_RUN};
+    return stream_request(world->hub, world->client, &world->server_bound, &envelope,
+                          stream_payload->bytes, stream_payload->size, token, token);
 }
 
 void raw_connect(struct stream_world *world) {

@@ -16,6 +16,7 @@ enum {
     STREAM_WORLD_BUFFERS = 6,
     STREAM_WORLD_TOKENS = 64,
     STREAM_WORLD_DEADLINE_S = 20,
+    STREAM_WORLD_RUN = 7,     /* of its requests */
     STREAM_WORLD_CHANNEL = 2, /* not the first that comes to mind */
     STREAM_WORLD_RAW_BYTES = 64 * 1024,
     CASE_LIMIT_S = 120
@@ -49,6 +50,7 @@ struct stream_world {
     struct stream_hub *hub;
     struct seal_keyring keyring;
     struct seal_sender sender;
+    uint32_t frame_run, frame_receiver; /* for frame_make */
     struct random random;
     uint32_t client, server;
     struct henge_address client_bound, server_bound;

@@ -25,7 +25,7 @@ static struct seal_keyring keyring_of(const uint8_t *key, const char *label) {
 
 static struct seal_sender sender_of(void) {
     struct seal_sender sender = {.counter = 0};
-    seal_sender_renew(&sender, 0);
+    seal_sender_renew(&sender, 0, 0);
     return sender;
 }
 
@@ -38,7 +38,11 @@ static void fill(uint8_t *payload, size_t bytes) {
 static size_t sealed(const struct seal_keyring *keyring, struct seal_sender *sender,
                      uint8_t packet[PACKET_BYTES_MAX], size_t payload_bytes) {
     fill(packet + SEAL_HEADER_BYTES, payload_bytes);
-    return seal_close(keyring, sender, packet, payload_bytes, CHANNEL, GENERATION);
+    const struct seal_envelope envelope = {.channel = CHANNEL,
+                                           .receiver = 0xc4c3c2c1,
+                                           .generation = GENERATION,
+                                           .run = 0xa6a5a4a3a2a1};
+    return seal_close(keyring, sender, &envelope, packet, payload_bytes);
 }
 
 /* Opens a copy that ends where its block ends, so that ASan sees a read too far. */
@@ -60,10 +64,11 @@ static void check_every_size(const struct seal_keyring *keyring) {
         cr_assert_eq(packet_bytes, bytes + SEAL_OVERHEAD_BYTES);
         cr_assert(seal_open(keyring, packet, packet_bytes, &opened), "%zu bytes", bytes);
         cr_assert_eq(opened.payload_bytes, bytes);
-        cr_assert_eq(opened.channel, CHANNEL);
-        cr_assert_eq(opened.destination_generation, GENERATION);
+        cr_assert_eq(opened.envelope.channel, CHANNEL);
+        cr_assert_eq(opened.envelope.generation, GENERATION);
         cr_assert_eq(opened.counter, bytes + 1, "one more with each packet");
-        cr_assert_arr_eq(opened.boot_id, sender.boot_id, SEAL_BOOT_BYTES);
+        cr_assert_eq(opened.envelope.run, 0xa6a5a4a3a2a1);
+        cr_assert_eq(opened.envelope.receiver, 0xc4c3c2c1);
         fill(plain, bytes);
         cr_assert(memcmp(packet + SEAL_HEADER_BYTES, plain, bytes) == 0, "%zu bytes", bytes);
     }
@@ -235,9 +240,9 @@ Test(seal, key_ids_are_never_zero_and_depend_on_the_key_alone) {
     cr_assert_gt(distinct, 100, "spread over the ids"); /* 255 * (1 - 1/e) = 161 expected */
 }
 
-Test(seal, two_senders_never_share_a_boot_id) {
+Test(seal, two_senders_never_share_their_random_bytes) {
     struct seal_sender first = sender_of(), second = sender_of();
-    cr_assert_arr_neq(first.boot_id, second.boot_id, SEAL_BOOT_BYTES);
+    cr_assert_arr_neq(first.random, second.random, SEAL_BOOT_BYTES);
 }
 
 /* As when the machine is cloned, or set back: all of the memory is there twice. */
@@ -245,8 +250,8 @@ Test(seal, copies_of_a_sender_use_different_nonces_after_a_millisecond) {
     struct seal_keyring keyed = keyring_of(key_of(1), "cluster");
     struct seal_sender sender = sender_of(), copy = sender;
     uint8_t first[PACKET_BYTES_MAX], second[PACKET_BYTES_MAX];
-    seal_sender_renew(&sender, NS_PER_MS);
-    seal_sender_renew(&copy, NS_PER_MS);
+    seal_sender_renew(&sender, NS_PER_MS, 0);
+    seal_sender_renew(&copy, NS_PER_MS, 0);
     sealed(&keyed, &sender, first, SMALL_BYTES);
     sealed(&keyed, &copy, second, SMALL_BYTES);
     cr_assert_arr_neq(first + 12, second + 12, SEAL_BOOT_BYTES);
@@ -255,10 +260,33 @@ Test(seal, copies_of_a_sender_use_different_nonces_after_a_millisecond) {
 
 Test(seal, the_counter_never_decreases) {
     struct seal_sender sender = {.counter = 5 * NS_PER_MS};
-    seal_sender_renew(&sender, 2 * NS_PER_MS);
+    seal_sender_renew(&sender, 2 * NS_PER_MS, 0);
     cr_assert_eq(sender.counter, 5 * NS_PER_MS);
-    seal_sender_renew(&sender, 9 * NS_PER_MS);
+    seal_sender_renew(&sender, 9 * NS_PER_MS, 0);
     cr_assert_eq(sender.counter, 9 * NS_PER_MS);
+}
+
+Test(seal, the_counter_follows_the_wall_clock_forwards_only_and_stays_below_the_top_bit) {
+    struct seal_sender sender = {0};
+    seal_sender_renew(&sender, 1 * NS_PER_MS, 5000);
+    cr_assert_eq(sender.counter, 5000 * NS_PER_MS);
+    seal_sender_renew(&sender, 3 * NS_PER_MS, 100);
+    cr_assert_eq(sender.counter, 5002 * NS_PER_MS);
+    seal_sender_renew(&sender, 4 * NS_PER_MS, UINT64_MAX);
+    cr_assert(sender.counter > 5002 * NS_PER_MS &&
+              sender.counter < INT64_MAX - NS_PER_S * 1000000000);
+}
+
+Test(seal, a_packet_without_a_run_names_no_receiver) {
+    const struct seal_keyring keyed = keyring_of(key_of(1), "cluster");
+    struct seal_sender sender = sender_of();
+    uint8_t packet[PACKET_BYTES_MAX];
+    struct seal_opened opened;
+    const size_t bytes =
+        seal_close(&keyed, &sender, &(struct seal_envelope){.receiver = 5}, packet, 0);
+    cr_assert_arr_eq(packet + 12, sender.random, SEAL_BOOT_BYTES);
+    cr_assert(seal_open(&keyed, packet, bytes, &opened));
+    cr_assert(opened.envelope.run == 0 && opened.envelope.receiver == 0 && opened.counter == 1);
 }
 
 Test(seal, the_same_payload_is_sealed_differently_each_time) {
@@ -293,12 +321,12 @@ Test(seal, the_header_has_the_documented_layout) {
     struct seal_keyring keyring = keyring_of(NULL, "cluster");
     struct seal_sender sender = {.counter = 0x0102};
     uint8_t packet[PACKET_BYTES_MAX];
-    memset(sender.boot_id, 0xb0, sizeof(sender.boot_id));
+    memset(sender.random, 0xb0, sizeof(sender.random));
     size_t bytes = sealed(&keyring, &sender, packet, 1);
     const uint8_t header[SEAL_HEADER_BYTES] = {
         1,    0,    CHANNEL, 0,    0x88, 0x77, 0x66, 0x55, 0x44, 0x33, 0x22, 0x11,
-        0xb0, 0xb0, 0xb0,    0xb0, 0xb0, 0xb0, 0xb0, 0xb0, 0xb0, 0xb0, 0xb0, 0xb0,
-        0xb0, 0xb0, 0xb0,    0xb0, 0x03, 0x01, 0,    0,    0,    0,    0,    0};
+        0xb0, 0xb0, 0xb0,    0xb0, 0xb0, 0xb0, 0xa1, 0xa2, 0xa3, 0xa4, 0xa5, 0xa6,
+        0xc1, 0xc2, 0xc3,    0xc4, 0x03, 0x01, 0,    0,    0,    0,    0,    0x80};
     cr_assert_eq(bytes, SEAL_HEADER_BYTES + 1 + SEAL_TAG_BYTES);
     cr_assert_arr_eq(packet, header, SEAL_HEADER_BYTES);
 }

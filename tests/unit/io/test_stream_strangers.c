@@ -210,6 +210,17 @@ STREAM_CASE(a_forged_answer_fails_the_request) {
     check_answer(world, frame, bytes, true);
 }
 
+STREAM_CASE(the_recorded_answer_to_another_request_fails_the_request) {
+    for (uint32_t is_recorded = 0; is_recorded < 2; is_recorded++) {
+        struct stream_world *world = stream_world_create(kind);
+        uint8_t frame[FRAME_BYTES_MAX];
+        /* The frame takes the next counter, and the request the one after that. */
+        world->frame_run = STREAM_WORLD_RUN;
+        world->frame_receiver = (uint32_t)world->sender.counter + 2 - is_recorded;
+        check_answer(world, frame, frame_make(world, &world->keyring, 0, frame), is_recorded);
+    }
+}
+
 /* Random bytes in random pieces; or good frames with a few bytes changed. */
 static void fuzz_once(struct stream_world *world, uint8_t *bytes, size_t room, bool is_mutation) {
     size_t size = 0;
