@@ -107,7 +107,9 @@ bool membership_report(struct membership *membership, const struct detector_repo
         }
         return true;
     case REPORT_PEER_SLOW:
-        return is_member && slow_reports_note(&membership->slow_reports, state, slot);
+        /* With a backlog the answer may have waited here. */
+        return is_member && !membership->gossip.has_backlog &&
+               slow_reports_note(&membership->slow_reports, state, slot);
     case REPORT_PROBES:
         state->isolation.failed = report->number;
         return true;
