@@ -20,7 +20,7 @@ static void *counted_alloc(void *context, size_t bytes, size_t alignment,
                            enum henge_memory_tag tag) {
     (void)context;
     (void)tag;
-    const uint64_t held = held_bytes += bytes;
+    const uint64_t held = atomic_fetch_add(&held_bytes, bytes) + bytes;
     peak_bytes = held > peak_bytes ? held : peak_bytes;
     return aligned_alloc(alignment, (bytes + alignment - 1) / alignment * alignment);
 }
