@@ -60,6 +60,11 @@ struct uring_endpoint {
     struct list_link stalled; /* loop->endpoints_stalled: no buffer to receive into */
 };
 
+struct uring_stream {
+    struct sockaddr_storage name; /* where it connects to */
+    uint64_t read_tag;            /* the user data of its last read */
+};
+
 struct uring_loop {
     struct transport transport; /* first: a pointer to it is one to this */
     struct io_uring ring;
@@ -95,7 +100,7 @@ struct uring_loop {
     struct list_link endpoints_stalled;
     uint64_t retry_at_ns; /* TIME_NEVER when no endpoint is paused */
 
-    struct sockaddr_storage *stream_names; /* by slot: where it connects to */
+    struct uring_stream *streams; /* by slot */
 };
 
 static inline struct uring_loop *uring_loop_of(struct transport *transport) {

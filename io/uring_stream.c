@@ -9,7 +9,7 @@ enum { STREAM_OPERATION_SHIFT = 32 }; /* of user data's value: [stream operation
 static void prepare(const struct uring_loop *loop, uint32_t slot, enum stream_operation operation,
                     struct io_uring_sqe *sqe) {
     const struct proactor_stream *stream = &loop->transport.streams[slot];
-    const struct sockaddr_storage *name = &loop->stream_names[slot];
+    const struct sockaddr_storage *name = &loop->streams[slot].name;
     switch (operation) {
     case OPERATION_CONNECT:
         io_uring_prep_connect(sqe, stream->descriptor, (const struct sockaddr *)name,
@@ -25,7 +25,13 @@ static void prepare(const struct uring_loop *loop, uint32_t slot, enum stream_op
         break;
     default:
         ASSERT(operation == OPERATION_CLOSE);
-        io_uring_prep_cancel_fd(sqe, stream->descriptor, IORING_ASYNC_CANCEL_ALL);
+        /* A cancel by descriptor searches all operations of the ring, two for each node. One by
+         * user data is a lookup. Usually only a read is left. */
+        if (stream->under_way == OPERATION_READ) {
+            io_uring_prep_cancel64(sqe, loop->streams[slot].read_tag, 0);
+        } else {
+            io_uring_prep_cancel_fd(sqe, stream->descriptor, IORING_ASYNC_CANCEL_ALL);
+        }
     }
 }
 
@@ -36,7 +42,7 @@ int32_t uring_stream_try(struct transport *transport, uint32_t slot,
     if (operation == OPERATION_CONNECT && stream->descriptor < 0) {
         socklen_t name_bytes;
         const int error =
-            proactor_stream_socket(transport, slot, &loop->stream_names[slot], &name_bytes);
+            proactor_stream_socket(transport, slot, &loop->streams[slot].name, &name_bytes);
         if (error != 0) {
             return -error;
         }
@@ -47,6 +53,9 @@ int32_t uring_stream_try(struct transport *transport, uint32_t slot,
     }
     prepare(loop, slot, operation, sqe);
     uring_tag(loop, sqe, URING_STREAM, (uint64_t)operation << STREAM_OPERATION_SHIFT | stream->id);
+    if (operation == OPERATION_READ) {
+        loop->streams[slot].read_tag = sqe->user_data;
+    }
     return -EINPROGRESS;
 }
 

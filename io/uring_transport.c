@@ -316,9 +316,9 @@ static bool allocate_parts(struct uring_loop *loop) {
     const struct transport_settings *settings = &loop->transport.settings;
     loop->endpoints = memory_alloc_array(memory, settings->endpoints_max,
                                          sizeof(struct uring_endpoint), HENGE_MEMORY_NET);
-    loop->stream_names = memory_alloc_array(memory, settings->streams_max,
-                                            sizeof(struct sockaddr_storage), HENGE_MEMORY_NET);
-    if (loop->endpoints == NULL || loop->stream_names == NULL || !uring_operations_init(loop) ||
+    loop->streams = memory_alloc_array(memory, settings->streams_max, sizeof(struct uring_stream),
+                                       HENGE_MEMORY_NET);
+    if (loop->endpoints == NULL || loop->streams == NULL || !uring_operations_init(loop) ||
         !buffer_pool_init(&loop->received, memory, settings->receive_buffers, RECEIVE_HEADROOM)) {
         return false;
     }
@@ -408,8 +408,8 @@ static void uring_destroy(struct transport *transport) {
     buffer_pool_deinit(&loop->received, memory);
     memory_release(memory, loop->endpoints, settings->endpoints_max * sizeof(struct uring_endpoint),
                    HENGE_MEMORY_NET);
-    memory_release(memory, loop->stream_names,
-                   settings->streams_max * sizeof(struct sockaddr_storage), HENGE_MEMORY_NET);
+    memory_release(memory, loop->streams, settings->streams_max * sizeof(struct uring_stream),
+                   HENGE_MEMORY_NET);
 }
 
 const struct proactor_driver uring_driver = {
