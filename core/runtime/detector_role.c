@@ -108,7 +108,10 @@ static void drain(struct detector_role *role, uint64_t now_ns) {
     struct role_queues *queues = &role->loop.runtime->queues;
     struct role_message message;
     (void)role_loop_collect(&role->loop);
-    for (uint32_t i = 0; i < BATCH && queue_pop(queues->gossip_to_detector, &message); i++) {
+    /* All that waits now: a peer takes far less time than a packet, and the gossip role brings
+     * up to sixty with each of its packets. */
+    for (uint32_t left = queue_count(queues->gossip_to_detector);
+         left > 0 && queue_pop(queues->gossip_to_detector, &message); left--) {
         on_gossip_message(role, &message);
     }
     struct henge_node *node;

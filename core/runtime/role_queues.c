@@ -11,6 +11,10 @@ enum {
     STREAMS_PER_NODE = 4,
     STREAMS_MIN = 128,
     STREAMS_MAX = 1024,
+    /* One turn of the gossip role can learn of thousands of members, from the tables of many
+     * nodes. A node that finds the queue full has to try again and again. */
+    PEERS_PER_NODE = 32,
+    PEERS_MAX = 16384,
     RETURNS_WAKE_MAX = 32 /* a wake-up for each would cost more than the packet */
 };
 
@@ -76,12 +80,14 @@ bool role_queues_create(struct role_queues *queues, const struct pool_sizes *siz
     const uint32_t from_gossip = 2 * sizes->sends + 4;
     /* the same + ATTACH, DETACH per node */
     const uint32_t from_detector = from_gossip + 2 * sizes->nodes;
+    const uint32_t peers =
+        clamp(power_of_two(PEERS_PER_NODE * sizes->nodes), GOSSIP_DETECTOR_CAPACITY, PEERS_MAX);
     *queues = (struct role_queues){
         .io_to_gossip = queue_for(to_gossip, message, memory),
         .io_to_detector = queue_for(to_detector, message, memory),
         .gossip_to_io = queue_for(from_gossip, message, memory),
         .detector_to_io = queue_for(from_detector, message, memory),
-        .gossip_to_detector = queue_create(memory, GOSSIP_DETECTOR_CAPACITY, message),
+        .gossip_to_detector = queue_create(memory, peers, message),
         .detector_to_gossip = queue_create(memory, GOSSIP_DETECTOR_CAPACITY, message),
         .gossip_returns = queue_for(gossip_received, pointer, memory),
         .detector_returns = queue_for(detector_received, pointer, memory),
