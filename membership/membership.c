@@ -23,6 +23,7 @@ struct membership *membership_create(const struct membership_settings *settings,
     anti_entropy_init(&membership->anti_entropy, memory);
     broadcasts_init(&membership->broadcasts, state);
     join_init(&membership->join, memory);
+    lazy_push_init(&membership->lazy_push);
     membership->eviction_notice.tell_ns = TIME_NEVER;
     partition_healing_init(&membership->partition_healing, memory);
     stale_peer_check_init(&membership->stale_peer_check, memory);
@@ -216,6 +217,8 @@ void membership_step(struct membership *membership, uint64_t now_ns, uint64_t wa
     eviction_notice_step(&membership->eviction_notice, state);
     step_names(membership);
     if (!is_gone) {
+        lazy_push_step(&membership->lazy_push, state, &membership->anti_entropy.pulls,
+                       membership->join.state == JOIN_UNDER_WAY);
         anti_entropy_step(&membership->anti_entropy, state);
         heal_partitions(membership);
         broadcast_step(&membership->broadcasts, state);
@@ -247,7 +250,8 @@ uint64_t membership_deadline(const struct membership *membership) {
         is_gone ? TIME_NEVER
                 : suspicion_check_deadline(&membership->suspicion_check, &membership->state),
         is_gone ? TIME_NEVER : membership->state.suspicions.next_ns,
-        is_gone ? TIME_NEVER : anti_entropy_deadline(&membership->anti_entropy),
+        is_gone ? TIME_NEVER : lazy_push_deadline(&membership->lazy_push, &membership->state),
+        is_gone ? TIME_NEVER : anti_entropy_deadline(&membership->anti_entropy, &membership->state),
         is_gone ? TIME_NEVER : broadcast_deadline(&membership->broadcasts),
         is_gone ? TIME_NEVER : partition_healing_deadline(&membership->partition_healing),
         is_gone ? TIME_NEVER : ring_spread_deadline(&membership->ring_spread),
@@ -273,6 +277,17 @@ bool membership_wants_watermark(const struct membership *membership) {
 
 void membership_backlog(struct membership *membership, bool has_backlog) {
     membership->gossip.has_backlog = has_backlog;
+}
+
+void membership_overloaded(struct membership *membership, bool is_overloaded) {
+    membership->state.is_overloaded = is_overloaded;
+}
+
+bool membership_is_catching_up(const struct membership *membership) {
+    const struct node_state *state = &membership->state;
+    const struct pulls *pulls = &membership->anti_entropy.pulls;
+    return state->is_overloaded && (pull_is_active(pulls, state, PULL_FOR_JOIN) ||
+                                    pull_is_active(pulls, state, PULL_FOR_OFFER));
 }
 
 /* Another process may have taken this node's name while it did not run. A rival that was reported

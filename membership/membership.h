@@ -53,6 +53,11 @@ uint64_t membership_deadline(const struct membership *membership);
 /* True while more packets wait than this process can read. Repeated copies of an update are then
  * sent later. */
 void membership_backlog(struct membership *membership, bool has_backlog);
+/* True while this process has had more work than time for a while. A crowd of new members is then
+ * spread in fewer and larger rounds (protocol/lazy_push.h). */
+void membership_overloaded(struct membership *membership, bool is_overloaded);
+/* True while this process is overloaded and a table with many new members is on its way here. */
+bool membership_is_catching_up(const struct membership *membership);
 /* True when a verdict waits for the watermark. The caller should then bring the watermark up to the
  * present time. */
 bool membership_wants_watermark(const struct membership *membership);

@@ -17,6 +17,7 @@
 #include "membership/protocol/flap_damping.h"
 #include "membership/protocol/gossip.h"
 #include "membership/protocol/join.h"
+#include "membership/protocol/lazy_push.h"
 #include "membership/protocol/leave.h"
 #include "membership/protocol/load_shedding.h"
 #include "membership/protocol/message_io.h"
@@ -52,6 +53,7 @@ struct membership {
     struct flap_damping flap_damping;
     struct gossip gossip;
     struct join join;
+    struct lazy_push lazy_push;
     struct leave leave;
     struct load_shedding load_shedding;
     struct name_conflict name_conflict;

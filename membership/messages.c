@@ -129,6 +129,22 @@ static void receive_records(struct membership *membership, struct incoming_messa
                   pull_applied(&membership->anti_entropy.pulls, state, incoming, &records));
 }
 
+/* Crowds. */
+
+static void pause_for_crowd(struct membership *membership, uint32_t members) {
+    const struct node_state *state = &membership->state;
+    anti_entropy_pause(&membership->anti_entropy, state, lazy_push_pause_ns(state, members));
+}
+
+static void receive_offer(struct membership *membership, struct incoming_message *incoming) {
+    const uint32_t members =
+        lazy_push_receive(&membership->lazy_push, &membership->state, incoming);
+    if (members > 0) {
+        pause_for_crowd(membership, members);
+        join_hint(&membership->join, &membership->state, &incoming->source->address);
+    }
+}
+
 /* Join and leave. */
 
 static void receive_join(struct membership *membership, struct incoming_message *incoming) {
@@ -143,6 +159,10 @@ static void receive_join(struct membership *membership, struct incoming_message 
                 .outcome == MERGE_REFUSED) {
         join_request_refuse(state, &request);
     }
+    request.reply.has_crowd = lazy_push_is_holding(&membership->lazy_push);
+    if (request.reply.has_crowd) {
+        pause_for_crowd(membership, table_size(&state->table));
+    }
     join_request_answer(state, incoming, &request.reply);
     if (request.is_admitted) {
         ring_spread_greet(&membership->ring_spread, state, incoming);
@@ -156,6 +176,10 @@ static void take_table(struct membership *membership, struct incoming_message *i
     apply_updates(membership, incoming, reply->count, MERGE_SYNC);
     if (join->state != JOIN_UNDER_WAY) {
         return; /* this node has joined through another seed; anti-entropy brings the rest */
+    }
+    /* The crowd may grow to any size. Its offer, which is still to come, shortens the pause. */
+    if (reply->has_crowd && reply->members_total > membership->lazy_push.heard_members) {
+        pause_for_crowd(membership, membership->state.table.max);
     }
     if (reply->is_complete) {
         join_done(join);
@@ -291,6 +315,9 @@ static void dispatch(struct membership *membership, struct incoming_message *inc
         return;
     case MESSAGE_RECORDS:
         receive_records(membership, incoming);
+        return;
+    case MESSAGE_OFFER:
+        receive_offer(membership, incoming);
         return;
     case MESSAGE_LEAVE:
         receive_leave(membership, incoming);

@@ -9,7 +9,7 @@
 #include "membership/state/suspicion.h"
 
 /* True if this node should gossip the change. */
-static bool is_passed_on(const struct membership *membership, const struct merge_result *result,
+static bool is_passed_on(struct membership *membership, const struct merge_result *result,
                          enum merge_origin origin) {
     /* Others can fetch the records of a snapshot or a sync in the same way, so these are not
      * gossiped. There are two exceptions. An accusation must reach the accused member. A member
@@ -17,6 +17,11 @@ static bool is_passed_on(const struct membership *membership, const struct merge
     if (origin == MERGE_SYNC) {
         return membership->state.settings.profile->is_sync_full || result->is_accusation ||
                result->is_revived;
+    }
+    /* The members of a crowd are offered together. */
+    if (result->is_new && !result->has_returned &&
+        membership->state.table.members[result->slot].status == HENGE_ALIVE) {
+        return !lazy_push_holds_back(&membership->lazy_push, &membership->state);
     }
     /* A member that nobody suspected spreads its new version itself. */
     return origin != MERGE_DIRECT || result->before_status != HENGE_ALIVE ||
@@ -130,11 +135,16 @@ struct merge_result membership_apply_to_self(struct membership *membership,
 }
 
 /* A peer that was away for long may report members that have died and been forgotten. Its records
- * about unknown members are held back. What an explicit join brings is merged. */
+ * about unknown members are held back. What an explicit join brings is merged. So is a crowd that
+ * was offered, as its gossip would have been. */
 static bool is_held_back(struct membership *membership, const struct update *update,
                          const struct record_fields *fields,
                          const struct incoming_message *incoming) {
-    return membership->join.state != JOIN_UNDER_WAY &&
+    const struct node_state *state = &membership->state;
+    const bool is_of_crowd =
+        pull_is_active(&membership->anti_entropy.pulls, state, PULL_FOR_OFFER) &&
+        stale_peer_check_is_recent(state, update);
+    return membership->join.state != JOIN_UNDER_WAY && !is_of_crowd &&
            stale_peer_check_holds_back(&membership->stale_peer_check, &membership->state, update,
                                        fields, incoming->head.source_name_hash);
 }

@@ -241,6 +241,11 @@ void gossip_node_publish_due(struct gossip_node *node, uint64_t now_ns) {
     if (now_ns < node->publish_not_before_ns) {
         return;
     }
+    /* A view of half of the new members would be replaced before long. */
+    if (membership_is_catching_up(node->membership)) {
+        node->publish_not_before_ns = now_ns + PUBLICATION_STORM_NS;
+        return;
+    }
     if (node->removal_ns <= now_ns) {
         publication_ring_changed(&node->publication, now_ns, false);
         node->removal_ns = removal_next(node, now_ns);

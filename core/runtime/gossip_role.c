@@ -11,6 +11,11 @@
 enum { BATCH = 256, LOOK_EVERY = 16 };
 #define TURN_LONG_NS (5 * NS_PER_MS)
 
+/* The role is overloaded when it has been behind for this long. One stall counts for less. */
+#define OVERLOAD_NS (100 * NS_PER_MS)
+#define BEHIND_TURN_MAX_NS (OVERLOAD_NS / 2)
+#define BEHIND_MAX_NS (10 * OVERLOAD_NS)
+
 #define WALL_LOOK_NS (10 * NS_PER_S)
 /* A look for views that can be freed is a barrier in all threads of the process, and reads a cache
  * line for each reader. While a thousand nodes publish views, it is not made in each turn. */
@@ -179,6 +184,25 @@ static void reclaim(struct gossip_role *role, uint64_t now_ns, bool has_worked) 
     }
 }
 
+/* Packets or nodes have waited for this turn, or it comes late. */
+static bool is_behind(const struct gossip_role *role, uint64_t now_ns) {
+    const struct role_loop *loop = &role->loop;
+    const uint64_t due_ns = heap_deadline(&loop->timers);
+    return runtime_backlog(loop->runtime, now_ns) > 0 || loop->touched_count > 0 ||
+           (due_ns < now_ns && now_ns - due_ns > TURN_LONG_NS);
+}
+
+static void look_at_load(struct gossip_role *role, uint64_t now_ns) {
+    const uint64_t passed_ns = now_ns - role->turn_ns;
+    role->turn_ns = now_ns;
+    if (is_behind(role, now_ns)) {
+        role->behind_ns += time_earlier(passed_ns, BEHIND_TURN_MAX_NS);
+        role->behind_ns = time_earlier(role->behind_ns, BEHIND_MAX_NS);
+    } else {
+        role->behind_ns -= time_earlier(passed_ns, role->behind_ns);
+    }
+}
+
 static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
     struct role_loop *loop = &role->loop;
     const uint64_t until_ns = runtime_now_ns(loop->runtime) + TURN_LONG_NS;
@@ -191,6 +215,7 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
         }
         look_at_wall(node, now_ns);
         membership_backlog(node->gossip->membership, has_backlog);
+        membership_overloaded(node->gossip->membership, role->behind_ns > OVERLOAD_NS);
         loop->key_id = key_spread_key_id(&role->keys, now_ns);
         gossip_node_step(node->gossip, now_ns, loop->watermark_ns, &loop->outbox);
         loop->key_id = 0;
@@ -205,6 +230,7 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
 static void step(void *context, uint64_t now_ns) {
     struct gossip_role *role = context;
     struct role_loop *loop = &role->loop;
+    look_at_load(role, now_ns);
     look_at_suspend(role, now_ns);
     const uint32_t messages = drain(role, now_ns);
     role_loop_touch_due(loop, now_ns);

@@ -12,6 +12,8 @@ struct gossip_role {
     uint64_t reclaimed_ns;    /* when it looked for reclaimable views last */
     uint64_t reclaim_wait_ns; /* until it looks again; grows while a reader holds on */
     uint64_t evict_ns;        /* when unused rings may be freed */
+    uint64_t turn_ns;         /* when the last turn began */
+    uint64_t behind_ns;       /* rises while turns are late or full, and falls while they are not */
     struct control *controls; /* calls of the application that are under way, oldest first */
     uint64_t controls_due_ns; /* when to look at them again */
 };

@@ -99,6 +99,21 @@ void anti_entropy_no_room(struct anti_entropy *anti_entropy, struct node_state *
     anti_entropy->no_room_until_ns = state->now_ns + longest_interval(state);
 }
 
+void anti_entropy_pause(struct anti_entropy *anti_entropy, const struct node_state *state,
+                        uint64_t pause_ns) {
+    anti_entropy->paused_ns = state->now_ns;
+    anti_entropy->pause_ns = pause_ns;
+}
+
+static uint64_t pause_end_ns(const struct anti_entropy *anti_entropy,
+                             const struct node_state *state) {
+    return anti_entropy->paused_ns + node_state_stretched_ns(state, anti_entropy->pause_ns);
+}
+
+static bool is_paused(const struct anti_entropy *anti_entropy, const struct node_state *state) {
+    return state->now_ns < pause_end_ns(anti_entropy, state);
+}
+
 void anti_entropy_brought(struct anti_entropy *anti_entropy, struct node_state *state) {
     if (state->settings.profile->is_sync_full || anti_entropy->random_due_ns == TIME_NEVER) {
         return;
@@ -245,6 +260,9 @@ bool anti_entropy_receive(struct anti_entropy *anti_entropy, struct node_state *
         return false;
     }
     tell_displaced(state, incoming);
+    if (is_paused(anti_entropy, state)) {
+        return false;
+    }
     if ((received.flags & SYNC_IS_FULL) != 0) {
         (void)pull_by_stream(&anti_entropy->pulls, state, PULL_FOR_SYNC, &source->address,
                              generation, BUCKETS_ALL);
@@ -328,7 +346,7 @@ void anti_entropy_step(struct anti_entropy *anti_entropy, struct node_state *sta
     if (anti_entropy->random_due_ns <= state->now_ns) {
         random_sync(anti_entropy, state);
     }
-    if (anti_entropy->wanted_slot == NO_SLOT ||
+    if (anti_entropy->wanted_slot == NO_SLOT || is_paused(anti_entropy, state) ||
         !token_bucket_take(&anti_entropy->budget, state->now_ns)) {
         return;
     }
@@ -340,9 +358,12 @@ void anti_entropy_step(struct anti_entropy *anti_entropy, struct node_state *sta
     }
 }
 
-uint64_t anti_entropy_deadline(const struct anti_entropy *anti_entropy) {
-    return anti_entropy->wanted_slot == NO_SLOT
-               ? anti_entropy->random_due_ns
-               : time_earlier(token_bucket_ready(&anti_entropy->budget),
-                              anti_entropy->random_due_ns);
+uint64_t anti_entropy_deadline(const struct anti_entropy *anti_entropy,
+                               const struct node_state *state) {
+    if (anti_entropy->wanted_slot == NO_SLOT) {
+        return anti_entropy->random_due_ns;
+    }
+    const uint64_t ready_ns = token_bucket_ready(&anti_entropy->budget);
+    const uint64_t paused_ns = pause_end_ns(anti_entropy, state);
+    return time_earlier(ready_ns > paused_ns ? ready_ns : paused_ns, anti_entropy->random_due_ns);
 }

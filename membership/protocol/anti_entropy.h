@@ -28,9 +28,10 @@ struct peer_report {
 };
 
 struct anti_entropy {
-    uint32_t wanted_slot;       /* the next step sends this member a SYNC; NO_SLOT: none */
-    struct token_bucket budget; /* limits the SYNCs sent: SYNCS_PER_S, with a burst */
-    uint64_t no_room_until_ns;  /* the table was full: differences are ignored until then */
+    uint32_t wanted_slot;         /* the next step sends this member a SYNC; NO_SLOT: none */
+    struct token_bucket budget;   /* limits the SYNCs sent: SYNCS_PER_S, with a burst */
+    uint64_t no_room_until_ns;    /* the table was full: differences are ignored until then */
+    uint64_t paused_ns, pause_ns; /* anti_entropy_pause: since when, and for how long */
     uint64_t random_due_ns, random_mean_ns; /* the mean doubles up to SYNC_PERIODS_RANDOM */
     struct memory *memory;
     struct peer_report *reports;
@@ -53,8 +54,13 @@ bool anti_entropy_peer_fingerprint(struct anti_entropy *anti_entropy, struct nod
 void anti_entropy_brought(struct anti_entropy *anti_entropy, struct node_state *state);
 /* The table had no room for a pulled member. */
 void anti_entropy_no_room(struct anti_entropy *anti_entropy, struct node_state *state);
+/* Tables are known to differ for a while. For this time, or longer in an overloaded process, this
+ * node neither starts nor answers a SYNC. */
+void anti_entropy_pause(struct anti_entropy *anti_entropy, const struct node_state *state,
+                        uint64_t pause_ns);
 void anti_entropy_step(struct anti_entropy *anti_entropy, struct node_state *state);
-uint64_t anti_entropy_deadline(const struct anti_entropy *anti_entropy);
+uint64_t anti_entropy_deadline(const struct anti_entropy *anti_entropy,
+                               const struct node_state *state);
 void anti_entropy_send(struct node_state *state, const struct henge_address *address,
                        uint64_t generation, uint8_t flags);
 /* Handles and answers a SYNC. True: it was a request, so its sender has reached this node. */

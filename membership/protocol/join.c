@@ -89,6 +89,13 @@ uint64_t join_deadline(const struct join *join) {
     return join->state == JOIN_UNDER_WAY ? join->retry_ns : TIME_NEVER;
 }
 
+void join_hint(struct join *join, const struct node_state *state,
+               const struct henge_address *address) {
+    if (join->state == JOIN_UNDER_WAY && state->now_ns >= join->seeds_only_ns) {
+        seeds_hint(&join->seeds, address);
+    }
+}
+
 void join_again(struct join *join, struct node_state *state) {
     if (join->state == JOIN_UNDER_WAY) {
         join->request_id++;

@@ -42,6 +42,10 @@ bool join_is_round_due(struct join *join, struct node_state *state);
 void join_ask_round(struct join *join, struct node_state *state);
 uint64_t join_deadline(const struct join *join);
 
+/* The member at this address can complete an active join, unless a caller waits for the seeds. */
+void join_hint(struct join *join, const struct node_state *state,
+               const struct henge_address *address);
+
 /* Reads a JOIN_REPLY. True: a seed has admitted this node, and the members follow in the
  * message. */
 bool join_reply_get(struct join *join, struct node_state *state, struct incoming_message *incoming,

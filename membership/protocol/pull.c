@@ -34,6 +34,7 @@ static void new_request(struct pulls *pulls, struct node_state *state, uint64_t 
     request_out->request_id = pulls->last_request_id;
     request_out->buckets = buckets;
     request_out->has_sums = has_sums;
+    request_out->is_for_offer = false;
     if (has_sums && MESSAGE_HEAD_BYTES + wire_pull_bytes(request_out) <= room) {
         sub_buckets_sum(&state->table, buckets, request_out->request_id, &request_out->sums);
     } else {
@@ -85,9 +86,10 @@ bool pull_by_stream(struct pulls *pulls, struct node_state *state, enum pull_pur
         }
     }
     /* A joiner sends no digests, because its table is still empty. */
-    const bool has_sums = purpose == PULL_FOR_SYNC && !state->settings.profile->is_sync_full;
+    const bool has_sums = purpose != PULL_FOR_JOIN && !state->settings.profile->is_sync_full;
     struct wire_pull request;
     new_request(pulls, state, buckets, has_sums, MESSAGE_BYTES_MAX, &request);
+    request.is_for_offer = purpose == PULL_FOR_OFFER;
     struct stream_payload *payload = payload_of_request(pulls, state, &request);
     if (payload == NULL) {
         return false;
@@ -142,6 +144,9 @@ static bool answer_by_datagram(struct node_state *state, const struct incoming_m
 
 static struct sub_buckets sub_buckets_asked(const struct node_state *state,
                                             const struct wire_pull *request) {
+    if (request->is_for_offer && request->has_sums && request->buckets == BUCKETS_ALL) {
+        return sub_buckets_lacking(&state->table, request->request_id, &request->sums);
+    }
     return request->has_sums ? sub_buckets_that_differ(&state->table, request->buckets,
                                                        request->request_id, &request->sums)
                              : sub_buckets_of(request->buckets);

@@ -16,7 +16,7 @@
 #include "membership/protocol/stream_payload.h"
 #include "membership/wire/wire.h"
 
-enum pull_purpose { PULL_FOR_JOIN = 0, PULL_FOR_SYNC, PULL_PURPOSES };
+enum pull_purpose { PULL_FOR_JOIN = 0, PULL_FOR_SYNC, PULL_FOR_OFFER, PULL_PURPOSES };
 
 /* A pull over a stream. */
 struct pull {

@@ -26,7 +26,7 @@ static bool has_bucket(uint64_t buckets, uint32_t bucket) {
 }
 
 struct sub_buckets sub_buckets_of(uint64_t buckets) {
-    struct sub_buckets sub_buckets;
+    struct sub_buckets sub_buckets = {.from_slot = NO_SLOT};
     for (uint32_t i = 0; i < SYNC_BUCKETS; i++) {
         sub_buckets.of_bucket[i] = has_bucket(buckets, i) ? UINT16_MAX : 0;
     }
@@ -35,6 +35,10 @@ struct sub_buckets sub_buckets_of(uint64_t buckets) {
 
 bool sub_buckets_have(const struct sub_buckets *sub_buckets, uint64_t name_hash) {
     return (sub_buckets->of_bucket[table_bucket(name_hash)] >> sub_bucket_of(name_hash) & 1) != 0;
+}
+
+static uint8_t digest_of(uint64_t sum, uint32_t salt) {
+    return (uint8_t)(hash64_pair(sum, salt) >> 56);
 }
 
 void sub_buckets_sum(const struct table *table, uint64_t buckets, uint32_t salt,
@@ -51,7 +55,7 @@ void sub_buckets_sum(const struct table *table, uint64_t buckets, uint32_t salt,
     }
     for (uint32_t i = 0; i < SYNC_BUCKETS; i++) {
         for (uint32_t j = 0; has_bucket(buckets, i) && j < SUB_BUCKETS; j++) {
-            sums_out->of_bucket[i][j] = (uint8_t)(hash64_pair(sums[i][j], salt) >> 56);
+            sums_out->of_bucket[i][j] = digest_of(sums[i][j], salt);
         }
     }
 }
@@ -75,6 +79,37 @@ struct sub_buckets sub_buckets_that_differ(const struct table *table, uint64_t b
     return sub_buckets;
 }
 
+struct sub_buckets sub_buckets_lacking(const struct table *table, uint32_t salt,
+                                       const struct sub_bucket_sums *received) {
+    uint64_t sums[SYNC_BUCKETS][SUB_BUCKETS] = {{0}};
+    uint16_t counts[SYNC_BUCKETS][SUB_BUCKETS] = {{0}};
+    struct sub_buckets now = sub_buckets_of(BUCKETS_ALL), best = now;
+    uint32_t differing = 0; /* members in the slots so far whose sub-buckets differ */
+    uint32_t fewest = table->count;
+    for (uint32_t slot = 0; slot < table->count; slot++) {
+        const struct record *record = table->members[slot].record;
+        prefetch_record(table, slot);
+        if (record == NULL) {
+            continue;
+        }
+        const uint32_t i = table_bucket(record->name_hash), j = sub_bucket_of(record->name_hash);
+        differing -= sub_buckets_have(&now, record->name_hash) ? counts[i][j] : 0U;
+        sums[i][j] += table_share(table, slot);
+        counts[i][j]++;
+        now.of_bucket[i] &= (uint16_t) ~(1U << j);
+        if (digest_of(sums[i][j], salt) != received->of_bucket[i][j]) {
+            now.of_bucket[i] |= (uint16_t)(1U << j);
+            differing += counts[i][j];
+        }
+        now.from_slot = slot + 1;
+        if (differing + table->count - now.from_slot < fewest) {
+            fewest = differing + table->count - now.from_slot;
+            best = now;
+        }
+    }
+    return best;
+}
+
 static bool next_member(struct snapshot *snapshot) {
     const struct table *table = &snapshot->state->table;
     while (snapshot->slot < table->count) {
@@ -82,7 +117,8 @@ static bool next_member(struct snapshot *snapshot) {
         const struct member *member = &table->members[slot];
         prefetch_record(table, slot);
         if (member->record != NULL &&
-            sub_buckets_have(&snapshot->sub_buckets, member->record->name_hash) &&
+            (slot >= snapshot->sub_buckets.from_slot ||
+             sub_buckets_have(&snapshot->sub_buckets, member->record->name_hash)) &&
             (snapshot->changed_after == 0 ||
              table_is_changed(table, slot, snapshot->changed_after))) {
             snapshot->next = merge_update_of(snapshot->state, slot, member->status < HENGE_LEFT);

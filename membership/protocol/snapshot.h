@@ -20,9 +20,10 @@
 struct node_state;
 struct table;
 
-/* A set of sub-buckets: a bit for each. */
+/* A part of the table: some sub-buckets, a bit for each, and all members from a slot on. */
 struct sub_buckets {
     uint16_t of_bucket[SYNC_BUCKETS];
+    uint32_t from_slot; /* NO_SLOT: only the sub-buckets */
 };
 
 #define BUCKETS_ALL UINT64_MAX
@@ -37,6 +38,12 @@ void sub_buckets_sum(const struct table *table, uint64_t buckets, uint32_t salt,
  * differs, all of them. */
 struct sub_buckets sub_buckets_that_differ(const struct table *table, uint64_t buckets,
                                            uint32_t salt, const struct sub_bucket_sums *received);
+/* What a peer lacks that holds about the first slots of this table. Digests of all buckets are
+ * needed. Once a fifth of a large table is new, nearly all sub-buckets differ. But new members take
+ * the last slots, and a pull keeps their order. So the digests are compared with those of the first
+ * n slots, for each n. The n that leaves the fewest members to send is taken. O(slots). */
+struct sub_buckets sub_buckets_lacking(const struct table *table, uint32_t salt,
+                                       const struct sub_bucket_sums *received);
 
 struct snapshot {
     const struct node_state *state;

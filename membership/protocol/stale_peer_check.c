@@ -76,6 +76,11 @@ bool stale_peer_check_holds_back(struct stale_peer_check *check, struct node_sta
     return true;
 }
 
+bool stale_peer_check_is_recent(const struct node_state *state, const struct update *update) {
+    return update->liveness.generation + state->settings.tombstone_ns / NS_PER_MS >
+           node_state_wall_ms(state);
+}
+
 static void end_query(struct stale_peer_check *check, struct identity_query *query) {
     *query = (struct identity_query){.name_hash = 0};
     check->count--;

@@ -35,6 +35,8 @@ void stale_peer_check_deinit(struct stale_peer_check *check);
 bool stale_peer_check_holds_back(struct stale_peer_check *check, struct node_state *state,
                                  const struct update *update, const struct record_fields *fields,
                                  uint64_t sender);
+/* True if the generation began too recently to have been forgotten, as far as the clocks agree. */
+bool stale_peer_check_is_recent(const struct node_state *state, const struct update *update);
 /* True if this answers one of the queries. The answer may then be merged. */
 bool stale_peer_check_is_answer(struct stale_peer_check *check,
                                 const struct identity_answer *answer);

@@ -65,6 +65,11 @@ enum {
     SEEDS_MAX = HENGE_SEEDS_MAX,
     JOINS_PER_S = 1000, /* if more join, a seed names other members, which may know less */
     JOINS_BURST = 4096,
+    /* New members are gossiped up to this burst and rate. More are a crowd: lazy_push.h. */
+    CROWD_MEMBERS = 32,
+    CROWD_PER_S = 32,
+    /* The times of a crowd are so much longer while this process is overloaded. */
+    OVERLOAD_STRETCH = 8,
     LEAVE_ACKS_WANTED = 3,
     LEAVE_ACKS_MAX = 16,
     FORMER_ADDRESSES_MAX = 64,

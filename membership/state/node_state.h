@@ -88,6 +88,7 @@ struct node_state {
     uint64_t forget_ns; /* forgetting.h: when the next pass is due */
     uint64_t name_hash; /* of this node */
     bool has_yielded;   /* this node has lost its name to another live process, and stays silent */
+    bool is_overloaded; /* membership_overloaded */
     struct proof own_proof; /* the proof of this node's LEFT */
     struct table table;
     struct tombstones tombstones;
@@ -112,6 +113,11 @@ void node_state_reconfigure(struct node_state *state, const struct membership_se
  * of its name. */
 static inline bool node_state_can_speak(const struct node_state *state) {
     return state->table.members[0].status != HENGE_LEFT && !state->has_yielded;
+}
+
+/* A wait that saves work is longer while the process has too much of it. */
+static inline uint64_t node_state_stretched_ns(const struct node_state *state, uint64_t wait_ns) {
+    return state->is_overloaded ? OVERLOAD_STRETCH * wait_ns : wait_ns;
 }
 
 /* The wall clock, calculated from its last reading. */

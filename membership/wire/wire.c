@@ -7,8 +7,10 @@
 
 enum {
     PULL_HAS_SUMS = 1,
+    PULL_IS_FOR_OFFER = 2,
     HELD_KIND_MASK = 3,
     HELD_HAS_CHOICES = 4, /* in the same byte as the kind */
+    REPLY_HAS_CROWD = 8,  /* there too */
     UPDATE_STATUS_MASK = 3,
     UPDATE_HAS_RECORD = 4,
     UPDATE_IS_EVICTED = 8,
@@ -225,7 +227,8 @@ static void get_address(struct bytes_reader *reader, struct henge_address *addre
 
 void wire_join_reply_put(struct bytes_writer *writer, const struct wire_join_reply *reply) {
     bytes_put_u8(writer, reply->verdict);
-    bytes_put_u8(writer, (uint8_t)(reply->held_kind | (reply->has_tokens ? HELD_HAS_CHOICES : 0)));
+    bytes_put_u8(writer, (uint8_t)(reply->held_kind | (reply->has_tokens ? HELD_HAS_CHOICES : 0) |
+                                   (reply->has_crowd ? REPLY_HAS_CROWD : 0)));
     bytes_put_u8(writer, reply->is_complete);
     bytes_put_u32(writer, reply->request_id);
     put_liveness(writer, &reply->held);
@@ -253,6 +256,7 @@ bool wire_join_reply_get(struct bytes_reader *reader, struct wire_join_reply *re
     uint8_t held = bytes_get_u8(reader);
     reply_out->held_kind = held & HELD_KIND_MASK;
     reply_out->has_tokens = (held & HELD_HAS_CHOICES) != 0;
+    reply_out->has_crowd = (held & REPLY_HAS_CROWD) != 0;
     reply_out->is_complete = bytes_get_u8(reader);
     reply_out->request_id = bytes_get_u32(reader);
     get_liveness(reader, &reply_out->held);
@@ -288,7 +292,8 @@ bool wire_sync_get(struct bytes_reader *reader, struct wire_sync *sync_out) {
 void wire_pull_put(struct bytes_writer *writer, const struct wire_pull *pull) {
     bytes_put_u32(writer, pull->request_id);
     bytes_put_u64(writer, pull->buckets);
-    bytes_put_u8(writer, pull->has_sums ? PULL_HAS_SUMS : 0);
+    bytes_put_u8(writer, (uint8_t)((pull->has_sums ? PULL_HAS_SUMS : 0) |
+                                   (pull->is_for_offer ? PULL_IS_FOR_OFFER : 0)));
     for (uint32_t i = 0; pull->has_sums && i < SYNC_BUCKETS; i++) {
         if ((pull->buckets >> i & 1) != 0) {
             bytes_put(writer, pull->sums.of_bucket[i], SUB_BUCKETS);
@@ -304,7 +309,9 @@ size_t wire_pull_bytes(const struct wire_pull *pull) {
 bool wire_pull_get(struct bytes_reader *reader, struct wire_pull *pull_out) {
     pull_out->request_id = bytes_get_u32(reader);
     pull_out->buckets = bytes_get_u64(reader);
-    pull_out->has_sums = (bytes_get_u8(reader) & PULL_HAS_SUMS) != 0;
+    const uint8_t flags = bytes_get_u8(reader);
+    pull_out->has_sums = (flags & PULL_HAS_SUMS) != 0;
+    pull_out->is_for_offer = (flags & PULL_IS_FOR_OFFER) != 0;
     for (uint32_t i = 0; pull_out->has_sums && i < SYNC_BUCKETS; i++) {
         bool is_asked = (pull_out->buckets >> i & 1) != 0;
         const uint8_t *sums = is_asked ? bytes_get(reader, SUB_BUCKETS) : NULL;
@@ -327,6 +334,18 @@ bool wire_records_get(struct bytes_reader *reader, struct wire_records *records_
     records_out->flags = bytes_get_u8(reader);
     records_out->part = bytes_get_u16(reader);
     records_out->count = bytes_get_u16(reader);
+    return !reader->failed;
+}
+
+void wire_offer_put(struct bytes_writer *writer, const struct wire_offer *offer) {
+    bytes_put_u64(writer, offer->ring_parameters);
+    bytes_put_u32(writer, offer->members);
+}
+
+bool wire_offer_get(struct bytes_reader *reader, struct wire_offer *offer_out) {
+    offer_out->ring_parameters = bytes_get_u64(reader);
+    offer_out->members = bytes_get_u32(reader);
+    reader->failed |= offer_out->members > UINT16_MAX; /* no table holds more */
     return !reader->failed;
 }
 

@@ -66,7 +66,8 @@ bool wire_join_get(struct bytes_reader *reader, struct wire_join *join_out);
 /* JOIN_REPLY: the seed's verdict, and the members it knows.
  *
  *     u8   verdict
- *     u8   bits 0..1 held kind; bit 2: the token choices of the one held follow below
+ *     u8   bits 0..1 held kind; bit 2: the token choices of the one held follow below;
+ *          bit 3: a crowd is joining
  *     u8   1: the updates are the whole table
  *     u32  request id
  *     13   liveness held: u64 generation, u32 version, u8 status
@@ -87,6 +88,7 @@ struct wire_join_reply {
     uint8_t verdict;     /* enum join_verdict; unknown values refuse */
     uint8_t held_kind;   /* enum held_kind: what the seed knew under this name before */
     uint8_t is_complete; /* else the joiner pulls the table over a stream */
+    bool has_crowd;      /* the seed holds new members back: protocol/lazy_push.h */
     uint32_t request_id;
     struct liveness held;
     struct henge_address held_address; /* family 0: not known */
@@ -124,7 +126,7 @@ bool wire_sync_get(struct bytes_reader *reader, struct wire_sync *sync_out);
  *
  *     u32  request id
  *     u64  buckets, a bit each
- *     u8   bit 0: digests follow
+ *     u8   bit 0: digests follow; bit 1: the sender follows an OFFER
  *     16   if bit 0 is set: for each bucket asked for, one byte per sub-bucket */
 enum { SUB_BUCKETS = 16 };
 
@@ -137,6 +139,7 @@ struct wire_pull {
     uint32_t request_id;
     uint64_t buckets;
     bool has_sums;               /* else whole buckets are asked for */
+    bool is_for_offer;           /* the sender probably holds an earlier state of the table */
     struct sub_bucket_sums sums; /* on the wire only for the buckets asked for */
 };
 enum { WIRE_PULL_BYTES = 13, WIRE_PULL_BYTES_MAX = WIRE_PULL_BYTES + SYNC_BUCKETS * SUB_BUCKETS };
@@ -166,6 +169,17 @@ struct wire_records {
 enum { WIRE_RECORDS_BYTES = 4 + 1 + 2 + 2 };
 void wire_records_put(struct bytes_writer *writer, const struct wire_records *records);
 bool wire_records_get(struct bytes_reader *reader, struct wire_records *records_out);
+
+/* OFFER: the sender holds new members that it does not gossip (protocol/lazy_push.h).
+ *
+ *     u64  hash of the ring parameters
+ *     u32  members: the sender holds at least so many ALIVE or SUSPECT */
+struct wire_offer {
+    uint64_t ring_parameters;
+    uint32_t members;
+};
+void wire_offer_put(struct bytes_writer *writer, const struct wire_offer *offer);
+bool wire_offer_get(struct bytes_reader *reader, struct wire_offer *offer_out);
 
 /* A process's claim to its name (protocol/name_conflict.h), in the two messages below.
  *
