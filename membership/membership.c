@@ -497,6 +497,10 @@ uint32_t membership_slots(const struct membership *membership) {
     return membership->state.table.count;
 }
 
+uint32_t membership_slots_expected(const struct membership *membership) {
+    return membership->state.table.expected;
+}
+
 const struct member *membership_member(const struct membership *membership, uint32_t slot) {
     ASSERT(slot < membership->state.table.count);
     return &membership->state.table.members[slot];

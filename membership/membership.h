@@ -163,6 +163,8 @@ const struct installed_ring *membership_installed_ring(const struct membership *
 
 /* Queries. Slots run from 0 to membership_slots - 1. Slot 0 is this node. */
 uint32_t membership_slots(const struct membership *membership);
+/* How many slots there will soon be; 0: not known. */
+uint32_t membership_slots_expected(const struct membership *membership);
 const struct member *membership_member(const struct membership *membership, uint32_t slot);
 /* UINT32_MAX: no member has this name. */
 uint32_t membership_find(const struct membership *membership, uint64_t name_hash);

@@ -140,6 +140,7 @@ static void receive_offer(struct membership *membership, struct incoming_message
     const uint32_t members =
         lazy_push_receive(&membership->lazy_push, &membership->state, incoming);
     if (members > 0) {
+        table_expect(&membership->state.table, members);
         pause_for_crowd(membership, members);
         join_hint(&membership->join, &membership->state, &incoming->source->address);
     }
@@ -186,6 +187,7 @@ static void take_table(struct membership *membership, struct incoming_message *i
     } else if (pull_by_stream(&membership->anti_entropy.pulls, &membership->state, PULL_FOR_JOIN,
                               seed, incoming->head.source_generation, BUCKETS_ALL)) {
         join->pulled_from = *seed;
+        table_expect(&membership->state.table, reply->members_total);
     }
 }
 

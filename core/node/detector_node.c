@@ -74,6 +74,7 @@ void detector_node_message(struct detector_node *node, const struct role_message
         if (message->flag) {
             live_status_contact_reset(node->live_status, message->as.peer.slot);
         }
+        detector_peers_expect(detector, message->as.peer.slots_expected);
         detector_peer_set(detector, message->as.peer.slot, &message->as.peer.peer);
         break;
     case ROLE_PEER_REMOVE:

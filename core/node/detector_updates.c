@@ -80,6 +80,7 @@ static bool offer(struct gossip_node *node, uint32_t slot) {
     if (member->record != NULL) {
         message.kind = ROLE_PEER_SET;
         message.flag = (mark_of(node, slot) & PEER_DIRTY_NEW) != 0;
+        message.as.peer.slots_expected = membership_slots_expected(node->membership);
         message.as.peer.peer = (struct detector_peer){
             .address = member->record->address,
             .name_hash = member->record->name_hash,

@@ -74,6 +74,7 @@ struct role_message {
         } answer; /* STREAM_ANSWER */
         struct {
             uint32_t slot;
+            uint32_t slots_expected; /* membership_slots_expected */
             struct detector_peer peer;
         } peer; /* PEER_SET, PEER_REMOVE */
         struct {

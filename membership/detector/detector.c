@@ -206,6 +206,10 @@ static void overtake_reports(struct detector *detector, uint32_t slot,
     pending_drop(&detector->pendings, slot, reports);
 }
 
+void detector_peers_expect(struct detector *detector, uint32_t slots) {
+    detector->peers.expected = slots;
+}
+
 void detector_peer_set(struct detector *detector, uint32_t slot, const struct detector_peer *peer) {
     struct peers *peers = &detector->peers;
     if (peer->name_hash == detector->settings.name_hash) {

@@ -69,6 +69,8 @@ void detector_suspended(struct detector *detector, uint64_t gap_ns);
 
 /* What the gossip half decides. */
 
+/* So many slots are allocated at once when more are needed; 0: not known. */
+void detector_peers_expect(struct detector *detector, uint32_t slots);
 void detector_peer_set(struct detector *detector, uint32_t slot, const struct detector_peer *peer);
 void detector_peer_remove(struct detector *detector, uint32_t slot);
 /* Removes all peers, before the detector is destroyed. */

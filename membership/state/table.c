@@ -85,6 +85,13 @@ static bool grow(struct table *table) {
     return true;
 }
 
+/* A sixteenth more, so that the next joiner does not make the arrays grow again. */
+void table_expect(struct table *table, uint32_t members) {
+    if (members > table->expected && members <= table->max) {
+        table->expected = members + members / 16;
+    }
+}
+
 uint32_t table_take(struct table *table, uint64_t name_hash) {
     uint32_t slot = table->free_first;
     if (slot != NO_SLOT) {

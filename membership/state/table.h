@@ -67,6 +67,8 @@ void table_prefetch(const struct table *table, const uint64_t *name_hashes, uint
 /* Takes a slot for this name. NO_SLOT: the table is full, or there is no memory. The caller must
  * set the slot's record before the next look-up. */
 uint32_t table_take(struct table *table, uint64_t name_hash);
+/* A peer is about to send a table of so many members. The arrays then grow in one step. */
+void table_expect(struct table *table, uint32_t members);
 /* Removes the member. Its slot waits for table_slot_free. */
 void table_forget(struct table *table, uint32_t slot);
 void table_slot_free(struct table *table, uint32_t slot);
