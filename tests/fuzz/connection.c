@@ -65,6 +65,29 @@ static void end_close(void *context, int end) {
     is_open = false;
 }
 
+static void buffer_ignore(void *context, struct buffer *buffer) {
+}
+
+static void sent_ignore(void *context, struct buffer *buffer, int error) {
+}
+
+static void result_ignore(void *context, uint32_t stream, int32_t result) {
+}
+
+static void end_ignore(void *context, uint32_t id) {
+}
+
+static struct transport_sink completed(struct transport_sink sink) {
+    sink.on_datagram = sink.on_datagram != NULL ? sink.on_datagram : buffer_ignore;
+    sink.on_connected = sink.on_connected != NULL ? sink.on_connected : result_ignore;
+    sink.on_read = sink.on_read != NULL ? sink.on_read : result_ignore;
+    sink.on_written = sink.on_written != NULL ? sink.on_written : result_ignore;
+    sink.on_closed = sink.on_closed != NULL ? sink.on_closed : end_ignore;
+    sink.on_sent = sent_ignore;
+    sink.on_endpoint_closed = end_ignore;
+    return sink;
+}
+
 struct transport *connection_begin(const struct connection_plan *plan,
                                    const struct transport_sink *sink, struct memory *memory) {
     static struct henge_transport_adapter adapter = {.size_bytes = sizeof(adapter),
@@ -82,6 +105,7 @@ struct transport *connection_begin(const struct connection_plan *plan,
                                                 .streams_max = 2,
                                                 .receive_buffers = 2,
                                                 .sends_max = 1};
+    const struct transport_sink whole = completed(*sink);
     struct transport *transport;
     struct henge_address bound;
     uint32_t endpoint;
@@ -90,7 +114,7 @@ struct transport *connection_begin(const struct connection_plan *plan,
     rest = *plan;
     is_open = is_dry = true;
     ASSERT(transport_create(&settings, memory, &transport, NULL, 0) == HENGE_OK);
-    ASSERT(transport_adopt(transport, sink) == HENGE_OK);
+    ASSERT(transport_adopt(transport, &whole) == HENGE_OK);
     ASSERT(endpoint_open(transport, &address, 0, &endpoint, &bound, NULL, 0) == HENGE_OK);
     endpoint_attach(transport, endpoint);
     return transport;

@@ -13,7 +13,7 @@ struct connection_plan {
     bool has_datagrams; /* else they go over connections: io/tcp_datagrams.h */
 };
 
-/* With endpoint 0 attached. */
+/* With endpoint 0 attached. Functions that the sink lacks do nothing. */
 struct transport *connection_begin(const struct connection_plan *plan,
                                    const struct transport_sink *sink, struct memory *memory);
 /* Until the transport has closed it. */

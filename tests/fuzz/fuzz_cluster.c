@@ -24,7 +24,7 @@ static enum henge_status act(int host, uint8_t what) {
     struct henge_node *node = hosts[host].node;
     struct henge_messenger *messenger;
     uint8_t key[32];
-    switch (what % 10) {
+    switch (what % 16) {
     case 1:
         return henge_node_leave(node, 0);
     case 2:
@@ -41,8 +41,9 @@ static enum henge_status act(int host, uint8_t what) {
     case 7:
         hosts[host].is_cut_off = !hosts[host].is_cut_off;
         return HENGE_OK;
-    case 8:
+    case 8: /* now and then under the name of another */
         stop(host);
+        hosts[host].config.name[1] = (char)('0' + (host + what / 128) % NODES);
         start(host);
         return HENGE_OK;
     case 9:
@@ -50,6 +51,13 @@ static enum henge_status act(int host, uint8_t what) {
         (void)!henge_broadcast(messenger, "all", 3);
         henge_messenger_destroy(messenger);
         return HENGE_OK;
+    case 10:
+        return henge_node_set_weight(node, what / 16);
+    case 11:
+        return henge_node_set_ring_state(node,
+                                         what < 128 ? HENGE_RING_DRAINING : HENGE_RING_ACTIVE);
+    case 12:
+        return henge_node_set_health(node, what / 16 % 3);
     default:
         return HENGE_OK;
     }

@@ -23,25 +23,10 @@ static void on_accepted(void *context, uint32_t endpoint, uint32_t stream,
     stream_close(transport, stream);
 }
 
-static void on_sent(void *context, struct buffer *buffer, int error) {
-}
-
-static void on_moved(void *context, uint32_t stream, int32_t bytes) {
-}
-
-static void on_closed(void *context, uint32_t id) {
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     enum { GREETING_BYTES = 10 };
     static const struct transport_sink sink = {.on_datagram = on_datagram,
-                                               .on_sent = on_sent,
-                                               .on_accepted = on_accepted,
-                                               .on_connected = on_moved,
-                                               .on_read = on_moved,
-                                               .on_written = on_moved,
-                                               .on_closed = on_closed,
-                                               .on_endpoint_closed = on_closed};
+                                               .on_accepted = on_accepted};
     struct memory memory;
     if (size == 0) {
         return 0;

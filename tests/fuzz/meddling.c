@@ -51,6 +51,24 @@ size_t message_change(uint8_t *message, size_t bytes) {
     return bytes;
 }
 
+/* What a packet says in the clear: a member can seal anything. */
+static void envelope_change(struct seal_opened *opened) {
+    enum { CHANNEL = 1, RECEIVER, GENERATION, RUN, COUNTER, WAYS = 64 };
+    struct seal_envelope *envelope = &opened->envelope;
+    const uint8_t byte = script_next(), way = byte % WAYS, value = byte / WAYS;
+    if (way == CHANNEL) {
+        envelope->channel = script_next() % 8;
+    } else if (way == RECEIVER) {
+        envelope->receiver *= value;
+    } else if (way == GENERATION) {
+        envelope->generation *= value;
+    } else if (way == RUN) {
+        envelope->run = value == 0 ? 0 : envelope->run ^ value;
+    } else if (way == COUNTER) {
+        opened->counter = value == 3 ? INT64_MAX : opened->counter * value / 4;
+    }
+}
+
 __typeof__(seal_open) __real_seal_open, __wrap_seal_open;
 bool __wrap_seal_open(const struct seal_keyring *keyring, uint8_t *packet, size_t packet_bytes,
                       struct seal_opened *opened) {
@@ -60,6 +78,7 @@ bool __wrap_seal_open(const struct seal_keyring *keyring, uint8_t *packet, size_
     }
     if (chosen_type == EVERY_MESSAGE || message[0] == chosen_type) {
         opened->payload_bytes = message_change(message, opened->payload_bytes);
+        envelope_change(opened);
     }
     return true;
 }
