@@ -153,12 +153,11 @@ static bool memory_ensure(void) {
     return fitting == nodes;
 }
 
-/* The bootstrap hands every record to every node, more than once: 12 s of CPU at 1000 nodes, 100 s
- * at 2000, over 300 s at 3000. */
+/* The bootstrap hands every record to every node, which takes 2 to 5 us each time. */
 static void announce_duration(void) {
     enum { LARGE = 1000 };
     const double thousands = (double)cluster.options.nodes / LARGE;
-    const double cpu_s = 12 * thousands * thousands * thousands;
+    const double cpu_s = 2 * thousands * thousands;
     const long cpus = sysconf(_SC_NPROCESSORS_ONLN);
     if (!cluster.options.has_processes && cluster.options.nodes >= LARGE) {
         fprintf(stderr,

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { REST_MS = 50, HEAR_MS = 250 };
+enum { REST_MS = 50, HEAR_MS = 250, SAMPLED_NODES = 1500 };
 
 static struct {
     void *context;
@@ -198,7 +198,9 @@ static void watch(uint32_t pause_ms, uint64_t sample_ms) {
         listener.heard_ns = now_ns;
         hear_all();
     }
-    if (sample_ms > 0 && now_ns - sampling.taken_ns >= sample_ms * NS_PER_MS) {
+    /* A sample asks every node, so thousands of them are asked less often. */
+    const uint64_t apart_ms = sample_ms * (1 + cluster.options.nodes / SAMPLED_NODES);
+    if (sample_ms > 0 && now_ns - sampling.taken_ns >= apart_ms * NS_PER_MS) {
         take_sample(now_ns);
     }
 }
