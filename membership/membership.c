@@ -283,6 +283,18 @@ void membership_overloaded(struct membership *membership, bool is_overloaded) {
     membership->state.is_overloaded = is_overloaded;
 }
 
+bool membership_is_overloaded(const struct membership *membership) {
+    return membership->state.is_overloaded;
+}
+
+void membership_offers_wait(struct membership *membership, bool must_wait) {
+    membership->lazy_push.must_wait = must_wait;
+}
+
+bool membership_is_pulling_offer(const struct membership *membership) {
+    return pull_is_active(&membership->anti_entropy.pulls, &membership->state, PULL_FOR_OFFER);
+}
+
 bool membership_is_catching_up(const struct membership *membership) {
     const struct node_state *state = &membership->state;
     const struct pulls *pulls = &membership->anti_entropy.pulls;

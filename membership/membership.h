@@ -56,6 +56,11 @@ void membership_backlog(struct membership *membership, bool has_backlog);
 /* True while this process has had more work than time for a while. A crowd of new members is then
  * spread in fewer and larger rounds (protocol/lazy_push.h). */
 void membership_overloaded(struct membership *membership, bool is_overloaded);
+bool membership_is_overloaded(const struct membership *membership);
+/* True while this process has so many pulls for offers under way that this node must not begin
+ * one. */
+void membership_offers_wait(struct membership *membership, bool must_wait);
+bool membership_is_pulling_offer(const struct membership *membership);
 /* True while this process is overloaded and a table with many new members is on its way here. */
 bool membership_is_catching_up(const struct membership *membership);
 /* True when a verdict waits for the watermark. The caller should then bring the watermark up to the

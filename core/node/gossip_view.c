@@ -174,6 +174,9 @@ static bool view_publish(struct gossip_node *node, uint64_t now_ns, bool with_ri
         publication_shown(&node->publication, node->rings->shown_members);
     }
     publication_done(&node->publication, now_ns, with_ring);
+    if (membership_is_overloaded(node->membership)) {
+        publication_slow_down(&node->publication);
+    }
     refusal_count(node, with_ring);
     counter_add(&node->counters.views_published, 1);
     oldest_count(node);
@@ -207,7 +210,9 @@ static bool may_make_ring(struct gossip_node *node, uint64_t now_ns) {
     if (node->settings.is_unread || gossip_node_ring_is_affordable(node, now_ns)) {
         return true;
     }
-    node->ring_not_before_ns = now_ns + PUBLICATION_AFFORD_NS;
+    const bool is_overloaded = membership_is_overloaded(node->membership);
+    node->ring_not_before_ns =
+        now_ns + (is_overloaded ? PUBLICATION_AFFORD_OVERLOADED_NS : PUBLICATION_AFFORD_NS);
     counter_add(&node->counters.rings_put_off, 1);
     return false;
 }
@@ -238,12 +243,8 @@ static void members_publish(struct gossip_node *node, uint64_t now_ns) {
 
 void gossip_node_publish_due(struct gossip_node *node, uint64_t now_ns) {
     gossip_node_slots_free(node);
-    if (now_ns < node->publish_not_before_ns) {
-        return;
-    }
     /* A view of half of the new members would be replaced before long. */
-    if (membership_is_catching_up(node->membership)) {
-        node->publish_not_before_ns = now_ns + PUBLICATION_STORM_NS;
+    if (now_ns < node->publish_not_before_ns || membership_is_catching_up(node->membership)) {
         return;
     }
     if (node->removal_ns <= now_ns) {
@@ -281,6 +282,9 @@ bool gossip_node_is_ring_pending(const struct gossip_node *node) {
 }
 
 uint64_t gossip_node_publish_deadline(const struct gossip_node *node) {
+    if (membership_is_catching_up(node->membership)) {
+        return TIME_NEVER; /* the membership has a deadline for its pull */
+    }
     uint64_t members_ns = publication_members_due(&node->publication);
     uint64_t ring_ns = ring_due(node);
     uint64_t due_ns = members_ns < ring_ns ? members_ns : ring_ns;

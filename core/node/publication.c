@@ -85,6 +85,10 @@ void publication_shown(struct publication *publication, uint64_t members) {
         affordable_ns > PUBLICATION_STORM_NS ? affordable_ns : PUBLICATION_STORM_NS;
 }
 
+void publication_slow_down(struct publication *publication) {
+    publication->members_interval_ns = publication->members_interval_max_ns;
+}
+
 void publication_done(struct publication *publication, uint64_t now_ns, bool with_ring) {
     const uint64_t interval_ns = publication->members_interval_ns;
     const bool is_storm = now_ns - publication->members_published_ns < 2 * interval_ns;

@@ -22,8 +22,9 @@
 #define PUBLICATION_STORM_NS (16 * PUBLICATION_MEMBERS_NS)
 #define PUBLICATION_VIEW_NS 20 /* for each member that it shows */
 #define PUBLICATION_GENERATION_NS (1 * NS_PER_MS)
-#define PUBLICATION_AFFORD_NS (250 * NS_PER_MS) /* no budget for a ring: ring_cache.h */
-#define PUBLICATION_RETRY_NS (10 * NS_PER_MS)   /* no memory, or live_views_max are alive */
+#define PUBLICATION_AFFORD_NS (250 * NS_PER_MS)         /* no budget for a ring: ring_cache.h */
+#define PUBLICATION_AFFORD_OVERLOADED_NS (2 * NS_PER_S) /* thousands of nodes may be asking */
+#define PUBLICATION_RETRY_NS (10 * NS_PER_MS)           /* no memory, or live_views_max are alive */
 
 struct publication {
     uint64_t window_ns;
@@ -60,5 +61,8 @@ uint64_t publication_ring_due(const struct publication *publication, bool is_sus
 void publication_done(struct publication *publication, uint64_t now_ns, bool with_ring);
 /* How many members all views of the thread show together. */
 void publication_shown(struct publication *publication, uint64_t members);
+/* The next view waits for the longest interval. An overloaded thread publishes too late for its
+ * changes to look like a storm. */
+void publication_slow_down(struct publication *publication);
 
 #endif

@@ -203,6 +203,32 @@ static void look_at_load(struct gossip_role *role, uint64_t now_ns) {
     }
 }
 
+/* Removes the nodes whose pulls have ended, and those that are gone. */
+static void pullers_tidy(struct gossip_role *role) {
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < role->pullers_count; i++) {
+        const struct henge_node *node = role->loop.nodes[role->pullers[i]].node;
+        if (node != NULL && !node->is_detaching &&
+            membership_is_pulling_offer(node->gossip->membership)) {
+            role->pullers[kept++] = role->pullers[i];
+        }
+    }
+    role->pullers_count = kept;
+}
+
+static void step_node(struct gossip_role *role, struct henge_node *node, uint64_t now_ns) {
+    struct role_loop *loop = &role->loop;
+    struct membership *membership = node->gossip->membership;
+    const bool may_pull = role->pullers_count < OFFER_PULLERS_MAX;
+    const bool was_pulling = membership_is_pulling_offer(membership);
+    membership_overloaded(membership, role->behind_ns > OVERLOAD_NS);
+    membership_offers_wait(membership, !may_pull);
+    gossip_node_step(node->gossip, now_ns, loop->watermark_ns, &loop->outbox);
+    if (may_pull && !was_pulling && membership_is_pulling_offer(membership)) {
+        role->pullers[role->pullers_count++] = node->id;
+    }
+}
+
 static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
     struct role_loop *loop = &role->loop;
     const uint64_t until_ns = runtime_now_ns(loop->runtime) + TURN_LONG_NS;
@@ -215,9 +241,8 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
         }
         look_at_wall(node, now_ns);
         membership_backlog(node->gossip->membership, has_backlog);
-        membership_overloaded(node->gossip->membership, role->behind_ns > OVERLOAD_NS);
         loop->key_id = key_spread_key_id(&role->keys, now_ns);
-        gossip_node_step(node->gossip, now_ns, loop->watermark_ns, &loop->outbox);
+        step_node(role, node, now_ns);
         loop->key_id = 0;
         gossip_role_outcomes(node, now_ns);
         node_log_step(&node->log, node->gossip, now_ns);
@@ -235,6 +260,7 @@ static void step(void *context, uint64_t now_ns) {
     const uint32_t messages = drain(role, now_ns);
     role_loop_touch_due(loop, now_ns);
     const bool has_worked = messages + loop->touched_count > 0;
+    pullers_tidy(role);
     step_nodes(role, now_ns);
     reclaim(role, now_ns, has_worked);
     gossip_role_controls(role, now_ns);

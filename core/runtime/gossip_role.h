@@ -6,6 +6,10 @@
 #include "core/runtime/key_spread.h"
 #include "core/runtime/role_loop.h"
 
+/* Nodes of a runtime that pull for an offer at once. Thousands would take all streams, which
+ * joins and probes need too, and their tables would push each other out of the caches. */
+enum { OFFER_PULLERS_MAX = 64 };
+
 struct gossip_role {
     struct role_loop loop;
     struct key_spread keys;
@@ -14,6 +18,7 @@ struct gossip_role {
     uint64_t evict_ns;        /* when unused rings may be freed */
     uint64_t turn_ns;         /* when the last turn began */
     uint64_t behind_ns;       /* rises while turns are late or full, and falls while they are not */
+    uint32_t pullers[OFFER_PULLERS_MAX], pullers_count; /* ids of nodes */
     struct control *controls; /* calls of the application that are under way, oldest first */
     uint64_t controls_due_ns; /* when to look at them again */
 };

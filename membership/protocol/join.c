@@ -204,6 +204,12 @@ bool join_reply_get(struct join *join, struct node_state *state, struct incoming
     if (join->state == JOIN_REFUSED) {
         join->state = JOIN_UNDER_WAY; /* the seeds that answered before refused, this one did not */
     }
+    /* The other members do not know this node yet, and would gossip its JOIN to all. */
+    if (reply_out->has_crowd) {
+        const uint64_t wait_ns = CROWD_SEED_PERIODS * state->settings.probe_period_ns;
+        const uint64_t until_ns = state->now_ns + node_state_stretched_ns(state, wait_ns);
+        join->seeds_only_ns = until_ns > join->seeds_only_ns ? until_ns : join->seeds_only_ns;
+    }
     /* No record of a seed whose clock is years ahead would be accepted. The seed is asked again,
      * since its clock may be corrected. */
     return merge_is_sane(state, incoming->head.source_generation);

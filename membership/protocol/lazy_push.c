@@ -31,13 +31,15 @@ uint64_t lazy_push_pause_ns(const struct node_state *state, uint32_t members) {
     return PAUSE_HOLDS * hold_ns(state, members);
 }
 
-/* The bucket holds twice CROWD_MEMBERS, so that a gap in a crowd does not start gossip again. */
+/* The bucket holds more than CROWD_MEMBERS, so that a gap in a crowd does not start gossip again.
+ * A round of offers can cause such a gap. */
 bool lazy_push_holds_back(struct lazy_push *push, struct node_state *state) {
     const uint64_t now_ns = state->now_ns, member_ns = NS_PER_S / CROWD_PER_S;
     const uint64_t crowd_ns = CROWD_MEMBERS * member_ns;
+    const uint64_t gap_ns = lazy_push_pause_ns(state, table_size(&state->table));
     const uint64_t drained_ns = (now_ns - push->arrived_ns) / node_state_stretched_ns(state, 1);
     push->level_ns -= time_earlier(drained_ns, push->level_ns);
-    push->level_ns = time_earlier(push->level_ns + member_ns, 2 * crowd_ns);
+    push->level_ns = time_earlier(push->level_ns + member_ns, crowd_ns + gap_ns);
     push->arrived_ns = now_ns;
     if (push->level_ns <= crowd_ns || !state->settings.profile->is_event_driven) {
         return false;
@@ -124,9 +126,12 @@ static void follow_offer(struct lazy_push *push, struct node_state *state, struc
     const uint64_t tick_ns = state->settings.gossip_tick_ns;
     const uint32_t members = table_size(&state->table);
     const bool is_due = offer->due_ns <= state->now_ns;
-    if (is_joining || pull_is_active(pulls, state, PULL_FOR_OFFER)) {
-        offer->due_ns = is_due ? state->now_ns + state->settings.probe_period_ns : offer->due_ns;
-    } else if (members >= push->heard_members || offer->pulls == OFFER_PULLS_MAX) {
+    const bool is_over = members >= push->heard_members || offer->pulls == OFFER_PULLS_MAX;
+    if (is_joining || pull_is_active(pulls, state, PULL_FOR_OFFER) ||
+        (push->must_wait && !is_over)) {
+        const uint64_t again_ns = state->now_ns + node_state_stretched_ns(state, tick_ns);
+        offer->due_ns = is_due ? again_ns : offer->due_ns;
+    } else if (is_over) {
         offer->due_ns = TIME_NEVER;
         /* A recent joiner holds more than it was offered. That number would start another
          * round. */

@@ -31,6 +31,7 @@ struct lazy_push {
     uint64_t repeat_ns; /* when the offer goes to the next successors */
     uint32_t offered_members;
     uint32_t heard_members; /* of the last offer that was news */
+    bool must_wait;         /* membership_offers_wait */
     struct offer {
         struct henge_address address;
         uint8_t pulls; /* sent for it so far */

@@ -68,6 +68,7 @@ enum {
     /* New members are gossiped up to this burst and rate. More are a crowd: lazy_push.h. */
     CROWD_MEMBERS = 32,
     CROWD_PER_S = 32,
+    CROWD_SEED_PERIODS = 4, /* one of them asks only its seeds for so long after their answer */
     /* The times of a crowd are so much longer while this process is overloaded. */
     OVERLOAD_STRETCH = 8,
     LEAVE_ACKS_WANTED = 3,

@@ -153,6 +153,19 @@ Test(lazy_push, an_offer_that_cannot_be_met_costs_three_small_pulls) {
     cluster_destroy(cluster);
 }
 
+Test(lazy_push, a_pull_waits_until_the_process_has_room_for_it) {
+    struct cluster *cluster = old_members(14);
+    struct membership *membership = cluster->nodes[1].membership;
+    membership_offers_wait(membership, true);
+    offer(cluster, 1, 2, (struct wire_offer){cluster->settings.ring_parameters, OLD + 1});
+    cluster_run(cluster, 5 * NS_PER_S);
+    cr_assert_eq(cluster->nodes[1].streams, 0);
+    membership_offers_wait(membership, false);
+    cluster_run(cluster, cluster->settings.gossip_tick_ns);
+    cr_assert_gt(cluster->nodes[1].streams, 0);
+    cluster_destroy(cluster);
+}
+
 Test(lazy_push, offers_of_another_cluster_or_of_too_many_members_are_dropped) {
     struct cluster *cluster = old_members(11);
     offer(cluster, 1, 2, (struct wire_offer){cluster->settings.ring_parameters + 1, ALL});
