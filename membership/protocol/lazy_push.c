@@ -78,14 +78,15 @@ static void send_offers(struct node_state *state, uint32_t members, const uint32
 static void offer_first(struct lazy_push *push, struct node_state *state, uint32_t members) {
     uint32_t slots[FANOUT_MAX];
     push->offered_members = members;
-    send_offers(state, members, slots, targets_first(state, state->settings.fanout, slots));
+    const uint32_t count = targets_first(state, state->settings.fanout, slots);
+    send_offers(state, members, slots, count);
     push->repeat_ns = state->now_ns + state->settings.gossip_tick_ns;
 }
 
 static void offer_again(struct lazy_push *push, struct node_state *state) {
     uint32_t slots[FANOUT_MAX];
-    send_offers(state, push->offered_members, slots,
-                targets_successors(state, 0, true, state->settings.fanout, slots));
+    const uint32_t count = targets_successors(state, 0, true, state->settings.fanout, slots);
+    send_offers(state, push->offered_members, slots, count);
     push->repeat_ns = TIME_NEVER;
 }
 
