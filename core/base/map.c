@@ -6,8 +6,10 @@ enum { CAPACITY_MIN = 8 };
 #define CAPACITY_MAX (UINT32_C(1) << 31)
 
 /* Returns the first cell for a key. The bits are mixed as in splitmix64 (Stafford's variant), so
- * that small numbers and keys with equal low bits spread as well as hashes. */
+ * that small numbers and keys with equal low bits spread as well as hashes. The address of the
+ * cells goes in, so that a sender cannot choose keys that collide. */
 static uint32_t home_of(const struct map *map, uint64_t key) {
+    key ^= (uintptr_t)map->cells;
     key = (key ^ (key >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
     key = (key ^ (key >> 27)) * UINT64_C(0x94d049bb133111eb);
     return (uint32_t)((key ^ (key >> 31)) & (map->capacity - 1));

@@ -99,6 +99,10 @@ static const struct setting settings[] = {
         "rejoin_after_eviction", rejoin_after_eviction, yes_no, "yes | no", CHANGES(ALWAYS(0)),
         "A running node that is evicted comes back by itself, and logs who ordered it. No member "
         "can then keep a healthy one out; to remove one, stop it or make it leave."),
+    SETTING(
+        "verify_verdicts", verify_verdicts, yes_no, "yes | no", CHANGES(ALWAYS(0)),
+        "Takes the verdict or eviction of a live member by another one as a suspicion, which the "
+        "member can refute. It guards against members that lie; some deaths are known later."),
 
     /* ---- how it runs ---- */
     SETTING("transport", transport, choice, "auto | io_uring | epoll | memory | tcp",

@@ -224,6 +224,12 @@ struct henge_config {
     /* ring.installed_bytes_max: 1024..33554432 (33554432). A larger installed ring is refused. A
      * member of one takes 10 bytes, its texts and its token choices. */
     uint32_t ring_installed_bytes_max;
+
+    /* verify_verdicts: yes | no (no). When another member says that a live one is dead or evicted,
+     * this node only suspects it, and waits for the refutation itself. With this and
+     * rejoin_after_eviction on all nodes, what one member says of another takes no keys from it. A
+     * process that is replaced at its address is then known as gone only after a suspicion. */
+    uint32_t verify_verdicts;
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

@@ -307,6 +307,21 @@ static bool turn_into_accusation(const struct member *member, struct update *upd
     return true;
 }
 
+/* The same for every end of a live member that it has not proven itself: a verdict or an eviction,
+ * also of a generation that is not known here. */
+static bool doubt(const struct member *member, struct update *update, uint64_t sender) {
+    const struct liveness held = member_liveness(member);
+    if (member->status >= HENGE_DEAD || update->liveness.status < HENGE_DEAD ||
+        update->proof.kind == PROOF_OWNER || liveness_compare(&update->liveness, &held) <= 0) {
+        return false;
+    }
+    *update = (struct update){.name_hash = update->name_hash,
+                              .liveness = {held.generation, held.version, HENGE_SUSPECT},
+                              .accusers_count = 1,
+                              .accusers = {sender}};
+    return true;
+}
+
 /* Notes the address of the process that has lost this name, so that it can be told. */
 static void note_loser(const struct member *member, const struct record_fields *fields,
                        bool is_held_the_loser, struct merge_result *result) {
@@ -448,9 +463,14 @@ struct merge_result merge_update(struct node_state *state, const struct update *
     }
     ASSERT(slot != 0);
     struct update received = *update;
-    const bool is_accusation = origin == MERGE_SYNC &&
-                               turn_into_accusation(&state->table.members[slot], &received, sender);
-    struct merge_result result = merge_known(state, slot, &received, fields, origin);
+    const struct member *member = &state->table.members[slot];
+    const bool is_doubted = state->settings.verifies_verdicts &&
+                            (origin == MERGE_GOSSIP || origin == MERGE_SYNC) &&
+                            doubt(member, &received, sender);
+    const bool is_accusation =
+        is_doubted || (origin == MERGE_SYNC && turn_into_accusation(member, &received, sender));
+    struct merge_result result =
+        merge_known(state, slot, &received, is_doubted ? NULL : fields, origin);
     result.is_accusation = is_accusation && result.outcome == MERGE_NEWS;
     return result;
 }

@@ -35,6 +35,7 @@ void node_state_reconfigure(struct node_state *state, const struct membership_se
     settings->slow_percent = wanted.slow_percent;
     settings->failing_percent = wanted.failing_percent;
     settings->ill_members_percent = wanted.ill_members_percent;
+    settings->verifies_verdicts = wanted.verifies_verdicts;
     settings->rejoins_after_eviction = wanted.rejoins_after_eviction;
     tombstones_retain(&state->tombstones, wanted.tombstone_ns);
     state->forget_ns = state->now_ns; /* plans anew when members are forgotten */

@@ -15,8 +15,10 @@ struct record_block {
 
 struct record_store {
     struct memory *memory;
-    struct record **buckets; /* records whose digests end alike are chained */
-    uint32_t buckets_count;  /* a power of two */
+    struct record **buckets; /* chains */
+    /* Follows from the store's address, so that a sender cannot choose records of one bucket. */
+    uint64_t multiplier;
+    uint32_t buckets_count; /* a power of two */
     uint32_t count;
 };
 
@@ -26,6 +28,7 @@ struct record_store *record_store_create(struct memory *memory) {
         return NULL;
     }
     store->memory = memory;
+    store->multiplier = hash64_pair((uintptr_t)store, 0) | 1;
     store->buckets_count = BUCKETS_FIRST;
     store->buckets =
         memory_alloc_array(memory, BUCKETS_FIRST, sizeof(*store->buckets), HENGE_MEMORY_MEMBER);
@@ -54,7 +57,7 @@ static void block_release(struct record_store *store, struct record *record) {
 }
 
 static struct record **bucket_of(const struct record_store *store, uint64_t digest) {
-    return &store->buckets[digest & (store->buckets_count - 1)];
+    return &store->buckets[(digest * store->multiplier >> 32) * store->buckets_count >> 32];
 }
 
 static void link_in(struct record_store *store, struct record *record) {

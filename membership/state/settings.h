@@ -40,6 +40,7 @@ struct membership_settings {
     uint64_t dead_owner_ns;
     uint32_t slow_percent, failing_percent, ill_members_percent; /* load_shedding.h */
     bool rejoins_after_eviction;
+    bool verifies_verdicts;
     /* The peers before the last restart. The node contacts them for as long as it runs. Only
      * membership_create reads them. */
     const struct henge_address *former;

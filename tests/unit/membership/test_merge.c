@@ -272,6 +272,19 @@ Test(merge, generations_of_the_far_future_are_not_believed) {
     cluster_destroy(cluster);
 }
 
+Test(merge, a_restart_after_years_of_uptime_is_believed) {
+    struct cluster *cluster = pair(305);
+    struct membership *membership = cluster->nodes[0].membership;
+    const uint64_t now_ms =
+        membership->state.table.highest_generation + 3 * GENERATION_AHEAD_MAX_MS;
+    struct liveness alive = {now_ms, 0, HENGE_ALIVE};
+    struct record_fields fields = stranger(now_ms, 0);
+    membership_wall_set(membership, now_ms, cluster->now_ns);
+    tell(cluster, 0, &alive, &fields);
+    cr_assert_eq(held_by(cluster, 0).generation, now_ms);
+    cluster_destroy(cluster);
+}
+
 Test(merge, versions_at_their_end_change_nothing_for_others) {
     struct cluster *cluster = pair(304);
     struct liveness beyond = {1000, VERSION_MAX + 1, HENGE_SUSPECT};

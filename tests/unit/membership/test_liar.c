@@ -1,0 +1,140 @@
+/* A member that lies about others, and chooses its names. */
+#include "core/base/hash.h"
+#include "membership/membership_internal.h"
+#include "tests/support/cluster.h"
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { MEMBERS = 100, LIAR = MEMBERS - 1, VICTIMS = 5 };
+
+static void lie(struct cluster *cluster, uint32_t victim, uint32_t way) {
+    const uint32_t to = VICTIMS + (uint32_t)random_below(&cluster->random, LIAR - VICTIMS);
+    const struct member *held = cluster_look(cluster, to, victim);
+    const uint64_t generation = member_generation(held);
+    const struct update lies[] = {
+        {.liveness = {generation, held->version, HENGE_DEAD}},
+        {.liveness = {generation, held->version + 1000, HENGE_DEAD}},
+        {.liveness = {generation + 1, 0, HENGE_DEAD}},
+        {.liveness = {generation, VERSION_MAX, HENGE_LEFT}, .proof = {.kind = PROOF_EVICTED}},
+        {.liveness = {generation, held->version, HENGE_SUSPECT}, .accusers_count = ACCUSERS_MAX}};
+    struct update update = lies[way % (sizeof(lies) / sizeof(lies[0]))];
+    update.name_hash = held->record->name_hash;
+    for (uint32_t i = 0; i < update.accusers_count; i++) { /* it names honest members */
+        update.accusers[i] = hash64_text(cluster->nodes[VICTIMS + (way + i) % 90].name);
+    }
+    uint8_t message[MESSAGE_BYTES_MAX];
+    struct bytes_writer writer = bytes_writer_of(message, sizeof(message));
+    const struct cluster_node *liar = &cluster->nodes[LIAR];
+    message_head_put(
+        &writer, &(struct message_head){MESSAGE_GOSSIP, hash64_text(liar->name), liar->generation});
+    bytes_put_u16(&writer, 1);
+    wire_update_put(&writer, &update);
+    cluster_inject(cluster, to, LIAR, message, bytes_written(&writer));
+}
+
+/* Returns how often a node has taken a member for gone. */
+static uint64_t lie_in_all_ways(struct cluster *cluster) {
+    uint64_t gone = 0;
+    cluster->settings.rejoins_after_eviction = true;
+    cluster->probes = true;
+    cluster_form(cluster, MEMBERS);
+    cluster_reset_counts(cluster);
+    for (uint32_t step = 0; step < 50; step++) {
+        lie(cluster, step % VICTIMS, step / VICTIMS);
+        cluster_run(cluster, 500 * NS_PER_MS);
+    }
+    cr_assert(cluster_run_until(cluster, 60 * NS_PER_S, cluster_agrees));
+    for (uint32_t i = 0; i < MEMBERS; i++) {
+        gone += cluster->nodes[i].statuses_seen[HENGE_DEAD] +
+                cluster->nodes[i].statuses_seen[HENGE_LEFT];
+    }
+    return gone;
+}
+
+Test(liar, one_among_100_ends_members_for_moments_only) {
+    struct cluster *cluster = cluster_create(1);
+    cr_expect_gt(lie_in_all_ways(cluster), 0);
+    cluster_destroy(cluster);
+}
+
+Test(liar, one_among_100_ends_nobody_and_takes_no_keys_where_verdicts_are_verified) {
+    struct cluster *cluster = cluster_create(1);
+    cluster->settings.verifies_verdicts = true;
+    cr_expect_eq(lie_in_all_ways(cluster), 0);
+    for (uint32_t victim = 0; victim < VICTIMS; victim++) {
+        cr_expect_eq(cluster_look(cluster, 50, victim)->record->payload_version, 0);
+    }
+    cluster_destroy(cluster);
+}
+
+Test(liar, a_crash_a_leave_and_an_eviction_of_the_dead_are_known_where_verdicts_are_verified) {
+    struct cluster *cluster = cluster_create(2);
+    cluster->settings.verifies_verdicts = true;
+    cluster->probes = true;
+    cluster_form(cluster, 20);
+    membership_leave(cluster->nodes[1].membership, cluster->now_ns, cluster->now_ns + NS_PER_S);
+    cluster->nodes[1].is_dirty = true;
+    cluster_run(cluster, NS_PER_S);
+    cr_expect_eq(cluster_look(cluster, 9, 1)->status, HENGE_LEFT);
+    cluster_kill(cluster, 1);
+    cluster_kill(cluster, 2);
+    cr_assert(cluster_run_until(cluster, 30 * NS_PER_S, cluster_agrees));
+    cr_assert(membership_evict(cluster->nodes[0].membership, cluster_slot(cluster, 0, 2),
+                               cluster->now_ns));
+    cluster->nodes[0].is_dirty = true;
+    cluster_run(cluster, NS_PER_S);
+    cr_expect_eq(cluster_look(cluster, 9, 2)->status, HENGE_LEFT);
+    cluster_destroy(cluster);
+}
+
+enum { CHOSEN = 200, PLACES = 1024 };
+
+/* Even with the secret of one node, the names collide on that node only. */
+Test(liar, names_chosen_to_collide_are_spread_over_the_table) {
+    struct cluster *cluster = cluster_create(3);
+    cluster_form(cluster, 2);
+    const uint64_t known = cluster->nodes[0].membership->state.table.names.multiplier;
+    const uint64_t secret = cluster->nodes[1].membership->state.table.names.multiplier;
+    unsigned names[PLACES] = {0};
+    for (uint32_t number = 0, found = 0; found < CHOSEN; number++) {
+        char name[16];
+        snprintf(name, sizeof(name), "n%u", number);
+        if (hash64_text(name) * known >> 54 == 0) {
+            cr_assert_lt(names[hash64_text(name) * secret >> 54]++, 8);
+            found++;
+        }
+    }
+    cluster_destroy(cluster);
+}
+
+Test(liar, records_chosen_to_collide_are_spread_over_the_store) {
+    struct memory memory;
+    struct record *kept[CHOSEN];
+    memory_init(&memory, NULL);
+    struct record_store *other = record_store_create(&memory),
+                        *store = record_store_create(&memory);
+    struct record_fields fields = {.name = "n",
+                                   .name_bytes = 1,
+                                   .role = "",
+                                   .region = "",
+                                   .zone = "",
+                                   .vnodes = 1,
+                                   .address = cluster_address(1)};
+    for (uint32_t found = 0; found < CHOSEN;) {
+        fields.generation++;
+        struct record *record = record_store_get(other, &fields);
+        if (record->digest >> 56 == 0) {
+            kept[found++] = record_store_get(store, &fields);
+        }
+        record_release(other, record);
+    }
+    for (uint32_t i = 0; i < CHOSEN; i++) {
+        unsigned chain = 0;
+        for (const struct record *record = kept[i]; record != NULL; record = record->next) {
+            cr_assert_lt(chain++, 20);
+        }
+    }
+    record_store_destroy(other);
+    record_store_destroy(store);
+}
