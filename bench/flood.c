@@ -4,7 +4,7 @@
  * CPU sends to one of them as fast as loopback allows, in turns with quiet times:
  *
  *   replayed   4096 authentic PINGs, each of which that member has answered before
- *   forged     the same with one bit of the tag changed, so that it has to compute
+ *   forged     new ones with one bit of the tag changed, so that it has to compute
  *
  *   probe      round trips of the flooded member's probes; the goal is twice the quiet p99
  *   sent       datagrams of the flood: at least --datagrams, and until there are --probes probes
@@ -92,7 +92,7 @@ static int socket_to_member(void) {
 /* Sends the PINGs as a third member would, and waits for the answer to each. */
 static bool record(void) {
     struct seal_keyring keyring;
-    struct seal_sender sender = {0};
+    struct seal_sender sender = {0}, later = {.counter = RECORDED};
     const struct probe_message ping = {.head = {MESSAGE_PING, 1, 1},
                                        .name_hash = henge_ring_hash("member", 6),
                                        .generation = stats_now().generation};
@@ -103,13 +103,15 @@ static bool record(void) {
     struct pollfd third = {.fd = socket_to_member(), .events = POLLIN};
     bool ok = third.fd >= 0 && seal_keyring_init(&keyring, key, "") == HENGE_OK;
     for (size_t i = 0; i < RECORDED && ok; i++) {
-        uint8_t *packet = recorded[REPLAYED][i], answer[PACKET_BYTES_MAX];
+        uint8_t *packet = recorded[REPLAYED][i], *forged = recorded[FORGED][i];
+        uint8_t answer[PACKET_BYTES_MAX];
         struct bytes_writer writer =
             bytes_writer_of(packet + SEAL_HEADER_BYTES, PROBE_WIRE_BYTES_MAX);
         probe_wire_put(&writer, &ping);
+        memcpy(forged, packet, sizeof(recorded[0][0]));
         const size_t bytes = seal_close(&keyring, &sender, &envelope, packet, PROBE_WIRE_BYTES_MAX);
-        memcpy(recorded[FORGED][i], packet, bytes);
-        recorded[FORGED][i][bytes - 1] ^= 1;
+        (void)seal_close(&keyring, &later, &envelope, forged, PROBE_WIRE_BYTES_MAX);
+        forged[bytes - 1] ^= 1;
         ok = send(third.fd, packet, bytes, 0) > 0 && poll(&third, 1, WAIT_MS) == 1 &&
              recv(third.fd, answer, sizeof(answer), 0) > 0;
     }
@@ -172,7 +174,8 @@ static void part_run(enum kind kind) {
         while (recv(flooder, answer, sizeof(answer), 0) > 0) {
             column->answered++;
         }
-        if (column->dropped + column->refused >= column->sent || column->answered > 0) {
+        if (column->dropped + column->refused >= column->sent || column->answered > 0 ||
+            stats_now().packets_malformed > 0) {
             break;
         }
         (void)poll(NULL, 0, 1);

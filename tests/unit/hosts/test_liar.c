@@ -80,8 +80,7 @@ Test(liar, oversized_metadata_is_refused_whole) {
     cr_expect_eq(host_stats(0).members_alive, 3, "the largest that is allowed");
 }
 
-/* Wherever a length or count stands, it gets its turn. A read beyond the message fails under
- * AddressSanitizer, or an assertion. */
+/* Wherever a length or count stands, it gets its turn. Probes have neither, and are cut instead. */
 Test(liar, extreme_values_at_every_place_of_every_message_break_nothing) {
     const uint32_t extremes[] = {0, 0x7fffffff, 0x80000000, 0xfffffffe, 0xffffffff};
     uint64_t seen = 0;
@@ -106,6 +105,13 @@ Test(liar, extreme_values_at_every_place_of_every_message_break_nothing) {
             bytes_put(&writer, message + MESSAGE_HEAD_BYTES, places - MESSAGE_HEAD_BYTES);
             memcpy(writer.start + way / 15, &value, width);
             lie_send(&writer, 0);
+        }
+        for (size_t bytes = 1; bytes < places && message[0] >= MESSAGE_PING; bytes++) {
+            const uint64_t malformed = host_stats(0).packets_malformed;
+            struct bytes_writer writer = lie_begin(message[0]);
+            writer.at = writer.start + bytes;
+            lie_send(&writer, 0);
+            cr_assert_eq(host_stats(0).packets_malformed, malformed + 1, "cut after %zu", bytes);
         }
     }
     cr_expect_geq(__builtin_popcountll(seen), 11);

@@ -5,6 +5,7 @@
 #include <criterion/criterion.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -15,6 +16,15 @@ struct parent {
     struct henge_reader *reader;
     struct henge_events *events;
 };
+
+/* The child ends with a test that has failed. */
+static pid_t fork_bound(void) {
+    const pid_t child = fork();
+    if (child == 0) {
+        (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+    }
+    return child;
+}
 
 /* The number of the first call that did not answer as it should; 0: all did. */
 static int child_calls(const struct parent *parent) {
@@ -69,7 +79,7 @@ static void try_transport(enum henge_transport transport) {
     cr_assert_eq(henge_reader_create(parent.node, "parent", &parent.reader), HENGE_OK);
     cr_assert_eq(henge_events_subscribe(parent.node, HENGE_EVENTS_ALL, 16, &parent.events),
                  HENGE_OK);
-    const pid_t caller = fork();
+    const pid_t caller = fork_bound();
     if (caller == 0) {
         _exit(child_calls(&parent));
     }
@@ -78,7 +88,7 @@ static void try_transport(enum henge_transport transport) {
                  transport);
     /* One that closes and lives on. */
     cr_assert_eq(pipe(ends), 0);
-    const pid_t closer = fork();
+    const pid_t closer = fork_bound();
     if (closer == 0) {
         char byte = 0;
         child_close(&parent);
@@ -119,7 +129,7 @@ static void start_in_the_child(enum henge_transport transport) {
     int status;
     config.transport = transport;
     cr_assert_eq(henge_runtime_create(&config, NULL, &runtime, NULL, 0), HENGE_OK);
-    const pid_t child = fork();
+    const pid_t child = fork_bound();
     if (child == 0) {
         struct henge_runtime *other = nodes_runtime(&config);
         struct henge_node *seed = nodes_start(other, &config, "seed", NULL);
@@ -155,7 +165,7 @@ Test(fork, an_open_section_of_the_parent_does_not_block_the_child, .timeout = CA
             henge_runtime_stop(runtime);
         }
         henge_reader_begin(reader, &view);
-        const pid_t child = fork();
+        const pid_t child = fork_bound();
         if (child == 0) {
             signal(SIGALRM, SIG_DFL);
             alarm(CASE_LIMIT_S / 2);
@@ -180,7 +190,7 @@ Test(fork, maintenance_in_the_parent_does_not_block_the_child, .timeout = CASE_L
     for (uint32_t inside = 0; inside < 2; inside++) {
         atomic_store(&node->is_maintained, inside);
         pthread_mutex_lock(&node->seeds->lock);
-        const pid_t child = fork();
+        const pid_t child = fork_bound();
         if (child == 0) {
             signal(SIGALRM, SIG_DFL);
             alarm(CASE_LIMIT_S / 2);
