@@ -275,6 +275,8 @@ const char *seal_refusal_text(enum seal_refusal refusal) {
             "they were received before, or are old; the network doubles them, somebody replays them, or the sender was restored from a snapshot and needs its clock set",
         [SEAL_REFUSED_OLD_VERSION] =
             "the sender's version of henge has no replay protection; upgrade it, or set require_replay_protection = no",
+        [SEAL_REFUSED_NETWORK] =
+            "that address is outside of the setting networks; add it there if it is a member's",
     };
     return texts[refusal];
 }

@@ -124,6 +124,7 @@ enum seal_refusal {
     SEAL_REFUSED_TAG,         /* another label, or damage */
     SEAL_REFUSED_REPLAY,      /* authentic, but not new */
     SEAL_REFUSED_OLD_VERSION, /* authentic, but without the replay protection that is required */
+    SEAL_REFUSED_NETWORK,     /* not looked at: it comes from outside of the configured networks */
     SEAL_REFUSAL_COUNT
 };
 /* Reads the header of a packet that seal_open has refused, and computes nothing. */

@@ -1,4 +1,5 @@
-/* core/config/addresses.c - types of the settings bind, advertise and join. See setting.h. */
+/* core/config/addresses.c - types of the settings bind, advertise, networks and join. */
+#include "core/base/networks.h"
 #include "core/config/config.h"
 #include "core/config/setting.h"
 #include "henge/address.h"
@@ -97,6 +98,24 @@ static bool check_advertise(const struct setting *setting, const char *text,
 
 const struct setting_type type_advertise = {
     .parse = text_parse, .print = text_print, .check = text_check, .check_text = check_advertise};
+
+/* ---- networks ---- */
+
+static bool check_networks(const struct setting *setting, const char *text, struct report *report) {
+    struct networks networks;
+    const char *bad = networks_parse(text, &networks);
+    if (bad != NULL && networks.count == NETWORKS_MAX) {
+        report_add(report, "%s: more than %d; write larger ones", setting->shown.key, NETWORKS_MAX);
+    } else if (bad != NULL) {
+        report_add(report,
+                   "%s: \"%s\" does not begin with a network such as 10.0.0.0/8 or fd00::/8",
+                   setting->shown.key, quote(bad).text);
+    }
+    return bad == NULL;
+}
+
+const struct setting_type type_networks = {
+    .parse = text_parse, .print = text_print, .check = text_check, .check_text = check_networks};
 
 /* ---- join ---- */
 

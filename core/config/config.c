@@ -1,6 +1,7 @@
 /* core/config/config.c - the functions of henge/config.h, and the checks across settings. What
  * concerns one setting only is in its row and its type: setting.h. */
 #include "core/base/caller_struct.h"
+#include "core/base/networks.h"
 #include "core/base/plain_text.h"
 #include "core/config/config.h"
 #include "core/config/setting.h"
@@ -175,6 +176,13 @@ static void check_relations(const struct henge_config *config, struct report *re
         address_is_unspecified(&bound)) {
         report_add(report, "advertise: required, as nobody can be reached at bind = %s",
                    config->bind);
+    }
+    const char *told = config->advertise[0] != '\0' ? config->advertise : config->bind;
+    struct networks networks;
+    if (networks_parse(config->networks, &networks) == NULL &&
+        henge_address_parse(told, &bound) == HENGE_OK && !networks_contain(&networks, &bound)) {
+        report_add(report, "networks: this node's own address %s is not in them; add its network",
+                   told);
     }
     if (config->probe_timeout_min_ms > config->probe_timeout_max_ms) {
         report_add(report, "probe.timeout_min_ms: %u is more than probe.timeout_max_ms = %u",

@@ -7,7 +7,7 @@
  *     settings.c      the table; defaults and presets
  *     numbers.c       types: numbers, times, choices, yes or no
  *     texts.c         types: names, labels, paths, lists of roles and CPUs
- *     addresses.c     types: bind, advertise, join
+ *     addresses.c     types: bind, advertise, networks, join
  *     metadata.c      type: meta
  *     key_file.c      types: key, ring_salt, key_file
  *     config.c        the functions of henge/config.h, and the checks across settings
@@ -70,7 +70,7 @@ struct setting_type {
 extern const struct setting_type type_number, type_power_of_two, type_choice, type_yes_no,
     type_preset;
 extern const struct setting_type type_name, type_label, type_path, type_roles, type_affinity;
-extern const struct setting_type type_bind, type_advertise, type_seeds;
+extern const struct setting_type type_bind, type_advertise, type_networks, type_seeds;
 extern const struct setting_type type_metadata;
 extern const struct setting_type type_secret, type_key_file;
 

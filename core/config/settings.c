@@ -53,6 +53,9 @@ static const struct setting settings[] = {
     SETTING("advertise", advertise, advertise, "numeric ADDR:PORT, or empty", UNSET,
             "The address that other members send to. Needed behind NAT, and when bind is "
             "0.0.0.0; empty: that of bind."),
+    SETTING("networks", networks, networks, "up to 8, such as 10.0.0.0/8, or empty", UNSET,
+            "Where the members are. The node sends to no other address, whatever a member "
+            "announces, and refuses packets from there; empty: everywhere."),
     SETTING("join", seeds, seeds, "host:port, comma separated, at most 16", CHANGES(UNSET),
             "Seeds: members to join by, and to find again after a partition. Two or three that "
             "rarely change are enough. srv:NAME, file:/PATH and exec:/PATH find them in DNS, in a "

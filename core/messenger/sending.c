@@ -38,7 +38,8 @@ static enum henge_status connection_to(struct henge_messenger *messenger,
             (generation != 0 && generation != member.generation)) {
             return HENGE_NOT_FOUND;
         }
-        if (member.status == HENGE_DEAD || member.status == HENGE_LEFT) {
+        if (member.status == HENGE_DEAD || member.status == HENGE_LEFT ||
+            !networks_contain(&messenger->node->networks, &member.address)) {
             return HENGE_GONE;
         }
         connection = connection_open(messenger, &member);

@@ -78,6 +78,10 @@ static bool datagram_open(struct io_role *role, struct henge_node *node, struct 
     struct seal_opened opened;
     counter_add(&node->io.packets_received, 1);
     counter_add(&node->io.bytes_received, buffer->packet_bytes);
+    if (!networks_contain(&node->networks, &buffer->peer)) {
+        refuse(role, node, buffer->peer, false, SEAL_REFUSED_NETWORK);
+        return false;
+    }
     if (!seal_open(io_keyring(role), buffer->packet, buffer->packet_bytes, &opened)) {
         refuse(role, node, buffer->peer, false,
                seal_refusal_of(io_keyring(role), buffer->packet, buffer->packet_bytes));
@@ -225,6 +229,10 @@ static void on_accepted(void *context, uint32_t endpoint, uint32_t stream,
         counter_add(&node->io.streams_accepted, 1);
     }
     stream_hub_accepted(role->hub, endpoint, stream, peer);
+    if (node != NULL && !networks_contain(&node->networks, peer)) {
+        refuse(role, node, *peer, true, SEAL_REFUSED_NETWORK);
+        stream_abort(role->hub, stream);
+    }
 }
 
 /* The messenger that has the stream, or NULL: it is the hub's. */

@@ -57,10 +57,28 @@ void io_role_stream_ended(struct io_role *role, enum buffer_holder holder, uint3
 
 /* What they have asked for. */
 
+static bool may_send_to(struct io_role *role, struct henge_node *node,
+                        const struct henge_address *address) {
+    char text[HENGE_ADDRESS_TEXT_BYTES];
+    uint32_t withheld;
+    if (networks_contain(&node->networks, address)) {
+        return true;
+    }
+    counter_add(&node->io.dropped_send, 1);
+    if (log_pace_is_due(&role->outside, "outside", role->now_ns, &withheld)) {
+        log_write(
+            &role->runtime->log, HENGE_LOG_WARN,
+            "%s: nothing is sent to %s: it is outside of the setting networks; add it there if it is a member's",
+            node->config.name, henge_address_format(address, text));
+    }
+    return false;
+}
+
 static void send_datagram(struct io_role *role, const struct role_message *message) {
     struct buffer *buffer = message->as.buffer;
     struct henge_node *node = role->nodes[message->node];
-    if (node == NULL) { /* its ATTACH is still on the way */
+    /* NULL: its ATTACH is still on the way. */
+    if (node == NULL || !may_send_to(role, node, &buffer->peer)) {
         io_role_return_sent(role, buffer);
         return;
     }
@@ -100,7 +118,8 @@ static void request_stream(struct io_role *role, enum buffer_holder from,
                         : admission_receiver(&role->heard, address, generation, role->now_ns),
         .generation = generation,
         .run = node->admission.run};
-    if (stream_request(role->hub, node->endpoint, address, &envelope,
+    if (may_send_to(role, node, address) &&
+        stream_request(role->hub, node->endpoint, address, &envelope,
                        message->as.request.stream_payload, message->as.request.stream_payload_bytes,
                        message->as.request.stream_payload_token, request_token)) {
         counter_add(&node->io.streams_opened, 1);

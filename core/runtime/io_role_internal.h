@@ -35,6 +35,7 @@ struct io_role {
     uint64_t drops_due_ns; /* when to ask the kernel what it has dropped */
     uint8_t wakes;         /* 1 << role that has been given something */
     struct refusal_log refusals;
+    struct log_pace outside; /* of the setting networks */
     struct seal_sender sender;
     struct heard_runs heard;
     struct keys_copy keys;

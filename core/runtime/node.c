@@ -273,7 +273,8 @@ static enum henge_status node_allocate(struct henge_runtime *runtime,
     }
     node->runtime = runtime;
     config_copy(&node->config, config);
-    explicit_bzero(node->config.key, sizeof(node->config.key)); /* the runtime's keyring has it */
+    explicit_bzero(node->config.key, sizeof(node->config.key));   /* the runtime's keyring has it */
+    (void)networks_parse(node->config.networks, &node->networks); /* it has been checked */
     node->seeds = seed_names_create(memory);
     node->subscriptions =
         memory_alloc_zeroed(memory, sizeof(*node->subscriptions), HENGE_MEMORY_EVENT);

@@ -9,6 +9,7 @@
 
 #include "core/base/clock.h"
 #include "core/base/epoch.h"
+#include "core/base/networks.h"
 #include "core/node/detector_node.h"
 #include "core/node/gossip_node.h"
 #include "core/runtime/control.h"
@@ -150,6 +151,7 @@ struct henge_node {
     struct henge_address bound;
     struct henge_address address;     /* advertised */
     uint8_t boot_id[SEAL_BOOT_BYTES]; /* random, of this start */
+    struct networks networks;
     uint64_t random_seed;
     uint64_t first_generation;
     const struct henge_address *former; /* lent while the node is being made */

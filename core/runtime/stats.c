@@ -94,6 +94,7 @@ static void io_stats(const struct io_node_counters *from, struct henge_stats *to
                          to->packets_refused_key + to->packets_refused_tag;
     to->packets_refused_replay = counter_get(&from->refused[SEAL_REFUSED_REPLAY]);
     to->packets_refused_old_version = counter_get(&from->refused[SEAL_REFUSED_OLD_VERSION]);
+    to->packets_refused_network = counter_get(&from->refused[SEAL_REFUSED_NETWORK]);
     to->packets_unprotected = counter_get(&from->unprotected);
     to->packets_challenged = counter_get(&from->challenges);
     to->packets_dropped_quota = counter_get(&from->dropped_quota);
@@ -286,8 +287,8 @@ static const struct metric admission_metrics[] = {
 static const struct reason {
     const char *name;
     size_t offset;
-} reasons[] = {REASON(foreign), REASON(format), REASON(plaintext), REASON(encrypted),
-               REASON(key),     REASON(tag),    REASON(replay),    REASON(old_version)};
+} reasons[] = {REASON(foreign), REASON(format), REASON(plaintext),   REASON(encrypted), REASON(key),
+               REASON(tag),     REASON(replay), REASON(old_version), REASON(network)};
 
 #define HISTOGRAM(field, help)                                                                     \
     { "henge_" #field "_seconds", help, offsetof(struct henge_stats, field) }
@@ -336,7 +337,7 @@ static void metrics_add(struct text *text, const struct metric *list, size_t cou
 
 static void refusals_add(struct text *text, const struct henge_stats *stats, const char *node) {
     static const char name[] = "henge_packets_refused_total";
-    metric_head(text, name, "Packets that were not authentic or not new.", "counter");
+    metric_head(text, name, "Packets that were refused, by their reason.", "counter");
     for (size_t index = 0; index < sizeof(reasons) / sizeof(reasons[0]); index++) {
         const struct metric metric = {.offset = reasons[index].offset, .bytes = sizeof(uint64_t)};
         text_add(text, "%s{node=\"%s\",reason=\"%s\"} %" PRIu64 "\n", name, node,

@@ -39,6 +39,7 @@ enum {
     HENGE_SEEDS_MAX = 16,
     HENGE_METADATA_BYTES = 1024, /* limit for the sum over all pairs of key + value + 2 bytes */
     HENGE_METADATA_PAIRS_MAX = 64,
+    HENGE_NETWORKS_BYTES = 256,
     HENGE_REASON_BYTES = 1024, /* enough for a validation report */
     HENGE_AFFINITY_BYTES = 64
 };
@@ -230,6 +231,9 @@ struct henge_config {
      * rejoin_after_eviction on all nodes, what one member says of another takes no keys from it. A
      * process that is replaced at its address is then known as gone only after a suspicion. */
     uint32_t verify_verdicts;
+    /* networks: up to 8, as in "10.0.0.0/8, fd00::/8" (empty: all). The node sends to no address
+     * outside of them, whatever a member announces, and refuses packets from there. */
+    char networks[HENGE_NETWORKS_BYTES];
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

@@ -140,7 +140,8 @@ struct henge_message {
 /* Sends a message that is not answered. It may be lost if the connection ends.
  *
  * HENGE_FULL: queue_bytes_max is reached for this member, and HENGE_MESSAGE_ROOM follows; or
- * connections_max is, and nothing follows. HENGE_GONE: the member is DEAD or has LEFT.
+ * connections_max is, and nothing follows. HENGE_GONE: the member is DEAD, has LEFT, or is
+ * outside of the setting networks.
  * HENGE_NOT_FOUND: no member has the slot and generation, or no member owns the hash.
  * HENGE_INVALID: the payload exceeds message_bytes_max, or the owner HENGE_ROUTE_OWNERS_MAX.
  *

@@ -55,7 +55,7 @@ struct henge_stats {
     uint64_t packets_unknown;        /* from a later version: skipped, in part or as a whole */
     uint64_t packets_misdirected;    /* addressed to another generation, or another node */
     uint64_t packets_dropped_quota;  /* gossip or detector had no receive buffers left */
-    uint64_t packets_dropped_send;   /* no send buffer was free, or the socket was full */
+    uint64_t packets_dropped_send;   /* no buffer, a full socket, or outside of `networks` */
     uint64_t packets_dropped_kernel; /* the socket's receive queue was full */
     uint64_t streams_opened, streams_accepted, streams_failed;
 
@@ -108,6 +108,7 @@ struct henge_stats {
     uint64_t packets_refused_encrypted; /* this node has no key */
     uint64_t packets_refused_key;       /* the sender has another key */
     uint64_t packets_refused_tag;       /* another label, or damaged */
+    uint64_t packets_refused_network;   /* not among those: from outside of the setting networks */
     /* Authentic packets: */
     uint64_t packets_refused_replay;      /* received before, or too old */
     uint64_t packets_refused_old_version; /* by require_replay_protection */

@@ -46,6 +46,7 @@ void show_info(const json_t *document, FILE *out) {
                                              "events_lost",
                                              "is_reduced",
                                              "is_found_slow",
+                                             "packets_refused_network",
                                              "packets_refused_replay",
                                              "packets_refused_old_version",
                                              "packets_unprotected"};

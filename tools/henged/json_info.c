@@ -26,6 +26,7 @@ static const struct counter counters_64[] = {
     COUNTER(packets_refused_encrypted),
     COUNTER(packets_refused_key),
     COUNTER(packets_refused_tag),
+    COUNTER(packets_refused_network),
     COUNTER(packets_refused_replay),
     COUNTER(packets_refused_old_version),
     COUNTER(packets_unprotected),

@@ -153,6 +153,25 @@ Test(liar, taking_over_an_address_ends_the_intruder_and_not_the_member) {
     }
 }
 
+/* The network of hosts.h goes by ports, so the attacker gets what is sent to this address. */
+Test(liar, cannot_make_a_member_contact_an_address_outside_of_its_networks) {
+    attack_begin(2);
+    cr_assert_eq(henge_config_set(&hosts[2].config, "networks", "127.0.0.0/24", NULL, 0), HENGE_OK);
+    attack_add_host(2);
+    host_stop(0);
+    struct record_fields fields = fields_named("outside");
+    host_stop(1);
+    fields.role = fields.region = fields.zone = "";
+    fields.address = host_address(ATTACKER);
+    fields.address.bytes[1] = 1;
+    announce(&fields, 2);
+    cr_assert_eq(host_stats(2).members_alive, 4);
+    hosts_run(60000);
+    cr_expect_eq(host_stats(2).members_alive, 1);
+    cr_expect_gt(host_stats(2).packets_dropped_send, 0);
+    cr_expect_eq(attacker.answers, 0);
+}
+
 Test(liar, a_malformed_message_about_keys_is_counted) {
     attack_begin(1);
     const struct bytes_writer writer = lie_begin(MESSAGE_KEYS);

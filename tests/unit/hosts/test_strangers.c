@@ -91,6 +91,22 @@ Test(strangers, two_clusters_that_exchange_addresses_stay_apart) {
     cr_expect_gt(host_stats(2).packets_refused_tag, 0);
 }
 
+Test(strangers, from_outside_of_the_networks_are_refused_even_with_the_key) {
+    uint8_t byte;
+    attack_begin(1);
+    cr_assert_eq(henge_config_set(&hosts[1].config, "networks", "127.0.0.2", NULL, 0), HENGE_OK);
+    cr_assert_eq(henge_config_set(&hosts[1].config, "advertise", "127.0.0.2:7001", NULL, 0),
+                 HENGE_OK);
+    cr_assert_eq(host_start(1), HENGE_OK);
+    cr_expect_eq(host_join(0, 1, 3000), HENGE_TIMEOUT);
+    cr_expect_gt(host_stats(1).packets_refused_network, 0);
+    const int stream = hosts_connect(ATTACKER, 1);
+    hosts_run(100);
+    cr_expect_eq(read(stream, &byte, 1), 0);
+    cr_expect_eq(host_stats(1).packets_sent, 0);
+    close(stream);
+}
+
 /* Each sends one byte, 500 of them in a second. The two members can only ping over streams. */
 Test(strangers, ten_thousand_slow_connections_keep_no_member_out) {
     enum { CONNECTIONS = 10000, AT_ONCE = 100, OPEN_MAX = 700 };

@@ -259,9 +259,25 @@ Test(config, every_setting_is_described_once_and_can_be_read_back) {
     }
     struct fixture untouched = config_fresh();
     cr_assert_eq(memcmp(&untouched.config, &fixture.config, sizeof(fixture.config)), 0);
-    size_t others = 24; /* settings that are no numbers */
+    size_t others = 25; /* settings that are no numbers */
     cr_assert_eq(count, sizeof(number_keys) / sizeof(number_keys[0]) + others);
     cr_assert_null(henge_config_describe(SIZE_MAX));
+}
+
+Test(config, networks_are_checked_and_must_contain_the_own_address) {
+    struct fixture fixture = config_fresh();
+    char reason[HENGE_REASON_BYTES] = "";
+    cr_assert_eq(config_try(&fixture, "networks", "127.0.0.0/8, 10/8"), HENGE_INVALID);
+    cr_assert_eq(config_try(&fixture, "networks", "::1 ::2 ::3 ::4 ::5 ::6 ::7 ::8 ::9"),
+                 HENGE_INVALID);
+    cr_assert_eq(config_try(&fixture, "insecure", "yes"), HENGE_OK);
+    cr_assert_eq(config_try(&fixture, "name", "a"), HENGE_OK);
+    cr_assert_eq(config_try(&fixture, "networks", "127.1.0.0/16"), HENGE_OK);
+    cr_assert_eq(henge_config_validate(&fixture.config, reason, sizeof(reason)), HENGE_INVALID);
+    cr_assert_not_null(strstr(reason, "own address 127.0.0.1:7946 is not in them"), "%s", reason);
+    cr_assert_eq(config_try(&fixture, "advertise", "127.1.0.1:7946"), HENGE_OK);
+    cr_assert_eq(henge_config_validate(&fixture.config, reason, sizeof(reason)), HENGE_OK, "%s",
+                 reason);
 }
 
 Test(config, get_reports_a_buffer_that_is_too_small) {
