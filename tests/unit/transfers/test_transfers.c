@@ -1,8 +1,9 @@
 /* tests/unit/transfers/test_transfers.c - stores join, drain and die, and no write is lost. */
+#include "tests/support/cases.h"
 #include "tests/unit/transfers/world.h"
 #include <criterion/criterion.h>
 
-enum { CASE_LIMIT_S = 300, SEEDS = 60, CHANGES = 20, DETECTION_MS = 3000, LONG_MS = 20000 };
+enum { CASE_LIMIT_S = 300, SEEDS = CASES(60), CHANGES = 20, DETECTION_MS = 3000, LONG_MS = 20000 };
 
 static struct world *world_with(uint64_t seed, uint32_t stores) {
     struct world *world = world_create(seed);
