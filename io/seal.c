@@ -36,8 +36,9 @@ _Static_assert(SEAL_TAG_BYTES == sizeof(struct hash128), "the insecure tag fills
 static const char PURPOSE_PACKET[] = "henge packet key 1";
 static const char PURPOSE_KEY_ID[] = "henge key id 1";
 
-#define SENDER_NS (1 * NS_PER_MS)   /* random bytes are used for so long */
-#define HAS_RUN (UINT64_C(1) << 63) /* in the counter */
+#define SENDER_NS (1 * NS_PER_MS)        /* random bytes are used for so long */
+#define HAS_RUN (UINT64_C(1) << 63)      /* in the counter */
+#define WALL_STEP_NS ((int64_t)NS_PER_S) /* less is the grain of the clocks, or their drift */
 #define RUN_MASK ((UINT64_C(1) << 48) - 1)
 #define WALL_MS_MAX (HAS_RUN / 4 * 3 / NS_PER_MS) /* the year 2189; leaves the counter 73 years */
 
@@ -110,13 +111,23 @@ enum henge_status seal_keyring_init(struct seal_keyring *keyring, const uint8_t 
     return key == NULL || seal_key_derive(key, label, &keyring->keys[0]) ? HENGE_OK : HENGE_SYSTEM;
 }
 
+/* Each step forwards counts, also one that only undoes a step back: it may follow a restore. */
+static void wall_follow(struct seal_sender *sender, int64_t wall_ahead_ns) {
+    const int64_t step_ns = wall_ahead_ns - sender->wall_ahead_ns;
+    if (step_ns > WALL_STEP_NS) {
+        const uint64_t ahead_ns = sender->ahead_ns + (uint64_t)step_ns;
+        sender->ahead_ns = time_earlier(ahead_ns, WALL_MS_MAX * NS_PER_MS);
+    }
+    if (step_ns > WALL_STEP_NS || step_ns < -WALL_STEP_NS) {
+        sender->wall_ahead_ns = wall_ahead_ns;
+    }
+}
+
 void seal_sender_renew(struct seal_sender *sender, uint64_t now_ns, uint64_t wall_ms) {
     const uint64_t wall_ns = (wall_ms < WALL_MS_MAX ? wall_ms : WALL_MS_MAX) * NS_PER_MS;
     randombytes_buf(sender->random, sizeof(sender->random));
     sender->renew_ns = now_ns + SENDER_NS;
-    if (wall_ns > now_ns + sender->ahead_ns) {
-        sender->ahead_ns = wall_ns - now_ns;
-    }
+    wall_follow(sender, (int64_t)wall_ns - (int64_t)now_ns);
     if (now_ns + sender->ahead_ns > sender->counter) {
         sender->counter = now_ns + sender->ahead_ns;
     }

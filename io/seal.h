@@ -64,7 +64,8 @@ struct seal_sender {
     uint8_t random[SEAL_BOOT_BYTES];
     uint64_t counter;
     uint64_t renew_ns;
-    uint64_t ahead_ns; /* the most that the wall clock was ever ahead of now_ns */
+    uint64_t ahead_ns;     /* of now_ns: the sum of the wall clock's steps forwards */
+    int64_t wall_ahead_ns; /* of now_ns, since its last step */
 };
 
 /* key NULL = insecure. HENGE_SYSTEM when libsodium cannot start. */

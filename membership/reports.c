@@ -85,7 +85,10 @@ bool membership_report(struct membership *membership, const struct detector_repo
         }
         return true;
     case REPORT_NOT_ME:
-        if (is_present && member->status < HENGE_DEAD) {
+        /* A lie to the member may have made it take a new generation, which is on its way here. */
+        if (is_present && state->settings.verifies_verdicts) {
+            accuse(membership, member, slot);
+        } else if (is_present && member->status < HENGE_DEAD) {
             state->counters.verdicts +=
                 merge_status(membership, member, member->version, HENGE_DEAD, MERGE_DIRECT)
                     .outcome == MERGE_NEWS;

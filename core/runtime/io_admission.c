@@ -79,11 +79,12 @@ void heard_runs_note(struct heard_runs *heard, const struct buffer *buffer, uint
     /* The head in a challenge is that of its receiver. */
     const bool has_head = buffer->channel != CHANNEL_CHALLENGE && message_head_get(&reader, &head);
     const uint32_t address_tag = seal_address_tag(&buffer->peer);
-    heard->cells[address_tag % HEARD_RUNS] =
-        (struct heard_run){.address_tag = address_tag,
-                           .run_tag = buffer->run_tag,
-                           .generation = has_head ? head.source_generation : 0,
-                           .until_ns = now_ns + HEARD_NS};
+    struct heard_run *run = &heard->cells[address_tag % HEARD_RUNS];
+    if (run->address_tag != address_tag || run->run_tag != buffer->run_tag) {
+        *run = (struct heard_run){.address_tag = address_tag, .run_tag = buffer->run_tag};
+    }
+    run->generation = has_head ? head.source_generation : run->generation;
+    run->until_ns = now_ns + HEARD_NS;
 }
 
 /* Sending. */

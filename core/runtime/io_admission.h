@@ -30,7 +30,8 @@ struct admission {
 enum { HEARD_RUNS = 256 };
 
 /* The runs that were last heard from some addresses, for all nodes of a runtime. A miss costs a
- * challenge. Begins zeroed. */
+ * challenge where the generation is not known. It costs the packet where the address is not the
+ * advertised one; only requests that are repeated go there. Begins zeroed. */
 struct heard_runs {
     struct heard_run {
         uint32_t address_tag, run_tag;

@@ -311,8 +311,11 @@ static bool turn_into_accusation(const struct member *member, struct update *upd
  * also of a generation that is not known here. */
 static bool doubt(const struct member *member, struct update *update, uint64_t sender) {
     const struct liveness held = member_liveness(member);
-    if (member->status >= HENGE_DEAD || update->liveness.status < HENGE_DEAD ||
-        update->proof.kind == PROOF_OWNER || liveness_compare(&update->liveness, &held) <= 0) {
+    /* The proof of a later generation is checked against a record that the same sender brings. */
+    const bool is_proven =
+        update->proof.kind == PROOF_OWNER && update->liveness.generation == held.generation;
+    if (member->status >= HENGE_DEAD || update->liveness.status < HENGE_DEAD || is_proven ||
+        liveness_compare(&update->liveness, &held) <= 0) {
         return false;
     }
     *update = (struct update){.name_hash = update->name_hash,

@@ -153,6 +153,22 @@ Test(liar, taking_over_an_address_ends_the_intruder_and_not_the_member) {
     }
 }
 
+Test(liar, the_leave_of_an_invented_generation_ends_nobody_where_verdicts_are_verified) {
+    attack_begin(2);
+    hosts[2].config.verify_verdicts = 1;
+    attack_add_host(2);
+    cr_assert(hosts_settle());
+    struct record_fields fields = fields_named("h1");
+    const struct update leave = {.liveness = {++fields.generation, VERSION_OF_LEAVE, HENGE_LEFT},
+                                 .proof = {.kind = PROOF_OWNER}};
+    seal_one_way(leave.proof.bytes, fields.leave_commitment);
+    lie_update(leave, &fields, 2);
+    cr_expect_eq(host_member(2, 1)->status, HENGE_SUSPECT);
+    lie_update(leave, &fields, 0);
+    cr_expect_eq(host_member(0, 1)->status, HENGE_LEFT, "without the setting");
+    cr_expect(hosts_settle());
+}
+
 /* The network of hosts.h goes by ports, so the attacker gets what is sent to this address. */
 Test(liar, cannot_make_a_member_contact_an_address_outside_of_its_networks) {
     attack_begin(2);

@@ -159,6 +159,7 @@ Test(replay, protection_does_not_lock_out_a_machine_that_was_set_back_to_a_snaps
     const uint64_t received = host_stats(0).packets_received;
     sender->counter -= 3600 * NS_PER_S;
     sender->ahead_ns -= 3600 * NS_PER_S;
+    sender->wall_ahead_ns -= 3600 * (int64_t)NS_PER_S;
     hosts_run(20000);
     cr_expect_gt(host_stats(0).packets_received, received);
     cr_expect_eq(host_stats(0).packets_refused_replay, 0);

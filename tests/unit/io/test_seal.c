@@ -272,6 +272,10 @@ Test(seal, the_counter_follows_the_wall_clock_forwards_only_and_stays_below_the_
     cr_assert_eq(sender.counter, 5000 * NS_PER_MS);
     seal_sender_renew(&sender, 3 * NS_PER_MS, 100);
     cr_assert_eq(sender.counter, 5002 * NS_PER_MS);
+    seal_sender_renew(&sender, 3 * NS_PER_MS, 2100);
+    cr_assert_eq(sender.counter, 7002 * NS_PER_MS, "also while it is below where it once was");
+    seal_sender_renew(&sender, 4 * NS_PER_MS, UINT64_MAX);
+    seal_sender_renew(&sender, 4 * NS_PER_MS, 0);
     seal_sender_renew(&sender, 4 * NS_PER_MS, UINT64_MAX);
     cr_assert(sender.counter > 5002 * NS_PER_MS &&
               sender.counter < INT64_MAX - NS_PER_S * 1000000000);

@@ -2,6 +2,7 @@
 #include "core/base/hash.h"
 #include "membership/membership_internal.h"
 #include "tests/support/cluster.h"
+#include "tests/support/reports.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,8 +10,9 @@
 enum { MEMBERS = 100, LIAR = MEMBERS - 1, VICTIMS = 5 };
 
 static void lie(struct cluster *cluster, uint32_t victim, uint32_t way) {
-    const uint32_t to = VICTIMS + (uint32_t)random_below(&cluster->random, LIAR - VICTIMS);
-    const struct member *held = cluster_look(cluster, to, victim);
+    const uint32_t other = VICTIMS + (uint32_t)random_below(&cluster->random, LIAR - VICTIMS);
+    const uint32_t to = way % 2 == 0 ? other : victim;
+    const struct member *held = cluster_look(cluster, other, victim);
     const uint64_t generation = member_generation(held);
     const struct update lies[] = {
         {.liveness = {generation, held->version, HENGE_DEAD}},
@@ -31,6 +33,13 @@ static void lie(struct cluster *cluster, uint32_t victim, uint32_t way) {
     bytes_put_u16(&writer, 1);
     wire_update_put(&writer, &update);
     cluster_inject(cluster, to, LIAR, message, bytes_written(&writer));
+    if (to == victim) { /* a probe of it is under way */
+        cluster_run(cluster, NS_PER_US);
+        if (cluster->nodes[victim].generation != generation) {
+            report_not_me(cluster->nodes[other].membership, cluster_slot(cluster, other, victim),
+                          generation, cluster->now_ns);
+        }
+    }
 }
 
 /* Returns how often a node has taken a member for gone. */
