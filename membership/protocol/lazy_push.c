@@ -9,7 +9,8 @@ enum {
      * cluster: one period for so many members, up to HOLD_PERIODS_MAX. */
     HOLD_MEMBERS_PER_PERIOD = 1000,
     HOLD_PERIODS_MAX = 8,
-    QUIET_DIVISOR = 8, /* the crowd has paused when nobody has come for this part of the hold */
+    QUIET_DIVISOR = 8,  /* the crowd has paused when nobody has come for this part of the hold */
+    LOOKS_PER_HOLD = 8, /* at an offer that has to wait */
     PAUSE_HOLDS = 2,
     OFFER_PULLS_MAX = 3
 };
@@ -130,7 +131,8 @@ static void follow_offer(struct lazy_push *push, struct node_state *state, struc
     const bool is_over = members >= push->heard_members || offer->pulls == OFFER_PULLS_MAX;
     if (is_joining || pull_is_active(pulls, state, PULL_FOR_OFFER) ||
         (push->must_wait && !is_over)) {
-        const uint64_t again_ns = state->now_ns + node_state_stretched_ns(state, tick_ns);
+        const uint64_t again_ns =
+            state->now_ns + hold_ns(state, push->heard_members) / LOOKS_PER_HOLD;
         offer->due_ns = is_due ? again_ns : offer->due_ns;
     } else if (is_over) {
         offer->due_ns = TIME_NEVER;
