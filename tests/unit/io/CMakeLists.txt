@@ -37,3 +37,6 @@ henge_unit_test(test_io_small
 target_compile_definitions(test_io_small PRIVATE URING_SUBMISSIONS=4 URING_COMPLETIONS_MAX=4
     URING_SENDS_BY_ADDRESS=0)
 henge_waits(40 test_io test_io_small test_transport_rules)
+
+henge_unit_test(test_seal_session SOURCES test_seal_session.c LINK io)
+target_link_options(test_seal_session PRIVATE LINKER:--wrap=sodium_init,--wrap=crypto_generichash_update)
