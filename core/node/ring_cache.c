@@ -100,9 +100,11 @@ bool ring_cache_allows(struct ring_cache *cache, uint64_t members_fingerprint, u
     return has_table(cache, members_fingerprint);
 }
 
-/* The more nodes there are, the sooner a ring that one of them has alone is replaced. */
+/* The more nodes there are, the sooner a ring that one of them has alone is replaced. The first
+ * ring of a new node has one member, which says nothing about the number of nodes. */
 static void pay(struct ring_cache *cache, size_t members, uint64_t member_ns) {
-    const uint64_t nodes = members > 0 ? cache->shown_members / members : 0;
+    const uint64_t views = members > 0 ? cache->shown_members / members : 0;
+    const uint64_t nodes = views < members ? views : members;
     const uint64_t from_ns =
         cache->paid_until_ns > cache->now_ns ? cache->paid_until_ns : cache->now_ns;
     cache->paid_until_ns = from_ns + members * member_ns * (1 + nodes / RING_CACHE_CROWD);
