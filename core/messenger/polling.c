@@ -5,6 +5,7 @@
 #include "core/messenger/messenger_internal.h"
 #include "core/runtime/priority.h"
 #include "core/runtime/registry.h"
+#include <sched.h>
 
 /* Callbacks of the transport. */
 
@@ -130,6 +131,15 @@ static uint64_t deadline(const struct henge_messenger *messenger) {
     return deadline_ns;
 }
 
+/* This thread may keep its CPU busy, and a probe must not wait for it: core/runtime/priority.h. */
+static void make_way(struct henge_messenger *messenger, uint64_t now_ns) {
+    struct waker *const *wakers = messenger->node->runtime->wakers;
+    if (time_slice_check(&messenger->slice_checked_ns, now_ns) &&
+        (waker_is_woken(wakers[ROLE_IO]) || waker_is_woken(wakers[ROLE_DETECTOR]))) {
+        (void)sched_yield();
+    }
+}
+
 static void turn(struct henge_messenger *messenger, uint64_t now_ns, uint64_t until_ns) {
     look_around(messenger);
     requests_expire(messenger, now_ns);
@@ -143,7 +153,7 @@ static void turn(struct henge_messenger *messenger, uint64_t now_ns, uint64_t un
     until_ns = time_earlier(until_ns, deadline(messenger));
     const bool may_sleep = !must_look(messenger) && until_ns > now_ns;
     if (!messenger->is_guest) {
-        (void)time_slice_check(&messenger->slice_checked_ns, now_ns);
+        make_way(messenger, now_ns);
         (void)transport_turn(messenger->transport, now_ns, may_sleep ? until_ns - now_ns : 0);
     } else if (may_sleep) {
         program_pause(until_ns - now_ns);

@@ -37,7 +37,7 @@ uint64_t time_slice_get(void) {
 }
 
 /* To tell a thread its CPU time, the kernel brings the accounts of its CPU up to date, as a tick
- * does. sched_yield would also give the rest of this thread's slice to other busy threads. */
+ * does. Unlike sched_yield, that gives nothing away to other busy threads. */
 bool time_slice_check(uint64_t *last_ns, uint64_t now_ns) {
     if (now_ns - *last_ns < TIME_SLICE_NS / 4) {
         return false;

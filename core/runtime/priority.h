@@ -6,7 +6,7 @@
  *
  * A thread that has just had its share may not run at once. Its turn comes some microseconds later,
  * but Linux notices that only at its next tick, which may be 4 ms away. A probe takes several such
- * wake-ups. So busy messengers let the kernel look sooner. A real-time thread never waits. */
+ * wake-ups. So busy threads let the kernel look sooner. A real-time thread never waits. */
 #ifndef CORE_RUNTIME_PRIORITY_H
 #define CORE_RUNTIME_PRIORITY_H
 

@@ -116,7 +116,8 @@ static bool thread_begin(struct runtime_thread *thread) {
 static void *thread_main(void *argument) {
     struct runtime_thread *thread = argument;
     const struct thread_group *group = thread->group;
-    const bool is_good = thread_begin(thread);
+    const bool is_good = thread_begin(thread), has_others = group->count > 1;
+    uint64_t slice_checked_ns = 0;
     /* Release: pairs with thread_start, whose caller may use what thread_begin has made. */
     atomic_store_explicit(&thread->start_state, is_good ? START_GOOD : START_BAD,
                           memory_order_release);
@@ -126,6 +127,9 @@ static void *thread_main(void *argument) {
         const uint64_t now_ns = clock_monotonic_ns();
         affinity_adapt(&thread->affinity, now_ns);
         roles_step(thread, now_ns);
+        if (has_others) { /* a flood keeps io busy, and the detector may wait for its CPU */
+            (void)time_slice_check(&slice_checked_ns, now_ns);
+        }
         wait_for_work(thread, now_ns);
     }
     if (group->hooks->stop != NULL) {

@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { WAKER_AWAKE = 0, WAKER_SLEEPING = 1 };
+enum { WAKER_AWAKE = 0, WAKER_SLEEPING = 1, WAKER_WOKEN = 2 };
 
 void waker_init(struct waker *waker, struct transport *transport) {
     atomic_init(&waker->state, WAKER_AWAKE);
@@ -24,6 +24,10 @@ void waker_announce(struct waker *waker) {
 
 void waker_awake(struct waker *waker) {
     atomic_store_explicit(&waker->state, WAKER_AWAKE, memory_order_relaxed);
+}
+
+bool waker_is_woken(struct waker *waker) {
+    return atomic_load_explicit(&waker->state, memory_order_relaxed) == WAKER_WOKEN;
 }
 
 void futex_wait(_Atomic uint32_t *word, uint32_t expected, uint64_t timeout_ns) {
@@ -46,7 +50,7 @@ void waker_wake(struct waker *waker) {
     if (atomic_load_explicit(&waker->state, memory_order_relaxed) != WAKER_SLEEPING) {
         return;
     }
-    if (atomic_exchange_explicit(&waker->state, WAKER_AWAKE, memory_order_acq_rel) !=
+    if (atomic_exchange_explicit(&waker->state, WAKER_WOKEN, memory_order_acq_rel) !=
         WAKER_SLEEPING) {
         return; /* another producer wakes */
     }

@@ -3,7 +3,7 @@
  *     the thread that sleeps                           a thread that gives it work
  *     waker_announce: state = SLEEPING, then a fence   push to a queue
  *     look at every queue once more                    waker_wake: a fence, then look at the state;
- *     sleep, if all are empty                          if it is SLEEPING: set AWAKE, and wake it
+ *     sleep, if all are empty                          if it is SLEEPING: set WOKEN, and wake it
  *
  * Both fences are in the single total order of seq_cst operations. If the announcement comes first,
  * the other thread sees SLEEPING and wakes. If the push comes first, the second look finds it. With
@@ -37,6 +37,8 @@ void waker_awake(struct waker *waker);
 void waker_sleep(struct waker *waker, uint64_t timeout_ns);
 /* Any thread. */
 void waker_wake(struct waker *waker);
+/* Any thread. A hint: the consumer was woken, and has not had a CPU since. */
+bool waker_is_woken(struct waker *waker);
 
 /* A futex by itself, for callers that wait for an answer: waits while *word == expected. */
 void futex_wait(_Atomic uint32_t *word, uint32_t expected, uint64_t timeout_ns);

@@ -35,5 +35,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     DECODE(wire_identity_reply);
     DECODE(wire_broadcast);
     DECODE(wire_ring);
+    DECODE(wire_offer);
     return 0;
 }
