@@ -254,7 +254,7 @@ static int cpu_allowed(bool is_last) {
 int main(int argc, char **argv) {
     size_t datagrams = 1000000, probes = 1000;
     const struct report_number numbers[] = {
-        {"datagrams", &datagrams, 100000000}, {"probes", &probes, 50000}, {NULL}};
+        {"datagrams", &datagrams, 100000000}, {"probes", &probes, 50000}, {NULL, NULL, 0}};
     bool json = false;
     const int exit_code = report_options(argc, argv, "flood", help, numbers, &json);
     if (exit_code != -1) {
