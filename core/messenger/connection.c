@@ -12,7 +12,7 @@
 #include <endian.h>
 #include <string.h>
 
-enum { FRAME_HEAD_BYTES = 2 };
+enum { FRAME_HEAD_BYTES = 2, INPUT_ALIGNMENT = 64 };
 
 struct connection *connection_find(const struct henge_messenger *messenger, uint32_t stream) {
     const uint32_t slot = stream_id_slot(stream);
@@ -30,7 +30,9 @@ static struct connection *make(struct henge_messenger *messenger) {
     if (connection == NULL) {
         return NULL;
     }
-    connection->in = memory_alloc(memory, INPUT_BYTES, HENGE_MEMORY_NET);
+    /* malloc begins a large block 16 bytes into a page. On AMD's Zen 3 the kernel copies to there
+     * seven times as slowly. */
+    connection->in = memory_alloc_aligned(memory, INPUT_BYTES, INPUT_ALIGNMENT, HENGE_MEMORY_NET);
     if (connection->in == NULL) {
         memory_release(memory, connection, sizeof(*connection), HENGE_MEMORY_NET);
         return NULL;
