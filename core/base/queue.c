@@ -15,12 +15,15 @@
 #include <ck_ring.h>
 
 enum { LINE_BYTES = CK_MD_CACHELINE, CAPACITY_MIN = 4 };
+/* Less is not worth a system call. */
+enum { TIDY_BYTES_MIN = 8192 };
 
 struct queue {
     alignas(LINE_BYTES) struct ck_ring ring;
     struct memory *memory;
     size_t allocated_bytes;
     uint32_t element_bytes;
+    uint32_t tidied_tail; /* the producer's */
     alignas(LINE_BYTES) uint8_t slots[];
 };
 
@@ -40,6 +43,7 @@ struct queue *queue_create(struct memory *memory, uint32_t capacity, uint32_t el
     queue->memory = memory;
     queue->allocated_bytes = bytes;
     queue->element_bytes = element_bytes;
+    queue->tidied_tail = 0;
     return queue;
 }
 
@@ -125,4 +129,15 @@ SANITIZER_BLIND uint32_t queue_count(const struct queue *queue) {
     ck_pr_fence_memory();
 #endif
     return ck_ring_size(&queue->ring);
+}
+
+/* To discard a slot is to write to it, and it is safe for the same reason as a push: the producer
+ * has read a head that frees the slot. The consumer reads no slot before the next push. */
+SANITIZER_BLIND void queue_tidy(struct queue *queue) {
+    const uint32_t tail = queue->ring.p_tail;
+    const uint64_t used_bytes = (uint64_t)(tail - queue->tidied_tail) * queue->element_bytes;
+    if (used_bytes >= TIDY_BYTES_MIN && ck_ring_size(&queue->ring) == 0) {
+        memory_discard(queue->slots, queue->allocated_bytes - sizeof(*queue));
+        queue->tidied_tail = tail;
+    }
 }

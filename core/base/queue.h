@@ -28,5 +28,9 @@ uint32_t queue_room(const struct queue *queue);
 /* Producer or consumer. Returns how many elements are waiting. To check the queue before it sleeps,
  * the consumer must first announce the sleep with a seq_cst store: see queue_count in queue.c. */
 uint32_t queue_count(const struct queue *queue);
+/* Producer only, every few seconds. Elements go through all slots in turn, so in time even a queue
+ * that is nearly always empty has all its pages in memory. If the queue is empty, this gives the
+ * used pages back to the kernel. */
+void queue_tidy(struct queue *queue);
 
 #endif

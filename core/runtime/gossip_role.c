@@ -2,6 +2,7 @@
 #include "core/runtime/gossip_role.h"
 #include "core/base/assert.h"
 #include "core/base/clock.h"
+#include "core/runtime/subscriptions.h"
 #include <string.h>
 
 /* Messages of each queue per turn. The detector may share this thread, and its probes are timed. So
@@ -252,6 +253,15 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
     memmove(loop->touched, loop->touched + i, loop->touched_count * sizeof(*loop->touched));
 }
 
+static void queues_tidy(const struct role_loop *loop) {
+    role_queues_tidy(&loop->runtime->queues, loop->holder);
+    for (uint32_t id = 0; id < loop->runtime->sizes.nodes; id++) {
+        if (loop->nodes[id].node != NULL) {
+            subscriptions_tidy(loop->nodes[id].node->subscriptions);
+        }
+    }
+}
+
 static void step(void *context, uint64_t now_ns) {
     struct gossip_role *role = context;
     struct role_loop *loop = &role->loop;
@@ -264,7 +274,9 @@ static void step(void *context, uint64_t now_ns) {
     step_nodes(role, now_ns);
     reclaim(role, now_ns, has_worked);
     gossip_role_controls(role, now_ns);
-    (void)buffer_pool_tidy(&loop->sends, now_ns);
+    if (buffer_pool_tidy(&loop->sends, now_ns)) {
+        queues_tidy(loop);
+    }
     role->evict_ns = ring_cache_evict(loop->runtime->rings, now_ns);
     roles_wake(loop->runtime, ROLE_GOSSIP, &loop->wakes);
 }

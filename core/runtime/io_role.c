@@ -270,6 +270,10 @@ static void step(void *context, uint64_t now_ns) {
     stream_hub_step(role->hub, now_ns);
     detaches_step(role);
     drops_look(role);
+    if (now_ns >= role->tidy_ns) {
+        role->tidy_ns = now_ns + BUFFERS_LOOK_NS;
+        role_queues_tidy(queues, BUFFER_HOLDER_IO);
+    }
     roles_wake(role->runtime, ROLE_IO, &role->wakes);
 }
 

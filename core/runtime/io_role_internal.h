@@ -32,6 +32,7 @@ struct io_role {
     uint32_t sent; /* datagrams that the transport gave back in this turn */
     bool has_news; /* the last turn has brought anything else */
     uint64_t now_ns;
+    uint64_t tidy_ns;      /* when its queues are tidied next */
     uint64_t drops_due_ns; /* when to ask the kernel what it has dropped */
     uint8_t wakes;         /* 1 << role that has been given something */
     struct refusal_log refusals;

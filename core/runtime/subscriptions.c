@@ -72,6 +72,12 @@ void subscriptions_publish(struct subscriptions *subscriptions, const struct hen
     }
 }
 
+void subscriptions_tidy(struct subscriptions *subscriptions) {
+    for (uint32_t index = 0; index < subscriptions->count; index++) {
+        queue_tidy(subscriptions->all[index]->queue);
+    }
+}
+
 const char *henge_event_type_text(enum henge_event_type type) {
     static const char *const texts[HENGE_EVENT_TYPE_COUNT] = {
         "member-joined", "member-updated", "member-suspected", "member-recovered",

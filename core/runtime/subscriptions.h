@@ -42,5 +42,7 @@ void subscriptions_remove(struct subscriptions *subscriptions, struct henge_even
 /* The node goes: its subscriptions get nothing more. */
 void subscriptions_orphan(struct subscriptions *subscriptions);
 void subscriptions_publish(struct subscriptions *subscriptions, const struct henge_event *event);
+/* Calls queue_tidy for each subscription. */
+void subscriptions_tidy(struct subscriptions *subscriptions);
 
 #endif

@@ -3,6 +3,8 @@
 #include "core/base/queue.h"
 #include "core/base/random.h"
 #include <criterion/criterion.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 static void fill_element(uint8_t *element, uint32_t bytes, uint64_t number) {
     for (uint32_t i = 0; i < bytes; i++) {
@@ -58,4 +60,43 @@ Test(queue, create_fails_without_memory) {
     memory_fail_after(&memory, 0);
     cr_assert_null(queue_create(&memory, 8, 8));
     queue_destroy(NULL);
+}
+
+enum { LARGE_CAPACITY = 1 << 17, LARGE_BYTES = LARGE_CAPACITY * sizeof(uint64_t) };
+
+/* Of the whole pages that surely hold slots only. */
+static size_t resident_pages(struct queue *queue) {
+    static unsigned char pages[LARGE_BYTES / 4096];
+    const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    const size_t count = LARGE_BYTES / page - 2;
+    size_t resident = 0;
+    cr_assert_eq(mincore((char *)queue + 2 * page - (uintptr_t)queue % page, count * page, pages),
+                 0);
+    for (size_t i = 0; i < count; i++) {
+        resident += pages[i] & 1;
+    }
+    return resident;
+}
+
+Test(queue, tidy_returns_the_pages_of_an_empty_queue_only) {
+    struct memory memory;
+    memory_init(&memory, NULL);
+    struct queue *queue = queue_create(&memory, LARGE_CAPACITY, sizeof(uint64_t));
+    cr_assert_not_null(queue);
+    for (int round = 0; round < 2; round++) {
+        for (uint64_t number = 1; number < LARGE_CAPACITY; number++) {
+            (void)queue_push(queue, &number);
+        }
+        uint64_t intact = 0;
+        for (uint64_t number = 1; number < LARGE_CAPACITY; number++) {
+            uint64_t element = 0;
+            queue_tidy(queue);
+            intact += queue_pop(queue, &element) && element == number;
+        }
+        cr_assert_eq(intact, LARGE_CAPACITY - 1);
+        cr_assert_gt(resident_pages(queue), 0);
+        queue_tidy(queue);
+        cr_assert_eq(resident_pages(queue), 0);
+    }
+    queue_destroy(queue);
 }
