@@ -36,6 +36,9 @@ add_compile_definitions(_GNU_SOURCE)
 add_compile_options(-Wall -Wextra -Wpedantic -Wconversion -Wshadow -Wstrict-prototypes
     -Wmissing-prototypes -Werror -fno-omit-frame-pointer)
 
+# So a program that is linked with --gc-sections keeps only the functions that it can reach.
+add_compile_options(-ffunction-sections)
+
 # musl's own macros for sockets and CPU sets mix signs and widths.
 check_symbol_exists(__GLIBC__ stdio.h HENGE_HAS_GLIBC)
 if(NOT HENGE_HAS_GLIBC)

@@ -44,7 +44,20 @@ if(TARGET henge_static)
     henge_tool_settings(henged)
     target_link_libraries(henged PRIVATE henged_parts henged_settings henged_log ring_plan tools_common henge_static
         Threads::Threads)
+    # The kernel maps the neighbours of each page that is used, so unused code is resident, too.
+    target_link_options(henged PRIVATE LINKER:--gc-sections)
     install(TARGETS henged RUNTIME COMPONENT programs)
+
+    # static/henged needs no shared library. It takes the objects, as their targets would bring some.
+    add_executable(henged_static EXCLUDE_FROM_ALL ${HENGE_OBJECTS})
+    foreach(part henged henged_parts henged_settings henged_log ring_plan tools_common)
+        target_sources(henged_static PRIVATE $<TARGET_OBJECTS:${part}>)
+    endforeach()
+    target_link_libraries(henged_static PRIVATE -static-pie -Wl,--gc-sections Threads::Threads
+        ${JANSSON_STATIC_LDFLAGS} ${URING_STATIC_LDFLAGS} ${CK_STATIC_LDFLAGS}
+        ${SODIUM_STATIC_LDFLAGS})
+    set_target_properties(henged_static PROPERTIES OUTPUT_NAME henged LINKER_LANGUAGE C
+        RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/static)
 endif()
 
 # The web page. Without libmicrohttpd there is none, and all else works.

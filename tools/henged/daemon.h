@@ -51,6 +51,8 @@ int own_node_open(struct daemon *daemon);
 /* Destroys what own_node_open has created, also after it has failed. `with_leave`: leaves the
  * cluster first, unless a request has done so. */
 void own_node_close(struct daemon *daemon, bool with_leave);
+/* Gives the free pages inside the heap back to the system. A join or a large reply leaves some. */
+void own_node_heap_trim(void);
 
 /* requests.c: the handler of the control server; `context` is the struct daemon. */
 enum control_next request_handle(void *context, uint64_t client, const json_t *request,

@@ -168,6 +168,7 @@ static void checks_run(struct daemon *daemon, uint64_t now_ms) {
         service_check_terminal();
         former_save(daemon);
         web_page_check(&daemon->web, daemon->options->control);
+        own_node_heap_trim();
         daemon->checks_due_ms = now_ms + CHECKS_PERIOD_MS;
     }
 }

@@ -12,16 +12,24 @@
 enum {
     EVENTS_CAPACITY = 1024, /* a join of a thousand members makes as many events at once */
     STOP_LEAVE_MS = 5000,
-    LARGE_BLOCK_BYTES = 64 * 1024
+    LARGE_BLOCK_BYTES = 16 * 1024
 };
 
-/* Large blocks, such as rings, go back to the system when they are freed. By default glibc keeps
- * them from the second one on, and it makes a heap for each thread. */
+/* Large blocks, such as rings, take no page before it is written, and go back to the system when
+ * they are freed. By default glibc keeps them from the second one on, and it makes a heap for each
+ * thread. */
 static void heap_keep_small(void) {
 #ifdef __GLIBC__
     mallopt(M_MMAP_THRESHOLD, LARGE_BLOCK_BYTES);
-    mallopt(M_TRIM_THRESHOLD, LARGE_BLOCK_BYTES);
+    mallopt(M_TRIM_THRESHOLD, 4 * LARGE_BLOCK_BYTES);
+    mallopt(M_TOP_PAD, LARGE_BLOCK_BYTES);
     mallopt(M_ARENA_MAX, 1);
+#endif
+}
+
+void own_node_heap_trim(void) {
+#ifdef __GLIBC__
+    (void)malloc_trim(0);
 #endif
 }
 
