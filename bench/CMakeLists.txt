@@ -36,6 +36,8 @@ henge_bench(wire LINK membership)
 target_sources(bench_wire PRIVATE wire_world.c)
 henge_bench(net LINK io PkgConfig::URING)
 target_sources(bench_net PRIVATE net_bare.c)
+henge_bench(idle_floor LINK io PkgConfig::URING)
+target_sources(bench_idle_floor PRIVATE net_bare.c)
 henge_bench(messages LINK henge_static PkgConfig::URING PkgConfig::SODIUM)
 target_sources(bench_messages PRIVATE
     messages_bare.c messages_beside.c messages_beside_server.c messages_henge.c

@@ -23,7 +23,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -272,15 +271,6 @@ static void measure_system_call(void) {
     report_set_samples(&rows[rows_count++], samples, ROUNDS);
 }
 
-/* Five descriptors per socket in all. */
-static void raise_descriptor_limit(void) {
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
-        limit.rlim_cur = limit.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &limit);
-    }
-}
-
 static const char help[] =
     "usage: henge bench net [--json]\n"
     "\n"
@@ -297,7 +287,7 @@ int main(int argc, char **argv) {
     if (exit_code != -1) {
         return exit_code;
     }
-    raise_descriptor_limit();
+    net_descriptors_raise(); /* five per socket in all */
     report_pin();
     for (int at = 0; at < SIZES; at++) {
         if (!measure(sizes[at])) {

@@ -8,6 +8,7 @@
 #include <liburing.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 enum {
@@ -42,6 +43,8 @@ struct net_bare {
     uint32_t count;
     int *sockets;
     struct sockaddr_in *names;
+    const struct seal_keyring *keyring; /* NULL: packets are not sealed */
+    struct seal_sender sender;
 };
 
 static void provide(struct net_bare *bare, uint32_t index) {
@@ -72,13 +75,27 @@ static void send_start(struct net_bare *bare, uint32_t from, const struct sockad
     const uint32_t index = bare->free_sends[--bare->free_count];
     struct send *send = &bare->sends[index];
     send->to = *to;
-    send->bytes[0] = (uint8_t)type;
+    send->bytes[bare->keyring != NULL ? SEAL_HEADER_BYTES : 0] = (uint8_t)type;
+    if (bare->keyring != NULL) {
+        const struct seal_envelope envelope = {0};
+        (void)seal_close(bare->keyring, &bare->sender, &envelope, send->bytes,
+                         bytes - SEAL_OVERHEAD_BYTES);
+    }
     struct io_uring_sqe *sqe = entry_of(bare);
     io_uring_prep_send(sqe, bare->sockets[from], send->bytes, bytes, MSG_NOSIGNAL);
     sqe->addr2 = (uint64_t)(uintptr_t)&send->to;
     sqe->addr_len = sizeof(send->to);
     io_uring_sqe_set_data64(sqe, IS_SEND | index);
     bare->prepared++;
+}
+
+static bool is_ping(struct net_bare *bare, uint8_t *packet, uint32_t bytes) {
+    struct seal_opened opened;
+    if (bare->keyring == NULL) {
+        return packet[0] == NET_PING;
+    }
+    bare->failures += !seal_open(bare->keyring, packet, bytes, &opened);
+    return packet[SEAL_HEADER_BYTES] == NET_PING;
 }
 
 static void completed(struct net_bare *bare, const struct io_uring_cqe *cqe) {
@@ -95,8 +112,8 @@ static void completed(struct net_bare *bare, const struct io_uring_cqe *cqe) {
         return;
     }
     const uint32_t index = cqe->flags >> IORING_CQE_BUFFER_SHIFT;
-    const uint8_t *buffer = bare->buffers[index];
-    if (buffer[HEADROOM] == NET_PING) {
+    uint8_t *buffer = bare->buffers[index];
+    if (is_ping(bare, buffer + HEADROOM, (uint32_t)cqe->res - HEADROOM)) {
         struct sockaddr_in peer;
         memcpy(&peer, buffer + sizeof(struct io_uring_recvmsg_out), sizeof(peer));
         send_start(bare, socket, &peer, NET_ACK, (uint32_t)cqe->res - HEADROOM);
@@ -106,13 +123,12 @@ static void completed(struct net_bare *bare, const struct io_uring_cqe *cqe) {
     provide(bare, index);
 }
 
-bool net_bare_batch(struct net_bare *bare) {
+bool net_bare_exchange(struct net_bare *bare, const struct net_ping *pings, uint32_t count) {
     bare->answers = 0;
-    for (int i = 0; i < NET_PINGS; i++) {
-        const struct net_ping ping = net_ping_of(bare->pings++, bare->count);
-        send_start(bare, ping.from, &bare->names[ping.to], NET_PING, ping.bytes);
+    for (uint32_t i = 0; i < count; i++) {
+        send_start(bare, pings[i].from, &bare->names[pings[i].to], NET_PING, pings[i].bytes);
     }
-    while ((bare->answers < NET_PINGS || bare->free_count < SENDS_MAX) && bare->failures == 0) {
+    while ((bare->answers < count || bare->free_count < SENDS_MAX) && bare->failures == 0) {
         struct __kernel_timespec limit = {.tv_sec = NET_WAIT_MS / 1000};
         struct io_uring_cqe *cqe = NULL;
         /* What was sent is said at once: that alone is nothing to be woken for. */
@@ -130,6 +146,18 @@ bool net_bare_batch(struct net_bare *bare) {
         }
     }
     return bare->failures == 0;
+}
+
+bool net_bare_batch(struct net_bare *bare) {
+    struct net_ping pings[NET_PINGS];
+    for (int i = 0; i < NET_PINGS; i++) {
+        pings[i] = net_ping_of(bare->pings++, bare->count);
+    }
+    return net_bare_exchange(bare, pings, NET_PINGS);
+}
+
+void net_bare_seal(struct net_bare *bare, const struct seal_keyring *keyring) {
+    bare->keyring = keyring;
 }
 
 static bool socket_open(struct net_bare *bare, struct in_addr address, uint32_t index) {
@@ -208,4 +236,12 @@ void net_bare_destroy(struct net_bare *bare) {
     free(bare->names);
     free(bare);
     errno = error;
+}
+
+void net_descriptors_raise(void) {
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+        limit.rlim_cur = limit.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &limit);
+    }
 }

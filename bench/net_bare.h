@@ -6,6 +6,7 @@
 #ifndef BENCH_NET_BARE_H
 #define BENCH_NET_BARE_H
 
+#include "io/seal.h"
 #include <netinet/in.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -31,6 +32,9 @@ static inline struct net_ping net_ping_of(uint64_t number, uint32_t sockets) {
         NET_PACKET_MIN + (uint32_t)(number * 37 % (NET_PACKET_MAX - NET_PACKET_MIN + 1))};
 }
 
+/* Raises the limit of open descriptors as far as this process may. */
+void net_descriptors_raise(void);
+
 struct net_bare;
 
 /* Sockets at ports of the kernel's choice. NULL: what is missing says errno. */
@@ -38,5 +42,9 @@ struct net_bare *net_bare_create(struct in_addr address, uint32_t sockets);
 void net_bare_destroy(struct net_bare *bare);
 /* False: a packet was lost, or refused. */
 bool net_bare_batch(struct net_bare *bare);
+/* A batch of the caller's own pings, NET_PINGS at most. */
+bool net_bare_exchange(struct net_bare *bare, const struct net_ping *pings, uint32_t count);
+/* From now on each packet is encrypted and decrypted. The keyring is lent. */
+void net_bare_seal(struct net_bare *bare, const struct seal_keyring *keyring);
 
 #endif
