@@ -22,6 +22,7 @@ var (
 	updates = flag.Int("updates", 10, "how many updates are spread, one after another")
 	crashes = flag.Int("crashes", 3, "how many nodes crash, one after another")
 	joiners = flag.Int("joiners", 8, "how many nodes start and join at once")
+	told    = flag.Bool("told", false, "form the cluster without gossip; the bootstrap is not measured")
 )
 
 const (
@@ -97,6 +98,12 @@ func bootstrap(c *cluster, r *result) error {
 	if err := c.startSeed(); err != nil {
 		return err
 	}
+	if *told {
+		if err := c.introduceAll(deadline); err != nil {
+			return err
+		}
+		return calmDown(c, deadline)
+	}
 	queue := make(chan int, *nodes)
 	for index := 1; index < *nodes; index++ {
 		queue <- index
@@ -127,6 +134,10 @@ func bootstrap(c *cluster, r *result) error {
 	crew.Wait()
 	r.Bootstrap = number(end.Sub(begin).Seconds())
 	r.BootstrapCPU = number((after - before).Seconds())
+	return calmDown(c, deadline)
+}
+
+func calmDown(c *cluster, deadline time.Time) error {
 	time.Sleep(settle)
 	for c.complete() < 1 && time.Now().Before(deadline) {
 		time.Sleep(5 * time.Millisecond)
