@@ -2,8 +2,8 @@
  *
  * How to read it. CPU time per socket and second of a loop that only sends what an idle cluster
  * sends: each socket pings a random other one 1.1 times a second and gets an answer, all encrypted,
- * by the shortest io_uring loop (net_bare.c). It has no members, no timers and no replay protection.
- * Compare it with "idle: CPU per node and second" of `henge bench cluster`.
+ * by the shortest io_uring loop (net_bare.c). It has no members, no timers and no replay
+ * protection. Compare it with "idle: CPU per node and second" of `henge bench cluster`.
  *
  *   at rest        it sleeps between two batches, as long as the timers of a runtime may be late
  *   back to back   the same packets without the sleeps, so that caches stay warm
@@ -21,8 +21,8 @@
 
 enum {
     ROUNDS = 3,
-    TICKS = 30,             /* of a round */
-    PACKET_BYTES = 111,     /* 244 bytes in 2.2 packets: docs/scaling.md */
+    TICKS = 30,         /* of a round */
+    PACKET_BYTES = 111, /* 244 bytes in 2.2 packets: docs/scaling.md */
     PINGS_PER_TEN_S = 11,
     SOCKETS_MAX = 16384
 };

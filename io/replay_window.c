@@ -2,6 +2,7 @@
 #include "io/replay_window.h"
 #include "core/base/assert.h"
 #include "core/base/hash.h"
+#include "core/base/prefetch.h"
 
 enum { CAPACITY_MIN = 16 };
 
@@ -41,11 +42,16 @@ uint64_t replay_window_bytes_max(uint32_t senders_max) {
     return ((uint64_t)capacity * 2 + capacity / 2) * sizeof(struct replay_sender);
 }
 
+static uint32_t home_of(const struct replay_window *window, const struct replay_table *table,
+                        uint64_t sender) {
+    return (uint32_t)hash64_pair(window->seed, sender) & (table->capacity - 1);
+}
+
 /* The cell of the sender, or the free one where it belongs. */
 static struct replay_sender *cell_of(const struct replay_window *window,
                                      const struct replay_table *table, uint64_t sender) {
     const uint32_t mask = table->capacity - 1;
-    uint32_t at = (uint32_t)hash64_pair(window->seed, sender) & mask;
+    uint32_t at = home_of(window, table, sender);
     while (table->cells[at].sender != 0 && table->cells[at].sender != sender) {
         at = (at + 1) & mask;
     }
@@ -108,6 +114,14 @@ static bool gap_take(struct replay_window *window, uint64_t sender, uint64_t cou
         }
     }
     return false;
+}
+
+void replay_window_prefetch(const struct replay_window *window, uint64_t sender) {
+    const struct replay_table *table = &window->newer;
+    if (table->cells != NULL) {
+        prefetch_bytes(&table->cells[home_of(window, table, sender)], 2 * sizeof(*table->cells));
+    }
+    prefetch_bytes(&window->gaps[window->next_gap % REPLAY_GAPS], sizeof(*window->gaps));
 }
 
 enum replay_verdict replay_window_take(struct replay_window *window, uint64_t sender,

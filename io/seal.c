@@ -251,6 +251,10 @@ bool seal_open(const struct seal_keyring *keyring, uint8_t *packet, size_t packe
     return true;
 }
 
+uint64_t seal_claimed_run(const uint8_t *packet, size_t packet_bytes) {
+    return packet_bytes >= SEAL_OVERHEAD_BYTES ? load_u64(packet + OFFSET_RUN) & RUN_MASK : 0;
+}
+
 enum seal_refusal seal_refusal_of(const struct seal_keyring *keyring, const uint8_t *packet,
                                   size_t packet_bytes) {
     if (packet_bytes < SEAL_OVERHEAD_BYTES || packet[OFFSET_RESERVED] != 0 ||

@@ -115,6 +115,9 @@ struct seal_opened {
 bool seal_open(const struct seal_keyring *keyring, uint8_t *packet, size_t packet_bytes,
                struct seal_opened *opened_out);
 
+/* The run that a packet names, before it is known to be authentic: for prefetching only. */
+uint64_t seal_claimed_run(const uint8_t *packet, size_t packet_bytes);
+
 /* Why a packet is refused. Each value completes "packets from HOST are refused: ". */
 enum seal_refusal {
     SEAL_REFUSED_FOREIGN = 0, /* not a packet of henge */

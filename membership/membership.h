@@ -77,6 +77,9 @@ void membership_paused(struct membership *membership, uint64_t gap_ns, uint64_t 
  * before, and still does. */
 bool membership_report(struct membership *membership, const struct detector_report *report,
                        uint64_t now_ns);
+/* One stage (core/base/prefetch.h) of loading what this report needs, or with NULL a step. */
+void membership_prefetch(const struct membership *membership, const struct detector_report *report,
+                         uint32_t stage);
 /* False while no ping reaches this node at its own address. It stays out of the ring then
  * (flap_damping.h). */
 bool membership_is_self_reachable(const struct membership *membership);

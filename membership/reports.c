@@ -2,6 +2,7 @@
  * node itself.
  *
  * A report is about one incarnation. If the table has a newer one by now, the report is ignored. */
+#include "core/base/prefetch.h"
 #include "core/base/mutant.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
@@ -67,7 +68,9 @@ bool membership_report(struct membership *membership, const struct detector_repo
     const bool is_member =
         slot > 0 && slot < state->table.count && state->table.members[slot].record != NULL;
     const struct member *member = is_member ? &state->table.members[slot] : NULL;
-    const bool is_present = is_member && member_generation(member) == report->generation;
+    /* A fingerprint has no generation, and is not worth a cache miss in the record. */
+    const bool is_present = report->kind != REPORT_PEER_FINGERPRINT && is_member &&
+                            member_generation(member) == report->generation;
     state->now_ns = now_ns;
     switch (report->kind) {
     case REPORT_PROBE_FAILED:
@@ -121,5 +124,25 @@ bool membership_report(struct membership *membership, const struct detector_repo
         return true;
     default: /* for the owner */
         return false;
+    }
+}
+
+void membership_prefetch(const struct membership *membership, const struct detector_report *report,
+                         uint32_t stage) {
+    const struct table *table = &membership->state.table;
+    const struct anti_entropy *anti_entropy = &membership->anti_entropy;
+    const uint32_t slot = report != NULL ? report->slot : 0;
+    if (stage == 0 && report == NULL) {
+        prefetch_bytes(membership, sizeof(*membership));
+    } else if (stage == 0) { /* nearly all reports are fingerprints */
+        PREFETCH_FIELDS(&membership->state, settings, table.count);
+        PREFETCH_FIELDS(&membership->state, table.fingerprint, table.fingerprint_since_ns);
+        PREFETCH_FIELDS(&membership->state, isolation, isolation);
+        PREFETCH_FIELDS(anti_entropy, reports, reports_count);
+        PREFETCH_FIELDS(anti_entropy, agreement, agreement);
+    } else if (stage == 1 && slot < table->count) {
+        prefetch_bytes(&table->members[slot], sizeof(*table->members));
+        prefetch_bytes(anti_entropy->reports,
+                       anti_entropy->reports_count * sizeof(*anti_entropy->reports));
     }
 }

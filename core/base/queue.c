@@ -7,6 +7,7 @@
 #include "core/base/sanitizer.h"
 #include <ck_pr.h>
 #include <stdalign.h>
+#include <string.h>
 
 /* ck 0.7 has a store fence between the copy out of a slot and the store that frees the slot. On
  * ARM64 that orders stores only (dmb ishst), so the producer could overwrite what is still being
@@ -106,6 +107,21 @@ SANITIZER_BLIND bool queue_pop(struct queue *queue, void *element_out) {
         SANITIZER_ACQUIRE(&queue->ring.p_tail);
     }
     return popped;
+}
+
+/* Consumer only. Wait-free. The load fence is that of queue_pop. */
+SANITIZER_BLIND bool queue_peek(struct queue *queue, uint32_t index, void *element_out) {
+    const struct ck_ring *ring = &queue->ring;
+    if (index >= ck_ring_size(ring)) {
+        return false;
+    }
+    ck_pr_fence_load();
+    const size_t slot = (ring->c_head + index) & ring->mask;
+    SANITIZER_QUIET_BEGIN();
+    memcpy(element_out, queue->slots + slot * queue->element_bytes, queue->element_bytes);
+    SANITIZER_QUIET_END();
+    SANITIZER_ACQUIRE(&queue->ring.p_tail);
+    return true;
 }
 
 /* Producer only. Wait-free. The head that it reads may be old; then there is more room than it

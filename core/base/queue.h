@@ -23,6 +23,9 @@ void queue_destroy(struct queue *queue);
 bool queue_push(struct queue *queue, const void *element);
 /* Consumer only. False: the queue is empty. */
 bool queue_pop(struct queue *queue, void *element_out);
+/* Consumer only. Copies the element that has `index` others before it, and leaves it in the queue.
+ * False: there are not so many. */
+bool queue_peek(struct queue *queue, uint32_t index, void *element_out);
 /* Producer only. Returns how many pushes will succeed at least. */
 uint32_t queue_room(const struct queue *queue);
 /* Producer or consumer. Returns how many elements are waiting. To check the queue before it sleeps,

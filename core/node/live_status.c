@@ -1,5 +1,6 @@
 /* core/node/live_status.c - see live_status.h. */
 #include "core/node/live_status.h"
+#include "core/base/prefetch.h"
 #include "core/node/shared_slots.h"
 #include "ring/ring.h"
 
@@ -90,6 +91,17 @@ static void contact_set(struct live_status *live_status, uint32_t slot, uint64_t
 void live_status_contact(struct live_status *live_status, uint32_t slot, uint64_t now_ns,
                          uint32_t rtt_us) {
     contact_set(live_status, slot, now_ns, rtt_us != 0, rtt_us);
+}
+
+void live_status_contact_prefetch(const struct live_status *live_status, uint32_t slot,
+                                  bool is_second_stage) {
+    const struct live_status_part *part = is_second_stage ? part_of(live_status, slot) : NULL;
+    if (part != NULL) {
+        prefetch_bytes((const void *)&part->last_seen_ns[slot % LIVE_STATUS_PART_SLOTS], 1);
+        prefetch_bytes((const void *)&part->rtt_us[slot % LIVE_STATUS_PART_SLOTS], 1);
+    } else if (slot < live_status->slots) {
+        prefetch_bytes((const void *)&live_status->parts[slot / LIVE_STATUS_PART_SLOTS], 1);
+    }
 }
 
 void live_status_contact_reset(struct live_status *live_status, uint32_t slot) {

@@ -1,14 +1,14 @@
 /* core/runtime/io_receive.c - what comes in: the callbacks of the transport and of the stream hub.
  */
 #include "core/base/assert.h"
+#include "core/base/prefetch.h"
 #include "core/runtime/io_role.h"
 #include "core/runtime/io_role_internal.h"
 #include "membership/wire/outbox.h"
 #include <string.h>
 
 static struct henge_node *node_of(struct io_role *role, uint32_t endpoint) {
-    uint32_t *id = map_find(&role->endpoints, endpoint);
-    return id != NULL ? role->nodes[*id] : NULL;
+    return endpoint < role->runtime->sizes.nodes ? role->endpoints[endpoint].node : NULL;
 }
 
 static void packet_hand_over(struct io_role *role, struct henge_node *node, struct buffer *buffer,
@@ -76,6 +76,12 @@ static enum admission_verdict judge(struct io_role *role, struct henge_node *nod
 
 static bool datagram_open(struct io_role *role, struct henge_node *node, struct buffer *buffer) {
     struct seal_opened opened;
+    /* These arrive while the packet is decrypted. */
+    PREFETCH_FIELDS(node, id, id);
+    PREFETCH_FIELDS(node, networks.count, networks.count);
+    replay_window_prefetch(&node->admission.window,
+                           seal_claimed_run(buffer->packet, buffer->packet_bytes));
+    role->endpoints[buffer->endpoint].unlooked++;
     counter_add(&node->io.packets_received, 1);
     counter_add(&node->io.bytes_received, buffer->packet_bytes);
     if (!networks_contain(&node->networks, &buffer->peer)) {
@@ -292,11 +298,11 @@ static void on_closed(void *context, uint32_t stream) {
 /* Nothing is under way for it any more. From now on the endpoint may belong to another node. */
 static void on_endpoint_closed(void *context, uint32_t endpoint) {
     struct io_role *role = context;
-    uint32_t *id = map_find(&role->endpoints, endpoint);
-    ASSERT(id != NULL && !stream_hub_is_using(role->hub, endpoint));
-    role->detaches[*id].stage = DETACH_CLOSED;
-    role->nodes[*id] = NULL;
-    map_remove(&role->endpoints, endpoint);
+    const struct henge_node *node = node_of(role, endpoint);
+    ASSERT(node != NULL && !stream_hub_is_using(role->hub, endpoint));
+    role->detaches[node->id].stage = DETACH_CLOSED;
+    role->nodes[node->id] = NULL;
+    role->endpoints[endpoint] = (struct io_endpoint){0};
 }
 
 static void on_stream_payload_done(void *context, uint32_t endpoint, uint8_t channel,

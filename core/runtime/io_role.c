@@ -147,8 +147,7 @@ static void attach(struct io_role *role, uint32_t id) {
     struct henge_node *node = runtime_node(runtime, id);
     role->nodes[id] = node;
     admission_init(&node->admission, &node->config, &node->address, &runtime->memory);
-    bool mapped = map_set(&role->endpoints, node->endpoint, id);
-    ASSERT(mapped); /* made with room for all nodes */
+    role->endpoints[node->endpoint] = (struct io_endpoint){.node = node};
     endpoint_attach(runtime->transport, node->endpoint);
     struct role_message message = {.kind = ROLE_ATTACHED, .node = id};
     io_role_tell(role, BUFFER_HOLDER_GOSSIP, &message);
@@ -235,15 +234,12 @@ static void drops_look(struct io_role *role) {
     counter_set(&role->runtime->receive_stalls, transport.receive_stalls);
     counter_set(&role->runtime->streams_refused, transport.streams_refused);
     for (uint32_t id = 0; id < role->runtime->sizes.nodes; id++) {
-        struct henge_node *node = role->nodes[id];
-        if (node == NULL || role->detaches[id].stage != DETACH_NONE) {
-            continue;
-        }
-        const uint64_t received = counter_get(&node->io.packets_received);
-        if (received - node->received_looked >= DROPS_LOOK_PACKETS) {
-            node->received_looked = received;
-            counter_set(&node->io.dropped_kernel,
-                        endpoint_drops(role->runtime->transport, node->endpoint));
+        struct io_endpoint *endpoint = &role->endpoints[id];
+        if (endpoint->unlooked >= DROPS_LOOK_PACKETS &&
+            role->detaches[endpoint->node->id].stage == DETACH_NONE) {
+            endpoint->unlooked = 0;
+            counter_set(&endpoint->node->io.dropped_kernel,
+                        endpoint_drops(role->runtime->transport, id));
         }
     }
 }
@@ -397,9 +393,10 @@ struct io_role *io_role_create(struct henge_runtime *runtime) {
     role->stream_sinks = memory_alloc_array(memory, runtime->sizes.streams,
                                             sizeof(*role->stream_sinks), HENGE_MEMORY_CORE);
     role->detaches = memory_alloc_array(memory, nodes, sizeof(*role->detaches), HENGE_MEMORY_CORE);
+    role->endpoints =
+        memory_alloc_array(memory, nodes, sizeof(*role->endpoints), HENGE_MEMORY_CORE);
     if (role->nodes == NULL || role->detaches == NULL || role->stream_sinks == NULL ||
-        !map_init(&role->endpoints, memory, 2 * nodes, HENGE_MEMORY_CORE) ||
-        (role->hub = hub_create(role)) == NULL) {
+        role->endpoints == NULL || (role->hub = hub_create(role)) == NULL) {
         io_role_destroy(role);
         return NULL;
     }
@@ -412,9 +409,7 @@ void io_role_destroy(struct io_role *role) {
     if (role->hub != NULL) {
         stream_hub_destroy(role->hub);
     }
-    if (role->endpoints.memory != NULL) {
-        map_deinit(&role->endpoints);
-    }
+    memory_release(memory, role->endpoints, nodes * sizeof(*role->endpoints), HENGE_MEMORY_CORE);
     memory_release(memory, role->nodes, nodes * sizeof(*role->nodes), HENGE_MEMORY_CORE);
     memory_release(memory, role->stream_sinks,
                    role->runtime->sizes.streams * sizeof(*role->stream_sinks), HENGE_MEMORY_CORE);

@@ -3,7 +3,6 @@
 #ifndef CORE_RUNTIME_IO_ROLE_INTERNAL_H
 #define CORE_RUNTIME_IO_ROLE_INTERNAL_H
 
-#include "core/base/map.h"
 #include "core/runtime/runtime_internal.h"
 #include "io/stream.h"
 
@@ -14,6 +13,11 @@ struct io_detach {
     enum { DETACH_NONE = 0, DETACH_ASKED, DETACH_CLOSING, DETACH_CLOSED } stage;
 };
 
+struct io_endpoint {
+    struct henge_node *node; /* NULL: none */
+    uint32_t unlooked;       /* datagrams since the kernel's drops were asked for */
+};
+
 struct io_role {
     struct henge_runtime *runtime;
     struct stream_hub *hub;
@@ -21,7 +25,7 @@ struct io_role {
     struct henge_node **nodes;                  /* by id; NULL = not attached */
     struct io_detach *detaches;                 /* by id */
     uint32_t detaches_count;                    /* under way */
-    struct map endpoints;                       /* transport endpoint -> node id */
+    struct io_endpoint *endpoints;              /* by the number that the transport has given */
     uint32_t held[BUFFER_HOLDER_COUNT];         /* received datagrams a role has now */
     uint32_t frames_held[BUFFER_HOLDER_COUNT];
     bool frames_refused;

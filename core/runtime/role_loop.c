@@ -2,6 +2,7 @@
 #include "core/runtime/role_loop.h"
 #include "core/base/assert.h"
 #include "core/base/clock.h"
+#include "core/runtime/node_prefetch.h"
 #include <string.h>
 
 enum { COALESCE_PART = 8 };
@@ -129,13 +130,43 @@ void role_loop_attach(struct role_loop *loop, struct henge_node *node) {
     loop->nodes[node->id].attached_at = loop->taken + queue_count(loop->inbox);
 }
 
+/* The node that a message of the inbox is about; NULL: it was detached. */
+static struct henge_node *node_of(const struct role_loop *loop, const struct role_message *message,
+                                  uint64_t number) {
+    const struct role_loop_node *entry = &loop->nodes[message->node];
+    return number >= entry->attached_at ? entry->node : NULL;
+}
+
+static void prefetch_inbox(struct role_loop *loop) {
+    struct node_work works[PREFETCH_GROUP];
+    uint32_t seen = 0, count = 0;
+    for (; seen < PREFETCH_GROUP && queue_peek(loop->inbox, seen, &works[count].message); seen++) {
+        works[count].node = node_of(loop, &works[count].message, loop->taken + seen);
+        count += works[count].node != NULL;
+    }
+    loop->prefetched = loop->taken + seen;
+    nodes_prefetch(loop->holder, works, count);
+}
+
+static void prefetch_touched(const struct role_loop *loop, uint32_t from) {
+    struct node_work works[PREFETCH_GROUP];
+    uint32_t count = 0;
+    for (uint32_t i = from; i < from + PREFETCH_GROUP && i < loop->touched_count; i++) {
+        works[count] = (struct node_work){.node = loop->nodes[loop->touched[i]].node};
+        count += works[count].node != NULL;
+    }
+    nodes_prefetch(loop->holder, works, count);
+}
+
 bool role_loop_take(struct role_loop *loop, struct role_message *message_out,
                     struct henge_node **node_out) {
+    if (loop->taken >= loop->prefetched && loop->timers.count > PREFETCH_GROUP) {
+        prefetch_inbox(loop);
+    }
     if (!queue_pop(loop->inbox, message_out)) {
         return false;
     }
-    const struct role_loop_node *entry = &loop->nodes[message_out->node];
-    *node_out = loop->taken++ >= entry->attached_at ? entry->node : NULL;
+    *node_out = node_of(loop, message_out, loop->taken++);
     return true;
 }
 
@@ -156,6 +187,9 @@ void role_loop_touch_due(struct role_loop *loop, uint64_t now_ns) {
 
 struct henge_node *role_loop_begin(struct role_loop *loop, uint32_t index) {
     struct role_loop_node *entry = &loop->nodes[loop->touched[index]];
+    if (index % PREFETCH_GROUP == 0) {
+        prefetch_touched(loop, index);
+    }
     entry->is_touched = false;
     loop->current = entry->node;
     return entry->node;

@@ -34,6 +34,7 @@ struct role_loop {
     struct queue *sent;
     struct queue *inbox; /* from the role that learns of a node's end from others */
     uint64_t taken;      /* messages of the inbox, ever */
+    uint64_t prefetched; /* so many of them have had their nodes prefetched */
     struct buffer_pool sends;
     struct buffer *open;          /* between begin and commit */
     struct role_loop_node *nodes; /* by id */

@@ -146,8 +146,7 @@ struct henge_node {
     struct henge_runtime *runtime;
     uint32_t id;
     uint32_t endpoint;
-    uint32_t link;              /* the interface of link-local addresses, 0: none */
-    struct henge_config config; /* but for what reconfigure.c changes, under the lock of `seeds` */
+    uint32_t link; /* the interface of link-local addresses, 0: none */
     struct henge_address bound;
     struct henge_address address;     /* advertised */
     uint8_t boot_id[SEAL_BOOT_BYTES]; /* random, of this start */
@@ -190,7 +189,6 @@ struct henge_node {
     /* Io thread. */
     struct io_node_counters io;
     struct admission admission;
-    uint64_t received_looked; /* packets, when the kernel's drops were asked for */
 
     /* Made by the first messenger, and there until the node is freed. */
     _Atomic(struct inboxes *) inboxes;
@@ -205,6 +203,10 @@ struct henge_node {
 
     uint32_t calls;         /* registry.h, under its lock: that are inside */
     _Atomic bool is_ending; /* henge_node_destroy has begun */
+
+    /* Set before the threads know the node; reconfigure.c changes some of it, under the lock of
+     * `seeds`. It comes last, so that the fields of each packet are on one page or two. */
+    struct henge_config config;
 };
 
 /* The node of an id, or NULL. Acquire: pairs with the exchange in id_take (node.c). Without it

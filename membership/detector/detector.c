@@ -5,6 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/clock.h"
 #include "core/base/mutant.h"
+#include "core/base/prefetch.h"
 #include "henge/members.h"
 #include "membership/detector/detector_internal.h"
 
@@ -143,6 +144,17 @@ bool detector_wants_watermark(const struct detector *detector) {
         }
     }
     return false;
+}
+
+uint32_t detector_prefetch(const struct detector *detector, uint64_t sender, uint32_t stage) {
+    if (stage == 0) {
+        prefetch_bytes(detector, sizeof(*detector));
+        return ROTATION_NONE;
+    }
+    if (stage == 1) {
+        prefetch_bytes(detector->probes, detector->probes_count * sizeof(*detector->probes));
+    }
+    return peers_prefetch(&detector->peers, sender, stage - 1);
 }
 
 void detector_refused(struct detector *detector, const struct henge_address *address,

@@ -45,6 +45,11 @@ uint64_t detector_deadline(const struct detector *detector);
 /* True if a judgement waits for the watermark. */
 bool detector_wants_watermark(const struct detector *detector);
 
+/* One stage (core/base/prefetch.h) of loading what a packet from this name hash needs, or with 0
+ * what the next probe needs. Returns the likely slot of that peer; UINT32_MAX: not known yet. */
+enum { DETECTOR_PREFETCH_STAGES = 4 };
+uint32_t detector_prefetch(const struct detector *detector, uint64_t sender, uint32_t stage);
+
 /* What the runtime observes. */
 
 /* A stream does not need its payload (outbox.h) any more. */

@@ -2,6 +2,7 @@
 #include "membership/detector/peers.h"
 
 #include "core/base/assert.h"
+#include "core/base/prefetch.h"
 #include "henge/members.h"
 #include <string.h>
 
@@ -238,6 +239,32 @@ struct peer *peers_find(const struct peers *peers, uint64_t name_hash) {
 
 uint32_t peers_slot(const struct peers *peers, const struct peer *peer) {
     return (uint32_t)(peer - peers->by_slot);
+}
+
+uint32_t peers_prefetch(const struct peers *peers, uint64_t name_hash, uint32_t stage) {
+    const struct rotation *probed = &peers->probed;
+    if (name_hash == 0 && probed->cursor >= probed->count) {
+        return ROTATION_NONE; /* the next round has no order yet */
+    }
+    if (stage == 0) {
+        if (name_hash == 0) {
+            prefetch_bytes(&probed->slots[probed->cursor], sizeof(*probed->slots));
+        } else {
+            slot_index_prefetch(&peers->by_name, name_hash);
+        }
+        return ROTATION_NONE;
+    }
+    const uint32_t slot = name_hash == 0 ? probed->slots[probed->cursor]
+                                         : slot_index_guess(&peers->by_name, name_hash);
+    if (slot >= peers->capacity) {
+        return ROTATION_NONE;
+    }
+    if (stage == 1) {
+        prefetch_bytes(&peers->by_slot[slot], sizeof(struct peer));
+    } else {
+        prefetch_bytes(peers_identity(peers, &peers->by_slot[slot]), sizeof(struct identity));
+    }
+    return slot;
 }
 
 const struct identity *peers_identity(const struct peers *peers, const struct peer *peer) {

@@ -91,6 +91,9 @@ bool peers_is_probed(uint8_t status);
 struct peer *peers_at(const struct peers *peers, uint32_t slot);
 struct peer *peers_find(const struct peers *peers, uint64_t name_hash);
 uint32_t peers_slot(const struct peers *peers, const struct peer *peer);
+/* One of three stages of loading the peer with this name hash, or with 0 the next one to be probed.
+ * Returns its likely slot, or ROTATION_NONE. */
+uint32_t peers_prefetch(const struct peers *peers, uint64_t name_hash, uint32_t stage);
 
 /* Name, generation and address of a peer. Valid until the next peers_set of any detector with the
  * same store. */

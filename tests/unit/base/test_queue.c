@@ -5,6 +5,7 @@
 #include <criterion/criterion.h>
 #include <sys/mman.h>
 #include <unistd.h>
+#include <string.h>
 
 static void fill_element(uint8_t *element, uint32_t bytes, uint64_t number) {
     for (uint32_t i = 0; i < bytes; i++) {
@@ -24,6 +25,10 @@ static void check_queue(uint32_t capacity, uint32_t element_bytes) {
         uint64_t waiting = pushed - popped;
         cr_assert_eq(queue_count(queue), waiting);
         cr_assert_eq(queue_room(queue), capacity - 1 - waiting);
+        const uint32_t index = (uint32_t)random_below(&random, waiting + 1);
+        cr_assert_eq(queue_peek(queue, index, element), index < waiting);
+        fill_element(expected, element_bytes, popped + index);
+        cr_assert(index == waiting || memcmp(element, expected, element_bytes) == 0);
         if (random_below(&random, 2) == 0) {
             fill_element(element, element_bytes, pushed);
             bool is_pushed = queue_push(queue, element);
