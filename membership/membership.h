@@ -74,7 +74,7 @@ void membership_paused(struct membership *membership, uint64_t gap_ns, uint64_t 
 
 /* Takes a report of the detector. One about an old generation or version is ignored. True if a step
  * may have something to do. A peer's fingerprint needs none in the usual case: the peer agreed
- * before, and still does. */
+ * before and still does, or all peers agree. */
 bool membership_report(struct membership *membership, const struct detector_report *report,
                        uint64_t now_ns);
 /* One stage (core/base/prefetch.h) of loading what this report needs, or with NULL a step. */

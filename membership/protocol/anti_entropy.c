@@ -132,7 +132,8 @@ bool anti_entropy_peer_fingerprint(struct anti_entropy *anti_entropy, struct nod
     const struct table *table = &state->table;
     bool is_new = report_put(anti_entropy, state, slot, fingerprint, age_ns);
     if (fingerprint == table->fingerprint) {
-        return is_new;
+        const struct agreement *agreement = &anti_entropy->agreement;
+        return is_new && !(agreement->is_unanimous && agreement->fingerprint == fingerprint);
     }
     /* One SYNC at a time is enough, and a full table cannot be repaired. */
     if (state->settings.profile->is_sync_full || anti_entropy->wanted_slot != NO_SLOT ||
@@ -148,7 +149,8 @@ bool anti_entropy_peer_fingerprint(struct anti_entropy *anti_entropy, struct nod
 
 static struct agreement agreement_of(const struct anti_entropy *anti_entropy,
                                      const struct node_state *state) {
-    struct agreement found = {.fingerprint = state->table.fingerprint, .until_ns = TIME_NEVER};
+    struct agreement found = {
+        .fingerprint = state->table.fingerprint, .until_ns = TIME_NEVER, .is_unanimous = true};
     uint64_t now_ns = state->now_ns, bound_ns = dissemination_bound_ns(state);
     uint32_t received = 0, agreeing = 0;
     for (uint32_t i = 0; i < anti_entropy->reports_count; i++) {
@@ -157,6 +159,7 @@ static struct agreement agreement_of(const struct anti_entropy *anti_entropy,
         if (!is_recent(state, report)) {
             continue;
         }
+        found.is_unanimous &= report->fingerprint == found.fingerprint;
         found.until_ns = time_earlier(found.until_ns, report->received_ns + recent_ns(state));
         if (age_ns <= bound_ns) {
             found.until_ns = time_earlier(found.until_ns, now_ns + bound_ns - age_ns);

@@ -40,13 +40,14 @@ struct anti_entropy {
     struct agreement { /* the last result, valid for this fingerprint until until_ns */
         uint64_t fingerprint, until_ns;
         uint32_t permille;
+        bool is_unanimous; /* no recent report differs, not even one that is too young to count */
     } agreement;
 };
 
 void anti_entropy_init(struct anti_entropy *anti_entropy, struct memory *memory);
 void anti_entropy_deinit(struct anti_entropy *anti_entropy);
 /* Takes a peer's fingerprint from a ping or an answer. False: it equals this node's own, and the
- * peer's last one did too. */
+ * peer's last one did too, or those of all other peers do. */
 bool anti_entropy_peer_fingerprint(struct anti_entropy *anti_entropy, struct node_state *state,
                                    uint32_t slot, uint64_t fingerprint, uint64_t age_ns);
 /* A repair has changed the table. There may be more to repair, so the next random SYNC comes

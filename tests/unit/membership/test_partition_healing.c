@@ -192,6 +192,20 @@ Test(heal, agreement_shows_a_difference) {
     cluster_destroy(cluster);
 }
 
+Test(heal, a_new_peer_that_agrees_needs_a_step_only_while_another_differs) {
+    struct cluster *cluster = cluster_create(59);
+    cluster_form(cluster, 5);
+    cluster_run(cluster, 100 * NS_PER_S);
+    struct membership *membership = cluster->nodes[0].membership;
+    const uint64_t own = membership_fingerprint(membership), now_ns = cluster->now_ns;
+    cr_assert_eq(cluster_counters(cluster, 0).agreement_permille, 1000);
+    cr_assert_not(report_fingerprint(membership, 1, own, now_ns, now_ns));
+    cr_assert(report_fingerprint(membership, 2, 4711, 0, now_ns));
+    cr_assert_eq(cluster_counters(cluster, 0).agreement_permille, 1000, "too young to count");
+    cr_assert(report_fingerprint(membership, 3, own, now_ns, now_ns));
+    cluster_destroy(cluster);
+}
+
 Test(heal, syncs_are_one_per_second_and_a_few_at_once) {
     struct cluster *cluster = cluster_create(58);
     cluster_form(cluster, 5);
