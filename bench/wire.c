@@ -69,22 +69,21 @@ static uint32_t probe_encode(const struct packet *set) {
     return PACKETS;
 }
 
-static uint32_t gossip_decode(const struct packet *set, const struct record_store *store) {
+/* As incoming_check and incoming_next do. */
+static uint32_t gossip_decode(const struct packet *set, struct record_store *store) {
     struct message_head head;
     struct update update;
     struct record_fields fields;
-    struct record *known[MESSAGE_UPDATES_MAX];
     for (int i = 0; i < PACKETS; i++) {
         struct bytes_reader reader = bytes_reader_of(set[i].bytes, set[i].size);
         (void)message_head_get(&reader, &head);
         const uint16_t count = bytes_get_u16(&reader);
-        struct bytes_reader walk = reader;
         for (uint16_t at = 0; at < count; at++) {
-            findings.failures += !wire_update_check(&walk, store, &update);
-            known[at] = update.known;
-        }
-        for (uint16_t at = 0; at < count; at++) {
-            wire_update_get_checked(&reader, known[at], &update, &fields);
+            findings.failures += !wire_update_check(&reader, store, &update);
+            if (update.encoded != NULL && update.known == NULL) {
+                struct bytes_reader record = bytes_reader_of(update.encoded, update.encoded_bytes);
+                findings.failures += !record_decode(&record, &fields);
+            }
         }
     }
     return PACKETS;

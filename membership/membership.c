@@ -522,6 +522,12 @@ uint32_t membership_find(const struct membership *membership, uint64_t name_hash
     return table_find(&membership->state.table, name_hash);
 }
 
+uint32_t membership_find_record(const struct membership *membership, const struct record *record) {
+    const struct table *table = &membership->state.table;
+    const uint32_t slot = table_find_record(table, record);
+    return slot != NO_SLOT && table->members[slot].record == record ? slot : NO_SLOT;
+}
+
 uint64_t membership_fingerprint(const struct membership *membership) {
     return membership->state.table.fingerprint;
 }

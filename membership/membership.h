@@ -176,6 +176,8 @@ uint32_t membership_slots_expected(const struct membership *membership);
 const struct member *membership_member(const struct membership *membership, uint32_t slot);
 /* UINT32_MAX: no member has this name. */
 uint32_t membership_find(const struct membership *membership, uint64_t name_hash);
+/* The slot of the member that has this very record, or NO_SLOT. */
+uint32_t membership_find_record(const struct membership *membership, const struct record *record);
 uint64_t membership_fingerprint(const struct membership *membership);
 /* When the fingerprint last changed. */
 uint64_t membership_fingerprint_since(const struct membership *membership);

@@ -353,10 +353,8 @@ void membership_receive(struct membership *membership, const uint8_t *message, s
     struct node_state *state = &membership->state;
     state->now_ns = now_ns;
     state->outbox = outbox;
-    struct incoming_message incoming = {.reader = bytes_reader_of(message, bytes),
-                                        .source = source};
-    /* Bytes without a complete head are no message. */
-    if (!message_head_get(&incoming.reader, &incoming.head)) {
+    struct incoming_message incoming;
+    if (!incoming_begin(&incoming, message, bytes, source)) {
         state->counters.malformed++;
         return;
     }

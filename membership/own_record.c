@@ -45,7 +45,7 @@ bool own_record_create(struct membership *membership, const struct record_fields
     if (record == NULL) {
         return false;
     }
-    uint32_t slot = table_take(&state->table, record->name_hash);
+    uint32_t slot = table_take(&state->table, record);
     if (slot == NO_SLOT) {
         record_release(state->store, record);
         return false;

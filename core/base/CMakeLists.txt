@@ -1,6 +1,6 @@
 henge_room(base
     SOURCES address.c assert.c caller_struct.c clock.c epoch.c hash.c heap.c histogram.c log.c log_pace.c logarithm.c map.c
-        memory.c networks.c plain_text.c queue.c random.c slot_index.c status.c
+        memory.c names.c networks.c plain_text.c queue.c random.c status.c
     LINK PkgConfig::CK PkgConfig::XXHASH Threads::Threads)
 
 # Apart, because linking it replaces the program's malloc: only programs ask for it. Sanitizers

@@ -56,6 +56,9 @@ void map_deinit(struct map *map) {
 }
 
 uint32_t *map_find(const struct map *map, uint64_t key) {
+    if (map->count == 0) {
+        return NULL; /* most nodes have no tombstones, and ask for one with each new member */
+    }
     struct map_cell *cell = cell_of(map, key);
     return cell->used ? &cell->value : NULL;
 }

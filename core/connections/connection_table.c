@@ -66,7 +66,7 @@ enum henge_status connection_table_attach(struct connection_table *table,
     if (context == NULL || map_find(&table->by_context, key) != NULL) {
         return HENGE_INVALID;
     }
-    if (member == NULL || member->generation != generation) {
+    if (member == NULL || member->record->held_generation != generation) {
         return HENGE_NOT_FOUND;
     }
     if (list_is_empty(&table->unused)) {
@@ -139,7 +139,7 @@ static void compare(struct connection_table *table, struct connection *connectio
         tell(table, connection, HENGE_CONNECTION_GONE);
         return;
     }
-    connection->generation = member->generation;
+    connection->generation = member->record->held_generation;
     if (!is_same_process(connection, member)) {
         tell(table, connection, HENGE_CONNECTION_RESTARTED);
     } else if (member->record->digest != connection->record_digest) {

@@ -15,15 +15,15 @@ static void members_free(struct gossip_node *node, struct ring_member *members, 
 static void slots_release(struct gossip_node *node, const struct ring_member *members,
                           uint32_t count) {
     for (uint32_t i = 0; i < count; i++) {
-        shared_slots_release(&node->rings->slots, members[i].slot);
+        names_release(&node->rings->slots, members[i].slot);
     }
 }
 
 /* False: there are no slots left, or no memory. */
 static bool slots_hold(struct gossip_node *node, struct ring_member *members, uint32_t count) {
     for (uint32_t i = 0; i < count; i++) {
-        const uint32_t slot = shared_slots_hold(&node->rings->slots, hash64_text(members[i].name));
-        if (slot == HENGE_NO_SLOT) {
+        const uint32_t slot = names_hold(&node->rings->slots, hash64_text(members[i].name));
+        if (slot == NAME_NONE) {
             slots_release(node, members, i);
             return false;
         }

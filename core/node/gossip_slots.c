@@ -1,7 +1,7 @@
 /* core/node/gossip_slots.c - the slots that views, rings and events show for a node's members, and
  * when a slot may be given to another member.
  *
- * Each member has one slot that is the same for all nodes of the thread (shared_slots.h), from its
+ * Each member has one slot that is the same for all nodes of the thread (ring_cache.h), from its
  * first view on. A member that is forgotten keeps both its slots until no view and no ring names
  * them: else a reader of an old view would take the next member for it. */
 #include "core/base/mutant.h"
@@ -14,7 +14,7 @@ uint32_t gossip_node_shown_slot(const struct gossip_node *node, uint32_t slot) {
 
 static void slot_release(struct gossip_node *node, uint32_t slot) {
     if (slot < node->shown_slots_capacity && node->shown_slots[slot] != 0) {
-        shared_slots_release(&node->rings->slots, node->shown_slots[slot] - 1U);
+        names_release(&node->rings->slots, node->shown_slots[slot] - 1U);
         node->shown_slots[slot] = 0;
     }
 }
@@ -25,8 +25,8 @@ static bool slot_take(struct gossip_node *node, uint32_t slot) {
     if (!live_status_hold(node->live_status, node->memory, slot)) {
         return false;
     }
-    uint32_t shown = shared_slots_hold(&node->rings->slots, member->record->name_hash);
-    if (shown == HENGE_NO_SLOT) {
+    uint32_t shown = names_hold(&node->rings->slots, member->record->name_hash);
+    if (shown == NAME_NONE) {
         return false;
     }
     node->shown_slots[slot] = (uint16_t)(shown + 1);

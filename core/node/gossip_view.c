@@ -90,7 +90,7 @@ bool gossip_node_is_shown(const struct gossip_node *node, uint32_t slot) {
     if (view == NULL || shown >= view->slots || view->index_by_slot[shown] == 0) {
         return false;
     }
-    return view_member_at(view, view->index_by_slot[shown] - 1U)->generation ==
+    return view_member_at(view, view->index_by_slot[shown] - 1U)->record->held_generation ==
            member_generation(membership_member(node->membership, slot));
 }
 

@@ -1,7 +1,7 @@
 /* core/node/live_status.c - see live_status.h. */
 #include "core/node/live_status.h"
 #include "core/base/prefetch.h"
-#include "core/node/shared_slots.h"
+#include "core/node/ring_cache.h"
 #include "ring/ring.h"
 
 enum { UP_BYTES = (SHARED_SLOTS_MAX + 7) / 8 };

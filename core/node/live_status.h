@@ -4,7 +4,7 @@
  * `state` names the generation that it is about. So the reader of an older view sees whether the
  * state is about the member of that view or about a later one in the same slot (live_status_is_of).
  *
- * `up` is by the slot that rings show (shared_slots.h), all else by the node's own slot, in parts
+ * `up` is by the slot that rings show (ring_cache.h), all else by the node's own slot, in parts
  * that exist once somebody reads. Relaxed atomics with one writer per field: `up` and `state`
  * belong to the gossip thread, `last_seen` and `rtt` to the detector thread. Any thread reads. The
  * memory is kept as long as the node, so rings and views point into it. */

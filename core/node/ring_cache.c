@@ -3,11 +3,15 @@
 #include "core/base/assert.h"
 #include <string.h>
 
-struct ring_cache *ring_cache_create(struct memory *memory, uint64_t secret) {
+struct ring_cache *ring_cache_create(struct memory *memory) {
     struct ring_cache *cache = memory_alloc_zeroed(memory, sizeof(*cache), HENGE_MEMORY_RING);
-    if (cache != NULL) {
-        cache->memory = memory;
-        shared_slots_init(&cache->slots, memory, secret);
+    if (cache == NULL) {
+        return NULL;
+    }
+    cache->memory = memory;
+    if (!names_init(&cache->slots, memory, SHARED_SLOTS_MAX, HENGE_MEMORY_RING)) {
+        ring_cache_destroy(cache);
+        return NULL;
     }
     return cache;
 }
@@ -51,7 +55,7 @@ void ring_cache_destroy(struct ring_cache *cache) {
     ASSERT(cache->tables == NULL);
     struct memory *memory = cache->memory;
     unused_destroy(cache);
-    shared_slots_deinit(&cache->slots);
+    names_deinit(&cache->slots);
     memory_release(memory, cache->scratch, cache->scratch_capacity * sizeof(*cache->scratch),
                    HENGE_MEMORY_RING);
     memory_release(memory, cache, sizeof(*cache), HENGE_MEMORY_RING);

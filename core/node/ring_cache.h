@@ -2,8 +2,9 @@
  *
  * Nodes that agree on the members hold one table: a thousand nodes in one process have one ring in
  * memory, and build it once. What is a node's own, its version and its live status, is in a head
- * beside it (struct shared_ring). Tables are found by fingerprint and by the slots of the members;
- * slots mean the same in all of them as long as a name is known (shared_slots.h).
+ * beside it (struct shared_ring). Tables are found by fingerprint and by the slots of the members.
+ * Each node numbers its members in the order in which it learnt of them. So views and rings show
+ * other slots: one for each name, the same for all nodes as long as any of them holds it.
  *
  * While a thousand nodes find each other, hardly two of them hold the same members at one moment.
  * Building a ring for each step would be most of the thread's work. So a ring that is not there yet
@@ -13,8 +14,10 @@
 #define CORE_NODE_RING_CACHE_H
 
 #include "core/base/clock.h"
-#include "core/node/shared_slots.h"
+#include "core/base/names.h"
 #include "ring/ring.h"
+
+enum { SHARED_SLOTS_MAX = 65534 }; /* all different names that the views of a thread show */
 
 struct ring_table {
     struct henge_ring *ring;
@@ -43,7 +46,7 @@ enum { RING_CACHE_CROWD = 2000 };
 
 struct ring_cache {
     struct memory *memory;
-    struct shared_slots slots;
+    struct names slots;
     struct ring_table *tables; /* that a node holds */
     struct ring_table *unused; /* free list, the last released first */
     uint32_t unused_count;
@@ -66,8 +69,8 @@ struct ring_request {
     uint64_t slots_sum;
 };
 
-/* `secret` makes the order of names in its index unpredictable. NULL: no memory. */
-struct ring_cache *ring_cache_create(struct memory *memory, uint64_t secret);
+/* NULL: no memory. */
+struct ring_cache *ring_cache_create(struct memory *memory);
 /* When all nodes have gone. NULL is ignored. */
 void ring_cache_destroy(struct ring_cache *cache);
 

@@ -31,11 +31,10 @@ struct role_rings {
     uint64_t version; /* counts the current ones; of the node only */
 };
 
-/* The member when the view was built. That holds when the live status is about a later generation.
- */
+/* The member when the view was built. That holds when the live status is about a later generation
+ * than record->held_generation. */
 struct view_member {
     struct record *record; /* one reference */
-    uint64_t generation;   /* above the record's, if the record of this generation has not come */
     uint32_t version;
     uint16_t slot; /* the node's own */
     uint8_t status;

@@ -2,7 +2,7 @@
  * with what has changed since. */
 #include "core/base/assert.h"
 #include "core/node/gossip_node.h"
-#include <stdlib.h>
+#include "membership/rules/limits.h"
 #include <string.h>
 
 static uint32_t parts_of(uint32_t members) {
@@ -57,7 +57,6 @@ static struct view_member shown(const struct gossip_node *node, uint32_t slot) {
     const struct member *member = membership_member(node->membership, slot);
     record_retain(member->record);
     return (struct view_member){.record = member->record,
-                                .generation = member_generation(member),
                                 .version = member->version,
                                 .slot = (uint16_t)slot,
                                 .status = member->status};
@@ -125,12 +124,6 @@ static struct henge_view *view_renewed(struct gossip_node *node, const struct he
 
 /* A view from scratch. */
 
-static int compare_names(const void *left, const void *right) {
-    const struct view_member *first = left;
-    const struct view_member *second = right;
-    return strcmp(first->record->name, second->record->name);
-}
-
 /* How many members there are, and one more than the highest slot that is shown. */
 static void measure(const struct gossip_node *node, uint32_t *count_out, uint32_t *slots_out) {
     *count_out = 0;
@@ -180,83 +173,37 @@ static struct henge_view *view_allocate(struct gossip_node *node) {
     return view;
 }
 
-/* Did the last view have this member? */
-static bool is_in(const struct henge_view *before, uint32_t slot, uint32_t shown_slot) {
-    return before != NULL && shown_slot < before->slots && before->index_by_slot[shown_slot] != 0 &&
-           view_member_at(before, before->index_by_slot[shown_slot] - 1U)->slot == slot;
+static void member_put(const struct gossip_node *node, struct henge_view *view, uint32_t index,
+                       uint32_t slot) {
+    const uint16_t shown_slot = (uint16_t)(node->shown_slots[slot] - 1U);
+    view->parts[index / VIEW_PART_MEMBERS]->members[index % VIEW_PART_MEMBERS] = shown(node, slot);
+    view->view_slots->shown_slots[index] = shown_slot;
+    view->view_slots->index_by_slot[shown_slot] = (uint16_t)(index + 1);
 }
 
-/* The members that the last view did not have, by name, each with a reference to its record; how
- * many. There is room for all members. */
-static uint32_t newcomers_get(const struct gossip_node *node, const struct henge_view *before,
-                              struct view_member *newcomers) {
-    uint32_t count = 0;
-    for (uint32_t slot = 0; slot < membership_slots(node->membership); slot++) {
-        if (membership_member(node->membership, slot)->record != NULL &&
-            !is_in(before, slot, node->shown_slots[slot] - 1U)) {
-            newcomers[count++] = shown(node, slot);
-        }
-    }
-    if (count > 0) {
-        qsort(newcomers, count, sizeof(*newcomers), compare_names);
-    }
-    return count;
-}
-
-static void member_put(struct henge_view *view, uint32_t index, const struct view_member *member) {
-    const uint16_t slot = (uint16_t)(view->node->shown_slots[member->slot] - 1U);
-    view->parts[index / VIEW_PART_MEMBERS]->members[index % VIEW_PART_MEMBERS] = *member;
-    view->view_slots->shown_slots[index] = slot;
-    view->view_slots->index_by_slot[slot] = (uint16_t)(index + 1);
-}
-
-/* Most members were in the last view, and a slot is not given away while a view names it. So their
- * order is known, and only the new ones are merged into it. */
-static void members_put(struct henge_view *view, const struct henge_view *before,
-                        const struct view_member *newcomer, uint32_t newcomers) {
-    const struct gossip_node *node = view->node;
-    const struct view_member *end = newcomer + newcomers;
-    uint32_t index = 0;
-    for (uint32_t i = 0; before != NULL && i < before->count; i++) {
-        const struct view_member *old = view_member_at(before, i);
-        if (membership_member(node->membership, old->slot)->record == NULL) {
-            continue;
-        }
-        while (newcomer < end && strcmp(newcomer->record->name, old->record->name) < 0) {
-            member_put(view, index++, newcomer++);
-        }
-        const struct view_member member = shown(node, old->slot);
-        member_put(view, index++, &member);
-    }
-    while (newcomer < end) {
-        member_put(view, index++, newcomer++);
-    }
-    ASSERT(index == view->count);
-}
-
-static struct henge_view *view_from_scratch(struct gossip_node *node,
-                                            const struct henge_view *before) {
+/* The store sorts the records once for all nodes. Each node takes those that it holds. */
+static struct henge_view *view_from_scratch(struct gossip_node *node) {
     struct henge_view *view = view_allocate(node);
-    const size_t bytes = view != NULL ? view->count * sizeof(struct view_member) : 0;
-    struct view_member *newcomers =
-        view != NULL ? memory_alloc(node->memory, bytes, HENGE_MEMORY_MEMBER) : NULL;
-    if (newcomers == NULL) {
-        if (view != NULL) {
-            gossip_node_view_free(node, view);
-        }
+    if (view == NULL) {
         return NULL;
     }
-    view->node = node;
-    members_put(view, before, newcomers, newcomers_get(node, before, newcomers));
-    memory_release(node->memory, newcomers, bytes, HENGE_MEMORY_MEMBER);
+    const struct list_link *head = record_store_in_order(node->store);
+    uint32_t index = 0;
+    for (const struct list_link *link = head->next; index < view->count; link = link->next) {
+        ASSERT(link != head);
+        const uint32_t slot =
+            membership_find_record(node->membership, LIST_ITEM(link, struct record, order));
+        if (slot != NO_SLOT) {
+            member_put(node, view, index++, slot);
+        }
+    }
     return view;
 }
 
 struct henge_view *gossip_node_view_build(struct gossip_node *node,
                                           const struct henge_view *before) {
     const bool has_same = before != NULL && node->view_changes_count <= GOSSIP_NODE_VIEW_CHANGES;
-    struct henge_view *view =
-        has_same ? view_renewed(node, before) : view_from_scratch(node, before);
+    struct henge_view *view = has_same ? view_renewed(node, before) : view_from_scratch(node);
     if (view != NULL) {
         view->node = node;
         node->view_changes_count = 0;

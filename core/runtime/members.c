@@ -30,11 +30,11 @@ static void member_fill(const struct henge_view *view, size_t index, struct heng
     const struct live_status_entry live = live_status_read(view->live_status, entry->slot);
     uint64_t now = now_of(view->live_status);
     uint64_t seen = live.last_seen_ns;
-    bool is_present = live_status_is_of(live.state, entry->generation);
+    bool is_present = live_status_is_of(live.state, record->held_generation);
     *member = (struct henge_member){
         .name = record->name,
         .address = record->address,
-        .generation = entry->generation,
+        .generation = record->held_generation,
         .version = is_present ? live_status_version(live.state) : entry->version,
         .status =
             (enum henge_member_status)(is_present ? live_status_status(live.state) : entry->status),

@@ -108,18 +108,14 @@ static enum henge_status transport_open(struct henge_runtime *runtime) {
 static enum henge_status commons_create(struct henge_runtime *runtime) {
     struct memory *memory = &runtime->memory;
     const uint32_t readers = runtime->config.readers_max;
-    uint64_t secrets[2];
-    if (!random_from_system(secrets, sizeof(secrets))) {
-        return HENGE_SYSTEM;
-    }
     runtime->nodes = memory_alloc_array(memory, runtime->sizes.nodes, sizeof(*runtime->nodes),
                                         HENGE_MEMORY_CORE);
     runtime->readers = memory_alloc_aligned(memory, readers * sizeof(*runtime->readers),
                                             _Alignof(struct henge_reader), HENGE_MEMORY_CORE);
     runtime->epochs = epoch_domain_create(memory, readers);
     runtime->store = record_store_create(memory);
-    runtime->peer_interning = peer_interning_create(memory, secrets[0]);
-    runtime->rings = ring_cache_create(memory, secrets[1]);
+    runtime->peer_interning = peer_interning_create(memory);
+    runtime->rings = ring_cache_create(memory);
     if (runtime->nodes == NULL || runtime->readers == NULL || runtime->epochs == NULL ||
         runtime->store == NULL || runtime->peer_interning == NULL || runtime->rings == NULL) {
         return HENGE_NO_MEMORY;

@@ -26,7 +26,8 @@ struct detector *detector_create(const struct detector_settings *settings,
     detector->observer = *observer;
     detector->memory = memory;
     detector->random = random_of_seed(settings->random_seed);
-    peers_init(&detector->peers, peer_interning, memory, &detector->random, settings->peers_max);
+    (void)random_u64(&detector->random); /* recorded runs of the simulator begin with the second */
+    peers_init(&detector->peers, peer_interning, memory, settings->peers_max);
     detector->peers.expected = settings->slots_expected;
     detector->relays.memory = memory;
     detector->late_answers.memory = memory;
@@ -185,13 +186,13 @@ static struct difference difference_of(const struct peers *peers, uint32_t slot,
     if (before == NULL) {
         return (struct difference){.is_other_member = true};
     }
-    const struct identity *identity = peers_identity(peers, before);
+    const struct detector_peer *identity = peers_known(peers, before);
     return (struct difference){
         .is_other_member = identity->name_hash != peer->name_hash,
         .is_other_generation = identity->generation != peer->generation,
-        .is_other_version = before->version != peer->version,
+        .is_other_version = identity->version != peer->version,
         .has_moved = !peers_is_at(peers, before, &peer->address),
-        .has_died = peer->status == HENGE_DEAD && before->status != HENGE_DEAD,
+        .has_died = peer->status == HENGE_DEAD && identity->status != HENGE_DEAD,
     };
 }
 

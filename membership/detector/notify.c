@@ -78,14 +78,15 @@ static struct detector_report report_of(const struct detector *detector, const s
                                         enum report_kind kind) {
     return (struct detector_report){.kind = (uint8_t)kind,
                                     .slot = peers_slot(&detector->peers, peer),
-                                    .version = peer->version,
+                                    .version = peers_known(&detector->peers, peer)->version,
                                     .generation = peers_generation(&detector->peers, peer)};
 }
 
 static bool tell_failed(struct detector *detector, const struct peer *peer, bool is_port_closed) {
     struct detector_report report = report_of(detector, peer, REPORT_PROBE_FAILED);
     report.is_port_closed = is_port_closed;
-    report.flag = unanswered_is_unreachable(&detector->unanswereds, report.slot, peer->version,
+    report.flag = unanswered_is_unreachable(&detector->unanswereds, report.slot,
+                                            peers_known(&detector->peers, peer)->version,
                                             detector->settings.period_ns, detector->now_ns);
     return notify(detector, &report);
 }

@@ -1,126 +1,83 @@
-/* membership/detector/peer_interning.c - an array whose entries are chained by the hash of the
- * name. See peer_interning.h.
+/* membership/detector/peer_interning.c - see peer_interning.h.
  *
- * All generations and addresses of one name share a chain. Usually a name has one. It has two while
- * the nodes learn of a change, and rarely more. */
+ * The identities of one name form a chain. Usually a name has one. It has two while the nodes learn
+ * of a change, and rarely more. */
 #include "membership/detector/peer_interning.h"
 
 #include "core/base/assert.h"
-#include "core/base/slot_index.h"
-#include <stdbool.h>
 #include <string.h>
 
 static const enum henge_memory_tag TAG = HENGE_MEMORY_MEMBER;
 
-struct peer_interning *peer_interning_create(struct memory *memory, uint64_t secret) {
-    struct peer_interning *peer_interning =
-        memory_alloc_zeroed(memory, sizeof(*peer_interning), TAG);
-    if (peer_interning != NULL) {
-        *peer_interning = (struct peer_interning){
-            .memory = memory, .free_first = IDENTITY_NONE, .multiplier = secret | 1};
+struct peer_interning *peer_interning_create(struct memory *memory) {
+    struct peer_interning *interning = memory_alloc_zeroed(memory, sizeof(*interning), TAG);
+    if (interning == NULL) {
+        return NULL;
     }
-    return peer_interning;
-}
-
-static size_t buckets_bytes(uint32_t bits) {
-    return sizeof(uint32_t) << bits;
+    interning->count = IDENTITY_NONE + 1;
+    if (!names_init(&interning->names, memory, NAME_NONE, TAG)) {
+        peer_interning_destroy(interning);
+        return NULL;
+    }
+    return interning;
 }
 
 void peer_interning_destroy(struct peer_interning *peer_interning) {
     if (peer_interning == NULL) {
         return;
     }
-    struct memory *memory = peer_interning->memory;
+    struct memory *memory = peer_interning->names.memory;
     memory_release(memory, peer_interning->all,
                    peer_interning->capacity * sizeof(*peer_interning->all), TAG);
-    memory_release(memory, peer_interning->buckets, buckets_bytes(peer_interning->bucket_bits),
-                   TAG);
+    names_deinit(&peer_interning->names);
     memory_release(memory, peer_interning, sizeof(*peer_interning), TAG);
 }
 
-/* The upper bits of the product are the random ones (Dietzfelbinger et al. 1997). */
-static uint32_t *bucket_of(const struct peer_interning *peer_interning, uint64_t name_hash) {
-    uint64_t product = name_hash * peer_interning->multiplier;
-    return &peer_interning->buckets[product >> 32 >> (32 - peer_interning->bucket_bits)];
+static bool is_same(const struct detector_peer *one, const struct detector_peer *other) {
+    return one->generation == other->generation && one->version == other->version &&
+           one->status == other->status &&
+           memcmp(&one->address, &other->address, sizeof(one->address)) == 0;
 }
 
-/* Links the entry into the chain of its name, or into the free list. */
-static void link_in(struct peer_interning *peer_interning, uint32_t index) {
-    struct identity *identity = &peer_interning->all[index];
-    uint32_t *first = identity->references > 0 ? bucket_of(peer_interning, identity->name_hash)
-                                               : &peer_interning->free_first;
-    identity->next = *first;
-    *first = index;
-}
-
-static void link_all(struct peer_interning *peer_interning) {
-    peer_interning->free_first = IDENTITY_NONE;
-    memset(peer_interning->buckets, 0xff, buckets_bytes(peer_interning->bucket_bits));
-    for (uint32_t index = peer_interning->capacity; index > 0; index--) {
-        link_in(peer_interning, index - 1);
-    }
-}
-
-static bool grow(struct peer_interning *peer_interning) {
-    struct memory *memory = peer_interning->memory;
-    uint32_t capacity =
-        slot_index_capacity(peer_interning->capacity, peer_interning->capacity, IDENTITY_NONE, 0);
-    uint32_t bits = peer_interning->bucket_bits;
-    while (UINT64_C(1) << bits < capacity) {
-        bits++;
-    }
-    const size_t before_bytes = peer_interning->capacity * sizeof(struct identity);
-    const size_t after_bytes = capacity * sizeof(struct identity);
-    uint32_t *buckets = memory_alloc(memory, buckets_bytes(bits), TAG);
-    struct identity *all =
-        buckets != NULL ? memory_resize(memory, peer_interning->all, before_bytes, after_bytes, TAG)
-                        : NULL;
-    if (all == NULL) {
-        memory_release(memory, buckets, buckets_bytes(bits), TAG);
-        return false;
-    }
-    memset(all + peer_interning->capacity, 0, after_bytes - before_bytes);
-    memory_release(memory, peer_interning->buckets, buckets_bytes(peer_interning->bucket_bits),
-                   TAG);
-    peer_interning->all = all;
-    peer_interning->buckets = buckets;
-    peer_interning->capacity = capacity;
-    peer_interning->bucket_bits = bits;
-    link_all(peer_interning);
-    return true;
-}
-
-static uint32_t find(const struct peer_interning *peer_interning, uint64_t name_hash,
-                     uint64_t generation, const struct henge_address *address) {
-    if (peer_interning->capacity == 0) {
-        return IDENTITY_NONE;
-    }
-    uint32_t index = *bucket_of(peer_interning, name_hash);
-    for (; index != IDENTITY_NONE; index = peer_interning->all[index].next) {
-        const struct identity *identity = &peer_interning->all[index];
-        if (identity->name_hash == name_hash && identity->generation == generation &&
-            memcmp(&identity->address, address, sizeof(*address)) == 0) {
-            break;
-        }
+static uint32_t find(struct peer_interning *interning, const struct detector_peer *known) {
+    const uint32_t number = names_find(&interning->names, known->name_hash);
+    uint32_t index = number != NAME_NONE ? interning->names.all[number].value.index : IDENTITY_NONE;
+    while (index != IDENTITY_NONE && !is_same(&interning->all[index].known, known)) {
+        index = interning->all[index].next;
     }
     return index;
 }
 
-uint32_t peer_interning_take(struct peer_interning *peer_interning, uint64_t name_hash,
-                             uint64_t generation, const struct henge_address *address) {
-    uint32_t index = find(peer_interning, name_hash, generation, address);
-    if (index != IDENTITY_NONE) {
-        peer_interning->all[index].references++;
-        return index;
-    }
-    if (peer_interning->free_first == IDENTITY_NONE && !grow(peer_interning)) {
+static uint32_t add(struct peer_interning *interning, const struct detector_peer *known) {
+    const bool is_reused = interning->free_first != IDENTITY_NONE;
+    const uint32_t index = is_reused ? interning->free_first : interning->count;
+    if (!memory_make_room(interning->names.memory, &interning->all, &interning->capacity, index,
+                          UINT32_MAX, sizeof(*interning->all), TAG)) {
         return IDENTITY_NONE;
     }
-    index = peer_interning->free_first;
-    peer_interning->free_first = peer_interning->all[index].next;
-    peer_interning->all[index] = (struct identity){
-        .name_hash = name_hash, .generation = generation, .address = *address, .references = 1};
-    link_in(peer_interning, index);
+    const uint32_t number = names_hold(&interning->names, known->name_hash);
+    if (number == NAME_NONE) {
+        return IDENTITY_NONE;
+    }
+    if (is_reused) {
+        interning->free_first = interning->all[index].next;
+    } else {
+        interning->count++;
+    }
+    uint32_t *first = &interning->names.all[number].value.index;
+    interning->all[index] =
+        (struct identity){.known = *known, .name_number = number, .references = 1, .next = *first};
+    *first = index;
+    return index;
+}
+
+uint32_t peer_interning_take(struct peer_interning *peer_interning,
+                             const struct detector_peer *known) {
+    const uint32_t index = find(peer_interning, known);
+    if (index == IDENTITY_NONE) {
+        return add(peer_interning, known);
+    }
+    peer_interning->all[index].references++;
     return index;
 }
 
@@ -130,15 +87,12 @@ void peer_interning_give_back(struct peer_interning *peer_interning, uint32_t in
     if (--identity->references > 0) {
         return;
     }
-    uint32_t *link = bucket_of(peer_interning, identity->name_hash);
+    uint32_t *link = &peer_interning->names.all[identity->name_number].value.index;
     while (*link != index) {
         link = &peer_interning->all[*link].next;
     }
     *link = identity->next;
-    link_in(peer_interning, index);
-}
-
-const struct identity *peer_interning_at(const struct peer_interning *peer_interning,
-                                         uint32_t index) {
-    return &peer_interning->all[index];
+    names_release(&peer_interning->names, identity->name_number);
+    identity->next = peer_interning->free_first;
+    peer_interning->free_first = index;
 }

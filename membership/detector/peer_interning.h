@@ -1,46 +1,37 @@
-/* membership/detector/peer_interning.h - stores name, generation and address of a peer once for all
- * detectors that share the store.
+/* membership/detector/peer_interning.h - stores what is known of a peer once for all detectors that
+ * know the same.
  *
  * Every node knows every other one. Where many nodes run in one process (a runtime, a simulation),
- * each pair of nodes would need a copy of these 40 bytes. Instead a peer has a four-byte index into
- * this store. References are counted. All calls come from the one thread of the detectors that
- * share it. */
+ * each pair of nodes would need a copy of these 48 bytes. Instead a peer has an index into this
+ * store. References are counted. One thread owns the store and all its detectors. */
 #ifndef MEMBERSHIP_DETECTOR_PEER_INTERNING_H
 #define MEMBERSHIP_DETECTOR_PEER_INTERNING_H
 
-#include "core/base/memory.h"
-#include "henge/address.h"
-#include <stdint.h>
+#include "core/base/names.h"
+#include "membership/detector/detector_types.h"
 
-#define IDENTITY_NONE UINT32_MAX
+enum { IDENTITY_NONE = 0 };
 
 struct identity {
-    uint64_t name_hash;
-    uint64_t generation;
-    struct henge_address address;
+    struct detector_peer known;
+    uint32_t name_number;
     uint32_t references; /* 0: free */
-    uint32_t next;       /* the next in the same bucket, or the next free one */
+    uint32_t next;       /* the next of the same name, or the next free one */
 };
 
 struct peer_interning {
-    struct memory *memory;
-    struct identity *all;
-    uint32_t *buckets; /* the first index of each chain */
-    uint32_t capacity;
-    uint32_t bucket_bits; /* there are 1 << bucket_bits buckets, at least as many as entries */
+    struct names names;   /* the value of a name is the index of its first identity */
+    struct identity *all; /* [IDENTITY_NONE] is not used */
+    uint32_t count, capacity;
     uint32_t free_first;
-    uint64_t multiplier;
 };
 
-/* NULL: no memory. Because of `secret` nobody can choose names that share a bucket. */
-struct peer_interning *peer_interning_create(struct memory *memory, uint64_t secret);
+/* NULL: no memory. */
+struct peer_interning *peer_interning_create(struct memory *memory);
 void peer_interning_destroy(struct peer_interning *peer_interning);
 /* Returns the index of this identity and adds a reference. IDENTITY_NONE: no memory. */
-uint32_t peer_interning_take(struct peer_interning *peer_interning, uint64_t name_hash,
-                             uint64_t generation, const struct henge_address *address);
+uint32_t peer_interning_take(struct peer_interning *peer_interning,
+                             const struct detector_peer *known);
 void peer_interning_give_back(struct peer_interning *peer_interning, uint32_t index);
-/* The result is valid until the next peer_interning_take. */
-const struct identity *peer_interning_at(const struct peer_interning *peer_interning,
-                                         uint32_t index);
 
 #endif

@@ -15,13 +15,9 @@ enum {
 
 static const enum henge_memory_tag TAG = HENGE_MEMORY_MEMBER;
 
-static uint16_t *position_of(const struct rotation *rotation, uint32_t slot) {
-    return (uint16_t *)(void *)(rotation->positions + slot * rotation->stride);
-}
-
 static void put(struct rotation *rotation, uint32_t position, uint32_t slot) {
     rotation->slots[position] = (uint16_t)slot;
-    *position_of(rotation, slot) = (uint16_t)position;
+    rotation->positions[slot] = (uint16_t)position;
 }
 
 void rotation_insert(struct rotation *rotation, struct random *random, uint32_t slot) {
@@ -42,7 +38,7 @@ void rotation_insert(struct rotation *rotation, struct random *random, uint32_t 
 }
 
 void rotation_remove(struct rotation *rotation, uint32_t slot) {
-    uint32_t hole = *position_of(rotation, slot);
+    uint32_t hole = rotation->positions[slot];
     ASSERT(hole < rotation->count && rotation->slots[hole] == slot);
     if (hole < rotation->cursor) {
         uint32_t border = --rotation->cursor;
@@ -76,69 +72,48 @@ uint32_t rotation_next(struct rotation *rotation, struct random *random) {
     return rotation->slots[rotation->cursor++];
 }
 
-static uint64_t hash_of(const void *context, uint32_t slot) {
-    const struct peers *peers = context;
-    return peers_identity(peers, &peers->by_slot[slot])->name_hash;
-}
-
 void peers_init(struct peers *peers, struct peer_interning *peer_interning, struct memory *memory,
-                struct random *random, uint32_t peers_max) {
+                uint32_t peers_max) {
     *peers =
         (struct peers){.peer_interning = peer_interning,
                        .memory = memory,
                        .capacity_max = peers_max < PEER_SLOTS_MAX ? peers_max + 1 : PEER_SLOTS_MAX};
-    peers->by_name.multiplier = random_u64(random) | 1;
-    peers->by_name.hash_of = hash_of;
-    peers->probed.stride = peers->dead.stride = sizeof(struct peer);
 }
 
-static size_t cells_bytes(uint32_t cells_count) {
-    return cells_count * sizeof(uint32_t);
-}
-
-static void release_arrays(struct peers *peers) {
-    memory_release(peers->memory, peers->by_slot, peers->capacity * sizeof(*peers->by_slot), TAG);
-    memory_release(peers->memory, peers->probed.slots, peers->capacity * sizeof(uint16_t), TAG);
-    memory_release(peers->memory, peers->by_name.cells, cells_bytes(peers->by_name.cells_count),
-                   TAG);
+/* One block has by_slot, and then the slots and positions of the rotation of the probed. */
+static size_t block_bytes(uint32_t capacity) {
+    return capacity * (sizeof(struct peer) + 2 * sizeof(uint16_t));
 }
 
 void peers_deinit(struct peers *peers) {
     peers_clear(peers);
-    release_arrays(peers);
+    memory_release(peers->memory, peers->by_slot, block_bytes(peers->capacity), TAG);
     memory_release(peers->memory, peers->dead.slots, peers->dead_capacity * sizeof(uint16_t), TAG);
+    name_index_deinit(&peers->by_name, peers->memory, TAG);
 }
 
-/* Allocates all new blocks before it releases the old ones, so a failure changes nothing. */
+/* A failure changes nothing. */
 static bool grow(struct peers *peers, uint32_t slot) {
     if (slot >= peers->capacity_max) {
         return false;
     }
-    uint32_t capacity =
-        slot_index_capacity(peers->capacity, slot, peers->capacity_max, peers->expected);
-    uint32_t cells_count = slot_index_cells(capacity);
-    struct memory *memory = peers->memory;
-    struct peer *by_slot = memory_alloc_array(memory, capacity, sizeof(*by_slot), TAG);
-    uint16_t *slots = memory_alloc_array(memory, capacity, sizeof(*slots), TAG);
-    uint32_t *cells = memory_alloc_array(memory, cells_count, sizeof(*cells), TAG);
-    if (by_slot == NULL || slots == NULL || cells == NULL) {
-        memory_release(memory, by_slot, capacity * sizeof(*by_slot), TAG);
-        memory_release(memory, slots, capacity * sizeof(*slots), TAG);
-        memory_release(memory, cells, cells_bytes(cells_count), TAG);
+    const uint32_t before = peers->capacity;
+    const uint32_t capacity = slots_capacity(before, slot, peers->capacity_max, peers->expected);
+    struct peer *by_slot = memory_alloc_zeroed(peers->memory, block_bytes(capacity), TAG);
+    if (by_slot == NULL) {
         return false;
     }
-    if (peers->capacity > 0) {
-        memcpy(by_slot, peers->by_slot, peers->capacity * sizeof(*by_slot));
-        memcpy(slots, peers->probed.slots, peers->probed.count * sizeof(*slots));
+    uint16_t *slots = (uint16_t *)(void *)(by_slot + capacity), *positions = slots + capacity;
+    if (before > 0) {
+        memcpy(by_slot, peers->by_slot, before * sizeof(*by_slot));
+        memcpy(slots, peers->probed.slots, before * sizeof(*slots));
+        memcpy(positions, peers->probed.positions, before * sizeof(*positions));
     }
-    struct peers old = *peers;
-    slot_index_move(&peers->by_name, cells, cells_count);
-    release_arrays(&old);
+    memory_release(peers->memory, peers->by_slot, block_bytes(before), TAG);
     peers->by_slot = by_slot;
     peers->capacity = capacity;
     peers->probed.slots = slots;
-    peers->probed.positions = peers->dead.positions =
-        (unsigned char *)by_slot + offsetof(struct peer, position);
+    peers->probed.positions = peers->dead.positions = positions; /* a slot is in one of them */
     return true;
 }
 
@@ -161,10 +136,10 @@ static struct rotation *rotation_of(struct peers *peers, uint8_t status) {
 }
 
 static void move_to(struct peers *peers, struct random *random, uint32_t slot, uint8_t status) {
-    struct peer *peer = &peers->by_slot[slot];
-    struct rotation *from = peer->is_used ? rotation_of(peers, peer->status) : NULL;
+    const struct peer *peer = peers_at(peers, slot);
+    struct rotation *from =
+        peer != NULL ? rotation_of(peers, peers_known(peers, peer)->status) : NULL;
     struct rotation *to = rotation_of(peers, status);
-    peer->status = status;
     if (from == to) {
         return;
     }
@@ -176,112 +151,130 @@ static void move_to(struct peers *peers, struct random *random, uint32_t slot, u
     }
 }
 
+/* Takes the identity, and notes the slot as that of its name. IDENTITY_NONE: no memory. */
+static uint32_t take(struct peers *peers, uint32_t slot, const struct detector_peer *known) {
+    struct peer_interning *interning = peers->peer_interning;
+    const uint32_t identity = peer_interning_take(interning, known);
+    if (identity == IDENTITY_NONE) {
+        return IDENTITY_NONE;
+    }
+    const uint32_t number = interning->all[identity].name_number;
+    if (!name_index_reserve(&peers->by_name, &interning->names, number, peers->expected)) {
+        peer_interning_give_back(interning, identity);
+        return IDENTITY_NONE;
+    }
+    peers->by_name.slots[number] = (uint16_t)slot;
+    return identity;
+}
+
 bool peers_set(struct peers *peers, struct random *random, uint32_t slot,
                const struct detector_peer *known) {
     struct peer *peer = peers_at(peers, slot);
-    if (peer != NULL && peers_identity(peers, peer)->name_hash != known->name_hash) {
+    if (peer != NULL && peers_known(peers, peer)->name_hash != known->name_hash) {
         peers_remove(peers, slot);
     }
     if ((slot >= peers->capacity && !grow(peers, slot)) || !has_room(peers, known->status)) {
         return false;
     }
-    uint32_t identity = peer_interning_take(peers->peer_interning, known->name_hash,
-                                            known->generation, &known->address);
+    const uint32_t identity = take(peers, slot, known);
     if (identity == IDENTITY_NONE) {
         return false;
     }
-    peer = &peers->by_slot[slot];
     move_to(peers, random, slot, known->status);
-    if (peer->is_used) {
+    peer = &peers->by_slot[slot];
+    if (peer->identity != IDENTITY_NONE) {
         if (!peers_is_at(peers, peer, &known->address)) {
             peer->rtt = (struct rtt){0};
         }
         peer_interning_give_back(peers->peer_interning, peer->identity);
-    } else {
-        *peer = (struct peer){.is_used = true, .status = known->status, .position = peer->position};
     }
     peer->identity = identity;
-    peer->version = known->version;
-    slot_index_put(&peers->by_name, peers, known->name_hash, slot);
     return true;
 }
 
+/* All but the rotations. The name may be in a new slot already. */
+static void release(struct peers *peers, uint32_t slot) {
+    struct peer *peer = &peers->by_slot[slot];
+    uint16_t *named = &peers->by_name.slots[peers->peer_interning->all[peer->identity].name_number];
+    if (*named == slot) {
+        *named = NAME_INDEX_NONE;
+    }
+    peer_interning_give_back(peers->peer_interning, peer->identity);
+    *peer = (struct peer){.identity = IDENTITY_NONE};
+}
+
 void peers_remove(struct peers *peers, uint32_t slot) {
-    struct peer *peer = peers_at(peers, slot);
+    const struct peer *peer = peers_at(peers, slot);
     if (peer == NULL) {
         return;
     }
-    struct rotation *rotation = rotation_of(peers, peer->status);
+    struct rotation *rotation = rotation_of(peers, peers_known(peers, peer)->status);
     if (rotation != NULL) {
         rotation_remove(rotation, slot);
     }
-    slot_index_remove(&peers->by_name, peers_identity(peers, peer)->name_hash, slot);
-    peer_interning_give_back(peers->peer_interning, peer->identity);
-    peer->is_used = false;
+    release(peers, slot);
 }
 
 void peers_clear(struct peers *peers) {
     for (uint32_t slot = 0; slot < peers->capacity; slot++) {
-        peers_remove(peers, slot);
+        if (peers_at(peers, slot) != NULL) {
+            release(peers, slot);
+        }
     }
-}
-
-struct peer *peers_at(const struct peers *peers, uint32_t slot) {
-    if (slot >= peers->capacity || !peers->by_slot[slot].is_used) {
-        return NULL;
-    }
-    return &peers->by_slot[slot];
+    peers->probed.count = peers->probed.cursor = peers->dead.count = peers->dead.cursor = 0;
 }
 
 struct peer *peers_find(const struct peers *peers, uint64_t name_hash) {
-    return peers_at(peers, slot_index_find(&peers->by_name, peers, name_hash));
+    const uint32_t number = names_find(&peers->peer_interning->names, name_hash);
+    return peers_at(peers, name_index_get(&peers->by_name, number));
 }
 
 uint32_t peers_slot(const struct peers *peers, const struct peer *peer) {
     return (uint32_t)(peer - peers->by_slot);
 }
 
-uint32_t peers_prefetch(const struct peers *peers, uint64_t name_hash, uint32_t stage) {
-    const struct rotation *probed = &peers->probed;
-    if (name_hash == 0 && probed->cursor >= probed->count) {
-        return ROTATION_NONE; /* the next round has no order yet */
+/* The place that has the slot of the name, or of the next probe. NULL: there is none. */
+static const uint16_t *slot_place(const struct peers *peers, uint64_t name_hash) {
+    if (name_hash == 0) {
+        const struct rotation *probed = &peers->probed;
+        return probed->cursor < probed->count ? &probed->slots[probed->cursor] : NULL;
     }
-    if (stage == 0) {
-        if (name_hash == 0) {
-            prefetch_bytes(&probed->slots[probed->cursor], sizeof(*probed->slots));
-        } else {
-            slot_index_prefetch(&peers->by_name, name_hash);
-        }
+    const uint32_t number = names_find(&peers->peer_interning->names, name_hash);
+    return number < peers->by_name.capacity ? &peers->by_name.slots[number] : NULL;
+}
+
+uint32_t peers_prefetch(const struct peers *peers, uint64_t name_hash, uint32_t stage) {
+    const uint16_t *place = slot_place(peers, name_hash);
+    if (place == NULL) {
         return ROTATION_NONE;
     }
-    const uint32_t slot = name_hash == 0 ? probed->slots[probed->cursor]
-                                         : slot_index_guess(&peers->by_name, name_hash);
+    if (stage == 0) {
+        prefetch_bytes(place, sizeof(*place));
+        return ROTATION_NONE;
+    }
+    const uint32_t slot = *place;
     if (slot >= peers->capacity) {
         return ROTATION_NONE;
     }
     if (stage == 1) {
         prefetch_bytes(&peers->by_slot[slot], sizeof(struct peer));
     } else {
-        prefetch_bytes(peers_identity(peers, &peers->by_slot[slot]), sizeof(struct identity));
+        prefetch_bytes(peers_known(peers, &peers->by_slot[slot]), sizeof(struct detector_peer));
     }
     return slot;
 }
 
-const struct identity *peers_identity(const struct peers *peers, const struct peer *peer) {
-    return peer_interning_at(peers->peer_interning, peer->identity);
-}
-
 uint64_t peers_generation(const struct peers *peers, const struct peer *peer) {
-    return peers_identity(peers, peer)->generation;
+    return peers_known(peers, peer)->generation;
 }
 
 bool peers_is_at(const struct peers *peers, const struct peer *peer,
                  const struct henge_address *address) {
-    return memcmp(&peers_identity(peers, peer)->address, address, sizeof(*address)) == 0;
+    return memcmp(&peers_known(peers, peer)->address, address, sizeof(*address)) == 0;
 }
 
 static bool is_candidate(const struct peers *peers, uint32_t slot, uint32_t except) {
-    return slot != except && peers->by_slot[slot].status == HENGE_ALIVE;
+    return slot != except && peers_known(peers, &peers->by_slot[slot])->status == HENGE_ALIVE;
 }
 
 static bool is_among(const uint32_t *slots, uint32_t count, uint32_t slot) {

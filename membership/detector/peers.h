@@ -1,16 +1,15 @@
 /* membership/detector/peers.h - the detector's own list of peers, by slot and by name hash, and the
  * order in which it probes them.
  *
- * The detector thread owns the list. Gossip fills it through detector_peer_set. A peer takes 16
- * bytes and 7 of indices, because a simulation of ten thousand nodes holds 10^8 of them. Its name,
- * generation and address are stored once for all detectors (peer_interning.h). Memory grows by an
- * eighth at a time, for slots 0..peers_max, and never because of a packet. */
+ * The detector thread owns the list. Gossip fills it through detector_peer_set. A peer takes 8
+ * bytes and 6 of indices, because a simulation of ten thousand nodes holds 10^8 of them. What
+ * gossip says of it is stored once for all detectors (peer_interning.h). Memory grows by an eighth
+ * at a time, for slots 0..peers_max, and never because of a packet. */
 #ifndef MEMBERSHIP_DETECTOR_PEERS_H
 #define MEMBERSHIP_DETECTOR_PEERS_H
 
-#include "core/base/memory.h"
+#include "core/base/names.h"
 #include "core/base/random.h"
-#include "core/base/slot_index.h"
 #include "membership/detector/detector_types.h"
 #include "membership/detector/peer_interning.h"
 #include "membership/detector/timeouts.h"
@@ -28,13 +27,10 @@
  * and removing take O(1), and neither moves another slot across the cursor. So no slot misses its
  * turn or gets two.
  *
- * The owner provides the memory. `slots` has room for all slots that are inserted. The position of
- * a slot is a uint16_t in the owner's own array, `stride` bytes from one slot to the next. Slots
- * are below 65535. */
+ * The owner provides the memory. Slots are below 65535. */
 struct rotation {
-    uint16_t *slots;
-    unsigned char *positions; /* of slot 0 */
-    size_t stride;
+    uint16_t *slots;     /* with room for all that are inserted */
+    uint16_t *positions; /* by slot: its index in `slots` */
     uint32_t count;
     uint32_t cursor;
 };
@@ -49,18 +45,14 @@ void rotation_remove(struct rotation *rotation, uint32_t slot);
 uint32_t rotation_next(struct rotation *rotation, struct random *random);
 
 /* Slots have 16 bits, and the last value means "none". henge/config.h allows 65534 members. */
-enum { PEER_SLOTS_MAX = SLOT_INDEX_MAX };
+enum { PEER_SLOTS_MAX = NAME_INDEX_NONE };
 
 struct peer {
-    uint32_t identity; /* index: peers_identity */
-    uint32_t version;
+    uint32_t identity; /* peers_known; IDENTITY_NONE: the slot is not in use */
     struct rtt rtt;
-    uint16_t position; /* in its rotation */
-    uint8_t status;
-    bool is_used;
 };
 
-_Static_assert(sizeof(struct peer) == 16, "the memory of a simulation hangs on it");
+_Static_assert(sizeof(struct peer) == 8, "the memory of a simulation hangs on it");
 
 struct peers {
     struct peer *by_slot;
@@ -69,13 +61,13 @@ struct peers {
     uint32_t expected; /* slots to allocate at once; 0: not known; set after peers_init */
     uint32_t dead_capacity;
     struct rotation probed, dead; /* ALIVE and SUSPECT; DEAD */
-    struct slot_index by_name;
+    struct name_index by_name;
     struct peer_interning *peer_interning;
     struct memory *memory;
 };
 
 void peers_init(struct peers *peers, struct peer_interning *peer_interning, struct memory *memory,
-                struct random *random, uint32_t peers_max);
+                uint32_t peers_max);
 void peers_deinit(struct peers *peers);
 
 /* Adds or changes the peer in this slot. False: the slot does not exist, or no memory. Then the
@@ -88,16 +80,22 @@ void peers_clear(struct peers *peers);
 /* True for ALIVE and SUSPECT. */
 bool peers_is_probed(uint8_t status);
 /* The peer in this slot, or NULL. Valid until the next peers_set. */
-struct peer *peers_at(const struct peers *peers, uint32_t slot);
+static inline struct peer *peers_at(const struct peers *peers, uint32_t slot) {
+    const bool is_used = slot < peers->capacity && peers->by_slot[slot].identity != IDENTITY_NONE;
+    return is_used ? &peers->by_slot[slot] : NULL;
+}
 struct peer *peers_find(const struct peers *peers, uint64_t name_hash);
 uint32_t peers_slot(const struct peers *peers, const struct peer *peer);
 /* One of three stages of loading the peer with this name hash, or with 0 the next one to be probed.
  * Returns its likely slot, or ROTATION_NONE. */
 uint32_t peers_prefetch(const struct peers *peers, uint64_t name_hash, uint32_t stage);
 
-/* Name, generation and address of a peer. Valid until the next peers_set of any detector with the
- * same store. */
-const struct identity *peers_identity(const struct peers *peers, const struct peer *peer);
+/* What gossip has said of a peer. Valid until the next peers_set of any detector with the same
+ * store. */
+static inline const struct detector_peer *peers_known(const struct peers *peers,
+                                                      const struct peer *peer) {
+    return &peers->peer_interning->all[peer->identity].known;
+}
 uint64_t peers_generation(const struct peers *peers, const struct peer *peer);
 bool peers_is_at(const struct peers *peers, const struct peer *peer,
                  const struct henge_address *address);

@@ -78,7 +78,7 @@ static void abandon(struct detector *detector, struct probe *probe) {
 static struct held held_of_target(const struct detector *detector, const struct probe *probe,
                                   const struct peer *peer) {
     if (!is_periodic(detector, probe) && detector->settings.profile->has_buddy_notice &&
-        peer->version <= probe->target.version) {
+        peers_known(&detector->peers, peer)->version <= probe->target.version) {
         return (struct held){.flags = HELD_SUSPECT, .version = probe->target.version};
     }
     return send_held(detector, peer);
@@ -130,7 +130,7 @@ static void ask_helpers(struct detector *detector, struct probe *probe, const st
         .held = *held,
         .remaining_us = remaining_us > UINT32_MAX ? UINT32_MAX : (uint32_t)remaining_us};
     for (uint32_t i = 0; i < count; i++) {
-        const struct identity *helper = peers_identity(peers, peers_at(peers, slots[i]));
+        const struct detector_peer *helper = peers_known(peers, peers_at(peers, slots[i]));
         if (send_message(detector, &helper->address, helper->generation, MESSAGE_PING_REQ,
                          &request)) {
             probe->sequence_indirect = request.sequence;
@@ -224,7 +224,7 @@ static void judge(struct detector *detector, struct probe *probe) {
         detector->counters.verifications_failed++;
     }
     /* A version that has risen meanwhile shows that the peer is alive. */
-    if (peer->version == target->version) {
+    if (peers_known(&detector->peers, peer)->version == target->version) {
         notify_failed(detector, peer, probe->is_refused);
     }
 }

@@ -28,7 +28,7 @@ static void learn_version(struct detector *detector, uint64_t name_hash, uint64_
     if (peer == NULL || generation < known) {
         return;
     }
-    if (generation > known || vitals->version > peer->version) {
+    if (generation > known || vitals->version > peers_known(&detector->peers, peer)->version) {
         notify_alive(detector, peer, generation, vitals->version);
     }
     if (generation == known) {
@@ -100,7 +100,7 @@ static struct late_ping ping_answered(struct detector *detector, const struct pr
 /* Sends one more ping after a late answer. It shows whether the peer is far away or was only
  * stopped for a moment. */
 static void measure_again(struct detector *detector, const struct peer *peer) {
-    const struct identity *identity = peers_identity(&detector->peers, peer);
+    const struct detector_peer *identity = peers_known(&detector->peers, peer);
     struct late_ping ping = {.name_hash = identity->name_hash,
                              .generation = identity->generation,
                              .sent_ns = detector->now_ns,

@@ -101,7 +101,7 @@ void relay_ping_req(struct detector *detector, const struct incoming *incoming) 
     const struct packet_source *source = incoming->source;
     const struct peer *target = peers_find(&detector->peers, request->name_hash);
     /* This node can only ping an incarnation that it knows. */
-    if (target == NULL || target->status == HENGE_LEFT ||
+    if (target == NULL || peers_known(&detector->peers, target)->status == HENGE_LEFT ||
         peers_generation(&detector->peers, target) != request->generation) {
         detector->counters.relays_unknown++;
         return;

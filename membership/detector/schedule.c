@@ -122,9 +122,9 @@ static void ping_dead(struct detector *detector) {
 }
 
 static struct probe_target target_of(const struct detector *detector, const struct peer *peer) {
-    const struct identity *identity = peers_identity(&detector->peers, peer);
+    const struct detector_peer *identity = peers_known(&detector->peers, peer);
     return (struct probe_target){.slot = peers_slot(&detector->peers, peer),
-                                 .version = peer->version,
+                                 .version = peers_known(&detector->peers, peer)->version,
                                  .name_hash = identity->name_hash,
                                  .generation = identity->generation};
 }
@@ -173,9 +173,10 @@ static struct probe *free_verification(struct detector *detector) {
 void detector_verify(struct detector *detector, uint32_t slot, uint64_t generation,
                      uint32_t version, bool is_witness) {
     const struct peer *peer = peers_at(&detector->peers, slot);
-    bool is_wanted = peer != NULL && peers_is_probed(peer->status) &&
+    bool is_wanted = peer != NULL && peers_is_probed(peers_known(&detector->peers, peer)->status) &&
                      peers_generation(&detector->peers, peer) == generation &&
-                     peer->version <= version && !probing_is_under_way(detector, slot);
+                     peers_known(&detector->peers, peer)->version <= version &&
+                     !probing_is_under_way(detector, slot);
     struct probe *free = is_wanted ? free_verification(detector) : NULL;
     if (free == NULL) {
         detector->counters.verifications_dropped++;
@@ -188,7 +189,7 @@ void detector_verify(struct detector *detector, uint32_t slot, uint64_t generati
 
 static void begin_verification(struct detector *detector, struct probe *probe) {
     const struct peer *peer = peers_at(&detector->peers, probe->target.slot);
-    const bool is_refuted = peer->version > probe->target.version;
+    const bool is_refuted = peers_known(&detector->peers, peer)->version > probe->target.version;
     if (detector->health.score <= VERIFY_HEALTH_MAX && probe->is_witness && !is_refuted) {
         probing_begin(detector, probe, probe->target, probe_length(detector, peer));
         return;

@@ -21,11 +21,14 @@ uint32_t send_next_sequence(struct detector *detector) {
 
 /* Only some profiles tell a peer that it is suspected. All tell it that it is held DEAD. */
 struct held send_held(const struct detector *detector, const struct peer *peer) {
-    if (peer->status == HENGE_DEAD) {
-        return (struct held){.flags = HELD_DEAD, .version = peer->version};
+    if (peers_known(&detector->peers, peer)->status == HENGE_DEAD) {
+        return (struct held){.flags = HELD_DEAD,
+                             .version = peers_known(&detector->peers, peer)->version};
     }
-    if (peer->status == HENGE_SUSPECT && detector->settings.profile->has_buddy_notice) {
-        return (struct held){.flags = HELD_SUSPECT, .version = peer->version};
+    if (peers_known(&detector->peers, peer)->status == HENGE_SUSPECT &&
+        detector->settings.profile->has_buddy_notice) {
+        return (struct held){.flags = HELD_SUSPECT,
+                             .version = peers_known(&detector->peers, peer)->version};
     }
     return (struct held){0};
 }
@@ -131,7 +134,7 @@ bool send_answer(struct detector *detector, const struct incoming *question, uin
 
 static struct probe_message ping_of(const struct detector *detector, const struct peer *peer,
                                     uint32_t sequence, const struct held *held) {
-    const struct identity *target = peers_identity(&detector->peers, peer);
+    const struct detector_peer *target = peers_known(&detector->peers, peer);
     return (struct probe_message){.head = head_of(detector, MESSAGE_PING),
                                   .sequence = sequence,
                                   .name_hash = target->name_hash,
@@ -143,14 +146,14 @@ static struct probe_message ping_of(const struct detector *detector, const struc
 bool send_ping(struct detector *detector, const struct peer *peer, uint32_t sequence,
                const struct held *held) {
     struct probe_message message = ping_of(detector, peer, sequence, held);
-    const struct identity *target = peers_identity(&detector->peers, peer);
+    const struct detector_peer *target = peers_known(&detector->peers, peer);
     return send_message(detector, &target->address, target->generation, MESSAGE_PING, &message);
 }
 
 bool send_ping_by_stream(struct detector *detector, const struct peer *peer, uint32_t sequence,
                          const struct held *held) {
     const struct probe_message message = ping_of(detector, peer, sequence, held);
-    const struct identity *identity = peers_identity(&detector->peers, peer);
+    const struct detector_peer *identity = peers_known(&detector->peers, peer);
     const struct packet_target target = {.address = identity->address,
                                          .generation = identity->generation,
                                          .channel = CHANNEL_DETECTOR};

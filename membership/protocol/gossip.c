@@ -64,7 +64,7 @@ void gossip_entry_end(struct gossip *gossip, struct node_state *state, uint32_t 
     if (id < TOMBSTONE_NEWS_MAX) {
         return;
     }
-    state->table.slots[gossip->entries[id].slot].news = GOSSIP_NONE;
+    state->table.members[gossip->entries[id].slot].news = GOSSIP_NONE;
     gossip->entries[id].next = gossip->free_first;
     gossip->free_first = (uint16_t)id;
 }
@@ -76,7 +76,7 @@ static bool reserve(struct gossip *gossip, uint32_t id) {
         return true;
     }
     const uint32_t before = gossip->capacity;
-    const uint32_t capacity = slot_index_capacity(before, id, GOSSIP_NONE, 0);
+    const uint32_t capacity = slots_capacity(before, id, GOSSIP_NONE, 0);
     struct gossip_entry *entries =
         memory_resize(gossip->memory, gossip->entries, before * sizeof(*entries),
                       capacity * sizeof(*entries), HENGE_MEMORY_MEMBER);
@@ -104,7 +104,7 @@ void gossip_entries_spare(struct gossip *gossip) {
 
 /* The entry of this slot, created if needed. GOSSIP_NONE: there is no room. */
 static uint32_t entry_for(struct gossip *gossip, struct node_state *state, uint32_t slot) {
-    uint16_t *news = &state->table.slots[slot].news;
+    uint16_t *news = &state->table.members[slot].news;
     if (*news != GOSSIP_NONE) {
         return *news;
     }
@@ -209,7 +209,7 @@ void gossip_own_news(struct gossip *gossip, struct node_state *state) {
 
 void gossip_feedback(struct gossip *gossip, struct node_state *state, uint32_t slot,
                      const struct update *update) {
-    uint32_t id = slot == NO_SLOT ? GOSSIP_NONE : state->table.slots[slot].news;
+    uint32_t id = slot == NO_SLOT ? GOSSIP_NONE : state->table.members[slot].news;
     if (id == GOSSIP_NONE) {
         return;
     }
@@ -232,7 +232,7 @@ void gossip_feedback(struct gossip *gossip, struct node_state *state, uint32_t s
 }
 
 void gossip_drop(struct gossip *gossip, struct node_state *state, uint32_t slot) {
-    uint32_t id = state->table.slots[slot].news;
+    uint32_t id = state->table.members[slot].news;
     if (id != GOSSIP_NONE) {
         gossip_entry_end(gossip, state, id);
     }
@@ -240,7 +240,7 @@ void gossip_drop(struct gossip *gossip, struct node_state *state, uint32_t slot)
 
 const struct gossip_entry *gossip_entry_of(const struct gossip *gossip,
                                            const struct node_state *state, uint32_t slot) {
-    uint32_t id = state->table.slots[slot].news;
+    uint32_t id = state->table.members[slot].news;
     return id == GOSSIP_NONE ? NULL : &gossip->entries[id];
 }
 

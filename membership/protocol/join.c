@@ -338,7 +338,7 @@ static void put_table(const struct node_state *state, const struct update *own,
     uint8_t *records = writer->at;
     const struct sub_buckets all = sub_buckets_of(BUCKETS_ALL);
     struct snapshot snapshot;
-    snapshot_start(&snapshot, state, &all, 0);
+    snapshot_start(&snapshot, state, &all, false);
     reply->count = snapshot_put(&snapshot, writer);
     reply->is_complete = !snapshot.has_next && !snapshot.has_skipped;
     if (!reply->is_complete) {

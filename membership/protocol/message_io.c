@@ -4,33 +4,42 @@
 #include "membership/wire/wire.h"
 #include <string.h>
 
-/* Only later versions send more updates than `known` has room for; incoming_next looks those up
+bool incoming_begin(struct incoming_message *incoming, const uint8_t *message, size_t bytes,
+                    const struct packet_source *source) {
+    incoming->reader = bytes_reader_of(message, bytes);
+    incoming->source = source;
+    incoming->noted = incoming->next = 0;
+    return message_head_get(&incoming->reader, &incoming->head);
+}
+
+/* Only later versions send more updates than `checked` has room for; incoming_next decodes those
  * again. */
 bool incoming_check(struct node_state *state, struct incoming_message *incoming, uint32_t count) {
+    while (
+        incoming->noted < count && incoming->noted < MESSAGE_UPDATES_MAX &&
+        wire_update_check(&incoming->reader, state->store, &incoming->checked[incoming->noted])) {
+        (void)record_retain(incoming->checked[incoming->noted++].known);
+    }
     struct bytes_reader walk = incoming->reader;
-    uint64_t subjects[MESSAGE_UPDATES_MAX];
     struct update update;
-    for (uint32_t i = 0; i < count && wire_update_check(&walk, state->store, &update); i++) {
-        if (i < MESSAGE_UPDATES_MAX) {
-            subjects[i] = update.name_hash;
-            incoming->known[incoming->noted++] = record_retain(update.known);
-        }
+    for (uint32_t i = incoming->noted; i < count && !walk.failed; i++) {
+        (void)wire_update_check(&walk, state->store, &update);
     }
-    if (walk.failed) {
-        state->counters.malformed++;
-        return false;
-    }
-    table_prefetch(&state->table, subjects, incoming->noted);
-    return true;
+    state->counters.malformed += walk.failed;
+    return !walk.failed;
 }
 
 void incoming_next(const struct node_state *state, struct incoming_message *incoming,
                    struct update *update_out, struct record_fields *fields_out) {
-    if (incoming->next < incoming->noted) {
-        wire_update_get_checked(&incoming->reader, incoming->known[incoming->next++], update_out,
-                                fields_out);
-    } else {
+    if (incoming->next == incoming->noted) {
         (void)wire_update_get(&incoming->reader, state->store, update_out, fields_out);
+        return;
+    }
+    *update_out = incoming->checked[incoming->next++];
+    if (update_out->encoded != NULL && update_out->known == NULL) {
+        struct bytes_reader record =
+            bytes_reader_of(update_out->encoded, update_out->encoded_bytes);
+        (void)record_decode(&record, fields_out);
     }
 }
 
@@ -50,7 +59,7 @@ bool incoming_is_good(struct node_state *state, const struct incoming_message *i
 
 void incoming_end(struct node_state *state, struct incoming_message *incoming) {
     for (uint32_t i = 0; i < incoming->noted; i++) {
-        record_release(state->store, incoming->known[i]);
+        record_release(state->store, incoming->checked[i].known);
     }
 }
 

@@ -1,6 +1,6 @@
 /* membership/protocol/message_io.h - reads a received message, and writes new ones into the outbox.
  *
- *     incoming_check -> incoming_next, once per update -> incoming_trailing -> incoming_end
+ *     incoming_begin -> _check -> _next, once per update -> _trailing -> _end
  *
  * All updates are checked before the first one is applied, so a malformed message changes nothing.
  * Records that the check finds in the store are retained until incoming_end, because applying one
@@ -22,13 +22,15 @@ struct node_state;
 /* One received message while it is handled. */
 struct incoming_message {
     struct message_head head;
-    struct bytes_reader reader; /* the message, from its body on */
+    struct bytes_reader reader; /* from the body on; incoming_check moves it past `checked` */
     const struct packet_source *source;
     uint32_t noted, next; /* the number of checked updates, and the next one to read */
-    /* The known records of the checked updates, or NULL. */
-    struct record *known[MESSAGE_UPDATES_MAX];
+    struct update checked[MESSAGE_UPDATES_MAX]; /* each with a reference to its known record */
 };
 
+/* Begins to read a message. False: the bytes have no complete head. */
+bool incoming_begin(struct incoming_message *incoming, const uint8_t *message, size_t bytes,
+                    const struct packet_source *source);
 /* Checks the `count` updates of a message. False: one is malformed, which is counted. */
 bool incoming_check(struct node_state *state, struct incoming_message *incoming, uint32_t count);
 /* Reads the next checked update, and the fields of its record if that is not in the store. */

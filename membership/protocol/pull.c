@@ -115,13 +115,13 @@ bool pull_by_stream(struct pulls *pulls, struct node_state *state, enum pull_pur
  * sent. */
 static bool answer_by_datagram(struct node_state *state, const struct incoming_message *incoming,
                                const struct henge_address *address, uint32_t request_id,
-                               const struct sub_buckets *sub_buckets, uint64_t changed_after) {
+                               const struct sub_buckets *sub_buckets, bool is_of_changes) {
     uint8_t messages[RECORDS_DATAGRAMS_MAX][MESSAGE_BYTES_MAX];
     size_t bytes[RECORDS_DATAGRAMS_MAX];
     size_t room = state->settings.payload_bytes_max;
     room = room > MESSAGE_BYTES_MAX ? MESSAGE_BYTES_MAX : room;
     struct snapshot snapshot;
-    snapshot_start(&snapshot, state, sub_buckets, changed_after);
+    snapshot_start(&snapshot, state, sub_buckets, is_of_changes);
     uint16_t count = 0;
     do {
         if (count == RECORDS_DATAGRAMS_MAX) {
@@ -162,7 +162,7 @@ static struct stream_payload *payload_of_snapshot(struct pulls *pulls,
     struct stream_payload *payload = stream_payload_take(payloads, 2 + room);
     struct snapshot snapshot;
     uint16_t part = 0;
-    snapshot_start(&snapshot, state, sub_buckets, 0);
+    snapshot_start(&snapshot, state, sub_buckets, false);
     while (payload != NULL && (part == 0 || snapshot.has_next)) {
         /* The rest of the table will need as much as what is written. */
         const size_t rest =
@@ -182,16 +182,15 @@ static struct stream_payload *payload_of_snapshot(struct pulls *pulls,
 /* Sends the changes since the shared snapshot was made, as datagrams. They go to the address in the
  * asker's record, because the stream's own port does not receive datagrams. False: there are too
  * many changes, or the asker is not known. */
-static bool send_changes(struct node_state *state, const struct incoming_message *incoming,
-                         uint64_t changed_after) {
-    if (changed_after == state->table.changes) {
+static bool send_changes(struct node_state *state, const struct incoming_message *incoming) {
+    if (!state->table.has_changes) {
         return true;
     }
     const uint32_t slot = table_find(&state->table, incoming->head.source_name_hash);
     const struct sub_buckets all = sub_buckets_of(BUCKETS_ALL);
     return slot != NO_SLOT &&
            answer_by_datagram(state, incoming, &state->table.members[slot].record->address, 0, &all,
-                              changed_after);
+                              true);
 }
 
 /* Returns the payload for an answer, with one reference for the caller. For a whole table this is
@@ -208,14 +207,14 @@ static struct stream_payload *payload_of_answer(struct pulls *pulls, struct node
     stream_payloads_step(payloads, state->now_ns);
     struct stream_payload *shared =
         payloads->shared != NO_SLOT ? payloads->entries[payloads->shared] : NULL;
-    if (shared != NULL && shared->size > 0 &&
-        send_changes(state, incoming, payloads->shared_changes)) {
+    if (shared != NULL && shared->size > 0 && send_changes(state, incoming)) {
         shared->references++;
         return shared;
     }
     struct stream_payload *payload = payload_of_snapshot(pulls, state, &sub_buckets);
     if (payload != NULL) {
-        stream_payload_share(payloads, payload, state->table.changes, state->now_ns);
+        stream_payload_share(payloads, payload, state->now_ns);
+        table_changes_clear(&state->table);
         pulls->shared_slots = state->table.count;
     }
     return payload;
@@ -260,7 +259,7 @@ void pull_receive(struct pulls *pulls, struct node_state *state,
     }
     const struct sub_buckets sub_buckets = sub_buckets_asked(state, &request);
     if (answer_by_datagram(state, incoming, &incoming->source->address, request.request_id,
-                           &sub_buckets, 0)) {
+                           &sub_buckets, false)) {
         return;
     }
     struct bytes_writer writer = message_begin_answer(state, MESSAGE_RECORDS);

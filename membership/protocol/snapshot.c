@@ -119,8 +119,7 @@ static bool next_member(struct snapshot *snapshot) {
         if (member->record != NULL &&
             (slot >= snapshot->sub_buckets.from_slot ||
              sub_buckets_have(&snapshot->sub_buckets, member->record->name_hash)) &&
-            (snapshot->changed_after == 0 ||
-             table_is_changed(table, slot, snapshot->changed_after))) {
+            (!snapshot->is_of_changes || member->is_changed)) {
             snapshot->next = merge_update_of(snapshot->state, slot, member->status < HENGE_LEFT);
             return true;
         }
@@ -131,7 +130,7 @@ static bool next_member(struct snapshot *snapshot) {
 /* A member that has left may be in the table too, and then it has been written already. */
 static bool next_tombstone(struct snapshot *snapshot) {
     const struct tombstones *tombstones = &snapshot->state->tombstones;
-    while (snapshot->changed_after == 0 && snapshot->tombstone < tombstones->reached) {
+    while (!snapshot->is_of_changes && snapshot->tombstone < tombstones->reached) {
         const struct tombstone *tombstone = &tombstones->entries[snapshot->tombstone++];
         if (tombstone->is_used && !tombstone->is_second_hand &&
             sub_buckets_have(&snapshot->sub_buckets, tombstone->name_hash) &&
@@ -148,9 +147,9 @@ static void advance(struct snapshot *snapshot) {
 }
 
 void snapshot_start(struct snapshot *snapshot, const struct node_state *state,
-                    const struct sub_buckets *sub_buckets, uint64_t changed_after) {
+                    const struct sub_buckets *sub_buckets, bool is_of_changes) {
     *snapshot = (struct snapshot){
-        .state = state, .sub_buckets = *sub_buckets, .changed_after = changed_after};
+        .state = state, .sub_buckets = *sub_buckets, .is_of_changes = is_of_changes};
     advance(snapshot);
 }
 

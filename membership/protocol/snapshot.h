@@ -48,16 +48,15 @@ struct sub_buckets sub_buckets_lacking(const struct table *table, uint32_t salt,
 struct snapshot {
     const struct node_state *state;
     struct sub_buckets sub_buckets; /* the sub-buckets to write */
-    /* Only members that changed after table.changes had this value; 0: all. */
-    uint64_t changed_after;
-    uint32_t slot, tombstone; /* the next slot and tombstone to look at */
+    bool is_of_changes;             /* only members with is_changed */
+    uint32_t slot, tombstone;       /* the next slot and tombstone to look at */
     bool has_next;
     bool has_skipped; /* a member fits into no message of this size and needs a stream */
     struct update next;
 };
 
 void snapshot_start(struct snapshot *snapshot, const struct node_state *state,
-                    const struct sub_buckets *sub_buckets, uint64_t changed_after);
+                    const struct sub_buckets *sub_buckets, bool is_of_changes);
 /* Writes as many updates as there is room for. Returns their number. The snapshot is complete when
  * has_next is false. An update that fits into no message is left out, which sets has_skipped. */
 uint16_t snapshot_put(struct snapshot *snapshot, struct bytes_writer *writer);

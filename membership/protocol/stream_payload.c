@@ -108,12 +108,11 @@ void stream_payload_done(struct stream_payloads *payloads, uint64_t token) {
 }
 
 void stream_payload_share(struct stream_payloads *payloads, struct stream_payload *payload,
-                          uint64_t changes, uint64_t now_ns) {
+                          uint64_t now_ns) {
     stream_payloads_step(payloads, TIME_NEVER);
     payload->references++;
     payloads->shared = payload->index;
     payloads->shared_until_ns = now_ns + STREAM_PAYLOAD_SHARED_NS;
-    payloads->shared_changes = changes;
 }
 
 void stream_payloads_step(struct stream_payloads *payloads, uint64_t now_ns) {

@@ -25,7 +25,6 @@ struct stream_payloads {
     struct stream_payload *entries[STREAM_PAYLOADS_MAX]; /* NULL: free */
     uint32_t shared; /* index of the shared snapshot; NO_SLOT: none */
     uint64_t shared_until_ns;
-    uint64_t shared_changes; /* table.changes when the snapshot was made */
 };
 
 void stream_payloads_init(struct stream_payloads *payloads, struct memory *memory);
@@ -48,7 +47,7 @@ void stream_payload_release(struct stream_payloads *payloads, struct stream_payl
 uint64_t stream_payload_token(const struct stream_payload *payload);
 void stream_payload_done(struct stream_payloads *payloads, uint64_t token);
 void stream_payload_share(struct stream_payloads *payloads, struct stream_payload *payload,
-                          uint64_t changes, uint64_t now_ns);
+                          uint64_t now_ns);
 /* Releases the bytes of the shared snapshot, unless a stream sends them. Its size is 0 then. */
 void stream_payloads_empty_shared(struct stream_payloads *payloads);
 /* Releases the shared snapshot when its time is over, or at once with now_ns = TIME_NEVER. */

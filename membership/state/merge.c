@@ -250,7 +250,7 @@ static struct merge_result admit(struct node_state *state, const struct update *
     if (record == NULL) {
         return refused(state, NO_SLOT);
     }
-    const uint32_t slot = table_take(&state->table, update->name_hash);
+    const uint32_t slot = table_take(&state->table, record);
     if (slot == NO_SLOT) {
         record_release(state->store, record);
         return no_slot(state);
@@ -438,7 +438,7 @@ uint32_t merge_repeated_slot(const struct node_state *state, const struct update
     if (update->known == NULL || update->liveness.status != HENGE_ALIVE) {
         return NO_SLOT;
     }
-    const uint32_t slot = table_find(&state->table, update->name_hash);
+    const uint32_t slot = table_find_record(&state->table, update->known);
     if (slot == NO_SLOT || slot == 0) {
         return NO_SLOT;
     }
@@ -460,7 +460,8 @@ struct merge_result merge_update(struct node_state *state, const struct update *
         state->counters.leaves_refused++;
         return refused(state, NO_SLOT);
     }
-    const uint32_t slot = table_find(&state->table, update->name_hash);
+    const uint32_t slot = update->known != NULL ? table_find_record(&state->table, update->known)
+                                                : table_find(&state->table, update->name_hash);
     if (slot == NO_SLOT) {
         return merge_unknown(state, update, fields, origin);
     }

@@ -1,6 +1,5 @@
 /* membership/state/node_state.c - see node_state.h. */
 #include "membership/state/node_state.h"
-#include "core/base/hash.h"
 
 static struct membership_settings settings_of(const struct membership_settings *given) {
     struct membership_settings settings = *given;
@@ -57,8 +56,7 @@ bool node_state_init(struct node_state *state, const struct membership_settings 
                             .isolation = {.received_ns = now_ns},
                             .replies = token_bucket_of(REPLY_PACKETS_PER_S, REPLY_PACKETS_BURST),
                             .notices = token_bucket_of(NOTICES_PER_S, NOTICES_BURST)};
-    table_init(&state->table, memory, settings->members_max,
-               hash64_pair(settings->random_seed, settings->members_max), now_ns);
+    table_init(&state->table, memory, &store->names, settings->members_max, now_ns);
     state->table.expected = settings->slots_expected;
     state->table.is_zone_blind = !state->settings.profile->is_zone_aware;
     uint32_t tombstones_max = settings->members_max * 2;

@@ -17,6 +17,7 @@
  *
  * Integers are little-endian. record_fields_check has the limits of every field. */
 #include "membership/state/record.h"
+#include "core/base/hash.h"
 #include "membership/rules/limits.h"
 #include <string.h>
 
@@ -244,6 +245,14 @@ static const char *get_text(struct bytes_reader *reader, uint8_t *size_out) {
     *size_out = bytes_get_u8(reader);
     const uint8_t *text = bytes_get(reader, *size_out);
     return text == NULL ? "" : (const char *)text;
+}
+
+uint64_t record_name_hash_of(const uint8_t *encoded, size_t encoded_bytes) {
+    struct bytes_reader reader = bytes_reader_of(encoded, encoded_bytes);
+    uint8_t name_bytes;
+    (void)bytes_get_u8(&reader);
+    const char *name = get_text(&reader, &name_bytes);
+    return reader.failed ? 0 : hash64(name, name_bytes);
 }
 
 static void get_address(struct bytes_reader *reader, struct henge_address *address) {

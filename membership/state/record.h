@@ -8,7 +8,8 @@
 #define MEMBERSHIP_STATE_RECORD_H
 
 #include "core/base/bytes.h"
-#include "core/base/memory.h"
+#include "core/base/list.h"
+#include "core/base/names.h"
 #include "henge/address.h"
 #include "henge/config.h"
 #include "henge/members.h"
@@ -54,9 +55,10 @@ struct record {
     /* The generation of its member; it differs from `generation` only after
      * record_store_get_later. */
     uint64_t held_generation;
-    uint64_t share;  /* what a live member with this record adds to the fingerprint: table.h */
-    uint64_t digest; /* hash64 of the encoding */
+    uint64_t share; /* what a live member with this record adds to the fingerprint: table.h */
     const uint8_t *encoded; /* canonical encoding, in this block */
+    uint32_t name_number;   /* in the names of its store */
+    uint32_t zone_number;   /* equal for records of one store with equal region and zone */
     uint32_t payload_version;
     uint32_t references;
     uint16_t encoded_bytes;
@@ -68,15 +70,21 @@ struct record {
     uint8_t boot_id[RECORD_BOOT_BYTES];
     uint8_t leave_commitment[RECORD_PROOF_BYTES];
     uint16_t metadata_count;
-    bool is_shared; /* this field and the next are private to the store */
-    struct record *next;
+    uint64_t digest;                         /* hash64 of the encoding */
+    struct record *next;                     /* the store's: of the same name */
+    struct list_link order;                  /* see record_store_in_order */
     uint64_t ring_hash;                      /* used by the owner of the rings; 0: not set yet */
     const char *name, *role, *region, *zone; /* NUL-terminated, in this block */
     const char *const *metadata;             /* key, value, key, value, ... NUL-terminated */
     const uint8_t *choices;                  /* in this block */
 };
 
-struct record_store;
+struct record_store {
+    struct memory *memory;
+    struct names names; /* the value of a name is its first record */
+    struct names zones;
+    struct list_link sorted, unsorted; /* each record is in one of the two */
+};
 
 struct record_store *record_store_create(struct memory *memory);
 void record_store_destroy(struct record_store *store);
@@ -94,10 +102,18 @@ struct record *record_store_get_later(struct record_store *store, const struct r
                                       uint64_t held_generation);
 /* Finds the record with this encoding, without adding a reference. Most records in messages are
  * known already, and a known one need not be decoded. NULL: it is not known. */
-struct record *record_store_find(const struct record_store *store, const uint8_t *encoded,
+struct record *record_store_find(struct record_store *store, const uint8_t *encoded,
                                  size_t encoded_bytes);
+/* The head of a list of all records, ordered by name. It stays so until the next record is made.
+ * Only the records that are new since the last call have to be sorted. */
+const struct list_link *record_store_in_order(struct record_store *store);
 /* Adds a reference. Returns the record; NULL is ignored. */
-struct record *record_retain(struct record *record);
+static inline struct record *record_retain(struct record *record) {
+    if (record != NULL) {
+        record->references++;
+    }
+    return record;
+}
 void record_release(struct record_store *store, struct record *record);
 
 /* NULL if all fields are within their limits, else a static text that names the bad field. */
@@ -109,6 +125,8 @@ void record_fields_of(const struct record *record, struct record_fields *fields_
  * encoding, so records are compared by their bytes. */
 size_t record_encoding_bytes(const struct record_fields *fields);
 void record_encode(struct bytes_writer *writer, const struct record_fields *fields);
+/* The hash of the name in an encoding that is not checked yet; any number if it has none. */
+uint64_t record_name_hash_of(const uint8_t *encoded, size_t encoded_bytes);
 /* Decodes and checks a record. False, with the reader marked as failed: it is malformed. Texts
  * point into the reader's bytes. */
 bool record_decode(struct bytes_reader *reader, struct record_fields *fields_out);

@@ -1,39 +1,30 @@
 /* membership/state/record_store.c - records with equal encodings share one object.
  *
- * A record is found by the digest of its encoding and then compared byte by byte. */
+ * The records of one name form a chain, in which they are compared byte by byte. Usually a name has
+ * one. It has more only while tables or views hold older ones. */
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "membership/state/record.h"
 #include <string.h>
 
-enum { BUCKETS_FIRST = 64 };
+static const enum henge_memory_tag TAG = HENGE_MEMORY_MEMBER;
 
 struct record_block {
     size_t bytes; /* of the whole block */
     struct record record;
 };
 
-struct record_store {
-    struct memory *memory;
-    struct record **buckets; /* chains */
-    /* Follows from the store's address, so that a sender cannot choose records of one bucket. */
-    uint64_t multiplier;
-    uint32_t buckets_count; /* a power of two */
-    uint32_t count;
-};
-
 struct record_store *record_store_create(struct memory *memory) {
-    struct record_store *store = memory_alloc_zeroed(memory, sizeof(*store), HENGE_MEMORY_MEMBER);
+    struct record_store *store = memory_alloc_zeroed(memory, sizeof(*store), TAG);
     if (store == NULL) {
         return NULL;
     }
     store->memory = memory;
-    store->multiplier = hash64_pair((uintptr_t)store, 0) | 1;
-    store->buckets_count = BUCKETS_FIRST;
-    store->buckets =
-        memory_alloc_array(memory, BUCKETS_FIRST, sizeof(*store->buckets), HENGE_MEMORY_MEMBER);
-    if (store->buckets == NULL) {
-        memory_release(memory, store, sizeof(*store), HENGE_MEMORY_MEMBER);
+    list_init(&store->sorted);
+    list_init(&store->unsorted);
+    if (!names_init(&store->names, memory, NAME_NONE, TAG) ||
+        !names_init(&store->zones, memory, NAME_NONE, TAG)) {
+        record_store_destroy(store);
         return NULL;
     }
     return store;
@@ -53,57 +44,30 @@ static struct record_block *block_of(struct record *record) {
 
 static void block_release(struct record_store *store, struct record *record) {
     struct record_block *block = block_of(record);
-    memory_release(store->memory, block, block->bytes, HENGE_MEMORY_MEMBER);
+    memory_release(store->memory, block, block->bytes, TAG);
 }
 
-static struct record **bucket_of(const struct record_store *store, uint64_t digest) {
-    return &store->buckets[(digest * store->multiplier >> 32) * store->buckets_count >> 32];
+static struct record *record_of(const struct list_link *link) {
+    return LIST_ITEM(link, struct record, order);
 }
 
-static void link_in(struct record_store *store, struct record *record) {
-    struct record **first = bucket_of(store, record->digest);
-    record->next = *first;
-    *first = record;
-}
-
-static void buckets_release(struct record_store *store) {
-    memory_release(store->memory, store->buckets, store->buckets_count * sizeof(*store->buckets),
-                   HENGE_MEMORY_MEMBER);
+static void release_all(struct record_store *store, struct list_link *list) {
+    while (!list_is_empty(list)) {
+        struct record *record = record_of(list->next);
+        list_remove(&record->order);
+        block_release(store, record);
+    }
 }
 
 void record_store_destroy(struct record_store *store) {
     if (store == NULL) {
         return;
     }
-    for (uint32_t i = 0; i < store->buckets_count; i++) {
-        while (store->buckets[i] != NULL) {
-            struct record *record = store->buckets[i];
-            store->buckets[i] = record->next;
-            block_release(store, record);
-        }
-    }
-    buckets_release(store);
-    memory_release(store->memory, store, sizeof(*store), HENGE_MEMORY_MEMBER);
-}
-
-/* Without memory the chains only get longer. */
-static void grow(struct record_store *store) {
-    struct record_store bigger = *store;
-    bigger.buckets_count *= 2;
-    bigger.buckets = memory_alloc_array(store->memory, bigger.buckets_count,
-                                        sizeof(*bigger.buckets), HENGE_MEMORY_MEMBER);
-    if (bigger.buckets == NULL) {
-        return;
-    }
-    for (uint32_t i = 0; i < store->buckets_count; i++) {
-        while (store->buckets[i] != NULL) {
-            struct record *record = store->buckets[i];
-            store->buckets[i] = record->next;
-            link_in(&bigger, record);
-        }
-    }
-    buckets_release(store);
-    *store = bigger;
+    release_all(store, &store->sorted);
+    release_all(store, &store->unsorted);
+    names_deinit(&store->names);
+    names_deinit(&store->zones);
+    memory_release(store->memory, store, sizeof(*store), TAG);
 }
 
 static const char *put_text(char **at, const char *text, size_t size) {
@@ -131,7 +95,7 @@ static struct record *record_make(struct record_store *store, const struct recor
                                   const uint8_t *encoded, size_t encoded_bytes) {
     size_t pointers = 2 * (size_t)fields->metadata_count * sizeof(char *);
     size_t bytes = sizeof(struct record_block) + pointers + encoded_bytes + text_bytes(fields);
-    struct record_block *block = memory_alloc_zeroed(store->memory, bytes, HENGE_MEMORY_MEMBER);
+    struct record_block *block = memory_alloc_zeroed(store->memory, bytes, TAG);
     if (block == NULL) {
         return NULL;
     }
@@ -172,45 +136,69 @@ static struct record *record_make(struct record_store *store, const struct recor
         memcpy(text, fields->choices, fields->choices_bytes);
     }
     record->name_hash = hash64(record->name, fields->name_bytes);
+    record->digest = hash64(encoded, encoded_bytes);
     set_generation(record, record->generation);
     record->references = 1;
     return record;
 }
 
-static struct record *find(const struct record_store *store, uint64_t digest,
-                           const uint8_t *encoded, size_t encoded_bytes) {
-    struct record *record = *bucket_of(store, digest);
-    while (record != NULL && (record->digest != digest || record->encoded_bytes != encoded_bytes ||
+/* Gives a new record its numbers and its place. NULL: no memory, and the record is released. */
+static struct record *link_in(struct record_store *store, struct record *record) {
+    if (record == NULL) {
+        return NULL;
+    }
+    const uint64_t zone_hash = hash64_pair(hash64_text(record->region), hash64_text(record->zone));
+    record->zone_number = names_hold(&store->zones, zone_hash);
+    if (record->zone_number != NAME_NONE) {
+        record->name_number = names_hold(&store->names, record->name_hash);
+        if (record->name_number != NAME_NONE) {
+            struct name *name = &store->names.all[record->name_number];
+            record->next = name->value.pointer;
+            name->value.pointer = record;
+            list_insert_last(&store->unsorted, &record->order);
+            return record;
+        }
+        names_release(&store->zones, record->zone_number);
+    }
+    block_release(store, record);
+    return NULL;
+}
+
+static void link_out(struct record_store *store, struct record *record) {
+    struct name *name = &store->names.all[record->name_number];
+    struct record *before = name->value.pointer;
+    if (before == record) {
+        name->value.pointer = record->next;
+    } else {
+        while (before->next != record) {
+            before = before->next;
+        }
+        before->next = record->next;
+    }
+    list_remove(&record->order);
+    names_release(&store->names, record->name_number);
+    names_release(&store->zones, record->zone_number);
+}
+
+/* The copies of record_store_get_later are not shared. */
+struct record *record_store_find(struct record_store *store, const uint8_t *encoded,
+                                 size_t encoded_bytes) {
+    const uint32_t number = names_find(&store->names, record_name_hash_of(encoded, encoded_bytes));
+    struct record *record = number != NAME_NONE ? store->names.all[number].value.pointer : NULL;
+    while (record != NULL && (record->held_generation != record->generation ||
+                              record->encoded_bytes != encoded_bytes ||
                               memcmp(record->encoded, encoded, encoded_bytes) != 0)) {
         record = record->next;
     }
     return record;
 }
 
-struct record *record_store_find(const struct record_store *store, const uint8_t *encoded,
-                                 size_t encoded_bytes) {
-    return find(store, hash64(encoded, encoded_bytes), encoded, encoded_bytes);
-}
-
 struct record *record_store_get_decoded(struct record_store *store,
                                         const struct record_fields *fields, const uint8_t *encoded,
                                         size_t encoded_bytes) {
-    uint64_t digest = hash64(encoded, encoded_bytes);
-    struct record *record = find(store, digest, encoded, encoded_bytes);
-    if (record != NULL) {
-        return record_retain(record);
-    }
-    record = record_make(store, fields, encoded, encoded_bytes);
-    if (record == NULL) {
-        return NULL;
-    }
-    record->digest = digest;
-    record->is_shared = true;
-    if (++store->count > store->buckets_count) {
-        grow(store);
-    }
-    link_in(store, record);
-    return record;
+    struct record *record = record_store_find(store, encoded, encoded_bytes);
+    return record != NULL ? record_retain(record)
+                          : link_in(store, record_make(store, fields, encoded, encoded_bytes));
 }
 
 struct record *record_store_get_later(struct record_store *store, const struct record *record,
@@ -219,10 +207,9 @@ struct record *record_store_get_later(struct record_store *store, const struct r
     record_fields_of(record, &fields);
     struct record *later = record_make(store, &fields, record->encoded, record->encoded_bytes);
     if (later != NULL) {
-        later->digest = record->digest;
         set_generation(later, held_generation);
     }
-    return later;
+    return link_in(store, later);
 }
 
 struct record *record_store_get(struct record_store *store, const struct record_fields *fields) {
@@ -236,28 +223,55 @@ struct record *record_store_get(struct record_store *store, const struct record_
     return record_store_get_decoded(store, fields, encoded, bytes_written(&writer));
 }
 
-struct record *record_retain(struct record *record) {
-    if (record != NULL) {
-        record->references++;
-    }
-    return record;
-}
-
 void record_release(struct record_store *store, struct record *record) {
     if (record == NULL) {
         return;
     }
     ASSERT(record->references > 0);
-    if (--record->references > 0) {
-        return;
+    if (--record->references == 0) {
+        link_out(store, record);
+        block_release(store, record);
     }
-    if (record->is_shared) {
-        struct record **link = bucket_of(store, record->digest);
-        while (*link != record) {
-            link = &(*link)->next;
+}
+
+/* The order of names. */
+
+/* Moves the records of one ordered list into another. */
+static void merge(struct list_link *into, struct list_link *from) {
+    struct list_link *place = into;
+    while (!list_is_empty(from)) {
+        struct list_link *link = from->next;
+        while (place->next != into &&
+               strcmp(record_of(place->next)->name, record_of(link)->name) < 0) {
+            place = place->next;
         }
-        *link = record->next;
-        store->count--;
+        list_remove(link);
+        list_insert_after(place, link);
+        place = link;
     }
-    block_release(store, record);
+}
+
+/* A merge sort from the bottom up: runs[i] is empty or has 2^i records. */
+const struct list_link *record_store_in_order(struct record_store *store) {
+    enum { RUNS = 32 };
+    struct list_link runs[RUNS], carry;
+    list_init(&carry);
+    for (size_t i = 0; i < RUNS; i++) {
+        list_init(&runs[i]);
+    }
+    while (!list_is_empty(&store->unsorted)) {
+        struct list_link *link = store->unsorted.next;
+        list_remove(link);
+        list_insert_last(&carry, link);
+        size_t i = 0;
+        for (; i + 1 < RUNS && !list_is_empty(&runs[i]); i++) {
+            merge(&carry, &runs[i]);
+        }
+        merge(&runs[i], &carry);
+    }
+    for (size_t i = 0; i < RUNS; i++) {
+        merge(&carry, &runs[i]);
+    }
+    merge(&store->sorted, &carry);
+    return &store->sorted;
 }

@@ -5,83 +5,45 @@
 
 static const enum henge_memory_tag TAG = HENGE_MEMORY_MEMBER;
 
-static uint64_t hash_of(const void *slots, uint32_t slot) {
-    return ((const struct member *)slots)[slot].record->name_hash;
-}
-
-void table_init(struct table *table, struct memory *memory, uint32_t max, uint64_t secret,
+void table_init(struct table *table, struct memory *memory, struct names *names, uint32_t max,
                 uint64_t now_ns) {
     *table = (struct table){.memory = memory,
                             .max = max < TABLE_SLOTS_MAX ? max : TABLE_SLOTS_MAX,
                             .free_first = NO_SLOT,
-                            .names = {.multiplier = secret | 1, .hash_of = hash_of},
+                            .names = names,
                             .fingerprint_since_ns = now_ns};
 }
 
 uint32_t table_find(const struct table *table, uint64_t name_hash) {
-    uint32_t slot = slot_index_find(&table->names, table->members, name_hash);
-    return slot == SLOT_INDEX_NONE ? NO_SLOT : slot;
+    const uint32_t slot = name_index_get(&table->by_name, names_find(table->names, name_hash));
+    return slot == TABLE_NONE ? NO_SLOT : slot;
 }
 
-void table_prefetch(const struct table *table, const uint64_t *name_hashes, uint32_t count) {
-    for (uint32_t i = 0; i < count; i++) {
-        slot_index_prefetch(&table->names, name_hashes[i]);
-    }
-    for (uint32_t i = 0; i < count; i++) {
-        uint32_t slot = slot_index_guess(&table->names, name_hashes[i]);
-        if (slot == SLOT_INDEX_NONE) {
-            continue;
-        }
-        __builtin_prefetch(&table->members[slot]);
-        __builtin_prefetch(&table->slots[slot]);
-    }
-}
-
-static size_t cells_bytes(uint32_t cells_count) {
-    return cells_count * sizeof(uint32_t);
-}
-
-static void release_arrays(struct table *table) {
-    struct memory *memory = table->memory;
-    size_t capacity = table->capacity;
-    memory_release(memory, table->members, capacity * sizeof(*table->members), TAG);
-    memory_release(memory, table->slots, capacity * sizeof(*table->slots), TAG);
-    memory_release(memory, table->live, capacity * sizeof(*table->live), TAG);
-    memory_release(memory, table->names.cells, cells_bytes(table->names.cells_count), TAG);
+/* One block has the members, and then the live list. */
+static size_t block_bytes(uint32_t capacity) {
+    return capacity * (sizeof(struct member) + sizeof(uint16_t));
 }
 
 void table_deinit(struct table *table) {
-    release_arrays(table);
+    memory_release(table->memory, table->members, block_bytes(table->capacity), TAG);
+    name_index_deinit(&table->by_name, table->memory, TAG);
 }
 
-/* Grows all arrays, or none. */
 static bool grow(struct table *table) {
-    if (table->capacity >= table->max) {
+    const uint32_t before = table->capacity;
+    if (before >= table->max) {
         return false;
     }
-    struct memory *memory = table->memory;
-    struct table bigger = *table;
-    bigger.capacity =
-        slot_index_capacity(table->capacity, table->capacity, table->max, table->expected);
-    bigger.members = memory_alloc_array(memory, bigger.capacity, sizeof(*bigger.members), TAG);
-    bigger.slots = memory_alloc_array(memory, bigger.capacity, sizeof(*bigger.slots), TAG);
-    bigger.live = memory_alloc_array(memory, bigger.capacity, sizeof(*bigger.live), TAG);
-    uint32_t cells_count = slot_index_cells(bigger.capacity);
-    uint32_t *cells = memory_alloc_array(memory, cells_count, sizeof(*cells), TAG);
-    if (bigger.members == NULL || bigger.slots == NULL || bigger.live == NULL || cells == NULL) {
-        memory_release(memory, cells, cells_bytes(cells_count), TAG);
-        bigger.names.cells = NULL;
-        release_arrays(&bigger);
+    const uint32_t capacity = slots_capacity(before, before, table->max, table->expected);
+    struct member *members = memory_resize(table->memory, table->members, block_bytes(before),
+                                           block_bytes(capacity), TAG);
+    if (members == NULL) {
         return false;
     }
-    if (table->capacity > 0) {
-        memcpy(bigger.members, table->members, table->count * sizeof(*bigger.members));
-        memcpy(bigger.slots, table->slots, table->count * sizeof(*bigger.slots));
-        memcpy(bigger.live, table->live, table->live_count * sizeof(*bigger.live));
-    }
-    slot_index_move(&bigger.names, cells, cells_count);
-    release_arrays(table);
-    *table = bigger;
+    table->members = members;
+    table->live =
+        memmove(members + capacity, members + before, table->live_count * sizeof(uint16_t));
+    table->capacity = capacity;
     return true;
 }
 
@@ -92,10 +54,18 @@ void table_expect(struct table *table, uint32_t members) {
     }
 }
 
-uint32_t table_take(struct table *table, uint64_t name_hash) {
+static struct member member_without_record(enum slot_use use) {
+    return (struct member){
+        .news = TABLE_NONE, .link = TABLE_NONE, .live_position = TABLE_NONE, .slot_use = use & 3U};
+}
+
+uint32_t table_take(struct table *table, const struct record *record) {
+    if (!name_index_reserve(&table->by_name, table->names, record->name_number, table->expected)) {
+        return NO_SLOT;
+    }
     uint32_t slot = table->free_first;
     if (slot != NO_SLOT) {
-        uint16_t next = table->slots[slot].link;
+        uint16_t next = table->members[slot].link;
         table->free_first = next == TABLE_NONE ? NO_SLOT : next;
     } else {
         if (table->count == table->capacity && !grow(table)) {
@@ -103,17 +73,16 @@ uint32_t table_take(struct table *table, uint64_t name_hash) {
         }
         slot = table->count++;
     }
-    slot_index_put(&table->names, table->members, name_hash, slot);
-    table->members[slot] = (struct member){.slot_use = SLOT_USED, .live_position = TABLE_NONE};
-    table->slots[slot] = (struct slot){.link = TABLE_NONE, .news = TABLE_NONE};
+    table->by_name.slots[record->name_number] = (uint16_t)slot;
+    table->members[slot] = member_without_record(SLOT_USED);
     return slot;
 }
 
 void table_forget(struct table *table, uint32_t slot) {
     struct member *member = &table->members[slot];
     ASSERT(member->slot_use == SLOT_USED && member->live_position == TABLE_NONE);
-    slot_index_remove(&table->names, member->record->name_hash, slot);
-    *member = (struct member){.slot_use = SLOT_FORGOTTEN, .live_position = TABLE_NONE};
+    table->by_name.slots[member->record->name_number] = TABLE_NONE;
+    *member = member_without_record(SLOT_FORGOTTEN);
 }
 
 void table_slot_free(struct table *table, uint32_t slot) {
@@ -121,27 +90,27 @@ void table_slot_free(struct table *table, uint32_t slot) {
         return;
     }
     table->members[slot].slot_use = SLOT_FREE;
-    table->slots[slot].link =
+    table->members[slot].link =
         table->free_first == NO_SLOT ? TABLE_NONE : (uint16_t)table->free_first;
     table->free_first = slot;
 }
 
 uint32_t table_suspicion(const struct table *table, uint32_t slot) {
-    uint16_t id = table->slots[slot].link;
+    uint16_t id = table->members[slot].link;
     return id == TABLE_NONE ? NO_SLOT : id;
 }
 
 /* Each member has at most one suspicion, so an id fits where a slot fits. */
 void table_suspicion_set(struct table *table, uint32_t slot, uint32_t id) {
     ASSERT(table->members[slot].slot_use == SLOT_USED && (id == NO_SLOT || id < TABLE_NONE));
-    table->slots[slot].link = id == NO_SLOT ? TABLE_NONE : (uint16_t)id;
+    table->members[slot].link = id == NO_SLOT ? TABLE_NONE : (uint16_t)id;
 }
 
-/* `changed` has only 32 bits, so changes up to 2^31 before `before` count as older and the rest as
- * newer. No change after `before` is missed while fewer than 2^31 have followed it. */
-bool table_is_changed(const struct table *table, uint32_t slot, uint64_t before) {
-    uint32_t since = table->members[slot].changed - (uint32_t)before;
-    return since != 0 && since < UINT32_C(1) << 31;
+void table_changes_clear(struct table *table) {
+    for (uint32_t slot = 0; slot < table->count; slot++) {
+        table->members[slot].is_changed = false;
+    }
+    table->has_changes = false;
 }
 
 static bool is_live(const struct member *member) {
@@ -171,8 +140,7 @@ static void live_swap(struct table *table, uint32_t left, uint32_t right) {
 
 static bool shares_zone(const struct table *table, uint32_t slot) {
     const struct record *own = table->members[0].record, *other = table->members[slot].record;
-    return table->is_zone_blind ||
-           (strcmp(own->zone, other->zone) == 0 && strcmp(own->region, other->region) == 0);
+    return table->is_zone_blind || own->zone_number == other->zone_number;
 }
 
 static void live_add(struct table *table, uint32_t slot) {
@@ -225,7 +193,7 @@ void table_counted_out(struct table *table, uint32_t slot) {
 void table_counted_in(struct table *table, uint32_t slot) {
     const struct member *member = &table->members[slot];
     table->statuses[member->status]++;
-    table->members[slot].changed = (uint32_t)++table->changes;
+    table->members[slot].is_changed = table->has_changes = true;
     if (member_generation(member) > table->highest_generation) {
         table->highest_generation = member_generation(member);
     }

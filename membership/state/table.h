@@ -6,38 +6,28 @@
  *
  * A forgotten member's slot is used again only after table_slot_free. The arrays grow by an eighth,
  * up to `max`, when a new member arrives; nothing else allocates. A member changes only through
- * merge.h. change.c calls table_counted_out before the change and table_counted_in after it.
+ * merge.h. merge.c calls table_counted_out before the change and table_counted_in after it.
  *
- * A member takes 24 bytes, plus 6 in struct slot and 5 in the index, because a simulation of ten
- * thousand nodes holds 10^8 of them. So slots are stored in 16 bits. Functions use 32 bits, with
- * NO_SLOT for "none". */
+ * A member takes 24 bytes, plus 2 in the live list and 2 in the index, because a simulation of ten
+ * thousand nodes holds 10^8 of them. So slots are stored in 16 bits, with TABLE_NONE for "none".
+ * Functions use 32 bits, with NO_SLOT. */
 #ifndef MEMBERSHIP_STATE_TABLE_H
 #define MEMBERSHIP_STATE_TABLE_H
 
-#include "core/base/memory.h"
+#include "core/base/names.h"
 #include "core/base/random.h"
-#include "core/base/slot_index.h"
 #include "membership/rules/limits.h"
 #include "membership/state/member.h"
 
 enum slot_use { SLOT_FREE = 0, SLOT_USED, SLOT_FORGOTTEN };
 
-enum { TABLE_SLOTS_MAX = SLOT_INDEX_MAX, TABLE_NONE = SLOT_INDEX_NONE };
+enum { TABLE_SLOTS_MAX = NAME_INDEX_NONE, TABLE_NONE = NAME_INDEX_NONE };
 
-/* Three fields of struct member belong to the table: slot_use (enum slot_use), live_position (its
- * index in live, or TABLE_NONE), and changed (the lower half of table.changes at its last change,
- * which shows what a snapshot lacks). */
-struct slot {
-    uint16_t link; /* used slot: id of its suspicion; free slot: the next free one; or TABLE_NONE */
-    uint16_t news; /* gossip.h: id of the entry about this member, or TABLE_NONE */
-};
-_Static_assert(sizeof(struct member) == 24 && sizeof(struct slot) == 4,
-               "the memory of a simulation hangs on it");
+_Static_assert(sizeof(struct member) == 24, "the memory of a simulation hangs on it");
 
 struct table {
     struct memory *memory;
     struct member *members;
-    struct slot *slots;
     uint16_t *live; /* the slots of ALIVE and SUSPECT members, without this node */
     uint32_t live_count;
     uint32_t near_count; /* live[0..near_count) are in this node's zone, the others are not */
@@ -46,27 +36,29 @@ struct table {
     uint32_t capacity, max;
     uint32_t expected; /* slots to allocate at once; 0: not known; set after table_init */
     uint32_t free_first;
-    struct slot_index names;
+    struct names *names; /* those of the record store */
+    struct name_index by_name;
     uint32_t statuses[4];        /* members by status, including this node */
     uint64_t sums[SYNC_BUCKETS]; /* fingerprint by bucket of the name hash */
     uint64_t fingerprint;
-    uint64_t fingerprint_since_ns; /* set by change.c */
+    uint64_t fingerprint_since_ns; /* set by merge.c */
     uint64_t highest_generation;
-    uint64_t changes;
+    bool has_changes; /* since table_changes_clear */
 };
 
-/* Because of `secret` nobody can choose names that collide in the index. */
-void table_init(struct table *table, struct memory *memory, uint32_t max, uint64_t secret,
+void table_init(struct table *table, struct memory *memory, struct names *names, uint32_t max,
                 uint64_t now_ns);
 void table_deinit(struct table *table);
 
 uint32_t table_find(const struct table *table, uint64_t name_hash); /* NO_SLOT */
-/* Prefetches members that table_find will look up next. Where a thousand tables share the caches of
- * a processor, this loads them together instead of one after the other. */
-void table_prefetch(const struct table *table, const uint64_t *name_hashes, uint32_t count);
-/* Takes a slot for this name. NO_SLOT: the table is full, or there is no memory. The caller must
- * set the slot's record before the next look-up. */
-uint32_t table_take(struct table *table, uint64_t name_hash);
+/* The same for the name of a record, which is faster. */
+static inline uint32_t table_find_record(const struct table *table, const struct record *record) {
+    const uint32_t slot = name_index_get(&table->by_name, record->name_number);
+    return slot == TABLE_NONE ? NO_SLOT : slot;
+}
+/* Takes a slot for the name of this record. NO_SLOT: the table is full, or there is no memory. The
+ * caller must set the slot's record before the next look-up. */
+uint32_t table_take(struct table *table, const struct record *record);
 /* A peer is about to send a table of so many members. The arrays then grow in one step. */
 void table_expect(struct table *table, uint32_t members);
 /* Removes the member. Its slot waits for table_slot_free. */
@@ -76,9 +68,8 @@ void table_slot_free(struct table *table, uint32_t slot);
 /* The id of the suspicion of a used slot, or NO_SLOT. */
 uint32_t table_suspicion(const struct table *table, uint32_t slot);
 void table_suspicion_set(struct table *table, uint32_t slot, uint32_t id);
-/* True if the member has changed since table.changes was `before`. It may also be true for a member
- * that has not. */
-bool table_is_changed(const struct table *table, uint32_t slot, uint64_t before);
+/* Clears has_changes, and is_changed of every member. O(slots). */
+void table_changes_clear(struct table *table);
 
 /* Removes the member from the counts, the live list and the fingerprint, or adds it to them. */
 void table_counted_out(struct table *table, uint32_t slot);

@@ -71,15 +71,15 @@ void wire_update_put(struct bytes_writer *writer, const struct update *update) {
 }
 
 /* Decodes the fields only if the record is not in the store. */
-static void get_record(struct bytes_reader *item, const struct record_store *store,
-                       struct update *update, struct record_fields *fields) {
+static void get_record(struct bytes_reader *item, struct record_store *store, struct update *update,
+                       struct record_fields *fields) {
     update->encoded_bytes = bytes_get_u16(item);
     update->encoded = bytes_get(item, update->encoded_bytes);
     if (update->encoded == NULL) {
         item->failed = true;
         return;
     }
-    if (store != NULL && update->known == NULL) {
+    if (store != NULL) {
         update->known = record_store_find(store, update->encoded, update->encoded_bytes);
     }
     if (update->known != NULL) {
@@ -128,10 +128,9 @@ static void get_proof(struct bytes_reader *item, uint8_t kind, struct update *up
     }
 }
 
-static bool get_update(struct bytes_reader *reader, const struct record_store *store,
-                       struct record *known, struct update *update_out,
-                       struct record_fields *fields_out) {
-    *update_out = (struct update){.known = known};
+static bool get_update(struct bytes_reader *reader, struct record_store *store,
+                       struct update *update_out, struct record_fields *fields_out) {
+    *update_out = (struct update){.known = NULL};
     uint16_t bytes = bytes_get_u16(reader);
     const uint8_t *start = bytes_get(reader, bytes);
     if (start == NULL) {
@@ -158,26 +157,21 @@ static bool get_update(struct bytes_reader *reader, const struct record_store *s
     return !reader->failed;
 }
 
-bool wire_update_check(struct bytes_reader *reader, const struct record_store *store,
+bool wire_update_check(struct bytes_reader *reader, struct record_store *store,
                        struct update *update_out) {
     struct record_fields fields;
-    return get_update(reader, store, NULL, update_out, &fields);
+    return get_update(reader, store, update_out, &fields);
 }
 
-bool wire_update_get(struct bytes_reader *reader, const struct record_store *store,
+bool wire_update_get(struct bytes_reader *reader, struct record_store *store,
                      struct update *update_out, struct record_fields *fields_out) {
-    if (!get_update(reader, store, NULL, update_out, fields_out)) {
+    if (!get_update(reader, store, update_out, fields_out)) {
         return false;
     }
     if (update_out->known != NULL) {
         record_fields_of(update_out->known, fields_out);
     }
     return true;
-}
-
-void wire_update_get_checked(struct bytes_reader *reader, struct record *known,
-                             struct update *update_out, struct record_fields *fields_out) {
-    (void)get_update(reader, NULL, known, update_out, fields_out);
 }
 
 void wire_join_put(struct bytes_writer *writer, const struct wire_join *join) {

@@ -34,16 +34,12 @@ size_t wire_update_bytes(const struct update *update);
 void wire_update_put(struct bytes_writer *writer, const struct update *update);
 /* Reads an update. *fields_out is written only if the update has a record. A record that is in
  * `store` (may be NULL) is used instead of being decoded. */
-bool wire_update_get(struct bytes_reader *reader, const struct record_store *store,
+bool wire_update_get(struct bytes_reader *reader, struct record_store *store,
                      struct update *update_out, struct record_fields *fields_out);
-/* The first pass: checks the update, and reads its subject and its record if that is in the store.
- * False: malformed. */
-bool wire_update_check(struct bytes_reader *reader, const struct record_store *store,
+/* The same without the fields, which most updates do not need: they repeat what is known. False:
+ * malformed. */
+bool wire_update_check(struct bytes_reader *reader, struct record_store *store,
                        struct update *update_out);
-/* The second pass, for a checked update. `known` is the record that the first pass found, or NULL.
- * Its fields are not read, because most updates repeat what is known: record_fields_of. */
-void wire_update_get_checked(struct bytes_reader *reader, struct record *known,
-                             struct update *update_out, struct record_fields *fields_out);
 
 /* GOSSIP, GOSSIP_REPLY, LEAVE: updates.
  *

@@ -88,8 +88,8 @@ struct sim *sim_create(const struct sim_settings *settings) {
     sim->residents = sim_zeroed(hosts, sizeof(*sim->residents));
     sim->addresses_count = sim->addresses_capacity = hosts;
     sim->store = record_store_create(&sim->nodes_memory);
-    sim->peer_interning = peer_interning_create(&sim->nodes_memory, settings->seed);
-    sim->rings = ring_cache_create(&sim->nodes_memory, settings->seed);
+    sim->peer_interning = peer_interning_create(&sim->nodes_memory);
+    sim->rings = ring_cache_create(&sim->nodes_memory);
     sim->epochs = epoch_domain_create(&sim->memory, 1);
     bool has_names = map_init(&sim->names, &sim->memory, hosts, HENGE_MEMORY_CORE);
     ASSERT(sim->store && sim->peer_interning && sim->rings && sim->epochs && has_names);

@@ -5,19 +5,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* malloc is slow for blocks above 1 KB, so those are used again. */
-enum { SMALL_BYTES = 960 };
-static struct packet *unused;
+/* Blocks are used again, in two sizes. The small one holds a probe or a message of a role. */
+enum { SMALL_BYTES = 128 };
+static struct packet *unused[2];
 
 struct packet *packet_create(const void *body, size_t bytes) {
     ASSERT(bytes <= PACKET_BODY_MAX);
-    struct packet *packet = unused;
-    if (bytes <= SMALL_BYTES) {
-        packet = sim_resized(NULL, sizeof(*packet) + bytes);
-    } else if (packet != NULL) {
-        unused = packet->next;
+    const bool is_large = bytes > SMALL_BYTES;
+    struct packet *packet = unused[is_large];
+    if (packet != NULL) {
+        unused[is_large] = packet->next;
     } else {
-        packet = sim_resized(NULL, sizeof(*packet) + PACKET_BODY_MAX);
+        packet = sim_resized(NULL, sizeof(*packet) + (is_large ? PACKET_BODY_MAX : SMALL_BYTES));
     }
     *packet = (struct packet){.bytes = (uint16_t)bytes};
     memcpy(packet->body, body, bytes);
@@ -25,12 +24,9 @@ struct packet *packet_create(const void *body, size_t bytes) {
 }
 
 void packet_free(struct packet *packet) {
-    if (packet->bytes <= SMALL_BYTES) {
-        free(packet);
-        return;
-    }
-    packet->next = unused;
-    unused = packet;
+    const bool is_large = packet->bytes > SMALL_BYTES;
+    packet->next = unused[is_large];
+    unused[is_large] = packet;
 }
 
 void packet_chain_push(struct packet_chain *chain, struct packet *packet) {

@@ -193,7 +193,7 @@ void world_create_as(const struct profile *profile, uint32_t count, uint32_t gho
     cr_assert_leq(count, WORLD_NODES_MAX);
     memset(&world, 0, sizeof(world));
     memory_init(&world.memory, NULL);
-    world.peer_interning = peer_interning_create(&world.memory, 1);
+    world.peer_interning = peer_interning_create(&world.memory);
     cr_assert_not_null(world.peer_interning);
     world.profile = profile;
     world.now_ns = NS_PER_S;

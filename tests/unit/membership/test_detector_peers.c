@@ -23,8 +23,8 @@ Test(peers, found_by_slot_and_name_through_growth_and_removal) {
     struct peers peers;
     struct random random = random_of_seed(1);
     memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory, 1);
-    peers_init(&peers, peer_interning, &memory, &random, 200);
+    struct peer_interning *peer_interning = peer_interning_create(&memory);
+    peers_init(&peers, peer_interning, &memory, 200);
     for (uint32_t slot = 0; slot <= 200; slot++) {
         struct detector_peer known = known_peer(slot, (uint8_t)(slot % 4));
         cr_assert(peers_set(&peers, &random, slot, &known));
@@ -60,8 +60,8 @@ Test(peers, a_name_that_moved_is_found_in_its_new_slot) {
     struct peers peers;
     struct random random = random_of_seed(1);
     memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory, 1);
-    peers_init(&peers, peer_interning, &memory, &random, 20);
+    struct peer_interning *peer_interning = peer_interning_create(&memory);
+    peers_init(&peers, peer_interning, &memory, 20);
     struct detector_peer known = known_peer(7, HENGE_ALIVE);
     struct detector_peer other = known_peer(8, HENGE_ALIVE);
     cr_assert(peers_set(&peers, &random, 3, &known));
@@ -81,8 +81,8 @@ Test(peers, round_trip_belongs_to_the_address) {
     struct peers peers;
     struct random random = random_of_seed(1);
     memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory, 1);
-    peers_init(&peers, peer_interning, &memory, &random, 20);
+    struct peer_interning *peer_interning = peer_interning_create(&memory);
+    peers_init(&peers, peer_interning, &memory, 20);
     struct detector_peer known = known_peer(7, HENGE_ALIVE);
     cr_assert(peers_set(&peers, &random, 3, &known));
     rtt_measured(&peers_at(&peers, 3)->rtt, 1000000);
@@ -97,13 +97,13 @@ Test(peers, round_trip_belongs_to_the_address) {
 }
 
 Test(peers, without_memory_nothing_changes) {
-    for (int64_t allowed = 0; allowed < 3; allowed++) {
+    for (int64_t allowed = 0; allowed < 2; allowed++) {
         struct memory memory;
         struct peers peers;
         struct random random = random_of_seed(1);
         memory_init(&memory, NULL);
-        struct peer_interning *peer_interning = peer_interning_create(&memory, 1);
-        peers_init(&peers, peer_interning, &memory, &random, 100);
+        struct peer_interning *peer_interning = peer_interning_create(&memory);
+        peers_init(&peers, peer_interning, &memory, 100);
         struct detector_peer known = known_peer(1, HENGE_ALIVE);
         struct detector_peer far = known_peer(90, HENGE_ALIVE);
         cr_assert(peers_set(&peers, &random, 1, &known));
@@ -123,8 +123,8 @@ Test(peers, helpers_are_distinct_alive_and_never_the_target) {
     struct peers peers;
     struct random random = random_of_seed(1);
     memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory, 1);
-    peers_init(&peers, peer_interning, &memory, &random, 40);
+    struct peer_interning *peer_interning = peer_interning_create(&memory);
+    peers_init(&peers, peer_interning, &memory, 40);
     for (uint32_t slot = 0; slot < 40; slot++) {
         struct detector_peer known = known_peer(slot, (uint8_t)(slot % 4));
         cr_assert(peers_set(&peers, &random, slot, &known));
@@ -155,8 +155,8 @@ Test(peers, helpers_of_a_long_list_are_as_likely_each) {
     struct peers peers;
     struct random random = random_of_seed(1);
     memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory, 1);
-    peers_init(&peers, peer_interning, &memory, &random, 300);
+    struct peer_interning *peer_interning = peer_interning_create(&memory);
+    peers_init(&peers, peer_interning, &memory, 300);
     for (uint32_t slot = 0; slot < 300; slot++) {
         struct detector_peer known = known_peer(slot, slot % 3 == 0 ? HENGE_ALIVE : HENGE_SUSPECT);
         cr_assert(peers_set(&peers, &random, slot, &known));
@@ -198,8 +198,8 @@ Test(peers, found_by_name_through_any_history) {
         struct random random = random_of_seed(seed);
         uint32_t name_of[SLOTS], slot_of[NAMES];
         memory_init(&memory, NULL);
-        struct peer_interning *peer_interning = peer_interning_create(&memory, 1);
-        peers_init(&peers, peer_interning, &memory, &random, SLOTS - 1);
+        struct peer_interning *peer_interning = peer_interning_create(&memory);
+        peers_init(&peers, peer_interning, &memory, SLOTS - 1);
         for (uint32_t slot = 0; slot < SLOTS; slot++) {
             name_of[slot] = NAMES;
         }
@@ -240,20 +240,19 @@ Test(peers, memory_per_peer) {
         struct peers peers;
         struct random random = random_of_seed(i);
         memory_init(&memory, NULL);
-        struct peer_interning *peer_interning = peer_interning_create(&memory, 1);
-        peers_init(&peers, peer_interning, &memory, &random, 65534);
+        struct peer_interning *peer_interning = peer_interning_create(&memory);
+        peers_init(&peers, peer_interning, &memory, 65534);
         for (uint32_t slot = 0; slot < counts[i]; slot++) {
             struct detector_peer known = known_peer(slot, HENGE_ALIVE);
             cr_assert(peers_set(&peers, &random, slot, &known));
         }
         uint64_t bytes = atomic_load(&memory.held_bytes[HENGE_MEMORY_MEMBER]);
-        uint64_t shared = peer_interning->capacity * sizeof(struct identity) +
-                          (sizeof(uint32_t) << peer_interning->bucket_bits) +
-                          sizeof(*peer_interning);
-        printf("%u peers: %.1f bytes each, and %.1f shared\n", counts[i],
-               (double)(bytes - shared) / counts[i], (double)shared / counts[i]);
-        cr_assert_leq(bytes - shared, (uint64_t)counts[i] * 32);
-        cr_assert_leq(shared, (uint64_t)counts[i] * 64);
+        uint64_t own = peers.capacity * (sizeof(struct peer) + 4) + peers.by_name.capacity * 2;
+        uint64_t shared = bytes - own;
+        printf("%u peers: %.1f bytes each, and %.1f shared\n", counts[i], (double)own / counts[i],
+               (double)shared / counts[i]);
+        cr_assert_leq(own, (uint64_t)counts[i] * 20);
+        cr_assert_leq(shared, (uint64_t)counts[i] * 200);
         peers_deinit(&peers);
         peer_interning_destroy(peer_interning);
     }
@@ -282,26 +281,29 @@ Test(pending, is_bounded_and_closes_its_gaps) {
 
 /* An identity is stored once for all detectors and disappears with the last one. */
 
-static struct henge_address address_of(uint32_t number) {
-    return known_peer(number, HENGE_ALIVE).address;
+static uint32_t take(struct peer_interning *interning, uint64_t name_hash, uint64_t generation,
+                     uint32_t host) {
+    struct detector_peer known = known_peer(host, HENGE_ALIVE);
+    known.name_hash = name_hash;
+    known.generation = generation;
+    return peer_interning_take(interning, &known);
 }
 
 Test(peer_interning, equal_identities_are_stored_once) {
     struct memory memory;
     memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory, 7);
-    struct henge_address here = address_of(1), there = address_of(2);
-    uint32_t first = peer_interning_take(peer_interning, 5, 1, &here);
-    cr_assert_eq(peer_interning_take(peer_interning, 5, 1, &here), first);
-    uint32_t life = peer_interning_take(peer_interning, 5, 2, &here);
-    uint32_t moved = peer_interning_take(peer_interning, 5, 1, &there);
+    struct peer_interning *peer_interning = peer_interning_create(&memory);
+    uint32_t first = take(peer_interning, 5, 1, 1);
+    cr_assert_eq(take(peer_interning, 5, 1, 1), first);
+    uint32_t life = take(peer_interning, 5, 2, 1);
+    uint32_t moved = take(peer_interning, 5, 1, 2);
     cr_assert(life != first && moved != first && moved != life);
     peer_interning_give_back(peer_interning, first);
-    cr_assert_eq(peer_interning_at(peer_interning, first)->generation, 1, "one still knows it");
+    cr_assert_eq(peer_interning->all[first].known.generation, 1, "one still knows it");
     peer_interning_give_back(peer_interning, first);
-    cr_assert_eq(peer_interning_take(peer_interning, 9, 4, &there), first, "its place is free");
-    cr_assert_eq(peer_interning_take(peer_interning, 5, 2, &here), life);
-    cr_assert_eq(peer_interning_take(peer_interning, 5, 1, &there), moved);
+    cr_assert_eq(take(peer_interning, 9, 4, 2), first, "its place is free");
+    cr_assert_eq(take(peer_interning, 5, 2, 1), life);
+    cr_assert_eq(take(peer_interning, 5, 1, 2), moved);
     peer_interning_destroy(peer_interning);
     cr_assert_eq(atomic_load(&memory.held_bytes[HENGE_MEMORY_MEMBER]), 0);
 }
@@ -311,30 +313,28 @@ Test(peer_interning, agree_with_an_array_through_growth_and_return) {
     enum { NAMES = 100, LIVES = 20, STEPS = 20000 };
     struct memory memory;
     memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory, 7);
+    struct peer_interning *peer_interning = peer_interning_create(&memory);
     struct random random = random_of_seed(3);
     static uint32_t held[NAMES][LIVES], index_of[NAMES][LIVES];
     for (uint32_t step = 0; step < STEPS; step++) {
         uint32_t name = (uint32_t)random_below(&random, NAMES);
         uint32_t life = (uint32_t)random_below(&random, LIVES);
-        struct henge_address address = address_of(life);
         if (held[name][life] > 0 && random_below(&random, 2) == 0) {
             peer_interning_give_back(peer_interning, index_of[name][life]);
             held[name][life]--;
             continue;
         }
-        uint32_t index = peer_interning_take(peer_interning, name, life, &address);
+        uint32_t index = take(peer_interning, name, life, life);
         cr_assert_neq(index, IDENTITY_NONE);
         cr_assert(held[name][life]++ == 0 || index == index_of[name][life]);
         index_of[name][life] = index;
     }
     for (uint32_t name = 0; name < NAMES; name++) {
         for (uint32_t life = 0; life < LIVES; life++) {
-            const struct identity *identity =
-                peer_interning_at(peer_interning, index_of[name][life]);
+            const struct identity *identity = &peer_interning->all[index_of[name][life]];
             cr_assert(held[name][life] == 0 ||
-                      (identity->references == held[name][life] && identity->name_hash == name &&
-                       identity->generation == life));
+                      (identity->references == held[name][life] &&
+                       identity->known.name_hash == name && identity->known.generation == life));
         }
     }
     peer_interning_destroy(peer_interning);
@@ -344,37 +344,42 @@ Test(peer_interning, without_memory_nothing_is_interned_and_nothing_changes) {
     struct memory memory;
     memory_init(&memory, NULL);
     memory_fail_after(&memory, 0);
-    cr_assert_null(peer_interning_create(&memory, 7));
-    struct peer_interning *peer_interning = peer_interning_create(&memory, 7);
-    struct henge_address here = address_of(1);
+    cr_assert_null(peer_interning_create(&memory));
+    struct peer_interning *peer_interning = peer_interning_create(&memory);
     for (int64_t allowed = 0; allowed < 2; allowed++) {
         memory_fail_after(&memory, allowed);
-        cr_assert_eq(peer_interning_take(peer_interning, 5, 1, &here), IDENTITY_NONE);
+        cr_assert_eq(take(peer_interning, 5, 1, 1), IDENTITY_NONE);
         memory_fail_after(&memory, -1);
     }
-    uint32_t first = peer_interning_take(peer_interning, 0, 1, &here);
-    for (uint64_t name = 1; name < peer_interning->capacity; name++) {
-        cr_assert_neq(peer_interning_take(peer_interning, name, 1, &here), IDENTITY_NONE);
+    uint32_t first = take(peer_interning, 0, 1, 1);
+    for (uint64_t name = 1; peer_interning->count < peer_interning->capacity; name++) {
+        cr_assert_neq(take(peer_interning, name, 1, 1), IDENTITY_NONE);
     }
     memory_fail_after(&memory, 0);
-    cr_assert_eq(peer_interning_take(peer_interning, 500, 1, &here), IDENTITY_NONE, "full");
-    cr_assert_eq(peer_interning_take(peer_interning, 0, 1, &here), first);
+    cr_assert_eq(take(peer_interning, 500, 1, 1), IDENTITY_NONE, "full");
+    cr_assert_eq(take(peer_interning, 0, 1, 1), first);
     peer_interning_destroy(peer_interning);
 }
 
 Test(peer_interning, nodes_that_know_the_same_peers_share_their_identities) {
     struct memory memory;
     memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory, 7);
+    struct peer_interning *peer_interning = peer_interning_create(&memory);
     struct random random = random_of_seed(1);
     struct peers one, other;
-    peers_init(&one, peer_interning, &memory, &random, 10);
-    peers_init(&other, peer_interning, &memory, &random, 10);
+    peers_init(&one, peer_interning, &memory, 10);
+    peers_init(&other, peer_interning, &memory, 10);
     struct detector_peer known = known_peer(7, HENGE_ALIVE);
     cr_assert(peers_set(&one, &random, 3, &known));
     cr_assert(peers_set(&other, &random, 4, &known));
-    cr_assert_eq(peers_identity(&one, peers_at(&one, 3)),
-                 peers_identity(&other, peers_at(&other, 4)));
+    cr_assert_eq(peers_known(&one, peers_at(&one, 3)), peers_known(&other, peers_at(&other, 4)));
+    known.version++;
+    cr_assert(peers_set(&one, &random, 3, &known));
+    known.status = HENGE_SUSPECT;
+    cr_assert(peers_set(&other, &random, 4, &known));
+    cr_assert_eq(peers_known(&one, peers_at(&one, 3))->version, known.version);
+    cr_assert_eq(peers_known(&one, peers_at(&one, 3))->status, HENGE_ALIVE);
+    cr_assert_eq(peers_known(&other, peers_at(&other, 4))->status, HENGE_SUSPECT);
     known.address.port++;
     cr_assert(peers_set(&one, &random, 3, &known));
     cr_assert(peers_is_at(&one, peers_at(&one, 3), &known.address));

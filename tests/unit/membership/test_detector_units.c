@@ -94,8 +94,7 @@ static void carousel_init(struct carousel *carousel, uint64_t seed) {
     memset(carousel, 0, sizeof(*carousel));
     carousel->random = random_of_seed(seed);
     carousel->rotation.slots = carousel->slots;
-    carousel->rotation.positions = (unsigned char *)carousel->places;
-    carousel->rotation.stride = sizeof(carousel->places[0]);
+    carousel->rotation.positions = carousel->places;
 }
 
 static void carousel_check(const struct carousel *carousel) {

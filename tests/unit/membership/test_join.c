@@ -83,7 +83,7 @@ Test(join, one_snapshot_serves_joiners_of_the_same_moment) {
         stream_payloads += seed->anti_entropy.pulls.payloads.entries[i] != NULL;
     }
     cr_assert_eq(stream_payloads, 1, "one buffer for the three");
-    cr_assert_lt(seed->anti_entropy.pulls.payloads.shared_changes, seed->state.table.changes);
+    cr_assert(seed->state.table.has_changes);
     cr_assert(cluster_run_until(cluster, 3 * NS_PER_S, cluster_agrees),
               "what changed after the snapshot was made has to follow");
     cluster_run(cluster, 6 * NS_PER_S);

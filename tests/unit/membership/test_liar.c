@@ -97,53 +97,39 @@ Test(liar, a_crash_a_leave_and_an_eviction_of_the_dead_are_known_where_verdicts_
     cluster_destroy(cluster);
 }
 
-enum { CHOSEN = 200, PLACES = 1024 };
+enum { CHOSEN = 200, CELLS = 512 };
 
-/* Even with the secret of one node, the names collide on that node only. */
-Test(liar, names_chosen_to_collide_are_spread_over_the_table) {
-    struct cluster *cluster = cluster_create(3);
-    cluster_form(cluster, 2);
-    const uint64_t known = cluster->nodes[0].membership->state.table.names.multiplier;
-    const uint64_t secret = cluster->nodes[1].membership->state.table.names.multiplier;
-    unsigned names[PLACES] = {0};
-    for (uint32_t number = 0, found = 0; found < CHOSEN; number++) {
-        char name[16];
-        snprintf(name, sizeof(name), "n%u", number);
-        if (hash64_text(name) * known >> 54 == 0) {
-            cr_assert_lt(names[hash64_text(name) * secret >> 54]++, 8);
-            found++;
-        }
-    }
-    cluster_destroy(cluster);
+/* The first cell of a name in a map without a secret: core/base/map.c. */
+static uint64_t cell_without_secret(const char *name) {
+    uint64_t key = hash64_text(name);
+    key = (key ^ (key >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
+    key = (key ^ (key >> 27)) * UINT64_C(0x94d049bb133111eb);
+    return (key ^ (key >> 31)) % CELLS;
 }
 
-Test(liar, records_chosen_to_collide_are_spread_over_the_store) {
+Test(liar, names_chosen_to_collide_are_spread_over_the_table) {
     struct memory memory;
-    struct record *kept[CHOSEN];
+    char name[16];
     memory_init(&memory, NULL);
-    struct record_store *other = record_store_create(&memory),
-                        *store = record_store_create(&memory);
-    struct record_fields fields = {.name = "n",
-                                   .name_bytes = 1,
+    struct record_store *store = record_store_create(&memory);
+    struct record_fields fields = {.name = name,
                                    .role = "",
                                    .region = "",
                                    .zone = "",
+                                   .generation = 1,
                                    .vnodes = 1,
                                    .address = cluster_address(1)};
-    for (uint32_t found = 0; found < CHOSEN;) {
-        fields.generation++;
-        struct record *record = record_store_get(other, &fields);
-        if (record->digest >> 56 == 0) {
-            kept[found++] = record_store_get(store, &fields);
-        }
-        record_release(other, record);
-    }
-    for (uint32_t i = 0; i < CHOSEN; i++) {
-        unsigned chain = 0;
-        for (const struct record *record = kept[i]; record != NULL; record = record->next) {
-            cr_assert_lt(chain++, 20);
+    for (uint32_t number = 0; store->names.count < CHOSEN; number++) {
+        fields.name_bytes = (uint8_t)snprintf(name, sizeof(name), "n%u", number);
+        if (cell_without_secret(name) == 0) {
+            cr_assert_not_null(record_store_get(store, &fields));
         }
     }
-    record_store_destroy(other);
+    const struct map *map = &store->names.by_hash;
+    cr_assert_eq(map->capacity, CELLS);
+    for (uint32_t cell = 0, run = 0; cell < CELLS; cell++) {
+        run = map->cells[cell].used ? run + 1 : 0;
+        cr_assert_lt(run, CHOSEN / 2);
+    }
     record_store_destroy(store);
 }

@@ -302,15 +302,47 @@ Test(record, a_store_of_many_gives_all_memory_back) {
     }
 }
 
+/* Records come and go between two calls, and some have the same name. */
+Test(record, the_store_keeps_its_records_in_the_order_of_names) {
+    enum { HELD = 300 };
+    struct record *records[HELD] = {NULL};
+    struct random random = random_of_seed(5);
+    char name[16];
+    for (uint32_t round = 0; round < 40; round++) {
+        for (uint32_t changes = 1U << (round % 10); changes > 0; changes--) {
+            struct record **held = &records[random_below(&random, HELD)];
+            struct record_fields fields = sample();
+            fields.name = name;
+            fields.name_bytes =
+                (uint8_t)snprintf(name, sizeof(name), "n%u", (unsigned)random_below(&random, HELD));
+            fields.generation = random_u64(&random) | 1;
+            record_release(store, *held);
+            *held = record_store_get(store, &fields);
+        }
+        uint32_t missing = 0;
+        for (size_t i = 0; i < HELD; i++) {
+            missing += records[i] != NULL;
+        }
+        const char *before = "";
+        const struct list_link *head = record_store_in_order(store);
+        for (const struct list_link *link = head->next; link != head; link = link->next) {
+            const struct record *record = LIST_ITEM(link, struct record, order);
+            cr_assert_leq(strcmp(before, record->name), 0);
+            before = record->name;
+            missing--;
+        }
+        cr_assert_eq(missing, 0);
+    }
+}
+
 Test(record, no_memory_is_an_answer) {
     struct record_fields fields = sample();
-    for (int64_t after = 0; after < 3; after++) {
+    struct record *record = NULL;
+    for (int64_t after = 0; record == NULL; after++) {
+        cr_assert_lt(after, 8);
+        cr_assert_eq(store->names.by_hash.count + store->zones.by_hash.count, 0);
         memory_fail_after(&memory, after);
-        struct record *record = record_store_get(store, &fields);
-        memory_fail_after(&memory, -1);
-        record_release(store, record); /* NULL, or a record that is only not shared */
+        record = record_store_get(store, &fields);
     }
-    struct record *record = record_store_get(store, &fields);
-    cr_assert_not_null(record);
     record_release(store, record);
 }

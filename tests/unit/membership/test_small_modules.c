@@ -99,7 +99,7 @@ Test(small_modules, stream_payloads_live_as_long_as_they_are_lent) {
     stream_payloads_init(&stream_payloads, &memory);
     struct stream_payload *stream_payload = stream_payload_take(&stream_payloads, 100);
     uint64_t token = stream_payload_token(stream_payload);
-    stream_payload_share(&stream_payloads, stream_payload, 1, 0);
+    stream_payload_share(&stream_payloads, stream_payload, 0);
     cr_assert_eq(stream_payload->references, 2);
     stream_payloads_step(&stream_payloads, STREAM_PAYLOAD_SHARED_NS - 1);
     cr_assert_eq(stream_payload->references, 2);
@@ -126,7 +126,7 @@ Test(small_modules, a_stream_payload_grows_and_an_outdated_snapshot_is_released)
     payload = stream_payload_fit(&payloads, payload);
     cr_assert_eq(payload->room, 10);
     cr_assert_eq(payloads.entries[0], payload, "although it may have moved");
-    stream_payload_share(&payloads, payload, 1, 0);
+    stream_payload_share(&payloads, payload, 0);
     stream_payloads_empty_shared(&payloads);
     cr_assert_eq(payload->size, 10, "a stream still sends it");
     stream_payload_done(&payloads, stream_payload_token(payload));

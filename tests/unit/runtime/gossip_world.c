@@ -63,7 +63,7 @@ void world_begin_as(const struct gossip_node_settings *settings) {
     world.epochs = epoch_domain_create(&world.memory, 4);
     world.reader = epoch_reader_create(world.epochs);
     world.store = record_store_create(&world.memory);
-    world.rings = ring_cache_create(&world.memory, 1);
+    world.rings = ring_cache_create(&world.memory);
     cr_assert(live_status_init(&world.live_status, &world.memory, WORLD_MEMBERS_MAX));
     const struct gossip_commons commons = {.memory = &world.memory,
                                            .store = world.store,

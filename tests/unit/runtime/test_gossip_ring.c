@@ -291,7 +291,7 @@ Test(gossip_ring, members_with_too_many_points_are_shown_with_the_last_ring) {
 /* The ring stays as it is, and names b. Returns the slot that b is shown in. */
 static uint32_t forget_b_beside_giants(void) {
     /* As if another node of the thread knew somebody: b is shown in another slot than it has. */
-    cr_assert_eq(shared_slots_hold(&world.rings->slots, 1), 1);
+    cr_assert_eq(names_hold(&world.rings->slots, 1), 1);
     b_comes(GENERATION);
     const uint32_t slot = member_b(view()).slot;
     hear_giants(1, HENGE_ALIVE);

@@ -84,7 +84,7 @@ static void begin(void) {
     scale.outbox.begin = no_room;
     scale.epochs = epoch_domain_create(&scale.shared, 4);
     scale.store = record_store_create(&scale.shared);
-    scale.rings = ring_cache_create(&scale.shared, 1);
+    scale.rings = ring_cache_create(&scale.shared);
     const struct gossip_commons commons = {.memory = &scale.memory,
                                            .store = scale.store,
                                            .rings = scale.rings,

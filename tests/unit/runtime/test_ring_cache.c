@@ -10,7 +10,7 @@ static struct ring_cache *cache;
 
 static void begin(void) {
     memory_init(&memory, NULL);
-    cache = ring_cache_create(&memory, 77);
+    cache = ring_cache_create(&memory);
     cr_assert_not_null(cache);
 }
 
@@ -24,44 +24,11 @@ static void end(void) {
 
 TestSuite(ring_cache, .init = begin, .fini = end, .timeout = 60);
 
-Test(ring_cache, a_name_has_one_slot_until_no_node_holds_it) {
-    struct shared_slots *numbers = &cache->slots;
-    cr_assert_eq(shared_slots_hold(numbers, 100), 0);
-    cr_assert_eq(shared_slots_hold(numbers, 200), 1);
-    cr_assert_eq(shared_slots_hold(numbers, 100), 0);
-    shared_slots_release(numbers, 0);
-    cr_assert_eq(shared_slots_hold(numbers, 300), 2, "100 is held yet");
-    shared_slots_release(numbers, 0);
-    cr_assert_eq(shared_slots_hold(numbers, 400), 0);
-    cr_assert_eq(shared_slots_hold(numbers, 100), 3);
-}
-
 Test(ring_cache, the_number_of_shared_slots_is_limited) {
-    struct shared_slots *numbers = &cache->slots;
     for (uint32_t i = 0; i < SHARED_SLOTS_MAX; i++) {
-        cr_assert_eq(shared_slots_hold(numbers, hash64_pair(i, 1)), i);
+        cr_assert_eq(names_hold(&cache->slots, hash64_pair(i, 1)), i);
     }
-    cr_assert_eq(shared_slots_hold(numbers, 1), HENGE_NO_SLOT);
-    for (uint32_t i = 0; i < SHARED_SLOTS_MAX; i++) {
-        cr_assert_eq(shared_slots_hold(numbers, hash64_pair(i, 1)), i);
-        shared_slots_release(numbers, i);
-        shared_slots_release(numbers, i);
-    }
-    cr_assert_eq(shared_slots_hold(numbers, 1), SHARED_SLOTS_MAX - 1, "given back last");
-}
-
-Test(ring_cache, without_memory_no_slot_is_taken_and_none_is_lost) {
-    struct shared_slots *numbers = &cache->slots;
-    uint32_t held = 0;
-    for (uint32_t i = 0; i < 1000; i++) {
-        memory_fail_after(&memory, i % 3);
-        held += shared_slots_hold(numbers, hash64_pair(held, 2)) == held;
-    }
-    cr_assert_gt(held, 500);
-    cr_assert_lt(held, 1000);
-    for (uint32_t i = 0; i < held; i++) {
-        cr_assert_eq(shared_slots_hold(numbers, hash64_pair(i, 2)), i);
-    }
+    cr_assert_eq(names_hold(&cache->slots, 1), NAME_NONE);
 }
 
 enum { MEMBERS = 40 };

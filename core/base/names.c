@@ -1,0 +1,99 @@
+/* core/base/names.c - see names.h. */
+#include "core/base/names.h"
+#include "core/base/assert.h"
+#include <string.h>
+
+enum { CAPACITY_FIRST = 16, EXPECTED_PART = 16 };
+
+bool names_init(struct names *names, struct memory *memory, uint32_t max,
+                enum henge_memory_tag tag) {
+    *names = (struct names){.memory = memory, .tag = tag, .max = max, .first_free = NAME_NONE};
+    return map_init(&names->by_hash, memory, 0, tag);
+}
+
+void names_deinit(struct names *names) {
+    memory_release(names->memory, names->all, names->capacity * sizeof(*names->all), names->tag);
+    map_deinit(&names->by_hash);
+}
+
+uint32_t names_find(struct names *names, uint64_t hash) {
+    uint32_t number = names->next;
+    if (number >= names->count || names->all[number].hash != hash ||
+        names->all[number].references == 0) {
+        const uint32_t *found = map_find(&names->by_hash, hash);
+        if (found == NULL) {
+            return NAME_NONE;
+        }
+        number = *found;
+    }
+    names->next = number + 1;
+    return number;
+}
+
+/* Takes the number that was given back last, or else one that never was given. */
+static uint32_t add(struct names *names, uint64_t hash) {
+    const bool is_reused = names->first_free != NAME_NONE;
+    const uint32_t number = is_reused ? names->first_free : names->count;
+    if (!memory_make_room(names->memory, &names->all, &names->capacity, number, names->max,
+                          sizeof(*names->all), names->tag) ||
+        !map_set(&names->by_hash, hash, number)) {
+        return NAME_NONE;
+    }
+    if (is_reused) {
+        names->first_free = names->all[number].next_free;
+    } else {
+        names->count++;
+    }
+    names->all[number] = (struct name){.hash = hash, .references = 1};
+    return number;
+}
+
+uint32_t names_hold(struct names *names, uint64_t hash) {
+    const uint32_t number = names_find(names, hash);
+    if (number == NAME_NONE) {
+        return add(names, hash);
+    }
+    names->all[number].references++;
+    return number;
+}
+
+void names_release(struct names *names, uint32_t number) {
+    ASSERT(number < names->count && names->all[number].references > 0);
+    struct name *name = &names->all[number];
+    if (--name->references == 0) {
+        (void)map_remove(&names->by_hash, name->hash);
+        name->next_free = names->first_free;
+        names->first_free = number;
+    }
+}
+
+bool name_index_reserve(struct name_index *index, const struct names *names, uint32_t number,
+                        uint32_t expected) {
+    if (number < index->capacity) {
+        return true;
+    }
+    const uint32_t capacity = slots_capacity(index->capacity, number, names->max, expected);
+    uint16_t *slots = memory_resize(names->memory, index->slots, index->capacity * sizeof(*slots),
+                                    capacity * sizeof(*slots), names->tag);
+    if (slots == NULL) {
+        return false;
+    }
+    memset(slots + index->capacity, 0xff, (capacity - index->capacity) * sizeof(*slots));
+    *index = (struct name_index){slots, capacity};
+    return true;
+}
+
+void name_index_deinit(struct name_index *index, struct memory *memory, enum henge_memory_tag tag) {
+    memory_release(memory, index->slots, index->capacity * sizeof(*index->slots), tag);
+}
+
+uint32_t slots_capacity(uint32_t before, uint32_t slot, uint32_t max, uint32_t expected) {
+    uint64_t capacity = before;
+    while (capacity <= slot) {
+        capacity += capacity / 8 + CAPACITY_FIRST;
+    }
+    if (capacity < expected && slot >= expected / EXPECTED_PART) {
+        capacity = expected;
+    }
+    return capacity < max ? (uint32_t)capacity : max;
+}

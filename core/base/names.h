@@ -1,0 +1,74 @@
+/* core/base/names.h - gives each name a small number that is the same for all nodes of a thread.
+ *
+ *     hash of a name --names_find--> number --name_index_get--> the slot of one node
+ *                      shared                 two bytes for each name and node
+ *
+ * So a node needs no hash table of its own, and whoever has the number needs no hash. A name keeps
+ * its number as long as anybody holds it. Then the next new name gets it. One thread owns the
+ * names and all their indexes. */
+#ifndef CORE_BASE_NAMES_H
+#define CORE_BASE_NAMES_H
+
+#include "core/base/map.h"
+
+#define NAME_NONE UINT32_MAX
+
+struct name {
+    uint64_t hash;
+    union { /* the owner's; zero at first */
+        void *pointer;
+        uint32_t index;
+    } value;
+    uint32_t references; /* 0: the number is free */
+    uint32_t next_free;
+};
+
+struct names {
+    struct memory *memory;
+    enum henge_memory_tag tag;
+    struct name *all; /* by number */
+    uint32_t count;   /* numbers that were ever given */
+    uint32_t capacity, max;
+    uint32_t first_free;
+    uint32_t next; /* the number after the one that was found last */
+    struct map by_hash;
+};
+
+/* Numbers stay below `max`. False: no memory; names_deinit may still be called. */
+bool names_init(struct names *names, struct memory *memory, uint32_t max,
+                enum henge_memory_tag tag);
+void names_deinit(struct names *names);
+/* The number of the name, or NAME_NONE. Fastest when names are asked for in the order in which they
+ * first came, as those of a snapshot are. */
+uint32_t names_find(struct names *names, uint64_t hash);
+/* Adds a holder, and the name if it is new. NAME_NONE: no memory, or `max` names are held. */
+uint32_t names_hold(struct names *names, uint64_t hash);
+void names_release(struct names *names, uint32_t number);
+
+/* Slots have 16 bits, and the last value means "none". */
+enum { NAME_INDEX_NONE = UINT16_MAX };
+
+/* The slots of one node by the numbers of their names. A zeroed index is empty. */
+struct name_index {
+    uint16_t *slots;
+    uint32_t capacity;
+};
+
+/* Makes room for slots[number]. `expected` as for slots_capacity. False: no memory. */
+bool name_index_reserve(struct name_index *index, const struct names *names, uint32_t number,
+                        uint32_t expected);
+void name_index_deinit(struct name_index *index, struct memory *memory, enum henge_memory_tag tag);
+
+/* The slot, or NAME_INDEX_NONE. `number` may be NAME_NONE. */
+static inline uint32_t name_index_get(const struct name_index *index, uint32_t number) {
+    return number < index->capacity ? index->slots[number] : NAME_INDEX_NONE;
+}
+
+/* Returns the new capacity for a node's array that must hold `slot`, which is below `max`.
+ *
+ * Arrays grow by an eighth, because unused elements cost memory in every node. If the owner knows
+ * how many members to expect (else 0), the array gets its final size as soon as a sixteenth of them
+ * has come: every step copies the array and leaves a hole in memory. */
+uint32_t slots_capacity(uint32_t before, uint32_t slot, uint32_t max, uint32_t expected);
+
+#endif
