@@ -16,17 +16,28 @@ void names_deinit(struct names *names) {
     map_deinit(&names->by_hash);
 }
 
+static bool is_held(const struct names *names, uint32_t number) {
+    return number < names->count && names->all[number].references > 0;
+}
+
+uint32_t names_next(const struct names *names) {
+    const uint32_t next = is_held(names, names->last) ? names->all[names->last].next : NAME_NONE;
+    return is_held(names, next) ? next : NAME_NONE;
+}
+
 uint32_t names_find(struct names *names, uint64_t hash) {
-    uint32_t number = names->next;
-    if (number >= names->count || names->all[number].hash != hash ||
-        names->all[number].references == 0) {
+    uint32_t number = names_next(names);
+    if (number == NAME_NONE || names->all[number].hash != hash) {
         const uint32_t *found = map_find(&names->by_hash, hash);
         if (found == NULL) {
             return NAME_NONE;
         }
         number = *found;
+        if (is_held(names, names->last)) {
+            names->all[names->last].next = number;
+        }
     }
-    names->next = number + 1;
+    names->last = number;
     return number;
 }
 
@@ -40,7 +51,7 @@ static uint32_t add(struct names *names, uint64_t hash) {
         return NAME_NONE;
     }
     if (is_reused) {
-        names->first_free = names->all[number].next_free;
+        names->first_free = names->all[number].next;
     } else {
         names->count++;
     }
@@ -58,11 +69,11 @@ uint32_t names_hold(struct names *names, uint64_t hash) {
 }
 
 void names_release(struct names *names, uint32_t number) {
-    ASSERT(number < names->count && names->all[number].references > 0);
+    ASSERT(is_held(names, number));
     struct name *name = &names->all[number];
     if (--name->references == 0) {
         (void)map_remove(&names->by_hash, name->hash);
-        name->next_free = names->first_free;
+        name->next = names->first_free;
         names->first_free = number;
     }
 }

@@ -20,7 +20,7 @@ struct name {
         uint32_t index;
     } value;
     uint32_t references; /* 0: the number is free */
-    uint32_t next_free;
+    uint32_t next;       /* the name that was found after it; or the next free number */
 };
 
 struct names {
@@ -30,7 +30,7 @@ struct names {
     uint32_t count;   /* numbers that were ever given */
     uint32_t capacity, max;
     uint32_t first_free;
-    uint32_t next; /* the number after the one that was found last */
+    uint32_t last; /* that was found */
     struct map by_hash;
 };
 
@@ -38,9 +38,11 @@ struct names {
 bool names_init(struct names *names, struct memory *memory, uint32_t max,
                 enum henge_memory_tag tag);
 void names_deinit(struct names *names);
-/* The number of the name, or NAME_NONE. Fastest when names are asked for in the order in which they
- * first came, as those of a snapshot are. */
+/* The number of the name, or NAME_NONE. Fastest when names are asked for in the same order as
+ * before, as those of a snapshot are. */
 uint32_t names_find(struct names *names, uint64_t hash);
+/* The number that was found after the last one before, or NAME_NONE. It is a guess. */
+uint32_t names_next(const struct names *names);
 /* Adds a holder, and the name if it is new. NAME_NONE: no memory, or `max` names are held. */
 uint32_t names_hold(struct names *names, uint64_t hash);
 void names_release(struct names *names, uint32_t number);

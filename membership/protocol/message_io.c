@@ -18,7 +18,7 @@ bool incoming_check(struct node_state *state, struct incoming_message *incoming,
     while (
         incoming->noted < count && incoming->noted < MESSAGE_UPDATES_MAX &&
         wire_update_check(&incoming->reader, state->store, &incoming->checked[incoming->noted])) {
-        (void)record_retain(incoming->checked[incoming->noted++].known);
+        table_prefetch(&state->table, record_retain(incoming->checked[incoming->noted++].known));
     }
     struct bytes_reader walk = incoming->reader;
     struct update update;

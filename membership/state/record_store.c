@@ -4,6 +4,7 @@
  * one. It has more only while tables or views hold older ones. */
 #include "core/base/assert.h"
 #include "core/base/hash.h"
+#include "core/base/prefetch.h"
 #include "membership/state/record.h"
 #include <string.h>
 
@@ -180,11 +181,23 @@ static void link_out(struct record_store *store, struct record *record) {
     names_release(&store->zones, record->zone_number);
 }
 
+/* Starts to load the record that will likely be asked for next, with the beginning of its
+ * encoding. */
+static void prefetch_next(const struct record_store *store) {
+    enum { ENCODED_BYTES_TYPICAL = 128 };
+    const uint32_t next = names_next(&store->names);
+    if (next != NAME_NONE) {
+        const struct record *record = store->names.all[next].value.pointer;
+        prefetch_bytes(record, sizeof(*record) + ENCODED_BYTES_TYPICAL);
+    }
+}
+
 /* The copies of record_store_get_later are not shared. */
 struct record *record_store_find(struct record_store *store, const uint8_t *encoded,
                                  size_t encoded_bytes) {
     const uint32_t number = names_find(&store->names, record_name_hash_of(encoded, encoded_bytes));
     struct record *record = number != NAME_NONE ? store->names.all[number].value.pointer : NULL;
+    prefetch_next(store);
     while (record != NULL && (record->held_generation != record->generation ||
                               record->encoded_bytes != encoded_bytes ||
                               memcmp(record->encoded, encoded, encoded_bytes) != 0)) {

@@ -56,6 +56,12 @@ static inline uint32_t table_find_record(const struct table *table, const struct
     const uint32_t slot = name_index_get(&table->by_name, record->name_number);
     return slot == TABLE_NONE ? NO_SLOT : slot;
 }
+/* Starts to load what table_find_record will read. */
+static inline void table_prefetch(const struct table *table, const struct record *record) {
+    if (record != NULL && record->name_number < table->by_name.capacity) {
+        __builtin_prefetch(&table->by_name.slots[record->name_number]);
+    }
+}
 /* Takes a slot for the name of this record. NO_SLOT: the table is full, or there is no memory. The
  * caller must set the slot's record before the next look-up. */
 uint32_t table_take(struct table *table, const struct record *record);
