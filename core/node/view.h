@@ -40,15 +40,9 @@ struct view_member {
     uint8_t status;
 };
 
-/* Some members of a view, in its order. Views share the parts in which nothing has changed, so a
- * change of one member of ten thousand costs a part and not a view. Counted by the gossip thread;
- * the members do not change. */
+/* A view has its members in parts. Views share the parts in which nothing has changed, so a change
+ * of one member of ten thousand costs a part and not a view. */
 enum { VIEW_PART_MEMBERS = 64 };
-struct view_part {
-    uint32_t references;
-    uint32_t count;
-    struct view_member members[];
-};
 
 /* Which member has which slot: the same for all views between two that show other members. */
 struct view_slots {
@@ -76,12 +70,12 @@ struct henge_view {
     uint32_t slots;                /* those of view_slots, one step nearer */
     const uint16_t *index_by_slot; /* the same */
     struct view_slots *view_slots;
-    struct view_part *parts[]; /* members, ordered by name */
+    struct view_member *parts[]; /* members, ordered by name */
 };
 
 static inline const struct view_member *view_member_at(const struct henge_view *view,
                                                        size_t index) {
-    return &view->parts[index / VIEW_PART_MEMBERS]->members[index % VIEW_PART_MEMBERS];
+    return &view->parts[index / VIEW_PART_MEMBERS][index % VIEW_PART_MEMBERS];
 }
 
 #endif

@@ -9,32 +9,54 @@ static uint32_t parts_of(uint32_t members) {
     return (members + VIEW_PART_MEMBERS - 1) / VIEW_PART_MEMBERS;
 }
 
-static size_t part_bytes(uint32_t members) {
-    return sizeof(struct view_part) + members * sizeof(struct view_member);
+static uint32_t part_members(const struct henge_view *view, uint32_t part) {
+    const uint32_t left = view->count - part * VIEW_PART_MEMBERS;
+    return left < VIEW_PART_MEMBERS ? left : VIEW_PART_MEMBERS;
+}
+
+static size_t part_bytes(const struct henge_view *view, uint32_t part) {
+    return part_members(view, part) * sizeof(struct view_member);
 }
 
 static size_t view_bytes(uint32_t members) {
-    return sizeof(struct henge_view) + parts_of(members) * sizeof(struct view_part *);
+    return sizeof(struct henge_view) + parts_of(members) * sizeof(struct view_member *);
 }
 
 static size_t slots_bytes(uint32_t slots, uint32_t members) {
     return sizeof(struct view_slots) + ((size_t)slots + members) * sizeof(uint16_t);
 }
 
-static void part_release(struct gossip_node *node, struct view_part *part) {
-    if (part == NULL || --part->references > 0) {
+static bool has_part(const struct henge_view *other, const struct henge_view *view, uint32_t part) {
+    return other != NULL && other != view && other->count == view->count &&
+           other->parts[part] == view->parts[part];
+}
+
+/* A node has few views, and they are compared. A count of references in each part would be a cache
+ * miss for each part and change. */
+static bool is_shared(const struct gossip_node *node, const struct henge_view *view,
+                      uint32_t part) {
+    bool is_found = has_part(atomic_load_explicit(&node->view, memory_order_relaxed), view, part);
+    for (uint32_t i = 0; i < node->retired_count && !is_found; i++) {
+        is_found = has_part(node->retired[i], view, part);
+    }
+    return is_found;
+}
+
+static void part_release(struct gossip_node *node, const struct henge_view *view, uint32_t part) {
+    struct view_member *members = view->parts[part];
+    if (members == NULL || is_shared(node, view, part)) {
         return;
     }
-    for (uint32_t i = 0; i < part->count; i++) {
-        record_release(node->store, part->members[i].record);
+    for (uint32_t i = 0; i < part_members(view, part); i++) {
+        record_release(node->store, members[i].record);
     }
-    memory_release(node->memory, part, part_bytes(part->count), HENGE_MEMORY_MEMBER);
+    memory_release(node->memory, members, part_bytes(view, part), HENGE_MEMORY_MEMBER);
 }
 
 void gossip_node_view_free(struct gossip_node *node, struct henge_view *view) {
     struct view_slots *slots = view->view_slots;
     for (uint32_t i = 0; i < parts_of(view->count); i++) {
-        part_release(node, view->parts[i]);
+        part_release(node, view, i);
     }
     if (slots != NULL && --slots->references == 0) {
         memory_release(node->memory, slots, slots_bytes(slots->slots, slots->count),
@@ -64,34 +86,28 @@ static struct view_member shown(const struct gossip_node *node, uint32_t slot) {
 
 /* The last view with other contents: the slots that have changed since hold the same members. */
 
-/* A part of the view's own, in place of one that it shares. */
-static struct view_part *part_own(struct gossip_node *node, struct view_part **part) {
-    struct view_part *shared = *part;
-    if (shared->references == 1) {
-        return shared;
-    }
-    struct view_part *own =
-        memory_alloc(node->memory, part_bytes(shared->count), HENGE_MEMORY_MEMBER);
+/* Gives the view a copy of a part that it shares. False: no memory. */
+static bool part_copy(struct gossip_node *node, struct henge_view *view, uint32_t part) {
+    struct view_member *own =
+        memory_alloc(node->memory, part_bytes(view, part), HENGE_MEMORY_MEMBER);
     if (own == NULL) {
-        return NULL;
-    }
-    memcpy(own, shared, part_bytes(shared->count));
-    own->references = 1;
-    for (uint32_t i = 0; i < own->count; i++) {
-        record_retain(own->members[i].record);
-    }
-    shared->references--;
-    *part = own;
-    return own;
-}
-
-static bool member_renew(struct gossip_node *node, struct henge_view *view, uint32_t slot) {
-    const uint32_t index = view->index_by_slot[node->shown_slots[slot] - 1U] - 1U;
-    struct view_part *part = part_own(node, &view->parts[index / VIEW_PART_MEMBERS]);
-    if (part == NULL) {
         return false;
     }
-    struct view_member *member = &part->members[index % VIEW_PART_MEMBERS];
+    view->parts[part] = memcpy(own, view->parts[part], part_bytes(view, part));
+    for (uint32_t i = 0; i < part_members(view, part); i++) {
+        record_retain(own[i].record);
+    }
+    return true;
+}
+
+static bool member_renew(struct gossip_node *node, struct henge_view *view,
+                         const struct henge_view *before, uint32_t slot) {
+    const uint32_t index = view->index_by_slot[node->shown_slots[slot] - 1U] - 1U;
+    const uint32_t part = index / VIEW_PART_MEMBERS;
+    if (has_part(before, view, part) && !part_copy(node, view, part)) {
+        return false;
+    }
+    struct view_member *member = &view->parts[part][index % VIEW_PART_MEMBERS];
     ASSERT(member->slot == slot);
     record_release(node->store, member->record);
     *member = shown(node, slot);
@@ -109,12 +125,9 @@ static struct henge_view *view_renewed(struct gossip_node *node, const struct he
     view->view_slots->references++;
     view->slots = before->slots;
     view->index_by_slot = before->index_by_slot;
-    for (uint32_t i = 0; i < parts_of(view->count); i++) {
-        view->parts[i] = before->parts[i];
-        view->parts[i]->references++;
-    }
+    memcpy(view->parts, before->parts, parts_of(view->count) * sizeof(*view->parts));
     for (uint32_t i = 0; i < node->view_changes_count; i++) {
-        if (!member_renew(node, view, node->view_changes[i])) {
+        if (!member_renew(node, view, before, node->view_changes[i])) {
             gossip_node_view_free(node, view);
             return NULL;
         }
@@ -152,14 +165,9 @@ static struct henge_view *view_allocate(struct gossip_node *node) {
         memory_alloc_zeroed(node->memory, slots_bytes(slots, count), HENGE_MEMORY_MEMBER);
     bool is_good = view->view_slots != NULL;
     for (uint32_t i = 0; is_good && i < parts_of(count); i++) {
-        const uint32_t left = count - i * VIEW_PART_MEMBERS;
-        const uint32_t members = left < VIEW_PART_MEMBERS ? left : VIEW_PART_MEMBERS;
         view->parts[i] =
-            memory_alloc_zeroed(node->memory, part_bytes(members), HENGE_MEMORY_MEMBER);
+            memory_alloc_zeroed(node->memory, part_bytes(view, i), HENGE_MEMORY_MEMBER);
         is_good = view->parts[i] != NULL;
-        if (is_good) {
-            *view->parts[i] = (struct view_part){.references = 1, .count = members};
-        }
     }
     if (view->view_slots != NULL) {
         *view->view_slots = (struct view_slots){.references = 1, .slots = slots, .count = count};
@@ -176,7 +184,7 @@ static struct henge_view *view_allocate(struct gossip_node *node) {
 static void member_put(const struct gossip_node *node, struct henge_view *view, uint32_t index,
                        uint32_t slot) {
     const uint16_t shown_slot = (uint16_t)(node->shown_slots[slot] - 1U);
-    view->parts[index / VIEW_PART_MEMBERS]->members[index % VIEW_PART_MEMBERS] = shown(node, slot);
+    view->parts[index / VIEW_PART_MEMBERS][index % VIEW_PART_MEMBERS] = shown(node, slot);
     view->view_slots->shown_slots[index] = shown_slot;
     view->view_slots->index_by_slot[shown_slot] = (uint16_t)(index + 1);
 }
