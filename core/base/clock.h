@@ -16,6 +16,10 @@ static inline uint64_t time_earlier(uint64_t one, uint64_t other) {
     return one < other ? one : other;
 }
 
+static inline uint64_t time_later(uint64_t one, uint64_t other) {
+    return one > other ? one : other;
+}
+
 uint64_t clock_monotonic_ns(void);  /* for all deadlines */
 uint64_t clock_boot_ns(void);       /* also counts while the machine is suspended */
 uint64_t clock_thread_cpu_ns(void); /* costs a system call, unlike the others */

@@ -123,7 +123,8 @@ static uint64_t hash_in(const struct content *content, struct record *record, ui
 static void content_add(struct content *content, uint64_t hash, uint64_t name_hash, uint32_t slot,
                         uint64_t points) {
     content->sum += hash;
-    content->slots_sum += hash64_pair(name_hash, slot);
+    content->slots_sum +=
+        slot != HENGE_NO_SLOT ? hash64_pair(name_hash, slot) : 0; /* nobody reads */
     content->points += points;
     content->count++;
 }

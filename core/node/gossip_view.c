@@ -143,7 +143,9 @@ static bool view_publish(struct gossip_node *node, uint64_t now_ns, bool with_ri
         return false;
     }
     with_ring |= node->is_ring_torn;
-    if (!gossip_node_slots_take(node) || (with_ring && !gossip_node_ring_renew(node, now_ns))) {
+    const bool has_newcomers = old == NULL || node->view_changes_count > GOSSIP_NODE_VIEW_CHANGES;
+    if ((has_newcomers && !gossip_node_slots_take(node)) ||
+        (with_ring && !gossip_node_ring_renew(node, now_ns))) {
         return false;
     }
     struct henge_view *view = view_build(node, old);
@@ -170,6 +172,7 @@ static bool view_publish(struct gossip_node *node, uint64_t now_ns, bool with_ri
         epoch_retire(node->epochs, &old->entry, release_entry);
     }
     node->rings->shown_members += view->count - (old != NULL ? old->count : 0);
+    node->rings->nodes += old == NULL;
     if (node->rings->has_budget) {
         publication_shown(&node->publication, node->rings->shown_members);
     }
@@ -192,6 +195,7 @@ void gossip_node_last_view(struct gossip_node *node) {
     struct henge_view *view = atomic_load_explicit(&node->view, memory_order_relaxed);
     if (view != NULL) {
         node->rings->shown_members -= view->count;
+        node->rings->nodes--;
         view_release(view);
     }
     gossip_node_rings_release(node);

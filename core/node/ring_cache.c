@@ -96,22 +96,34 @@ static bool has_table(const struct ring_cache *cache, uint64_t members_fingerpri
     return false;
 }
 
-bool ring_cache_allows(struct ring_cache *cache, uint64_t members_fingerprint, uint64_t now_ns) {
-    cache->now_ns = now_ns;
-    if (!cache->has_budget || cache->paid_until_ns <= now_ns + RING_CACHE_BURST_NS) {
-        return true;
+/* Counts a question. True: many nodes have asked for these members. */
+static bool vote(struct ring_cache *cache, uint64_t members_fingerprint) {
+    const uint32_t enough = 1 + cache->nodes / RING_CACHE_CROWD;
+    if (cache->wanted_lead == 0) {
+        cache->wanted_fingerprint = members_fingerprint;
     }
-    return has_table(cache, members_fingerprint);
+    if (cache->wanted_fingerprint != members_fingerprint) {
+        cache->wanted_lead--;
+        return false;
+    }
+    cache->wanted_lead += cache->wanted_lead < enough;
+    return cache->wanted_lead >= enough;
 }
 
-/* The more nodes there are, the sooner a ring that one of them has alone is replaced. The first
- * ring of a new node has one member, which says nothing about the number of nodes. */
+bool ring_cache_allows(struct ring_cache *cache, uint64_t members_fingerprint, uint64_t now_ns) {
+    cache->now_ns = now_ns;
+    if (!cache->has_budget || has_table(cache, members_fingerprint)) {
+        return true;
+    }
+    const bool is_wanted = vote(cache, members_fingerprint);
+    return (is_wanted ? cache->paid_until_ns : cache->rare_from_ns) <= now_ns + RING_CACHE_BURST_NS;
+}
+
 static void pay(struct ring_cache *cache, size_t members, uint64_t member_ns) {
-    const uint64_t views = members > 0 ? cache->shown_members / members : 0;
-    const uint64_t nodes = views < members ? views : members;
-    const uint64_t from_ns =
-        cache->paid_until_ns > cache->now_ns ? cache->paid_until_ns : cache->now_ns;
-    cache->paid_until_ns = from_ns + members * member_ns * (1 + nodes / RING_CACHE_CROWD);
+    const uint64_t price_ns = members * member_ns;
+    cache->paid_until_ns = time_later(cache->paid_until_ns, cache->now_ns) + price_ns;
+    const uint64_t rare_ns = cache->paid_until_ns + price_ns * (cache->nodes / RING_CACHE_CROWD);
+    cache->rare_from_ns = time_later(cache->rare_from_ns, rare_ns);
 }
 
 static bool is_of_salt(const struct ring_table *table, const struct ring_request *request) {

@@ -40,8 +40,9 @@ _Static_assert(10000 * RING_CACHE_CHANGE_NS < 250 * NS_PER_MS,
 /* Bringing an unused table up to date costs a hundredth of fresh memory for a copy, most of which
  * is the kernel's work. When no ring has changed for a while the unused tables are freed. */
 enum { RING_CACHE_UNUSED_MAX = 32, RING_CACHE_NEWEST = 16 };
-/* With so many more nodes, a ring that one of them has alone is booked at its price once more. */
-enum { RING_CACHE_CROWD = 2000 };
+/* The more nodes there are, the less a ring is worth that few of them want. For each so many
+ * nodes, it has to be asked for once more, or else waits for its price once more. */
+enum { RING_CACHE_CROWD = 100 };
 #define RING_CACHE_UNUSED_KEPT_NS (5 * NS_PER_S)
 
 struct ring_cache {
@@ -58,6 +59,11 @@ struct ring_cache {
     bool has_budget;        /* its nodes are of one process, and of one clock */
     uint64_t now_ns;        /* of the last question */
     uint64_t paid_until_ns; /* what has been built is paid for by then */
+    uint64_t rare_from_ns;  /* the same for a ring that few nodes want */
+    /* The members that most of the waiting nodes hold, by a majority vote (Boyer and Moore). */
+    uint64_t wanted_fingerprint;
+    uint32_t wanted_lead;
+    uint32_t nodes; /* that have a view */
 };
 
 /* What a table is to be made of. */

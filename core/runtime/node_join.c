@@ -28,10 +28,6 @@ static uint64_t time_left(const struct henge_node *node, uint64_t until_ns) {
     return until_ns > now_ns ? until_ns - now_ns : 0;
 }
 
-static uint64_t later(uint64_t one, uint64_t other) {
-    return one > other ? one : other;
-}
-
 /* The seeds of a call of henge_node_join. Those of the configuration are read in every try, as they
  * may change meanwhile. */
 struct join_call {
@@ -64,7 +60,7 @@ static enum henge_status join_once(struct henge_node *node, struct join_call *ca
     struct henge_address addresses[HENGE_SEEDS_MAX];
     struct configured_seeds configured;
     const uint64_t begun_ns = runtime_now_ns(node->runtime);
-    const uint64_t resolve_ns = later(time_left(node, call->until_ns), JOIN_RESOLVE_NS);
+    const uint64_t resolve_ns = time_later(time_left(node, call->until_ns), JOIN_RESOLVE_NS);
     const char *const *seeds = call->seeds;
     size_t seeds_count = call->count;
     if (!call->has_other_seeds) {

@@ -80,10 +80,6 @@ static void check(struct watch *watch, uint32_t subject, struct crash *crash) {
     watch->missed--;
 }
 
-static uint64_t later(uint64_t left, uint64_t right) {
-    return left > right ? left : right;
-}
-
 static void on_sample(struct watch *watch, void *state) {
     struct crashes *own = state;
     if (watch->calm_ns == WATCH_NEVER || watch->is_heavy_always) {
@@ -93,7 +89,8 @@ static void on_sample(struct watch *watch, void *state) {
     for (uint32_t subject = 0; subject < watch->hosts_count; subject++) {
         struct crash *crash = &own->hosts[subject];
         /* Whoever booted since needs his time too: the last boot starts it anew. */
-        uint64_t since_ns = later(later(crash->at_ns, watch->calm_ns), watch->last_boot_ns);
+        uint64_t since_ns =
+            time_later(time_later(crash->at_ns, watch->calm_ns), watch->last_boot_ns);
         if (crash->at_ns != 0 && watch->now_ns > since_ns + bound_ns) {
             check(watch, subject, crash);
         }
@@ -120,7 +117,7 @@ static void check_living(struct watch *watch, uint32_t host, uint32_t subject) {
 /* Accusations that nobody may hold any more. */
 static void on_finish(struct watch *watch, void *state) {
     (void)state;
-    uint64_t since_ns = later(watch->calm_ns, watch->last_boot_ns);
+    uint64_t since_ns = time_later(watch->calm_ns, watch->last_boot_ns);
     if (watch->calm_ns == WATCH_NEVER || watch->is_heavy_always ||
         watch->now_ns < since_ns + crashes_bound_ns(watch)) {
         return;

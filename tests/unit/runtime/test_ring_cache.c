@@ -164,7 +164,7 @@ Test(ring_cache, building_has_a_budget_and_sharing_needs_none) {
     }
     cr_assert_gt(cache->paid_until_ns, now_ns + RING_CACHE_BURST_NS);
     cache->has_budget = true;
-    cache->paid_until_ns = 0;
+    cache->paid_until_ns = cache->rare_from_ns = 0;
     const uint32_t free_of_charge = built;
     for (; ring_cache_allows(cache, 5000, now_ns); built++) {
         cr_assert_lt(built, 1000);
@@ -181,4 +181,23 @@ Test(ring_cache, building_has_a_budget_and_sharing_needs_none) {
         ring_cache_release(cache, tables[--built]);
     }
     cr_assert_not(ring_cache_allows(cache, 1001, soon_ns), "it was there");
+}
+
+Test(ring_cache, among_many_nodes_a_ring_that_few_want_waits_longer) {
+    const uint64_t price_ns = MEMBERS * RING_CACHE_MAKE_NS, now_ns = NS_PER_S;
+    const uint64_t paid_ns = now_ns + price_ns - RING_CACHE_BURST_NS;
+    cache->has_budget = true;
+    cache->nodes = 5 * RING_CACHE_CROWD;
+    cr_assert(ring_cache_allows(cache, 100, now_ns));
+    struct ring_table *table = built_of(MEMBERS, 1);
+    for (uint64_t other = 101; other < 120; other++) {
+        cr_assert_not(ring_cache_allows(cache, other, paid_ns + 4 * price_ns));
+    }
+    for (int asked = 0; asked < 5; asked++) {
+        cr_assert_not(ring_cache_allows(cache, 8, paid_ns));
+    }
+    cr_assert(ring_cache_allows(cache, 8, paid_ns), "six have asked for it");
+    cr_assert_not(ring_cache_allows(cache, 8, paid_ns - 1), "the last ring is not paid for");
+    cr_assert(ring_cache_allows(cache, 9, paid_ns + 5 * price_ns));
+    ring_cache_release(cache, table);
 }
