@@ -73,9 +73,9 @@ struct gossip {
     uint32_t tombstone_capacity; /* up to TOMBSTONE_NEWS_MAX */
     uint32_t tombstone_next;
     uint64_t fresh_due_ns, repeat_due_ns, tick_due_ns;
-    uint64_t fresh_sent_ns; /* the last first wave */
-    bool has_backlog;       /* membership_backlog */
-    bool is_repeat_put_off, is_tick_put_off;
+    uint64_t fresh_sent_ns;               /* the last first wave */
+    bool has_backlog;                     /* membership_backlog */
+    uint8_t repeat_put_off, tick_put_off; /* how often, since the last one was sent */
     /* In profiles that are not event-driven, ticks fall on phase + n * tick. */
     uint64_t tick_phase_ns;
     uint8_t turn;

@@ -11,6 +11,7 @@
 enum {
     UPDATE_BYTES_MIN = 24,
     MISFITS_MAX = 4, /* updates per list that may fail to fit before the next list is tried */
+    PUT_OFF_MAX = 3,
     STATUS_SHARE = 3,
     STATUS_OF = 4
 };
@@ -397,22 +398,22 @@ void gossip_wake(struct gossip *gossip, struct node_state *state) {
     }
 }
 
-/* Delays a repeat once by `by_ns` while many packets wait to be read. Only nodes that have missed
- * the first copy need the repeat, and it would delay the first copies in the backlog. The later
- * repeat shares its packets with newer news. */
-static void put_off(const struct gossip *gossip, uint64_t *due_ns, bool *is_put_off,
-                    uint64_t now_ns, uint64_t by_ns) {
+/* Delays a repeat by `by_ns` while many packets wait to be read, up to PUT_OFF_MAX times. Only
+ * nodes that have missed the first copy need the repeat, and it would delay the first copies in the
+ * backlog. The later repeat shares its packets with newer news. */
+static void put_off(const struct gossip *gossip, uint64_t *due_ns, uint8_t *times, uint64_t now_ns,
+                    uint64_t by_ns) {
     if (*due_ns > now_ns) {
         return;
     }
-    *is_put_off = gossip->has_backlog && !*is_put_off;
-    *due_ns += *is_put_off ? by_ns : 0;
+    *times = gossip->has_backlog && *times < PUT_OFF_MAX ? *times + 1 : 0;
+    *due_ns += *times > 0 ? by_ns : 0;
 }
 
 static void step_driven(struct gossip *gossip, struct node_state *state) {
     uint64_t now_ns = state->now_ns, tick_ns = state->settings.gossip_tick_ns;
-    put_off(gossip, &gossip->repeat_due_ns, &gossip->is_repeat_put_off, now_ns, tick_ns / 2);
-    put_off(gossip, &gossip->tick_due_ns, &gossip->is_tick_put_off, now_ns, tick_ns);
+    put_off(gossip, &gossip->repeat_due_ns, &gossip->repeat_put_off, now_ns, tick_ns / 2);
+    put_off(gossip, &gossip->tick_due_ns, &gossip->tick_put_off, now_ns, tick_ns / 2);
     if (gossip->fresh_due_ns <= now_ns) {
         step_fresh(gossip, state);
     }

@@ -53,7 +53,8 @@ Test(dissemination, in_a_backlog_waves_are_narrow_and_repeats_late) {
     cluster_set_weight(cluster, 1, 3);
     cr_assert_leq(packets_until(cluster, 120 * NS_PER_MS), 200, "the wave");
     cr_assert_eq(reached(cluster, 100, 1, 3), 100);
-    uint32_t later = packets_until(cluster, NS_PER_S);
+    cr_assert_eq(packets_until(cluster, 200 * NS_PER_MS), 0, "the backlog goes on");
+    uint32_t later = packets_until(cluster, 2 * NS_PER_S);
     cr_assert_gt(later, 500, "they come: %u", later);
     cluster_destroy(cluster);
 }
