@@ -10,6 +10,10 @@ enum { EVENTS_CAPACITY = 128 };
 static struct henge_runtime *runtimes[RUNTIMES_MAX];
 
 #ifdef HENGE_BENCH_JEMALLOC
+/* jemalloc reads this. Each packet is for another node, whose memory would miss the TLB. */
+extern const char *malloc_conf;
+__attribute__((visibility("default"))) const char *malloc_conf = "thp:always";
+
 static struct henge_allocator allocators[RUNTIMES_MAX]; /* an arena for each runtime */
 
 static const struct henge_allocator *allocator_open(uint32_t number) {

@@ -131,9 +131,10 @@ static bool files_ensure(uint32_t slots) {
     return false;
 }
 
-/* Each node holds a record of every other. Measured at 100 and 1000 nodes: docs/figures.md. */
+/* Each node holds a record of every other. The peak, measured up to 5000 nodes: docs/figures.md. */
 static double memory_needed_kib(double nodes) {
-    return cluster.options.has_processes ? nodes * (3100 + 5 * nodes) : nodes * (97 + 0.09 * nodes);
+    return cluster.options.has_processes ? nodes * (3100 + 5 * nodes)
+                                         : nodes * (120 + 0.12 * nodes);
 }
 
 /* Else the kernel would kill this program minutes later. */
@@ -153,7 +154,7 @@ static bool memory_ensure(void) {
     return fitting == nodes;
 }
 
-/* The bootstrap hands every record to every node, which takes 2 to 5 us each time. */
+/* The bootstrap hands every record to every node, which takes 2 us or more each time. */
 static void announce_duration(void) {
     enum { LARGE = 1000 };
     const double thousands = (double)cluster.options.nodes / LARGE;
