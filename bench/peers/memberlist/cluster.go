@@ -68,6 +68,7 @@ func (c *cluster) start(index int) error {
 	config.BindAddr = "127.0.0.1"
 	config.BindPort = 0
 	config.AdvertisePort = 0
+	config.EnableCompression = !*lean
 	config.Delegate = n
 	config.Events = n
 	config.LogOutput = &complaints{cluster: c}

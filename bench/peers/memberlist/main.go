@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"sort"
 	"sync"
 	"sync/atomic"
@@ -23,6 +24,7 @@ var (
 	crashes = flag.Int("crashes", 3, "how many nodes crash, one after another")
 	joiners = flag.Int("joiners", 8, "how many nodes start and join at once")
 	told    = flag.Bool("told", false, "form the cluster without gossip; the bootstrap is not measured")
+	lean    = flag.Bool("lean", false, "save CPU: no compression, and rarer garbage collections")
 )
 
 const (
@@ -64,6 +66,9 @@ func main() {
 		flag.Usage()
 		os.Exit(2)
 	}
+	if *lean {
+		debug.SetGCPercent(400)
+	}
 	r := result{Program: "memberlist", Nodes: *nodes, IdleSeconds: *idle}
 	base := residentKB()
 	c := newCluster(*nodes)
@@ -78,7 +83,8 @@ func main() {
 	} {
 		fmt.Fprintln(os.Stderr, "phase", phase.name)
 		if err := phase.run(c, &r); err != nil {
-			r.GaveUp = fmt.Sprintf("%s: %v", phase.name, err)
+			r.GaveUp = fmt.Sprintf("%s: %v; %d accusations and %d false verdicts since the start",
+				phase.name, err, atomic.LoadInt64(&c.accusations), atomic.LoadInt64(&c.verdicts))
 			break
 		}
 	}

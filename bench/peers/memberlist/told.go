@@ -10,6 +10,7 @@ package main
 import (
 	"errors"
 	"reflect"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -25,11 +26,7 @@ func (n *node) dropGossip() {
 }
 
 func (c *cluster) introduceAll(deadline time.Time) error {
-	for index := 1; index < len(c.nodes); index++ {
-		if err := c.start(index); err != nil {
-			return err
-		}
-	}
+	started := int64(1) // atomic
 	ticker := time.NewTicker(dropEvery)
 	done := make(chan struct{})
 	defer ticker.Stop()
@@ -40,12 +37,19 @@ func (c *cluster) introduceAll(deadline time.Time) error {
 			case <-done:
 				return
 			case <-ticker.C:
-				for _, n := range c.nodes {
+				for _, n := range c.nodes[:atomic.LoadInt64(&started)] {
 					n.dropGossip()
 				}
 			}
 		}
 	}()
+	for index := 1; index < len(c.nodes); index++ {
+		if err := c.enter(index, deadline); err != nil {
+			return err
+		}
+		c.nodes[index].dropGossip()
+		atomic.AddInt64(&started, 1)
+	}
 	for c.complete() < 1 {
 		for _, n := range c.nodes[1:] {
 			if time.Now().After(deadline) {
