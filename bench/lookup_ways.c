@@ -31,7 +31,7 @@ static uint32_t ask_inline(const struct subject *subject, uint64_t hash) {
     return henge_inline_owner_hash(subject->ring, hash);
 }
 
-static uint32_t ask_owner(const struct subject *subject, uint64_t hash) {
+uint32_t ask_owner(const struct subject *subject, uint64_t hash) {
     const uint64_t key[KEY_BYTES / 8] = {hash, ~hash};
     return henge_ring_owner(subject->ring, key, KEY_BYTES);
 }
@@ -41,7 +41,7 @@ static uint32_t ask_search_key(const struct subject *subject, uint64_t hash) {
     return search_owner(subject, henge_ring_hash(key, KEY_BYTES));
 }
 
-static uint32_t ask_ketama(const struct subject *subject, uint64_t hash) {
+uint32_t ask_ketama(const struct subject *subject, uint64_t hash) {
     const uint64_t key[KEY_BYTES / 8] = {hash, ~hash};
     return ketama_owner(subject->ketama, key, KEY_BYTES);
 }
@@ -163,7 +163,8 @@ enum {
     KETAMA,
     ACQUIRE_LOAD,
     LOAD_POINTS,
-    COLD_OWNER
+    COLD_OWNER,
+    COLD_KEY
 };
 
 const struct way ways[] = {
@@ -186,6 +187,10 @@ const struct way ways[] = {
                      .ratio = REPORT_TIMES_FASTER},
     [COLD_OWNER] = {"owner_hash, cold", cold_owner_hash, -1, .ratio = REPORT_TIMES_AS_LONG,
                     .is_cold = true},
+    [COLD_KEY] = {"owner, 16-byte key, cold", cold_owner, -1, .ratio = REPORT_TIMES_AS_LONG,
+                  .is_cold = true},
+    {"ketama, 16-byte key, cold", cold_ketama, COLD_KEY, .ratio = REPORT_TIMES_AS_LONG,
+     .needs_ketama = true, .is_cold = true},
     {"binary search, cold", cold_search, COLD_OWNER, .ratio = REPORT_TIMES_AS_LONG,
      .is_cold = true},
     {"eytzinger, cold", cold_eytzinger, COLD_OWNER, .ratio = REPORT_TIMES_AS_LONG, .is_cold = true},
@@ -247,7 +252,12 @@ static uint64_t *table_create(size_t count, unsigned *shift_out) {
     const unsigned shift = (unsigned)__builtin_clzll(count - 1);
     const size_t words = (size_t)1 << (64 - shift);
     struct random random = random_of_seed(2);
-    uint64_t *table = calloc(words, sizeof(*table));
+    struct memory memory;
+    memory_init(&memory, NULL);
+    uint64_t *table = malloc(words * sizeof(*table));
+    if (table != NULL) {
+        memory_prefer_huge_pages(&memory, table, words * sizeof(*table)); /* as a ring does */
+    }
     for (size_t i = 0; table != NULL && i < words; i++) {
         table[i] = random_below(&random, 1 << 16);
     }

@@ -57,11 +57,16 @@ void subject_release(struct subject *subject);
 
 /* A binary search in until and owners. */
 uint32_t search_owner(const struct subject *subject, uint64_t hash);
+/* The ring's and ketama's owner of a key that is made of the hash. */
+uint32_t ask_owner(const struct subject *subject, uint64_t hash);
+uint32_t ask_ketama(const struct subject *subject, uint64_t hash);
 
 /* --- lookup_cold.c --- */
 
 uint64_t cold_work(const struct subject *subject, size_t lookups);
 uint64_t cold_owner_hash(const struct subject *subject, size_t lookups);
+uint64_t cold_owner(const struct subject *subject, size_t lookups);
+uint64_t cold_ketama(const struct subject *subject, size_t lookups);
 uint64_t cold_search(const struct subject *subject, size_t lookups);
 uint64_t cold_eytzinger(const struct subject *subject, size_t lookups);
 uint64_t cold_maglev(const struct subject *subject, size_t lookups);

@@ -62,6 +62,8 @@ struct henge_ring *ring_allocate(struct memory *memory, size_t slots_count, size
     if (block == NULL) {
         return NULL;
     }
+    /* In a large ring nearly every lookup would miss the TLB. */
+    memory_prefer_huge_pages(memory, block, at.points + points_count * sizeof(uint64_t));
     struct henge_ring *ring = (struct henge_ring *)(void *)block;
     const bool is_narrow = is_narrow_for(slots_count, points_count);
     *ring = (struct henge_ring){.kernel = is_narrow ? &kernel_narrow : ring_kernel_best(),

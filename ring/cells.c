@@ -1,4 +1,4 @@
-/* ring/cells.c - fills the cells and replica lines that lookups read.
+/* ring/cells.c - fills the cells and replica lines that lookups read, and searches their gaps.
  *
  * Cells are filled from the last to the first, and so are the entries of a cell. The owners at a
  * point follow from the owners at the next point: its own member comes first, and the member with
@@ -153,16 +153,17 @@ static struct zoned_owners wide_fill(struct henge_ring *ring, size_t number,
 enum { PARTS_AT_ONCE = 16 };
 struct narrow_cell {
     struct henge_inline_part parts[PARTS_AT_ONCE + CELL_PARTS];
-    uint16_t replicas[PARTS_AT_ONCE + CELL_PARTS];
+    struct part_replicas replicas[PARTS_AT_ONCE + CELL_PARTS];
 };
 
 /* Gives the parts from `first` to `last` to these owners, and some before them. */
 static inline void parts_fill(struct narrow_cell *cell, size_t first, size_t last,
                               struct zoned_owners owners) {
     const struct henge_inline_part whole = {PART_WHOLE, (uint8_t)owners.first};
-    uint16_t part;
+    const struct part_replicas others = {(uint8_t)owners.second, (uint8_t)owners.third};
+    uint16_t part, replicas;
     memcpy(&part, &whole, sizeof(part));
-    const uint16_t replicas = (uint16_t)((owners.second & 0xff) | owners.third << 8);
+    memcpy(&replicas, &others, sizeof(replicas));
     size_t at = PARTS_AT_ONCE + last + 1;
     do {
         at -= PARTS_AT_ONCE;
@@ -230,10 +231,9 @@ static uint16_t slot_of_byte(uint8_t byte) {
 /* The owners at the first point in a cell or after it, as the cell has them. */
 static inline struct first_owners first_entry(const struct henge_ring *ring, size_t cell) {
     if (ring_is_narrow(ring)) {
-        const uint16_t replicas = ring->part_replicas[cell * CELL_PARTS];
+        const struct part_replicas replicas = ring->part_replicas[cell * CELL_PARTS];
         return (struct first_owners){{slot_of_byte(ring->parts[cell * CELL_PARTS].owner),
-                                      slot_of_byte((uint8_t)replicas),
-                                      slot_of_byte((uint8_t)(replicas >> 8))}};
+                                      slot_of_byte(replicas.second), slot_of_byte(replicas.third)}};
     }
     return (struct first_owners){{ring->cells[cell].owners[0], ring->replicas[cell].seconds[0],
                                   ring->replicas[cell].thirds[0]}};
@@ -288,4 +288,57 @@ void cells_refill(struct henge_ring *ring, uint64_t *marks, const uint8_t *chang
         }
         end = cell;
     }
+}
+
+/* --- Keys in a gap --- */
+
+/* A longer gap, as in a compact ring, gets a binary search. */
+enum { GAP_WALK_MAX = 16 };
+
+/* Finds the points of the gap that are at or after the hash, by their indexes in the ring. False:
+ * the key equals the threshold, or the gap is long. */
+static inline bool gap_rest(const struct henge_ring *ring, uint64_t hash, size_t entry,
+                            struct gap *rest_out) {
+    const size_t cell = hash >> ring->shift;
+    const size_t first = ring->starts[cell] + entry;
+    const size_t end = ring->starts[cell + 1] + entry - CELL_THRESHOLDS;
+    if (ring->cells[cell].thresholds[entry] == ring_key(ring, hash) || end - first > GAP_WALK_MAX) {
+        return false;
+    }
+    size_t at = first;
+    for (size_t i = first; i < end; i++) {
+        at += ring->points[i] < (hash & POINT_TOKEN_MASK); /* no jump has to wait for the points */
+    }
+    *rest_out = (struct gap){at, end};
+    return true;
+}
+
+/* The index may be one past the last point. */
+static uint32_t slot_at(const struct henge_ring *ring, size_t index) {
+    return point_slot(ring->points[index < ring->points_count ? index : 0]);
+}
+
+uint32_t cell_search_owner(const struct henge_ring *ring, uint64_t hash, size_t entry) {
+    struct gap rest;
+    return gap_rest(ring, hash, entry, &rest) ? slot_at(ring, rest.first)
+                                              : ring_exact_owner(ring, hash);
+}
+
+/* The entry of a gap has the second and third owner at the point after it. */
+enum henge_status cell_search_route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
+                                    struct henge_route *route_out, size_t entry) {
+    struct gap rest;
+    if (!gap_rest(ring, hash, entry, &rest)) {
+        return ring_exact_route(ring, hash, count, route_out);
+    }
+    const struct ring_replica_line *line = &ring->replicas[hash >> ring->shift];
+    struct zoned_owners at = {with_zone(ring, slot_at(ring, rest.end)),
+                              with_zone(ring, line->seconds[entry]),
+                              with_zone(ring, line->thirds[entry])};
+    for (size_t i = rest.end; i-- > rest.first;) {
+        at = step_back(ring, i, at);
+    }
+    const struct first_owners owners = {
+        {(uint16_t)at.first, (uint16_t)at.second, (uint16_t)at.third}};
+    return ring_put_route(ring, hash, count, owners, route_out);
 }

@@ -5,7 +5,7 @@
 #include <string.h>
 
 /* Counts without a branch: no predictor can learn which threshold is the first above the key. */
-static inline unsigned cell_entry(const struct ring_cell *cell, int16_t key) {
+static inline size_t cell_entry(const struct ring_cell *cell, int16_t key) {
     unsigned below = 0;
     for (unsigned i = 0; i < CELL_THRESHOLDS; i++) {
         below += (cell->thresholds[i] < key) * (unsigned)sizeof(cell->thresholds[0]);

@@ -13,11 +13,11 @@
 #endif
 #include <immintrin.h>
 
-static inline unsigned cell_entry(const struct ring_cell *cell, int16_t key) {
+static inline size_t cell_entry(const struct ring_cell *cell, int16_t key) {
     const __m256i thresholds = _mm256_load_si256((const __m256i *)(const void *)cell->thresholds);
     const __m256i below = _mm256_cmpgt_epi16(_mm256_set1_epi16(key), thresholds);
     /* Each threshold below the key sets two bits. */
-    return (unsigned)__builtin_popcount((unsigned)_mm256_movemask_epi8(below));
+    return (size_t)__builtin_popcountll((unsigned)_mm256_movemask_epi8(below));
 }
 
 #define KERNEL kernel_avx2

@@ -27,14 +27,14 @@ static inline const struct ring_cell *cell_of(const struct henge_ring *ring, uin
 
 /* Reads an array at an entry, which counts in bytes, as the vector compares do. To convert it to an
  * index and back would add two steps to a dependency chain of ten. */
-static inline uint16_t at_entry(const void *array, unsigned entry) {
+static inline uint16_t at_entry(const void *array, size_t entry) {
     uint16_t value;
     memcpy(&value, (const uint8_t *)array + entry, sizeof(value));
     return value;
 }
 
 /* Returns false if the key equals a threshold or lies in a gap. Then search the points. */
-static inline bool is_decided(const struct ring_cell *cell, unsigned entry, int16_t key) {
+static inline bool is_decided(const struct ring_cell *cell, size_t entry, int16_t key) {
     return at_entry(cell->thresholds, entry) != (uint16_t)key &&
            at_entry(cell->owners, entry) != SLOT_SEARCH_POINTS;
 }
@@ -42,28 +42,32 @@ static inline bool is_decided(const struct ring_cell *cell, unsigned entry, int1
 static uint32_t owner(const struct henge_ring *ring, uint64_t hash) {
     const struct ring_cell *cell = cell_of(ring, hash);
     const int16_t key = ring_key(ring, hash);
-    const unsigned entry = cell_entry(cell, key);
+    const size_t entry = cell_entry(cell, key);
     if (__builtin_expect(!is_decided(cell, entry, key), 0)) {
-        return ring_exact_owner(ring, hash);
+        return cell_search_owner(ring, hash, entry / sizeof(uint16_t));
     }
     return at_entry(cell->owners, entry);
 }
 
-static void route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
-                  struct henge_route *route_out) {
+__attribute__((always_inline)) static inline enum henge_status
+route(const struct henge_ring *ring, uint64_t hash, uint32_t count, struct henge_route *route_out) {
     const struct ring_replica_line *line = &ring->replicas[hash >> ring->shift];
     __builtin_prefetch(line);
     const struct ring_cell *cell = cell_of(ring, hash);
     const int16_t key = ring_key(ring, hash);
-    const unsigned entry = cell_entry(cell, key);
+    const size_t entry = cell_entry(cell, key);
     if (__builtin_expect(!is_decided(cell, entry, key), 0)) {
-        ring_exact_route(ring, hash, count, route_out);
-        return;
+        return cell_search_route(ring, hash, count, route_out, entry / sizeof(uint16_t));
     }
     const struct first_owners owners = {{at_entry(cell->owners, entry),
                                          at_entry(line->seconds, entry),
                                          at_entry(line->thirds, entry)}};
-    ring_put_route(ring, hash, count, owners, route_out);
+    return ring_put_route(ring, hash, count, owners, route_out);
+}
+
+static enum henge_status route_three(const struct henge_ring *ring, uint64_t hash,
+                                     struct henge_route *route_out) {
+    return route(ring, hash, TABLE_OWNERS, route_out);
 }
 
 static void owner_many(const struct henge_ring *ring, const uint64_t *hashes, size_t count,
@@ -79,7 +83,10 @@ static void owner_many(const struct henge_ring *ring, const uint64_t *hashes, si
     }
 }
 
-const struct ring_kernel KERNEL = {
-    .name = KERNEL_NAME, .owner = owner, .route = route, .owner_many = owner_many};
+const struct ring_kernel KERNEL = {.name = KERNEL_NAME,
+                                   .owner = owner,
+                                   .route = route,
+                                   .route_three = route_three,
+                                   .owner_many = owner_many};
 
 #endif

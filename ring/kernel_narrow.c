@@ -10,36 +10,48 @@ static uint32_t owner(const struct henge_ring *ring, uint64_t hash) {
     return henge_inline_find(&ring->head, hash, &slot) ? slot : ring_exact_owner(ring, hash);
 }
 
-/* `replicas` has the second owner in its lower byte and the third one above. */
-static inline struct first_owners owners_of(uint32_t first, uint32_t replicas) {
-    return (struct first_owners){{(uint16_t)first, (uint8_t)replicas, (uint16_t)(replicas >> 8)}};
-}
-
 /* The owners at a point are those at the beginning of its part, if it is the first point there. */
-__attribute__((noinline)) static void search_route(const struct henge_ring *ring, uint64_t hash,
-                                                   uint32_t count, struct henge_route *route_out) {
+__attribute__((noinline)) static enum henge_status search_route(const struct henge_ring *ring,
+                                                                uint64_t hash, uint32_t count,
+                                                                struct henge_route *route_out) {
     const size_t point = ring_point_index(ring, hash);
     const size_t part = ring_part_index(ring, ring->points[point]);
     if (point > 0 && ring_part_index(ring, ring->points[point - 1]) == part) {
-        ring_exact_route(ring, hash, count, route_out);
-    } else {
-        ring_put_route(ring, hash, count,
-                       owners_of(ring->parts[part].owner, ring->part_replicas[part]), route_out);
+        return ring_exact_route(ring, hash, count, route_out);
     }
+    const struct part_replicas *replicas = &ring->part_replicas[part];
+    const struct first_owners owners = {
+        {ring->parts[part].owner, replicas->second, replicas->third}};
+    return ring_put_route(ring, hash, count, owners, route_out);
 }
 
-static void route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
-                  struct henge_route *route_out) {
-    uint32_t slot;
-    if (__builtin_expect(!henge_inline_find(&ring->head, hash, &slot), 0)) {
-        search_route(ring, hash, count, route_out);
-        return;
-    }
+/* As henge_inline_select, and hides the key: gcc makes a jump of selections by one condition. */
+static inline uint32_t select_owner(uint32_t threshold, uint32_t key, uint32_t next,
+                                    uint32_t here) {
+    __asm__("" : "+r"(key), "+r"(next), "+r"(here));
+    return threshold < key ? next : here;
+}
+
+__attribute__((always_inline)) static inline enum henge_status
+route(const struct henge_ring *ring, uint64_t hash, uint32_t count, struct henge_route *route_out) {
     const size_t index = ring_part_index(ring, hash);
-    const bool is_next = ring->parts[index].threshold < (uint8_t)(hash >> ring->head.shift);
-    const uint32_t replicas =
-        henge_inline_select(is_next, ring->part_replicas[index + 1], ring->part_replicas[index]);
-    ring_put_route(ring, hash, count, owners_of(slot, replicas), route_out);
+    const struct henge_inline_part *part = &ring->parts[index];
+    const struct part_replicas *replicas = &ring->part_replicas[index];
+    const uint8_t key = (uint8_t)(hash >> ring->head.shift);
+    if (__builtin_expect(part->threshold == key || part->threshold == PART_SEARCH_POINTS, 0)) {
+        return search_route(ring, hash, count, route_out);
+    }
+    const uint32_t first = select_owner(part->threshold, key, part[1].owner, part[0].owner);
+    const uint32_t second =
+        select_owner(part->threshold, key, replicas[1].second, replicas[0].second);
+    const uint32_t third = select_owner(part->threshold, key, replicas[1].third, replicas[0].third);
+    const struct first_owners owners = {{(uint16_t)first, (uint16_t)second, (uint16_t)third}};
+    return ring_put_route(ring, hash, count, owners, route_out);
+}
+
+static enum henge_status route_three(const struct henge_ring *ring, uint64_t hash,
+                                     struct henge_route *route_out) {
+    return route(ring, hash, TABLE_OWNERS, route_out);
 }
 
 static void owner_many(const struct henge_ring *ring, const uint64_t *hashes, size_t count,
@@ -49,5 +61,8 @@ static void owner_many(const struct henge_ring *ring, const uint64_t *hashes, si
     }
 }
 
-const struct ring_kernel kernel_narrow = {
-    .name = "narrow", .owner = owner, .route = route, .owner_many = owner_many};
+const struct ring_kernel kernel_narrow = {.name = "narrow",
+                                          .owner = owner,
+                                          .route = route,
+                                          .route_three = route_three,
+                                          .owner_many = owner_many};

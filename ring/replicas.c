@@ -96,32 +96,33 @@ struct first_owners ring_exact_owners(const struct henge_ring *ring, size_t inde
     return owners;
 }
 
-void ring_exact_route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
-                      struct henge_route *route_out) {
+/* Not inlined: its array would give henge_ring_owners a stack frame. */
+__attribute__((noinline)) enum henge_status ring_exact_route(const struct henge_ring *ring,
+                                                             uint64_t hash, uint32_t count,
+                                                             struct henge_route *route_out) {
     uint16_t slots[HENGE_ROUTE_OWNERS_MAX];
-    find_owners(ring, ring_point_index(ring, hash), count, slots);
-    ring_route_begin(ring, hash, count, route_out);
-    for (uint32_t i = 0; i < route_out->owners_count; i++) {
-        const unsigned repeat = i < route_out->zones_count ? 0 : HENGE_OWNER_ZONE_REPEAT;
-        route_out->owners[i] = (struct henge_route_owner){
-            .slot = slots[i], .flags = (uint16_t)(repeat | ring_up_flag(ring, slots[i]))};
+    const uint32_t found = find_owners(ring, ring_point_index(ring, hash), count, slots);
+    ring_route_begin(ring, hash, found, route_out);
+    for (uint32_t i = 0; i < found; i++) {
+        ring_put_owner(ring->up_by_slot, slots[i], i >= ring->zones_count, &route_out->owners[i]);
     }
+    return HENGE_OK;
 }
 
 enum henge_status henge_ring_owners(const struct henge_ring *ring, uint64_t hash, size_t count,
                                     struct henge_route *route_out) {
+    if (__builtin_expect(count == TABLE_OWNERS && ring->members_count >= TABLE_OWNERS, 1)) {
+        return ring->kernel->route_three(ring, hash, route_out);
+    }
     if (count == 0 || count > HENGE_ROUTE_OWNERS_MAX) {
         return HENGE_INVALID;
     }
     if (ring->points_count == 0) {
         return HENGE_EMPTY;
     }
-    if (count <= TABLE_OWNERS) {
-        ring->kernel->route(ring, hash, (uint32_t)count, route_out);
-    } else {
-        ring_exact_route(ring, hash, (uint32_t)count, route_out);
-    }
-    return HENGE_OK;
+    const uint32_t owners = smaller_of((uint32_t)count, ring->members_count);
+    return owners <= TABLE_OWNERS ? ring->kernel->route(ring, hash, owners, route_out)
+                                  : ring_exact_route(ring, hash, owners, route_out);
 }
 
 size_t henge_ring_walk(const struct henge_ring *ring, uint64_t hash, size_t count,

@@ -55,8 +55,13 @@ struct ring_parameters {
 };
 
 /* Any thread. Relaxed: the bit is a hint on its own, and no other data is read through it. */
+static inline unsigned ring_slot_up_bit(const _Atomic uint8_t *up_by_slot, uint32_t slot) {
+    const unsigned bits = atomic_load_explicit(&up_by_slot[slot / 8], memory_order_relaxed);
+    return bits >> slot % 8 & 1;
+}
+
 static inline bool ring_slot_is_up(const _Atomic uint8_t *up_by_slot, uint32_t slot) {
-    return (atomic_load_explicit(&up_by_slot[slot / 8], memory_order_relaxed) >> slot % 8 & 1) != 0;
+    return ring_slot_up_bit(up_by_slot, slot) != 0;
 }
 
 /* Only one thread may set bits: load and store are not one atomic step. */

@@ -84,6 +84,11 @@ struct ring_replica_line {
     uint16_t thirds[CELL_ENTRIES];
 };
 
+/* The replica line of a narrow ring has one for each part. */
+struct part_replicas {
+    uint8_t second, third;
+};
+
 _Static_assert(sizeof(struct ring_cell) == RING_ALIGNMENT, "one line");
 _Static_assert(sizeof(struct ring_replica_line) == RING_ALIGNMENT, "one line");
 _Static_assert(CELL_PARTS * sizeof(struct henge_inline_part) == RING_ALIGNMENT, "one line");
@@ -98,9 +103,13 @@ struct first_owners {
 struct ring_kernel {
     const char *name;
     uint32_t (*owner)(const struct henge_ring *ring, uint64_t hash);
-    /* The ring must have points, and count must be 1..TABLE_OWNERS. */
-    void (*route)(const struct henge_ring *ring, uint64_t hash, uint32_t count,
-                  struct henge_route *route_out);
+    /* `count` is 1..TABLE_OWNERS, and the ring has as many members. Returns HENGE_OK, so that the
+     * caller can jump here. */
+    enum henge_status (*route)(const struct henge_ring *ring, uint64_t hash, uint32_t count,
+                               struct henge_route *route_out);
+    /* The same for the usual count, TABLE_OWNERS, in fewer instructions. */
+    enum henge_status (*route_three)(const struct henge_ring *ring, uint64_t hash,
+                                     struct henge_route *route_out);
     void (*owner_many)(const struct henge_ring *ring, const uint64_t *hashes, size_t count,
                        uint16_t *slots_out);
 };
@@ -114,7 +123,7 @@ struct henge_ring {
     };
     union {
         struct ring_replica_line *replicas;
-        uint16_t *part_replicas; /* second owner | third one << 8 */
+        struct part_replicas *part_replicas;
     };
     uint32_t shift; /* hash >> shift is the index of its cell */
     uint32_t points_count;
@@ -236,6 +245,11 @@ static inline void cell_mark(uint64_t *marks, size_t cell) {
 void cells_fill(struct henge_ring *ring);
 /* Fills the marked cells again, and those before them whose owners are affected. */
 void cells_refill(struct henge_ring *ring, uint64_t *marks, const uint8_t *change_of_slot);
+/* Answer for a hash whose key is at this entry of a wide cell, but equals the threshold or lies in
+ * the gap. `count` is as for a kernel's route. */
+uint32_t cell_search_owner(const struct henge_ring *ring, uint64_t hash, size_t entry);
+enum henge_status cell_search_route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
+                                    struct henge_route *route_out, size_t entry);
 
 /* --- lookup.c, replicas.c: searches in the points, without the cells --- */
 
@@ -245,8 +259,8 @@ size_t ring_point_index(const struct henge_ring *ring, uint64_t hash);
 uint32_t ring_exact_owner(const struct henge_ring *ring, uint64_t hash);
 /* The owners of the hashes at the point `index`. */
 struct first_owners ring_exact_owners(const struct henge_ring *ring, size_t index);
-void ring_exact_route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
-                      struct henge_route *route_out);
+enum henge_status ring_exact_route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
+                                   struct henge_route *route_out);
 
 /* --- kernel.c --- */
 
@@ -306,43 +320,42 @@ static inline size_t ring_part_index(const struct henge_ring *ring, uint64_t wor
     return word >> (ring->head.shift + PART_KEY_BITS);
 }
 
-static inline unsigned ring_up_flag(const struct henge_ring *ring, uint32_t slot) {
-    bool is_up = ring->up_by_slot == NULL || ring_slot_is_up(ring->up_by_slot, slot);
-    return is_up ? HENGE_OWNER_UP : 0;
-}
-
-/* Two stores, because one combined store of slot and flags would have to wait for the flags. */
-static inline void ring_put_owner(const struct henge_ring *ring, uint16_t slot, bool is_repeat,
-                                  struct henge_route_owner *owner_out) {
-    owner_out->slot = slot;
-    owner_out->flags =
-        (uint16_t)((is_repeat ? HENGE_OWNER_ZONE_REPEAT : 0) | ring_up_flag(ring, slot));
-}
-
-/* Fills in everything but the owners. */
+/* Fills in everything but the owners. The ring has at least `count` members. */
 static inline void ring_route_begin(const struct henge_ring *ring, uint64_t hash, uint32_t count,
                                     struct henge_route *route_out) {
-    const uint32_t owners = count < ring->members_count ? count : ring->members_count;
     route_out->ring_fingerprint = ring->fingerprint;
     route_out->ring_version = ring->version;
     route_out->hash = hash;
-    route_out->owners_count = owners;
-    route_out->zones_count = owners < ring->zones_count ? owners : ring->zones_count;
+    route_out->owners_count = count;
+    route_out->zones_count = count < ring->zones_count ? count : ring->zones_count;
     route_out->pending_count = 0;
 }
 
+/* Volatile, or the compiler joins the stores of slots and flags, and a slot would have to wait for
+ * the flags. */
+static inline void ring_put_owner(const _Atomic uint8_t *up_by_slot, uint32_t slot, bool is_repeat,
+                                  struct henge_route_owner *owner_out) {
+    *(volatile uint16_t *)&owner_out->slot = (uint16_t)slot;
+    const unsigned is_up = up_by_slot != NULL ? ring_slot_up_bit(up_by_slot, slot) : 1;
+    owner_out->flags =
+        (uint16_t)((is_repeat ? HENGE_OWNER_ZONE_REPEAT : 0) + is_up * HENGE_OWNER_UP);
+}
+
 /* Fills in a route of up to TABLE_OWNERS owners. */
-static inline void ring_put_route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
-                                  struct first_owners owners, struct henge_route *route_out) {
+static inline enum henge_status ring_put_route(const struct henge_ring *ring, uint64_t hash,
+                                               uint32_t count, struct first_owners owners,
+                                               struct henge_route *route_out) {
+    const _Atomic uint8_t *up_by_slot = ring->up_by_slot;
+    const uint32_t zones = ring->zones_count;
     ring_route_begin(ring, hash, count, route_out);
-    const uint32_t zones = route_out->zones_count;
-    ring_put_owner(ring, owners.slots[0], false, &route_out->owners[0]);
-    if (route_out->owners_count > 1) {
-        ring_put_owner(ring, owners.slots[1], zones < 2, &route_out->owners[1]);
+    ring_put_owner(up_by_slot, owners.slots[0], false, &route_out->owners[0]);
+    if (count > 1) {
+        ring_put_owner(up_by_slot, owners.slots[1], zones < 2, &route_out->owners[1]);
     }
-    if (route_out->owners_count > 2) {
-        ring_put_owner(ring, owners.slots[2], zones < 3, &route_out->owners[2]);
+    if (count > 2) {
+        ring_put_owner(up_by_slot, owners.slots[2], zones < 3, &route_out->owners[2]);
     }
+    return HENGE_OK;
 }
 
 static inline uint64_t member_hash(const struct ring_member *member) {

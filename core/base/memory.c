@@ -8,7 +8,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-enum { DEFAULT_ALIGNMENT = _Alignof(max_align_t) };
+enum { DEFAULT_ALIGNMENT = _Alignof(max_align_t), HUGE_PAGE_BYTES = 2 << 20 };
 
 static void *malloc_alloc(void *context, size_t bytes, size_t alignment,
                           enum henge_memory_tag tag) {
@@ -184,12 +184,22 @@ void memory_release(struct memory *memory, void *block, size_t bytes, enum henge
     memory->allocator.release(memory->allocator.context, block, bytes, tag);
 }
 
-/* madvise may fail, for example on locked pages. Then the memory simply stays in use. */
-void memory_discard(void *start, size_t bytes) {
-    const uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
+/* Advises on the whole pages of this size inside the bytes. madvise may fail, for example on locked
+ * pages. Then the memory simply stays as it is. */
+static void advise(void *start, size_t bytes, uintptr_t page, int advice) {
     const uintptr_t first = ((uintptr_t)start + page - 1) / page * page;
     const uintptr_t end = ((uintptr_t)start + bytes) / page * page;
     if (first < end) {
-        (void)madvise((char *)start + (first - (uintptr_t)start), end - first, MADV_DONTNEED);
+        (void)madvise((char *)start + (first - (uintptr_t)start), end - first, advice);
+    }
+}
+
+void memory_discard(void *start, size_t bytes) {
+    advise(start, bytes, (uintptr_t)sysconf(_SC_PAGESIZE), MADV_DONTNEED);
+}
+
+void memory_prefer_huge_pages(const struct memory *memory, void *block, size_t bytes) {
+    if (memory->allocator.alloc == malloc_alloc) {
+        advise(block, bytes, HUGE_PAGE_BYTES, MADV_HUGEPAGE);
     }
 }

@@ -45,6 +45,9 @@ void memory_release(struct memory *memory, void *block, size_t bytes, enum henge
 /* Gives the kernel back the whole pages inside these bytes of a block. The block stays allocated;
  * the bytes may be written again, and have any value until then. */
 void memory_discard(void *start, size_t bytes);
+/* Asks the kernel for huge pages inside a block that will be filled and then read at random. Call
+ * it before the first write. Memory of the program's own allocator is left as it is. */
+void memory_prefer_huge_pages(const struct memory *memory, void *block, size_t bytes);
 /* Allocates count * size zeroed bytes. NULL also if the product overflows. */
 void *memory_alloc_array(struct memory *memory, size_t count, size_t size,
                          enum henge_memory_tag tag);

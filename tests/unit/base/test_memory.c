@@ -2,6 +2,10 @@
  * allocator. */
 #include "core/base/memory.h"
 #include <criterion/criterion.h>
+#include <sys/mman.h>
+#include <string.h>
+#include <stdlib.h>
+#include <stdio.h>
 
 static uint64_t held(struct memory *memory, enum henge_memory_tag tag) {
     return atomic_load(&memory->held_bytes[tag]);
@@ -135,4 +139,35 @@ Test(memory, is_requested_from_the_given_allocator_with_size_and_tag) {
     memory_release(&memory, block, 77, HENGE_MEMORY_EVENT);
     cr_assert_eq(witness.calls, 2);
     cr_assert_eq(witness.bytes, 77);
+}
+
+/* How many mappings of this process ask for huge pages. */
+static size_t huge_mappings(void) {
+    char line[512];
+    size_t count = 0;
+    FILE *file = fopen("/proc/self/smaps", "re");
+    cr_assert_not_null(file);
+    while (fgets(line, sizeof(line), file) != NULL) {
+        count += strncmp(line, "VmFlags:", 8) == 0 && strstr(line, " hg") != NULL;
+    }
+    fclose(file);
+    return count;
+}
+
+Test(memory, asks_for_huge_pages_only_in_large_blocks_of_malloc) {
+    enum { BYTES = 8 << 20 };
+    struct memory memory, foreign;
+    memory_init(&memory, NULL);
+    memory_init(&foreign, &(struct henge_allocator){.size_bytes = sizeof(struct henge_allocator)});
+    const size_t before = huge_mappings();
+    char *block = memory_alloc_aligned(&memory, BYTES, BYTES, HENGE_MEMORY_RING);
+    cr_assert_not_null(block);
+    memory_prefer_huge_pages(&foreign, block, BYTES);
+    memory_prefer_huge_pages(&memory, block + 1, BYTES / 4);
+    cr_assert_eq(huge_mappings(), before);
+    memory_prefer_huge_pages(&memory, block, BYTES);
+    const size_t after = huge_mappings();
+    (void)madvise(block, BYTES, MADV_HUGEPAGE); /* a kernel may have none */
+    cr_assert_eq(huge_mappings(), after);
+    memory_release(&memory, block, BYTES, HENGE_MEMORY_RING);
 }

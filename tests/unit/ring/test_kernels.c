@@ -94,6 +94,34 @@ Test(kernels, give_the_same_owners_in_crowded_cells) {
     }
 }
 
+/* A compact ring of up to 64 points has two cells. So both have a short gap, and in some worlds
+ * that of the last cell ends at the ring's first point. */
+Test(kernels, give_the_same_owners_in_short_gaps) {
+    struct random random = random_of_seed(23);
+    struct memory memory;
+    memory_init(&memory, NULL);
+    size_t wrapping = 0;
+    for (size_t i = 0; i < 300; i++) {
+        const size_t members = 1 + random_below(&random, 12);
+        struct world *world =
+            world_regular(members, 1 + i % 4, (uint16_t)((40 + i % 24) / members));
+        world->parameters.is_compact = true;
+        world->parameters.salt[0] = (uint8_t)i;
+        world->members[0].slot = NARROW_SLOTS_MAX;
+        world_sort(world);
+        struct henge_ring *ring = world_ring(world, &memory);
+        wrapping += ring->cells[1].owners[CELL_THRESHOLDS] == SLOT_SEARCH_POINTS;
+        uint64_t hashes[HASHES];
+        for (size_t j = 0; j < HASHES; j++) {
+            hashes[j] = world_hash(world, &random);
+        }
+        check_owners(ring, world, hashes);
+        ring_destroy(&memory, ring);
+        world_free(world);
+    }
+    cr_assert_gt(wrapping, 0);
+}
+
 Test(kernels, are_found_by_name) {
     cr_assert_not_null(ring_kernel_best());
     cr_assert_eq(ring_kernel_of_name(ring_kernel_best()->name), ring_kernel_best());
