@@ -17,7 +17,7 @@ enum {
     OFFSET_RESERVED = 3,
     OFFSET_GENERATION = 4,
     OFFSET_NONCE = 12,
-    OFFSET_RUN = 18,
+    OFFSET_RUN = 16,
     OFFSET_RECEIVER = 24,
     OFFSET_COUNTER = 28,
     ASSOCIATED_BYTES = OFFSET_NONCE, /* of the header; the rest of it is the nonce */
@@ -39,7 +39,7 @@ static const char PURPOSE_KEY_ID[] = "henge key id 1";
 #define SENDER_NS (1 * NS_PER_MS)        /* random bytes are used for so long */
 #define HAS_RUN (UINT64_C(1) << 63)      /* in the counter */
 #define WALL_STEP_NS ((int64_t)NS_PER_S) /* less is the grain of the clocks, or their drift */
-#define RUN_MASK ((UINT64_C(1) << 48) - 1)
+#define RUN_MASK ((UINT64_C(1) << 63) - 1)
 #define WALL_MS_MAX (HAS_RUN / 4 * 3 / NS_PER_MS) /* the year 2189; leaves the counter 73 years */
 
 static void store_u64(uint8_t *to, uint64_t value) {
@@ -133,10 +133,23 @@ void seal_sender_renew(struct seal_sender *sender, uint64_t now_ns, uint64_t wal
     }
 }
 
-uint64_t seal_run_draw(void) {
-    uint64_t run;
+struct seal_run seal_run_draw(bool is_private) {
+    struct seal_run run;
     randombytes_buf(&run, sizeof(run));
-    return (run & RUN_MASK) | (seal_run_tag(run) == 0);
+    run.tag |= run.tag == 0;
+    run.is_private = is_private;
+    return run;
+}
+
+uint64_t seal_run_towards(const struct seal_run *run, const struct henge_address *address) {
+    _Static_assert(sizeof(run->secret) == crypto_shorthash_KEYBYTES, "the key of SipHash");
+    uint8_t hash[crypto_shorthash_BYTES];
+    if (run->is_private) {
+        (void)crypto_shorthash(hash, (const uint8_t *)address, sizeof(*address), run->secret);
+    } else {
+        memcpy(hash, run->secret, sizeof(hash));
+    }
+    return (load_u64(hash) << 32 | run->tag) & RUN_MASK;
 }
 
 uint32_t seal_address_tag(const struct henge_address *address) {
@@ -179,7 +192,7 @@ static void nonce_write(struct seal_sender *sender, const struct seal_envelope *
     memcpy(packet + OFFSET_NONCE, sender->random, sizeof(sender->random));
     /* Before use: no failure behind this line can lead to a nonce being used twice. */
     uint64_t counter = ++sender->counter & ~HAS_RUN;
-    if (envelope->run != 0) { /* each store overwrites the excess of the one before */
+    if (envelope->run != 0) { /* the counter overwrites the excess of the receiver */
         store_u64(packet + OFFSET_RUN, envelope->run);
         store_u64(packet + OFFSET_RECEIVER, envelope->receiver);
         counter |= HAS_RUN;

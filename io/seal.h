@@ -7,8 +7,9 @@
  *      2  u8   channel: which role of the receiver it is for; opaque to io
  *      3  u8   0
  *      4  u64  generation of the destination, 0 = not known to the sender
- *     12  6    random, renewed while the sender runs
- *     18  6    run: the sender's random id of this start
+ *     12  4    random, renewed while the sender runs
+ *     16  u64  run: bits 0..31 are its tag, the sender's random id of this start; bits 32..62 are
+ *              random too, and in a private run differ with the destination
  *     24  u32  receiver: the tag of its run or of its address, 0 = not known to the sender
  *     28  u64  bits 0..62: counter, which rises with each packet of the run
  *              bit 63: run and receiver are there; without it bytes 12..27 are all random
@@ -84,8 +85,18 @@ static inline bool seal_sender_is_due(const struct seal_sender *sender, uint64_t
 void seal_sender_renew(struct seal_sender *sender, uint64_t now_ns, uint64_t wall_ms);
 void seal_keyring_wipe(struct seal_keyring *keyring);
 
-/* A new run id: 48 bits, with a tag that is not 0. libsodium has been started. */
-uint64_t seal_run_draw(void);
+/* One start of a sender. Whoever has the key and knows a run can use up its counters. A private
+ * run therefore looks different at each destination. */
+struct seal_run {
+    uint32_t tag; /* not 0 */
+    bool is_private;
+    uint8_t secret[16];
+};
+
+/* libsodium has been started. */
+struct seal_run seal_run_draw(bool is_private);
+/* The run in packets to this address. */
+uint64_t seal_run_towards(const struct seal_run *run, const struct henge_address *address);
 static inline uint32_t seal_run_tag(uint64_t run) {
     return (uint32_t)run;
 }

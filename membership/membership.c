@@ -26,7 +26,7 @@ struct membership *membership_create(const struct membership_settings *settings,
     lazy_push_init(&membership->lazy_push);
     membership->eviction_notice.tell_ns = TIME_NEVER;
     partition_healing_init(&membership->partition_healing, memory);
-    stale_peer_check_init(&membership->stale_peer_check, memory);
+    membership->identity_queries.next_ns = TIME_NEVER;
     flap_damping_init(&membership->flap_damping, settings->self->ring_state);
     if (!is_made || !own_record_create(membership, settings->self)) {
         membership_destroy(membership);
@@ -47,7 +47,7 @@ void membership_destroy(struct membership *membership) {
     }
     struct node_state *state = &membership->state;
     slow_reports_deinit(&membership->slow_reports, state);
-    stale_peer_check_deinit(&membership->stale_peer_check);
+    identity_queries_deinit(&membership->identity_queries, state);
     partition_healing_deinit(&membership->partition_healing);
     seeds_deinit(&membership->join.seeds);
     ring_spread_deinit(&membership->ring_spread);
@@ -106,6 +106,8 @@ static void judge_suspicions(struct membership *membership, uint64_t watermark_n
     while ((verdict = suspicions_next_verdict(state, &judgement, &slot)) != VERDICT_NONE) {
         if (verdict == VERDICT_DEAD) {
             membership_declare_dead(membership, slot);
+        } else if (verdict == VERDICT_ASK) {
+            member_check_ask(&membership->identity_queries, state, slot);
         } else {
             look_again(membership, slot);
         }
@@ -178,7 +180,10 @@ static void step_names(struct membership *membership) {
     const struct conflict_outcome outcome = name_conflict_step(conflict, state);
     settle_name(membership, &outcome, NULL);
     const struct wire_claim claim = name_conflict_claim(conflict, state);
-    stale_peer_check_step(&membership->stale_peer_check, state, &claim);
+    struct identity_query silent;
+    while (identity_queries_step(&membership->identity_queries, state, &claim, &silent)) {
+        member_check_ended(state, silent.name_hash, &silent.address, false);
+    }
 }
 
 static void heal_partitions(struct membership *membership) {
@@ -244,7 +249,7 @@ uint64_t membership_deadline(const struct membership *membership) {
         leave_deadline(&membership->leave),
         membership->eviction_notice.tell_ns,
         name_conflict_deadline(&membership->name_conflict),
-        membership->stale_peer_check.next_ns,
+        membership->identity_queries.next_ns,
         gossip_deadline(&membership->gossip),
         is_gone ? TIME_NEVER : isolation_deadline(&membership->state),
         is_gone ? TIME_NEVER

@@ -21,6 +21,7 @@
 #include "membership/protocol/leave.h"
 #include "membership/protocol/load_shedding.h"
 #include "membership/protocol/message_io.h"
+#include "membership/protocol/member_check.h"
 #include "membership/protocol/name_conflict.h"
 #include "membership/protocol/partition_healing.h"
 #include "membership/protocol/refutation.h"
@@ -61,7 +62,7 @@ struct membership {
     struct refutation refutation;
     struct ring_spread ring_spread;
     struct slow_reports slow_reports;
-    struct stale_peer_check stale_peer_check;
+    struct identity_queries identity_queries;
     struct suspicion_check suspicion_check;
 };
 

@@ -265,6 +265,9 @@ void settle_name(struct membership *membership, const struct conflict_outcome *o
     case CONFLICT_BEHIND:
         refutation_surpass(&membership->refutation, state, outcome->generation);
         return;
+    case CONFLICT_DISPUTED:
+        state->counters.name_disputes++;
+        return;
     case CONFLICT_LOST:
         yield_name(membership, address, outcome->generation);
         return;
@@ -289,7 +292,8 @@ static void receive_identity_reply(struct membership *membership,
         const struct conflict_outcome outcome =
             name_conflict_answered(&membership->name_conflict, state, &answer);
         settle_name(membership, &outcome, answer.address);
-    } else if (stale_peer_check_is_answer(&membership->stale_peer_check, &answer)) {
+    } else if (identity_queries_take(&membership->identity_queries, &answer)) {
+        member_check_ended(state, answer.update.name_hash, answer.address, true);
         (void)membership_apply(membership, &answer.update, &answer.fields, MERGE_GOSSIP, incoming);
     }
 }

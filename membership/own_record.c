@@ -107,7 +107,7 @@ bool own_record_begin_generation(struct membership *membership, uint64_t generat
 
 bool own_record_raise_generation(struct membership *membership, uint64_t received) {
     const uint64_t own = member_generation(own_member(membership));
-    if (!merge_is_sane(&membership->state, received)) {
+    if (!merge_may_surpass(&membership->state, received)) {
         return false;
     }
     bool is_behind = received > own && !MUTANT(GENERATION_OF_CLOCK);

@@ -145,7 +145,7 @@ static bool is_held_back(struct membership *membership, const struct update *upd
         pull_is_active(&membership->anti_entropy.pulls, state, PULL_FOR_OFFER) &&
         stale_peer_check_is_recent(state, update);
     return membership->join.state != JOIN_UNDER_WAY && !is_of_crowd &&
-           stale_peer_check_holds_back(&membership->stale_peer_check, &membership->state, update,
+           stale_peer_check_holds_back(&membership->identity_queries, &membership->state, update,
                                        fields, incoming->head.source_name_hash);
 }
 
@@ -176,7 +176,8 @@ static struct merge_result merge_received(struct membership *membership,
     if (update->name_hash == state->name_hash) {
         return membership_apply_to_self(membership, update, fields, incoming);
     }
-    if (origin == MERGE_SYNC && is_held_back(membership, update, fields, incoming)) {
+    if ((origin == MERGE_SYNC && is_held_back(membership, update, fields, incoming)) ||
+        member_check_holds_back(&membership->identity_queries, state, update, fields, incoming)) {
         return (struct merge_result){.outcome = MERGE_SAME, .slot = NO_SLOT};
     }
     struct merge_result result =

@@ -87,6 +87,7 @@ struct connection *connection_open(struct henge_messenger *messenger,
     memcpy(connection->name, member->name, strlen(member->name));
     connection->generation = member->generation;
     connection->address_tag = seal_address_tag(&member->address);
+    connection->run = seal_run_towards(&messenger->run, &member->address);
     connection->slot = member->slot;
     begin(messenger, connection, stream);
     return connection;
@@ -106,7 +107,7 @@ static void greet(struct henge_messenger *messenger, struct connection *connecti
     const struct seal_envelope envelope = {.channel = CHANNEL_MESSENGER,
                                            .receiver = connection->address_tag,
                                            .generation = connection->generation,
-                                           .run = messenger->run};
+                                           .run = connection->run};
     const size_t bytes =
         seal_close(keyring, runtime_sender(runtime, &messenger->sender, clock_monotonic_ns()),
                    &envelope, packet, greeting_write(&greeting, packet + SEAL_HEADER_BYTES));
@@ -168,6 +169,7 @@ void connection_accept(struct henge_messenger *messenger, const struct inbox_con
         }
         return;
     }
+    connection->run = seal_run_towards(&messenger->run, &accepted->peer);
     begin(messenger, connection, stream);
     if (welcome(messenger, connection, accepted)) {
         connection_read(messenger, connection);

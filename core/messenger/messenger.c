@@ -195,7 +195,7 @@ static enum henge_status messenger_create(struct henge_node *node,
     messenger->memory = memory;
     messenger->settings = settings;
     messenger->forks = registry_forks();
-    messenger->run = seal_run_draw();
+    messenger->run = seal_run_draw(node->config.verify_members != 0);
     messenger->sink = messenger_sink(messenger);
     list_init(&messenger->beginning);
     list_init(&messenger->sending);

@@ -93,6 +93,7 @@ struct connection {
     /* The other member. */
     char name[HENGE_NAME_BYTES];
     uint64_t generation;
+    uint64_t run;         /* in its greeting */
     uint32_t address_tag; /* the client's: names the receiver of its greeting */
     uint32_t slot; /* in the view of messenger.view_number; HENGE_NO_SLOT: it was not in it */
 
@@ -170,7 +171,7 @@ struct henge_messenger {
     int descriptor; /* the transport's */
     uint32_t endpoint;
     struct seal_sender sender; /* nonces of greetings */
-    uint64_t run;              /* in greetings: io/seal.h */
+    struct seal_run run;       /* in greetings: io/seal.h */
     uint64_t generation;       /* of the node */
     uint64_t slice_checked_ns; /* core/runtime/priority.h */
     uint64_t view_number;      /* the connections were compared with this view */

@@ -55,8 +55,10 @@ void node_settings_gossip(const struct henge_config *config, uint32_t packet_ove
                 .slow_percent = config->health_slow_percent,
                 .failing_percent = config->health_failing_percent,
                 .ill_members_percent = config->health_members_percent,
-                .verifies_verdicts = config->verify_verdicts != 0,
-                .rejoins_after_eviction = config->rejoin_after_eviction != 0,
+                .verifies_verdicts = (config->verify_verdicts | config->verify_members) != 0,
+                .verifies_members = config->verify_members != 0,
+                .rejoins_after_eviction =
+                    (config->rejoin_after_eviction | config->verify_members) != 0,
                 .chooses_tokens_first = config->ring_token_choices > 1,
             },
         .ring_removal_delay_ns = config->ring_removal_delay_ms * NS_PER_MS,

@@ -16,11 +16,12 @@ static uint32_t senders_max(uint32_t members_max) {
 
 void admission_init(struct admission *admission, const struct henge_config *config,
                     const struct henge_address *address, struct memory *memory) {
-    admission->run = seal_run_draw();
+    admission->run = seal_run_draw(config->verify_members != 0);
     admission->address_tag = seal_address_tag(address);
     admission->is_strict = config->require_replay_protection != 0;
+    const struct seal_run other = seal_run_draw(false);
     replay_window_init(&admission->window, memory, senders_max(config->members_max),
-                       seal_run_draw());
+                       seal_run_towards(&other, address));
 }
 
 void admission_deinit(struct admission *admission) {
@@ -35,7 +36,7 @@ uint64_t admission_bytes_max(uint32_t members_max) {
 
 /* With the address goes a generation. The role that gets the packet checks that. */
 static bool is_named(const struct admission *admission, const struct seal_envelope *envelope) {
-    return envelope->receiver == seal_run_tag(admission->run) ||
+    return envelope->receiver == admission->run.tag ||
            (envelope->receiver == admission->address_tag && envelope->generation != 0);
 }
 
@@ -56,7 +57,8 @@ enum admission_verdict admission_judge(struct admission *admission,
         return ADMISSION_MISDIRECTED;
     }
     /* A node hears itself only when it is among its own seeds, and then at once. */
-    if (envelope->run == admission->run && opened->counter + CHALLENGE_NS < own_counter) {
+    if (seal_run_tag(envelope->run) == admission->run.tag &&
+        opened->counter + CHALLENGE_NS < own_counter) {
         return ADMISSION_REPLAYED;
     }
     /* Also of a packet for anybody, so that it gets one challenge and no more. */
@@ -103,8 +105,8 @@ uint32_t admission_receiver(const struct heard_runs *heard, const struct henge_a
     return generation != 0 ? address_tag : 0;
 }
 
-uint32_t admission_receiver_of(const struct heard_runs *heard, const struct buffer *buffer,
-                               uint64_t now_ns) {
+uint32_t admission_receiver_of(const struct admission *admission, const struct heard_runs *heard,
+                               const struct buffer *buffer, uint64_t now_ns) {
     /* A NOT_ME ends a member at once. So only the process at the address may be able to answer a
      * PING, whatever was heard from there: source addresses can be forged. */
     if (buffer->channel == CHANNEL_DETECTOR && buffer->packet[SEAL_HEADER_BYTES] == MESSAGE_PING) {
@@ -112,6 +114,11 @@ uint32_t admission_receiver_of(const struct heard_runs *heard, const struct buff
     }
     if (buffer->run_tag != 0) {
         return buffer->run_tag;
+    }
+    /* With verify_members silence ends a member. The challenge shows who is at the address now. */
+    if (admission->run.is_private && buffer->channel == CHANNEL_GOSSIP &&
+        buffer->packet[SEAL_HEADER_BYTES] == MESSAGE_IDENTITY_QUERY) {
+        return 0;
     }
     return admission_receiver(heard, &buffer->peer, buffer->destination_generation, now_ns);
 }

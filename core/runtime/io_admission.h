@@ -21,7 +21,7 @@
 
 /* Of one node. */
 struct admission {
-    uint64_t run;
+    struct seal_run run;
     uint32_t address_tag; /* of the advertised address */
     bool is_strict;       /* require_replay_protection */
     struct replay_window window;
@@ -76,7 +76,7 @@ void heard_runs_note(struct heard_runs *heard, const struct buffer *buffer, uint
 uint32_t admission_receiver(const struct heard_runs *heard, const struct henge_address *address,
                             uint64_t generation, uint64_t now_ns);
 /* The same for a datagram that is about to be sealed. */
-uint32_t admission_receiver_of(const struct heard_runs *heard, const struct buffer *buffer,
-                               uint64_t now_ns);
+uint32_t admission_receiver_of(const struct admission *admission, const struct heard_runs *heard,
+                               const struct buffer *buffer, uint64_t now_ns);
 
 #endif

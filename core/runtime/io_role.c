@@ -85,9 +85,9 @@ static void send_datagram(struct io_role *role, const struct role_message *messa
     const struct seal_envelope envelope = {
         .key_id = buffer->key_id,
         .channel = buffer->channel,
-        .receiver = admission_receiver_of(&role->heard, buffer, role->now_ns),
+        .receiver = admission_receiver_of(&node->admission, &role->heard, buffer, role->now_ns),
         .generation = buffer->destination_generation,
-        .run = node->admission.run};
+        .run = seal_run_towards(&node->admission.run, &buffer->peer)};
     buffer->packet_bytes = (uint32_t)seal_close(
         io_keyring(role), runtime_sender(role->runtime, &role->sender, role->now_ns), &envelope,
         buffer->packet, buffer->payload_bytes);
@@ -117,7 +117,7 @@ static void request_stream(struct io_role *role, enum buffer_holder from,
                         ? seal_address_tag(address)
                         : admission_receiver(&role->heard, address, generation, role->now_ns),
         .generation = generation,
-        .run = node->admission.run};
+        .run = seal_run_towards(&node->admission.run, address)};
     if (may_send_to(role, node, address) &&
         stream_request(role->hub, node->endpoint, address, &envelope,
                        message->as.request.stream_payload, message->as.request.stream_payload_bytes,

@@ -43,6 +43,10 @@ static bool is_out(const struct henge_node *node) {
            counter_get(&node->gossip->counters.has_name_conflict) != 0;
 }
 
+static bool is_exchanging(const struct key_spread *spread) {
+    return spread->loop->runtime->config.exchange_keys != 0;
+}
+
 /* Sending. */
 
 /* `box` may be NULL. False: no buffer. */
@@ -178,7 +182,7 @@ void key_spread_receive(struct key_spread *spread, const struct buffer *buffer,
         counter_add(&spread->loop->current->keys_malformed, 1);
         return;
     }
-    if (is_out(spread->loop->current)) {
+    if (is_out(spread->loop->current) || !is_exchanging(spread)) {
         return;
     }
     confirm(spread->loop->current, &message, controls);
@@ -202,7 +206,7 @@ static bool is_for(const struct henge_node *node, const struct buffer *buffer) {
 void key_spread_notice(struct key_spread *spread, const struct buffer *buffer, uint64_t now_ns) {
     const struct key_set *set = held(spread);
     const uint8_t type = type_of(buffer);
-    if (set->version > 0 && type != 0 &&
+    if (set->version > 0 && type != 0 && is_exchanging(spread) &&
         (type == MESSAGE_JOIN || type == MESSAGE_SYNC ||
          buffer->key_id != set->keyring.keys[0].id) &&
         is_for(spread->loop->current, buffer) && !is_out(spread->loop->current) &&
@@ -267,6 +271,13 @@ bool key_spread_round(struct key_spread *spread, struct control *control, uint64
     struct key_round *round = control->round;
     if (now_ns < round->ask_ns && now_ns < control->deadline_ns) {
         return false;
+    }
+    /* Also without its cluster, so that the operator can undo a step that came too early. */
+    if (!is_exchanging(spread)) {
+        round->id = key_set_id_of(held(spread));
+        round->ask_ns = now_ns + ASK_AGAIN_NS;
+        control->result = change(spread, round, now_ns);
+        return control->result != HENGE_TIMEOUT || now_ns >= control->deadline_ns;
     }
     /* A node that changes the keys without its cluster could never return to it. */
     if (is_out(control->node) || membership_join_state(gossip->membership) == JOIN_UNDER_WAY ||

@@ -10,7 +10,7 @@
  * Members that were away are told when they send a JOIN, a SYNC, or anything under another key than
  * the one in use. They can read it, since an answer has the key of its question (role_loop.h).
  *
- * Nothing is sent before the first change. */
+ * Nothing is sent before the first change. With exchange_keys = no, nothing is sent or taken. */
 #ifndef CORE_RUNTIME_KEY_SPREAD_H
 #define CORE_RUNTIME_KEY_SPREAD_H
 

@@ -102,8 +102,8 @@ static enum henge_status run(struct henge_node *node, struct key_round *round,
     if (status == HENGE_TIMEOUT && round->missing > 0) {
         snprintf(
             reason_out, room,
-            "%s has not confirmed the keys (%u in all): it is down, cannot write its data_dir, or runs a "
-            "henge without key rotation; mend or evict it, and repeat this step",
+            "%s has not confirmed the keys (%u in all): it is down, cannot write its data_dir, has "
+            "exchange_keys = no, or runs a henge without key rotation; mend or evict it, and repeat this step",
             round->first_missing, round->missing);
     } else {
         snprintf(reason_out, room, "%s", reason_of(status, round->change));

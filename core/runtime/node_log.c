@@ -108,6 +108,21 @@ static void tell_eviction_undone(struct node_log *log, const struct gossip_node 
     }
 }
 
+static void tell_dispute(struct node_log *log, const struct gossip_node *node, uint64_t now_ns) {
+    const uint64_t disputes = gossip_node_membership(node).name_disputes;
+    uint32_t withheld;
+    if (disputes == log->name_disputes) {
+        return;
+    }
+    log->name_disputes = disputes;
+    if (log_pace_is_due(&log->dispute, "", now_ns, &withheld)) {
+        log_write(log->log, HENGE_LOG_ERROR,
+                  "%s: another process claims this name, and both go on (verify_members): stop "
+                  "one of them; if you have started no other, change the cluster's key",
+                  log->config->name);
+    }
+}
+
 static void tell_name_taken(const struct node_log *log, const struct gossip_node *node) {
     char address[HENGE_ADDRESS_TEXT_BYTES];
     log_write(log->log, HENGE_LOG_ERROR,
@@ -160,6 +175,7 @@ void node_log_step(struct node_log *log, const struct gossip_node *node, uint64_
     tell_ring_too_large(log, node, now_ns);
     tell_silent(log, node);
     tell_eviction_undone(log, node, now_ns);
+    tell_dispute(log, node, now_ns);
     tell_self_unreachable(log, node, now_ns);
 }
 

@@ -234,6 +234,14 @@ struct henge_config {
     /* networks: up to 8, as in "10.0.0.0/8, fd00::/8" (empty: all). The node sends to no address
      * outside of them, whatever a member announces, and refuses packets from there. */
     char networks[HENGE_NETWORKS_BYTES];
+    /* verify_members: yes | no (no). This node ends a live member, or accepts a new record of it,
+     * only after asking that member itself. So whoever has stolen the key cannot pose as it. It
+     * includes verify_verdicts and rejoin_after_eviction. Each update then costs its member a
+     * question from every other, and a crash is known 1.5 probe periods later. */
+    uint32_t verify_members;
+    /* exchange_keys: yes | no (yes). With no, this node neither takes keys from other members nor
+     * gives them any. Each call of henge/keys.h is then made on every node. */
+    uint32_t exchange_keys;
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

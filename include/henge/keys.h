@@ -16,6 +16,9 @@
  * program calls henge_node_maintain after the event HENGE_KEYS_CHANGED. A node without one starts
  * with its configured key again. All nodes of a runtime have the same keys.
  *
+ * With exchange_keys = no, keys never travel, and a call changes the keys of this runtime only.
+ * Make each of the three calls on every node before the next one.
+ *
  * SECURITY.md says whom a change locks out. */
 #ifndef HENGE_KEYS_H
 #define HENGE_KEYS_H

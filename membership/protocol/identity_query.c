@@ -1,12 +1,16 @@
 /* membership/protocol/identity_query.c - see identity_query.h. */
 #include "membership/protocol/identity_query.h"
+#include "membership/state/leave_proof.h"
 #include "membership/state/node_state.h"
 #include <string.h>
 
 struct identity_query identity_query_start(struct node_state *state, uint64_t name_hash,
                                            const struct henge_address *address) {
+    /* A few numbers of the generator reveal all further ones. */
+    const uint64_t number = random_u64(&state->random);
+    const bool is_secret = state->settings.verifies_members;
     return (struct identity_query){.name_hash = name_hash,
-                                   .nonce = random_u64(&state->random),
+                                   .nonce = is_secret ? leave_proof_nonce(state, number) : number,
                                    .next_ns = state->now_ns,
                                    .address = *address};
 }
@@ -44,4 +48,71 @@ bool identity_answer_get(struct node_state *state, struct incoming_message *inco
                          answer_out->update.encoded != NULL &&
                          answer_out->update.name_hash == incoming->head.source_name_hash;
     return incoming_is_good(state, incoming, is_good);
+}
+
+/* The open questions about other members. */
+
+void identity_queries_deinit(struct identity_queries *queries, const struct node_state *state) {
+    memory_release(state->memory, queries->all, queries->capacity * sizeof(*queries->all),
+                   HENGE_MEMORY_MEMBER);
+}
+
+bool identity_queries_ask(struct identity_queries *queries, struct node_state *state,
+                          uint64_t name_hash, const struct henge_address *address) {
+    uint32_t room = queries->capacity;
+    for (uint32_t i = 0; i < queries->capacity; i++) {
+        if (queries->all[i].name_hash == name_hash) {
+            return false;
+        }
+        room = queries->all[i].name_hash == 0 ? i : room;
+    }
+    if (!memory_make_room(state->memory, &queries->all, &queries->capacity, room,
+                          IDENTITY_QUERIES_MAX, sizeof(*queries->all), HENGE_MEMORY_MEMBER)) {
+        return false;
+    }
+    queries->all[room] = identity_query_start(state, name_hash, address);
+    queries->count++;
+    queries->next_ns = state->now_ns;
+    return true;
+}
+
+static void end_query(struct identity_queries *queries, struct identity_query *query) {
+    *query = (struct identity_query){.name_hash = 0};
+    queries->count--;
+}
+
+bool identity_queries_take(struct identity_queries *queries, const struct identity_answer *answer) {
+    for (uint32_t i = 0; i < queries->capacity && queries->count > 0; i++) {
+        if (identity_query_is_answered(&queries->all[i], answer)) {
+            end_query(queries, &queries->all[i]);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool identity_queries_step(struct identity_queries *queries, struct node_state *state,
+                           const struct wire_claim *own_claim, struct identity_query *silent_out) {
+    if (queries->next_ns > state->now_ns) {
+        return false;
+    }
+    bool has_room = true;
+    uint64_t next_ns = TIME_NEVER;
+    for (uint32_t i = 0; i < queries->capacity && queries->count > 0; i++) {
+        struct identity_query *query = &queries->all[i];
+        const bool is_due = query->name_hash != 0 && query->next_ns <= state->now_ns && has_room;
+        if (is_due && query->asked == IDENTITY_QUERY_TRIES) {
+            *silent_out = *query;
+            end_query(queries, query);
+            return true;
+        }
+        if (is_due) {
+            has_room =
+                token_bucket_take(&state->replies, state->now_ns) &&
+                identity_query_send(query, state, own_claim, state->settings.probe_period_ns / 2);
+        }
+        next_ns = query->name_hash != 0 ? time_earlier(next_ns, query->next_ns) : next_ns;
+    }
+    queries->next_ns = has_room ? next_ns : time_later(next_ns, state->now_ns + RETRY_NS);
+    return false;
 }

@@ -4,6 +4,8 @@
 #include "membership/state/node_state.h"
 #include <string.h>
 
+enum { PAUSED_PERIODS = 60 }; /* in which a process that was paused hears of its successor */
+
 /* Three questions take three tenths of a period. So a lost one costs little, and a node that has
  * restarted at another address does not wait long. */
 static uint64_t interval_ns(const struct node_state *state) {
@@ -54,6 +56,12 @@ static bool is_stronger(const struct name_conflict *conflict, const struct node_
     return order < 0;
 }
 
+static bool may_yield(const struct name_conflict *conflict, const struct node_state *state) {
+    const uint64_t recent_ns = PAUSED_PERIODS * state->settings.probe_period_ns;
+    return !state->settings.verifies_members || !conflict->is_settled ||
+           (conflict->pause_ns != 0 && state->now_ns - conflict->pause_ns < recent_ns);
+}
+
 void name_conflict_ask(struct name_conflict *conflict, struct node_state *state,
                        const struct henge_address *address, uint64_t reported_generation) {
     if (!node_state_can_speak(state)) {
@@ -66,15 +74,14 @@ void name_conflict_ask(struct name_conflict *conflict, struct node_state *state,
         return;
     }
     conflict->reported_generation = reported_generation;
+    conflict->may_yield = may_yield(conflict, state);
     conflict->query = identity_query_start(state, state->name_hash, address);
 }
 
 void name_conflict_paused(struct name_conflict *conflict, const struct node_state *state) {
-    uint64_t now_ms = node_state_wall_ms(state);
     stop_asking(conflict);
-    if (now_ms > conflict->seniority) {
-        conflict->seniority = now_ms;
-    }
+    conflict->pause_ns = state->now_ns;
+    conflict->seniority = time_later(conflict->seniority, node_state_wall_ms(state));
 }
 
 static struct conflict_outcome keep_name(struct name_conflict *conflict, uint64_t generation) {
@@ -108,7 +115,10 @@ static void answer(const struct name_conflict *conflict, struct node_state *stat
     if (incoming->source->stream != 0) {
         return;
     }
-    struct bytes_writer writer = message_begin_answer(state, MESSAGE_IDENTITY_REPLY);
+    /* Where all members ask, a limit would let others make this node look dead. */
+    struct bytes_writer writer = state->settings.verifies_members
+                                     ? message_begin(state, MESSAGE_IDENTITY_REPLY)
+                                     : message_begin_answer(state, MESSAGE_IDENTITY_REPLY);
     if (writer.start == NULL) {
         return;
     }
@@ -173,7 +183,8 @@ struct conflict_outcome name_conflict_answered(struct name_conflict *conflict,
                    answer->update.liveness.status != HENGE_LEFT;
     if (is_live && is_stronger(conflict, state, &answer->reply.claim, answer->address)) {
         stop_asking(conflict);
-        return (struct conflict_outcome){CONFLICT_LOST, generation};
+        return (struct conflict_outcome){conflict->may_yield ? CONFLICT_LOST : CONFLICT_DISPUTED,
+                                         generation};
     }
     return keep_name(conflict, generation > conflict->reported_generation
                                    ? generation

@@ -17,7 +17,12 @@
  * The two processes never both give up. Claims have a total order, and a process yields only to an
  * answer to its own new question. A claim only grows stronger until its process yields. A pause
  * makes it weaker, and therefore cancels the open question. A process that has yielded says so in
- * its answer. */
+ * its answer.
+ *
+ * Anybody with the key can make up a stronger claim. So with verifies_members a settled process
+ * yields only shortly after a pause. Being cut off is no reason, because invented members can make
+ * a node believe that. Two processes then both go on, and each member keeps the one that it holds
+ * (member_check.h). */
 #ifndef MEMBERSHIP_PROTOCOL_NAME_CONFLICT_H
 #define MEMBERSHIP_PROTOCOL_NAME_CONFLICT_H
 
@@ -30,13 +35,16 @@ struct name_conflict {
     struct identity_query query; /* to the rival that is being asked */
     /* The generation to exceed unless the rival has the stronger claim. */
     uint64_t reported_generation;
+    bool may_yield;    /* to this rival */
+    uint64_t pause_ns; /* when the last pause ended; 0: never */
 };
 
 enum conflict_result {
-    CONFLICT_OPEN,   /* nothing to do now */
-    CONFLICT_KEPT,   /* this node keeps the name: raise its generation above this one, at once */
-    CONFLICT_BEHIND, /* the same, but at most once a second */
-    CONFLICT_LOST    /* the other process keeps the name */
+    CONFLICT_OPEN,     /* nothing to do now */
+    CONFLICT_KEPT,     /* this node keeps the name: raise its generation above this one, at once */
+    CONFLICT_BEHIND,   /* the same, but at most once a second */
+    CONFLICT_DISPUTED, /* the other claim is stronger, but both processes go on */
+    CONFLICT_LOST      /* the other process keeps the name */
 };
 struct conflict_outcome {
     enum conflict_result result;

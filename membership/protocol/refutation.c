@@ -48,7 +48,7 @@ static bool is_own_address(const struct member *own, const struct record_fields 
 
 void refutation_surpass(struct refutation *refutation, const struct node_state *state,
                         uint64_t generation) {
-    if (!merge_is_sane(state, generation)) {
+    if (!merge_may_surpass(state, generation)) {
         return; /* other nodes refuse such a generation too, and this node could not exceed it */
     }
     if (generation > refutation->reported_generation) {

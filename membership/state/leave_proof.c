@@ -4,15 +4,20 @@
 #include "membership/state/node_state.h"
 #include <string.h>
 
+static void seed_mix(const struct node_state *state, uint64_t number,
+                     uint8_t mixed_out[RECORD_PROOF_BYTES]) {
+    memcpy(mixed_out, state->settings.leave_secret, RECORD_PROOF_BYTES);
+    for (size_t i = 0; i < sizeof(number); i++) {
+        mixed_out[i] ^= (uint8_t)(number >> (8 * i));
+    }
+}
+
 /* one_way(seed xor generation). It reveals neither the seed nor the secret of another generation.
  */
 static void secret_of(const struct node_state *state, uint64_t generation,
                       uint8_t secret_out[RECORD_PROOF_BYTES]) {
     uint8_t mixed[RECORD_PROOF_BYTES];
-    memcpy(mixed, state->settings.leave_secret, sizeof(mixed));
-    for (size_t i = 0; i < sizeof(generation); i++) {
-        mixed[i] ^= (uint8_t)(generation >> (8 * i));
-    }
+    seed_mix(state, generation, mixed);
     state->settings.one_way(mixed, secret_out);
 }
 
@@ -33,6 +38,19 @@ struct proof leave_proof_own(const struct node_state *state) {
         secret_of(state, member_generation(&state->table.members[0]), proof.bytes);
     }
     return proof;
+}
+
+/* The last byte keeps these apart from the secrets of generations. */
+uint64_t leave_proof_nonce(const struct node_state *state, uint64_t number) {
+    uint8_t mixed[RECORD_PROOF_BYTES], image[RECORD_PROOF_BYTES];
+    if (state->settings.one_way == NULL) {
+        return number;
+    }
+    seed_mix(state, number, mixed);
+    mixed[RECORD_PROOF_BYTES - 1] ^= 1;
+    state->settings.one_way(mixed, image);
+    struct bytes_reader reader = bytes_reader_of(image, sizeof(image));
+    return bytes_get_u64(&reader);
 }
 
 static bool matches(const struct node_state *state, const struct proof *proof,

@@ -24,6 +24,8 @@ void leave_proof_commitment(const struct node_state *state, uint64_t generation,
                             uint8_t commitment_out[RECORD_PROOF_BYTES]);
 /* The proof that this node leaves by itself: the secret of its present generation. */
 struct proof leave_proof_own(const struct node_state *state);
+/* Turns a number into one that only this process can calculate. */
+uint64_t leave_proof_nonce(const struct node_state *state, uint64_t number);
 /* True if the proof of a LEFT is valid. `fields` (NULL: none) is the record that came with the
  * update. */
 bool leave_proof_is_proven(const struct node_state *state, const struct update *update,

@@ -162,6 +162,14 @@ bool merge_is_sane(const struct node_state *state, uint64_t generation) {
     return generation <= (clock_ms > highest ? clock_ms : highest) + GENERATION_AHEAD_MAX_MS;
 }
 
+/* Lies to one node can raise its highest generation step by step, until no other node accepts its
+ * own. Half of the limit leaves room for the clocks of the others. */
+bool merge_may_surpass(const struct node_state *state, uint64_t generation) {
+    return state->settings.verifies_members
+               ? generation <= node_state_wall_ms(state) + GENERATION_AHEAD_MAX_MS / 2
+               : merge_is_sane(state, generation);
+}
+
 bool merge_is_far_behind(uint64_t generation, uint64_t clock_ms) {
     return generation + GENERATION_AHEAD_MAX_MS < clock_ms;
 }

@@ -73,6 +73,8 @@ struct merge_result merge_forget(struct node_state *state, uint32_t slot);
 
 /* False if the generation is too far in the future to be accepted. */
 bool merge_is_sane(const struct node_state *state, uint64_t generation);
+/* False if this node must not raise its own generation above this one. */
+bool merge_may_surpass(const struct node_state *state, uint64_t generation);
 /* True if the generation is so far behind the clock that its owner would not accept a generation
  * made from this clock. */
 bool merge_is_far_behind(uint64_t generation, uint64_t clock_ms);

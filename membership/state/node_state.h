@@ -18,6 +18,7 @@ struct suspicion {
     uint64_t told_ns; /* when this node last sent its own accusation, while nobody confirms it */
     /* When this node found out that the member answers no probe; 0: it answers. */
     uint64_t unreachable_ns;
+    uint64_t silent_ns; /* when a question to the member ended without an answer; 0: none has */
     uint64_t accusers[ACCUSERS_MAX]; /* name hashes */
     uint32_t slot;                   /* the suspected member; NO_SLOT: the entry is free */
     uint32_t next_free;

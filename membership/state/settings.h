@@ -41,6 +41,7 @@ struct membership_settings {
     uint32_t slow_percent, failing_percent, ill_members_percent; /* load_shedding.h */
     bool rejoins_after_eviction;
     bool verifies_verdicts;
+    bool verifies_members; /* protocol/member_check.h; needs the two before */
     /* The peers before the last restart. The node contacts them for as long as it runs. Only
      * membership_create reads them. */
     const struct henge_address *former;
@@ -115,6 +116,7 @@ struct membership_counters {
     uint64_t conflicts; /* conflicts of names, both this node's and those of others */
     /* Members that were asked themselves after a possibly stale peer reported them. */
     uint64_t stale_peer_check_asked;
+    uint64_t name_disputes; /* CONFLICT_DISPUTED */
     /* Evictions ordered on this node; leaves without a valid proof. */
     uint64_t evictions, leaves_refused;
     uint64_t ring_conflicts;  /* messages about another ring of the installed version */

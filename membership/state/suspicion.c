@@ -313,6 +313,20 @@ void suspicion_probed(struct node_state *state, uint32_t slot, bool is_unreachab
     }
 }
 
+void suspicion_asked(struct node_state *state, uint32_t slot, bool is_answered) {
+    const uint32_t id = table_suspicion(&state->table, slot);
+    if (id == NO_SLOT) {
+        return;
+    }
+    struct suspicion *suspicion = &state->suspicions.entries[id];
+    suspicion->silent_ns = is_answered ? 0 : state->now_ns;
+    if (is_answered) { /* its time begins again */
+        suspicion->started_ns = state->now_ns;
+        suspicion->unreachable_ns = 0;
+    }
+    state->suspicions.next_ns = 0;
+}
+
 bool suspicion_verdict_is_shared(const struct node_state *state, uint32_t slot) {
     const struct suspicion *suspicion =
         &state->suspicions.entries[table_suspicion(&state->table, slot)];
@@ -389,6 +403,12 @@ static enum verdict judge(struct node_state *state, struct judgement *judgement,
             look_again(state, suspicion, judgement->min_ns, due_ns != TIME_NEVER, &is_due);
         judgement->next_ns = time_earlier(judgement->next_ns, time_earlier(due_ns, again_ns));
         return is_due ? VERDICT_LOOK_AGAIN : VERDICT_NONE;
+    }
+    /* Without room for the question, the next pass asks. */
+    if (state->settings.verifies_members && suspicion->silent_ns == 0) {
+        const uint64_t again_ns = state->now_ns + state->settings.probe_period_ns;
+        judgement->next_ns = time_earlier(judgement->next_ns, again_ns);
+        return VERDICT_ASK;
     }
     if (due_ns > judgement->watermark_ns && !MUTANT(WAKES_BLIND)) {
         judgement->is_watermark_wanted = true;

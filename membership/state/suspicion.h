@@ -65,6 +65,8 @@ bool suspicion_add_accusers(struct node_state *state, uint32_t slot, const struc
  * answered no probe for a while. is_port_closed: its host says that no process is there. */
 void suspicion_probed(struct node_state *state, uint32_t slot, bool is_unreachable,
                       bool is_port_closed);
+/* What a question to the member has shown: protocol/member_check.h. */
+void suspicion_asked(struct node_state *state, uint32_t slot, bool is_answered);
 /* True if other members reach the verdict about this suspect now, too. */
 bool suspicion_verdict_is_shared(const struct node_state *state, uint32_t slot);
 
@@ -80,6 +82,7 @@ struct judgement {
 enum verdict {
     VERDICT_NONE,
     VERDICT_DEAD,      /* its time is over: declare it dead */
+    VERDICT_ASK,       /* its time is over, but the member has to be asked first */
     VERDICT_LOOK_AGAIN /* nobody confirms it: probe the suspect and gossip the accusation again */
 };
 /* Begins a pass. False: none is due, or this node is isolated and judges nobody before

@@ -90,8 +90,8 @@ static int port_connect(void *context, const struct henge_address *from,
     const int caller = (int)((struct host *)context - hosts), host = to->port - FIRST_PORT;
     int ends[2];
     (void)from;
-    if (!has_link(caller, host) || !ports[host].is_open ||
-        ports[host].streams_count == WAITING_MAX ||
+    if (!has_link(caller, host) || !ports[host].is_open || hosts[host].has_no_streams ||
+        hosts[caller].has_no_streams || ports[host].streams_count == WAITING_MAX ||
         socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) != 0) {
         return -EHOSTUNREACH;
     }

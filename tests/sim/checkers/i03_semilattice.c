@@ -121,7 +121,8 @@ static struct membership *listener(const struct watch *watch, uint32_t host,
                                  .ring_state = HENGE_RING_ACTIVE,
                                  .address = sim_address(watch->sim, host)};
     settings.self = &self;
-    settings.verifies_verdicts = false; /* that takes time, and none passes for these nodes */
+    /* These take time, and none passes for these nodes. */
+    settings.verifies_verdicts = settings.verifies_members = false;
     /* Room for all: whom a full table takes depends on the order. */
     settings.members_max = 2 * (watch->hosts_count + 1);
     struct membership_observer observer = {.on_change = NULL};

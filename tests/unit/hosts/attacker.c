@@ -23,8 +23,8 @@ void attack_add_host(int host) {
     cr_assert(host == 0 || host_join(host, 0, HOSTS_WAIT_MS) == HENGE_OK);
 }
 
-void attack_begin(int count) {
-    hosts_begin(1);
+static void begin(int count) {
+    attacker.as = (struct disguise){hash64_text("liar"), 1, 1, ATTACKER};
     hosts_tap = listen_in;
     cr_assert_eq(seal_keyring_init(&stolen, hosts[0].config.key, ""), HENGE_OK);
     for (int i = 0; i < count; i++) { /* at one time, so their generations are equal */
@@ -34,6 +34,20 @@ void attack_begin(int count) {
         cr_assert_eq(host_join(i, 0, HOSTS_WAIT_MS), HENGE_OK);
     }
     cr_assert(hosts_settle());
+}
+
+void attack_begin(int count) {
+    hosts_begin(1);
+    begin(count);
+}
+
+void attack_begin_guarded(int count) {
+    hosts_begin(1);
+    for (int i = 0; i < HOSTS_MAX; i++) {
+        hosts[i].config.require_replay_protection = hosts[i].config.verify_members = 1;
+        hosts[i].config.exchange_keys = 0;
+    }
+    begin(count);
 }
 
 void attack_send(struct host_datagram datagram, int from, int to) {
@@ -54,23 +68,25 @@ struct host_datagram attack_open(const struct host_datagram *datagram, struct se
 struct bytes_writer lie_begin(enum message_type type) {
     struct bytes_writer writer =
         bytes_writer_of(lie.data + SEAL_HEADER_BYTES, sizeof(lie.data) - SEAL_OVERHEAD_BYTES);
-    message_head_put(&writer, &(struct message_head){(uint8_t)type, hash64_text("liar"), 1});
+    message_head_put(&writer, &(struct message_head){(uint8_t)type, attacker.as.name_hash,
+                                                     attacker.as.generation});
     return writer;
 }
 
 void lie_send(const struct bytes_writer *writer, int to) {
-    static struct seal_sender sender;
     const bool is_probe = writer->start[0] >= MESSAGE_PING;
     const struct seal_envelope envelope = {.channel = is_probe ? CHANNEL_DETECTOR : CHANNEL_GOSSIP,
-                                           .receiver = seal_run_tag(hosts[to].node->admission.run),
-                                           .run = 1};
+                                           .receiver = hosts[to].node->admission.run.tag,
+                                           .run = attacker.as.run};
     struct host_datagram sealed = lie;
     cr_assert_not(writer->failed);
-    sealed.bytes = seal_close(&stolen, &sender, &envelope, sealed.data, bytes_written(writer));
-    attack_send(sealed, ATTACKER, to);
+    sealed.bytes =
+        seal_close(&stolen, &attacker.sender, &envelope, sealed.data, bytes_written(writer));
+    attack_send(sealed, attacker.as.host, to);
 }
 
-void lie_update(struct update update, const struct record_fields *fields, int to) {
+void lie_put_update(struct bytes_writer *writer, struct update update,
+                    const struct record_fields *fields) {
     uint8_t encoded[HENGE_DATAGRAM_BYTES];
     if (fields != NULL) {
         struct bytes_writer record = bytes_writer_of(encoded, sizeof(encoded));
@@ -78,9 +94,13 @@ void lie_update(struct update update, const struct record_fields *fields, int to
         update.encoded = encoded;
         update.encoded_bytes = (uint16_t)bytes_written(&record);
     }
+    wire_update_put(writer, &update);
+}
+
+void lie_update(struct update update, const struct record_fields *fields, int to) {
     struct bytes_writer writer = lie_begin(MESSAGE_GOSSIP);
     bytes_put_u16(&writer, 1);
-    wire_update_put(&writer, &update);
+    lie_put_update(&writer, update, fields);
     lie_send(&writer, to);
 }
 

@@ -45,10 +45,10 @@ Test(strangers, every_flipped_bit_in_every_type_of_message_is_refused) {
     cr_assert_eq(seal_keyring_init(&keyring, hosts[0].config.key, ""), HENGE_OK);
     for (uint8_t type = MESSAGE_JOIN; type <= MESSAGE_NOT_ME;
          type = type == MESSAGE_KEYS ? MESSAGE_PING : type + 1) {
-        const struct seal_envelope envelope = {
-            .channel = type >= MESSAGE_PING ? CHANNEL_DETECTOR : CHANNEL_GOSSIP,
-            .receiver = seal_run_tag(hosts[0].node->admission.run),
-            .run = 1};
+        const struct seal_envelope envelope = {.channel = type >= MESSAGE_PING ? CHANNEL_DETECTOR
+                                                                               : CHANNEL_GOSSIP,
+                                               .receiver = hosts[0].node->admission.run.tag,
+                                               .run = 1};
         struct host_datagram datagram = {.data = {[SEAL_HEADER_BYTES] = type}};
         datagram.bytes = seal_close(&keyring, &sender, &envelope, datagram.data, 64);
         for (size_t bit = 0; bit < 8 * datagram.bytes; bit++, flipped++) {

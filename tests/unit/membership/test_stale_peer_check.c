@@ -101,17 +101,17 @@ Test(stale_peer_check, only_records_of_others_from_stale_peers_are_held_back) {
 Test(stale_peer_check, silent_members_are_given_up_and_queries_are_bounded) {
     struct cluster *cluster = of_a_stranger(705, 100 * NS_PER_S);
     cluster_kill(cluster, 21);
-    for (uint32_t i = 30; i < 30 + STALE_PEER_QUERIES_MAX + 10; i++) {
+    for (uint32_t i = 30; i < 30 + IDENTITY_QUERIES_MAX + 10; i++) {
         cluster_start(cluster, i, 0, 1000000);
         tell_records(cluster, 0, 20, i);
         cluster_kill(cluster, i);
     }
-    struct stale_peer_check *hearsay = &cluster->nodes[0].membership->stale_peer_check;
-    cr_assert_eq(hearsay->count, STALE_PEER_QUERIES_MAX);
+    struct identity_queries *queries = &cluster->nodes[0].membership->identity_queries;
+    cr_assert_eq(queries->count, IDENTITY_QUERIES_MAX);
     cluster->nodes[0].is_dirty = true;
     cluster_run(cluster, 3 * NS_PER_S);
-    cr_assert_eq(hearsay->count, 0);
-    cr_assert_eq(hearsay->next_ns, TIME_NEVER);
+    cr_assert_eq(queries->count, 0);
+    cr_assert_eq(queries->next_ns, TIME_NEVER);
     cr_assert_eq(cluster_counters(cluster, 0).alive, 3);
     cluster_destroy(cluster);
 }

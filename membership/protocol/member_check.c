@@ -1,0 +1,52 @@
+/* membership/protocol/member_check.c - see member_check.h. */
+#include "membership/protocol/member_check.h"
+#include "membership/state/belief.h"
+#include "membership/state/suspicion.h"
+#include <string.h>
+
+/* NO_SLOT: nothing has to be checked about this name. */
+static uint32_t checked_slot(const struct node_state *state, uint64_t name_hash) {
+    const uint32_t slot =
+        state->settings.verifies_members ? table_find(&state->table, name_hash) : NO_SLOT;
+    return slot != NO_SLOT && state->table.members[slot].status < HENGE_DEAD ? slot : NO_SLOT;
+}
+
+static bool is_at(const struct node_state *state, uint32_t slot,
+                  const struct henge_address *address) {
+    return memcmp(&state->table.members[slot].record->address, address, sizeof(*address)) == 0;
+}
+
+void member_check_ask(struct identity_queries *queries, struct node_state *state, uint32_t slot) {
+    const struct record *record = state->table.members[slot].record;
+    (void)identity_queries_ask(queries, state, record->name_hash, &record->address);
+}
+
+bool member_check_holds_back(struct identity_queries *queries, struct node_state *state,
+                             const struct update *update, const struct record_fields *fields,
+                             const struct incoming_message *incoming) {
+    const uint32_t slot = fields != NULL ? checked_slot(state, update->name_hash) : NO_SLOT;
+    if (slot == NO_SLOT) {
+        return false;
+    }
+    /* An IDENTITY_REPLY comes here only with the nonce of an open question. */
+    if (incoming->head.type == MESSAGE_IDENTITY_REPLY &&
+        is_at(state, slot, &incoming->source->address)) {
+        return false;
+    }
+    const struct payload_key held = payload_key_of(state->table.members[slot].record);
+    const struct payload_key received = {fields->generation, fields->payload_version,
+                                         update->encoded, update->encoded_bytes};
+    if (payload_compare(&received, &held) <= 0) {
+        return false;
+    }
+    member_check_ask(queries, state, slot);
+    return true;
+}
+
+void member_check_ended(struct node_state *state, uint64_t name_hash,
+                        const struct henge_address *address, bool is_answered) {
+    const uint32_t slot = checked_slot(state, name_hash);
+    if (slot != NO_SLOT && is_at(state, slot, address)) {
+        suspicion_asked(state, slot, is_answered);
+    }
+}
