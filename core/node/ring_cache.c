@@ -115,15 +115,20 @@ bool ring_cache_allows(struct ring_cache *cache, uint64_t members_fingerprint, u
     if (!cache->has_budget || has_table(cache, members_fingerprint)) {
         return true;
     }
-    const bool is_wanted = vote(cache, members_fingerprint);
-    return (is_wanted ? cache->paid_until_ns : cache->rare_from_ns) <= now_ns + RING_CACHE_BURST_NS;
+    cache->is_rare = !vote(cache, members_fingerprint);
+    const uint64_t from_ns =
+        time_later(cache->paid_until_ns, cache->is_rare ? cache->rare_from_ns : 0);
+    return from_ns <= now_ns + RING_CACHE_BURST_NS;
 }
 
 static void pay(struct ring_cache *cache, size_t members, uint64_t member_ns) {
     const uint64_t price_ns = members * member_ns;
     cache->paid_until_ns = time_later(cache->paid_until_ns, cache->now_ns) + price_ns;
-    const uint64_t rare_ns = cache->paid_until_ns + price_ns * (cache->nodes / RING_CACHE_CROWD);
-    cache->rare_from_ns = time_later(cache->rare_from_ns, rare_ns);
+    if (cache->is_rare) {
+        const uint64_t rare_ns =
+            cache->paid_until_ns + price_ns * (cache->nodes / RING_CACHE_CROWD);
+        cache->rare_from_ns = time_later(cache->rare_from_ns, rare_ns);
+    }
 }
 
 static bool is_of_salt(const struct ring_table *table, const struct ring_request *request) {

@@ -59,7 +59,8 @@ struct ring_cache {
     bool has_budget;        /* its nodes are of one process, and of one clock */
     uint64_t now_ns;        /* of the last question */
     uint64_t paid_until_ns; /* what has been built is paid for by then */
-    uint64_t rare_from_ns;  /* the same for a ring that few nodes want */
+    uint64_t rare_from_ns;  /* the same for the rings that few nodes want */
+    bool is_rare;           /* the last question was for such a ring */
     /* The members that most of the waiting nodes hold, by a majority vote (Boyer and Moore). */
     uint64_t wanted_fingerprint;
     uint32_t wanted_lead;

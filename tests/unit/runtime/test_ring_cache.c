@@ -198,6 +198,9 @@ Test(ring_cache, among_many_nodes_a_ring_that_few_want_waits_longer) {
     }
     cr_assert(ring_cache_allows(cache, 8, paid_ns), "six have asked for it");
     cr_assert_not(ring_cache_allows(cache, 8, paid_ns - 1), "the last ring is not paid for");
-    cr_assert(ring_cache_allows(cache, 9, paid_ns + 5 * price_ns));
+    cr_assert(ring_cache_allows(cache, 8, paid_ns + 4 * price_ns));
+    ring_cache_release(cache, built_of(MEMBERS, 2));
+    cache->paid_until_ns = 0;
+    cr_assert(ring_cache_allows(cache, 9, paid_ns + 5 * price_ns), "others do not put it off");
     ring_cache_release(cache, table);
 }
