@@ -53,6 +53,12 @@ static uint64_t load_u64(const uint8_t *from) {
     return le64toh(word);
 }
 
+/* The tag is in the middle of its bytes, and becomes the low half. */
+static uint64_t run_of(const uint8_t *packet) {
+    const uint64_t word = load_u64(packet + OFFSET_RUN);
+    return (word >> 16 | word << 48) & RUN_MASK;
+}
+
 /* Keyed BLAKE2b of purpose and label. */
 static bool derive(const uint8_t key[KEY_BYTES], const char *purpose, const char *label,
                    uint8_t derived_out[KEY_BYTES]) {
@@ -193,7 +199,7 @@ static void nonce_write(struct seal_sender *sender, const struct seal_envelope *
     /* Before use: no failure behind this line can lead to a nonce being used twice. */
     uint64_t counter = ++sender->counter & ~HAS_RUN;
     if (envelope->run != 0) { /* the counter overwrites the excess of the receiver */
-        store_u64(packet + OFFSET_RUN, envelope->run);
+        store_u64(packet + OFFSET_RUN, envelope->run << 16 | envelope->run >> 48);
         store_u64(packet + OFFSET_RECEIVER, envelope->receiver);
         counter |= HAS_RUN;
     }
@@ -258,14 +264,14 @@ bool seal_open(const struct seal_keyring *keyring, uint8_t *packet, size_t packe
                              .counter = counter & ~HAS_RUN,
                              .payload_bytes = payload_bytes};
     if ((counter & HAS_RUN) != 0) {
-        opened_out->envelope.run = load_u64(packet + OFFSET_RUN) & RUN_MASK;
+        opened_out->envelope.run = run_of(packet);
         opened_out->envelope.receiver = (uint32_t)load_u64(packet + OFFSET_RECEIVER);
     }
     return true;
 }
 
 uint64_t seal_claimed_run(const uint8_t *packet, size_t packet_bytes) {
-    return packet_bytes >= SEAL_OVERHEAD_BYTES ? load_u64(packet + OFFSET_RUN) & RUN_MASK : 0;
+    return packet_bytes >= SEAL_OVERHEAD_BYTES ? run_of(packet) : 0;
 }
 
 enum seal_refusal seal_refusal_of(const struct seal_keyring *keyring, const uint8_t *packet,

@@ -8,8 +8,8 @@
  *      3  u8   0
  *      4  u64  generation of the destination, 0 = not known to the sender
  *     12  4    random, renewed while the sender runs
- *     16  u64  run: bits 0..31 are its tag, the sender's random id of this start; bits 32..62 are
- *              random too, and in a private run differ with the destination
+ *     16  8    run: the sender's random id of this start. Bytes 18..21 are its tag. In a private
+ *              run the others differ with the destination
  *     24  u32  receiver: the tag of its run or of its address, 0 = not known to the sender
  *     28  u64  bits 0..62: counter, which rises with each packet of the run
  *              bit 63: run and receiver are there; without it bytes 12..27 are all random

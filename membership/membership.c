@@ -177,12 +177,13 @@ static void step_names(struct membership *membership) {
     struct node_state *state = &membership->state;
     struct name_conflict *conflict = &membership->name_conflict;
     conflict->is_settled = conflict->is_settled || membership->join.state == JOIN_DONE;
+    conflict->is_returning = conflict->is_returning && membership->join.state == JOIN_UNDER_WAY;
     const struct conflict_outcome outcome = name_conflict_step(conflict, state);
     settle_name(membership, &outcome, NULL);
     const struct wire_claim claim = name_conflict_claim(conflict, state);
     struct identity_query silent;
     while (identity_queries_step(&membership->identity_queries, state, &claim, &silent)) {
-        member_check_ended(state, silent.name_hash, &silent.address, false);
+        member_check_ended(state, silent.name_hash, &silent.address, NULL);
     }
 }
 
@@ -329,6 +330,7 @@ void membership_paused(struct membership *membership, uint64_t gap_ns, uint64_t 
     isolation_paused(&membership->state, new_ns);
     if (now_ns - from_ns >= suspicion_min_ns(&membership->state)) {
         restart_name(membership);
+        membership->name_conflict.pause_ns = now_ns;
     }
 }
 
@@ -381,6 +383,7 @@ void membership_join(struct membership *membership, const struct henge_address *
             return;
         }
         restart_name(membership);
+        membership->name_conflict.is_returning = true;
         /* No suspect could have refuted while this node had left. */
         suspicions_thaw(&state->suspicions, left_ns, now_ns);
     }

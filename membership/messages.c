@@ -293,7 +293,7 @@ static void receive_identity_reply(struct membership *membership,
             name_conflict_answered(&membership->name_conflict, state, &answer);
         settle_name(membership, &outcome, answer.address);
     } else if (identity_queries_take(&membership->identity_queries, &answer)) {
-        member_check_ended(state, answer.update.name_hash, answer.address, true);
+        member_check_ended(state, answer.update.name_hash, answer.address, &answer.update.liveness);
         (void)membership_apply(membership, &answer.update, &answer.fields, MERGE_GOSSIP, incoming);
     }
 }

@@ -1,5 +1,6 @@
 /* core/config/config.c - the functions of henge/config.h, and the checks across settings. What
  * concerns one setting only is in its row and its type: setting.h. */
+#include "core/base/address.h"
 #include "core/base/caller_struct.h"
 #include "core/base/networks.h"
 #include "core/base/plain_text.h"
@@ -175,6 +176,13 @@ static void check_relations(const struct henge_config *config, struct report *re
     if (config->advertise[0] == '\0' && henge_address_parse(config->bind, &bound) == HENGE_OK &&
         address_is_unspecified(&bound)) {
         report_add(report, "advertise: required, as nobody can be reached at bind = %s",
+                   config->bind);
+    }
+    /* A forged packet could choose the address or link from which its questions leave. */
+    if (config->verify_members && henge_address_parse(config->bind, &bound) == HENGE_OK &&
+        (address_is_unspecified(&bound) || address_is_link_local(&bound))) {
+        report_add(report,
+                   "verify_members: needs one address that is not link-local, not bind = %s",
                    config->bind);
     }
     const char *told = config->advertise[0] != '\0' ? config->advertise : config->bind;

@@ -100,7 +100,8 @@ static void give(struct key_spread *spread, const struct keys_message *asking, u
 /* A node that has nobody to talk to may have missed a change, so it tries all its keys. */
 uint8_t key_spread_key_id(struct key_spread *spread, uint64_t now_ns) {
     const struct seal_keyring *keyring = &held(spread)->keyring;
-    if (keyring->count == 1 || gossip_node_membership(spread->loop->current->gossip).alive > 1) {
+    if (keyring->count == 1 || !is_exchanging(spread) ||
+        gossip_node_membership(spread->loop->current->gossip).alive > 1) {
         return 0;
     }
     return keyring->keys[hash64_pair(now_ns, 0) % keyring->count].id;

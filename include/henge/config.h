@@ -237,7 +237,8 @@ struct henge_config {
     /* verify_members: yes | no (no). This node ends a live member, or accepts a new record of it,
      * only after asking that member itself. So whoever has stolen the key cannot pose as it. It
      * includes verify_verdicts and rejoin_after_eviction. Each update then costs its member a
-     * question from every other, and a crash is known 1.5 probe periods later. */
+     * question from every other, and a crash is known 1.5 probe periods later. `bind` must be
+     * one address, and not a link-local one. */
     uint32_t verify_members;
     /* exchange_keys: yes | no (yes). With no, this node neither takes keys from other members nor
      * gives them any. Each call of henge/keys.h is then made on every node. */

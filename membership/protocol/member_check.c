@@ -44,9 +44,13 @@ bool member_check_holds_back(struct identity_queries *queries, struct node_state
 }
 
 void member_check_ended(struct node_state *state, uint64_t name_hash,
-                        const struct henge_address *address, bool is_answered) {
+                        const struct henge_address *address, const struct liveness *answer) {
     const uint32_t slot = checked_slot(state, name_hash);
-    if (slot != NO_SLOT && is_at(state, slot, address)) {
-        suspicion_asked(state, slot, is_answered);
+    if (slot == NO_SLOT || !is_at(state, slot, address)) {
+        return;
     }
+    /* A process that has left, or has an older generation, does not keep this one alive. */
+    const uint64_t held = member_generation(&state->table.members[slot]);
+    suspicion_asked(state, slot,
+                    answer != NULL && answer->status < HENGE_DEAD && answer->generation >= held);
 }

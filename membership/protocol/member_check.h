@@ -21,8 +21,8 @@ bool member_check_holds_back(struct identity_queries *queries, struct node_state
                              const struct incoming_message *incoming);
 /* Asks a member at the address that this node holds, if there is room. */
 void member_check_ask(struct identity_queries *queries, struct node_state *state, uint32_t slot);
-/* A question about this name to this address has ended. */
+/* A question about this name to this address has ended. `answer` NULL: in silence. */
 void member_check_ended(struct node_state *state, uint64_t name_hash,
-                        const struct henge_address *address, bool is_answered);
+                        const struct henge_address *address, const struct liveness *answer);
 
 #endif

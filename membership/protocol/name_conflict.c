@@ -4,7 +4,7 @@
 #include "membership/state/node_state.h"
 #include <string.h>
 
-enum { PAUSED_PERIODS = 60 }; /* in which a process that was paused hears of its successor */
+enum { PAUSED_PERIODS = 15 }; /* in which a process that was paused hears of its successor */
 
 /* Three questions take three tenths of a period. So a lost one costs little, and a node that has
  * restarted at another address does not wait long. */
@@ -58,7 +58,7 @@ static bool is_stronger(const struct name_conflict *conflict, const struct node_
 
 static bool may_yield(const struct name_conflict *conflict, const struct node_state *state) {
     const uint64_t recent_ns = PAUSED_PERIODS * state->settings.probe_period_ns;
-    return !state->settings.verifies_members || !conflict->is_settled ||
+    return !state->settings.verifies_members || !conflict->is_settled || conflict->is_returning ||
            (conflict->pause_ns != 0 && state->now_ns - conflict->pause_ns < recent_ns);
 }
 
@@ -80,7 +80,6 @@ void name_conflict_ask(struct name_conflict *conflict, struct node_state *state,
 
 void name_conflict_paused(struct name_conflict *conflict, const struct node_state *state) {
     stop_asking(conflict);
-    conflict->pause_ns = state->now_ns;
     conflict->seniority = time_later(conflict->seniority, node_state_wall_ms(state));
 }
 

@@ -20,7 +20,7 @@
  * its answer.
  *
  * Anybody with the key can make up a stronger claim. So with verifies_members a settled process
- * yields only shortly after a pause. Being cut off is no reason, because invented members can make
+ * yields only shortly after a pause, or while it joins again after a leave. Being cut off is no reason, because invented members can make
  * a node believe that. Two processes then both go on, and each member keeps the one that it holds
  * (member_check.h). */
 #ifndef MEMBERSHIP_PROTOCOL_NAME_CONFLICT_H
@@ -36,7 +36,8 @@ struct name_conflict {
     /* The generation to exceed unless the rival has the stronger claim. */
     uint64_t reported_generation;
     bool may_yield;    /* to this rival */
-    uint64_t pause_ns; /* when the last pause ended; 0: never */
+    bool is_returning; /* it joins after a leave; set by the owner */
+    uint64_t pause_ns; /* when the last pause ended; 0: never; set by the owner */
 };
 
 enum conflict_result {

@@ -404,8 +404,8 @@ static enum verdict judge(struct node_state *state, struct judgement *judgement,
         judgement->next_ns = time_earlier(judgement->next_ns, time_earlier(due_ns, again_ns));
         return is_due ? VERDICT_LOOK_AGAIN : VERDICT_NONE;
     }
-    /* Without room for the question, the next pass asks. */
-    if (state->settings.verifies_members && suspicion->silent_ns == 0) {
+    /* Only a silence after its time counts. Without room for the question, the next pass asks. */
+    if (state->settings.verifies_members && suspicion->silent_ns < due_ns) {
         const uint64_t again_ns = state->now_ns + state->settings.probe_period_ns;
         judgement->next_ns = time_earlier(judgement->next_ns, again_ns);
         return VERDICT_ASK;

@@ -126,6 +126,10 @@ Test(thief, cannot_make_a_member_give_up_its_name) {
     claim_name();
     cr_expect_eq(gossip_node_membership(hosts[VICTIM].node->gossip).name_disputes, 1);
     cr_expect(stays_unharmed(20000));
+    cr_assert_eq(henge_node_leave(hosts[VICTIM].node, HOSTS_WAIT_MS), HENGE_OK);
+    cr_assert(host_join(VICTIM, 0, HOSTS_WAIT_MS) == HENGE_OK && hosts_settle());
+    claim_name();
+    cr_expect(stays_unharmed(1000), "it has joined again");
     const struct gossip_node *gossip = hosts[VICTIM].node->gossip;
     membership_paused(gossip->membership, 10 * NS_PER_S, gossip->now_ns);
     claim_name();
@@ -302,6 +306,19 @@ Test(thief, updates_restarts_moves_and_crashes_are_known_where_members_are_verif
         hosts_run(1000);
     }
     cr_expect(hosts_settle());
+}
+
+Test(thief, the_leave_of_an_unknown_generation_is_known_where_members_are_verified) {
+    attack_begin_guarded(MEMBERS);
+    hosts[0].is_cut_off = true;
+    host_stop(VICTIM);
+    hosts_run(10);
+    cr_assert(host_start(VICTIM) == HENGE_OK && host_join(VICTIM, 2, HOSTS_WAIT_MS) == HENGE_OK);
+    hosts_run(100);
+    cr_assert_eq(henge_node_leave(hosts[VICTIM].node, 1000), HENGE_OK);
+    hosts[0].is_cut_off = false;
+    hosts_run(60000);
+    cr_expect(host_member(0, VICTIM) == NULL || host_member(0, VICTIM)->status >= HENGE_DEAD);
 }
 
 Test(thief, a_second_process_gives_up_the_name_where_members_are_verified) {

@@ -41,7 +41,7 @@ static size_t sealed(const struct seal_keyring *keyring, struct seal_sender *sen
     const struct seal_envelope envelope = {.channel = CHANNEL,
                                            .receiver = 0xc4c3c2c1,
                                            .generation = GENERATION,
-                                           .run = 0xa6a5a4a3a2a1};
+                                           .run = 0x78a7a6a5a4a3a2a1};
     return seal_close(keyring, sender, &envelope, packet, payload_bytes);
 }
 
@@ -67,7 +67,7 @@ static void check_every_size(const struct seal_keyring *keyring) {
         cr_assert_eq(opened.envelope.channel, CHANNEL);
         cr_assert_eq(opened.envelope.generation, GENERATION);
         cr_assert_eq(opened.counter, bytes + 1, "one more with each packet");
-        cr_assert_eq(opened.envelope.run, 0xa6a5a4a3a2a1);
+        cr_assert_eq(opened.envelope.run, 0x78a7a6a5a4a3a2a1);
         cr_assert_eq(opened.envelope.receiver, 0xc4c3c2c1);
         fill(plain, bytes);
         cr_assert(memcmp(packet + SEAL_HEADER_BYTES, plain, bytes) == 0, "%zu bytes", bytes);
@@ -329,7 +329,7 @@ Test(seal, the_header_has_the_documented_layout) {
     size_t bytes = sealed(&keyring, &sender, packet, 1);
     const uint8_t header[SEAL_HEADER_BYTES] = {
         1,    0,    CHANNEL, 0,    0x88, 0x77, 0x66, 0x55, 0x44, 0x33, 0x22, 0x11,
-        0xb0, 0xb0, 0xb0,    0xb0, 0xb0, 0xb0, 0xa1, 0xa2, 0xa3, 0xa4, 0xa5, 0xa6,
+        0xb0, 0xb0, 0xb0,    0xb0, 0xa7, 0x78, 0xa1, 0xa2, 0xa3, 0xa4, 0xa5, 0xa6,
         0xc1, 0xc2, 0xc3,    0xc4, 0x03, 0x01, 0,    0,    0,    0,    0,    0x80};
     cr_assert_eq(bytes, SEAL_HEADER_BYTES + 1 + SEAL_TAG_BYTES);
     cr_assert_arr_eq(packet, header, SEAL_HEADER_BYTES);

@@ -44,6 +44,17 @@ Test(config_validate, the_defaults_lack_a_name_and_a_key) {
     cr_assert_not_null(strstr(reason, "\nkey: missing"), "%s", reason);
 }
 
+Test(config_validate, verify_members_needs_one_address) {
+    make_valid();
+    cr_assert_eq(set("verify_members", "yes"), HENGE_OK);
+    cr_assert_eq(set("advertise", "127.0.0.1:7946"), HENGE_OK);
+    cr_assert_eq(validate(), HENGE_OK, "%s", reason);
+    cr_assert_eq(set("bind", "0.0.0.0:7946"), HENGE_OK);
+    expect_reason("verify_members: needs one address");
+    cr_assert_eq(set("bind", "[fe80::1]:7946"), HENGE_OK);
+    expect_reason("verify_members: needs one address");
+}
+
 Test(config_validate, presets_are_valid) {
     for (int preset = 0; preset <= HENGE_PRESET_LOCAL; preset++) {
         henge_config_init(&config, (enum henge_preset)preset);
