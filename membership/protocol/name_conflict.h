@@ -20,9 +20,9 @@
  * its answer.
  *
  * Anybody with the key can make up a stronger claim. So with verifies_members a settled process
- * yields only shortly after a pause, or while it joins again after a leave. Being cut off is no reason, because invented members can make
- * a node believe that. Two processes then both go on, and each member keeps the one that it holds
- * (member_check.h). */
+ * yields only shortly after a pause, or while it joins again after a leave. Being cut off is no
+ * reason, because invented members can make a node believe that. Two processes then both go on, and
+ * each member keeps the one that it holds (member_check.h). */
 #ifndef MEMBERSHIP_PROTOCOL_NAME_CONFLICT_H
 #define MEMBERSHIP_PROTOCOL_NAME_CONFLICT_H
 
