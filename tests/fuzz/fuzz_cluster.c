@@ -66,11 +66,13 @@ static enum henge_status act(int host, uint8_t what) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     uint8_t acts[ACTS_MAX][2];
     meddling_begin(data, size, NODES, EVERY_MESSAGE);
-    const int count = 1 + script_next() % ACTS_MAX;
+    const uint8_t choice = script_next();
+    const int count = 1 + choice % ACTS_MAX;
     for (int i = 0; i < 2 * count; i++) {
         acts[i / 2][i % 2] = script_next();
     }
     for (int host = NODES - 1; host >= 0; host--) {
+        hosts[host].config.verify_members = choice >= 128;
         start(host);
     }
     for (int i = 0; i < count; i++) {
