@@ -1,6 +1,7 @@
 /* tools/sim/scenario.c - see scenario.h: lines, words and variables. */
 #include "tools/sim/scenario.h"
 #include "tools/sim/sim_memory.h"
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -104,14 +105,14 @@ bool scenario_set_variable(struct scenario *scenario, const char *name, const ch
     return true;
 }
 
-/* $NAME becomes its value; a # and what follows goes. */
+/* $NAME becomes its value; a # and what follows goes. $ and a digit are left for `set`. */
 static bool expand(struct scenario *scenario, const char *line, size_t bytes, char *out,
                    size_t out_bytes) {
     size_t used = 0;
     for (size_t at = 0; at < bytes && line[at] != '#';) {
         const char *from = line + at;
         size_t count = 1;
-        if (line[at] == '$') {
+        if (line[at] == '$' && !isdigit((unsigned char)line[at + 1])) {
             size_t length = name_bytes(from + 1, bytes - at - 1);
             const struct scenario_pair *pair = variable_named(scenario, from + 1, length);
             if (pair == NULL) {

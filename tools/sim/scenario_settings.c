@@ -2,9 +2,11 @@
  * settings of the nodes, groups; and writing a scenario so that it can be read again. */
 #include "core/config/config.h"
 #include "tools/sim/scenario.h"
+#include <ctype.h>
 #include <inttypes.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 static bool check_group_name(struct scenario *scenario, const char *name) {
@@ -155,6 +157,43 @@ static bool read_boot(struct scenario *scenario, const char *key, const char *va
            scenario_fail(scenario, "%s none, or no such line: not \"%s\"", key, value);
 }
 
+/* In the value of a setting, $ and two hexadecimal digits stand for one byte. These bytes would
+ * otherwise end the word or the line, or begin a variable. */
+static const char escaped_bytes[] = " \t\r#$";
+
+static bool read_set(struct scenario *scenario, const char *key, const char *word) {
+    char value[SCENARIO_LINE_BYTES];
+    size_t used = 0;
+    for (const char *at = word; *at != '\0'; at++) {
+        value[used++] = *at;
+        if (at[0] == '$' && isdigit((unsigned char)at[1])) {
+            const char digits[] = {at[1], at[2], '\0'};
+            value[used - 1] = (char)strtoul(digits, NULL, 16);
+            if (!isxdigit((unsigned char)at[2]) || value[used - 1] == '\0') {
+                return scenario_fail(scenario, "set: $%s is no byte; a blank is $20", digits);
+            }
+            at += 2;
+        }
+    }
+    value[used] = '\0';
+    return scenario_set_config(scenario, key, value);
+}
+
+/* Each line of the value is one `set`: only meta has several, and adds them up. */
+static void write_set(const char *key, const char *value, FILE *out) {
+    fprintf(out, "set %s %s", key, *value == '\0' ? "\"\"" : "");
+    for (const char *at = value; *at != '\0'; at++) {
+        if (*at == '\n') {
+            fprintf(out, "\nset %s ", key);
+        } else if (strchr(escaped_bytes, *at) != NULL) {
+            fprintf(out, "$%02x", (unsigned)*at);
+        } else {
+            fputc(*at, out);
+        }
+    }
+    fputc('\n', out);
+}
+
 /* Settings that are nothing but a field of 64 bits. */
 static const struct plain {
     const char *key;
@@ -199,7 +238,7 @@ bool scenario_setting(struct scenario *scenario, char **words, uint32_t count) {
         {"duration", "duration TIME", 2, read_duration},
         {"period", "period TIME", 2, read_period},
         {"boot", "boot none", 2, read_boot},
-        {"set", "set KEY VALUE", 3, scenario_set_config},
+        {"set", "set KEY VALUE", 3, read_set},
         {"var", "var NAME VALUE", 3, scenario_declare_variable},
     };
     static const char *const forms[] = {[NUMBER] = "N", [TIME] = "TIME", [SHARE] = "SHARE"};
@@ -229,12 +268,13 @@ bool scenario_setting(struct scenario *scenario, char **words, uint32_t count) {
     return scenario_fail(scenario, "\"%s\" is not a setting; what happens begins with \"at\"", key);
 }
 
-/* What differs from the defaults; names, addresses and seeds are the engine's. */
+/* Writes what differs from the defaults. `fresh` takes each line as its reader will, because a
+ * preset changes the defaults of the settings after it. */
 static void write_settings(struct sim_settings settings, FILE *out) {
     static const char *const units[] = {[NUMBER] = "", [TIME] = "ns", [SHARE] = "ppm"};
     struct sim_settings fresh;
-    char value[HENGE_METADATA_BYTES + 1];
-    char usual[HENGE_METADATA_BYTES + 1];
+    char value[SCENARIO_LINE_BYTES];
+    char usual[SCENARIO_LINE_BYTES];
     const struct henge_config_key *key;
     sim_settings_init(&fresh, settings.hosts, settings.seed);
     for (size_t i = 0; i < PLAINS; i++) {
@@ -247,7 +287,8 @@ static void write_settings(struct sim_settings settings, FILE *out) {
         if (henge_config_get(&settings.config, key->key, value, sizeof(value)) == HENGE_OK &&
             henge_config_get(&fresh.config, key->key, usual, sizeof(usual)) == HENGE_OK &&
             strcmp(value, usual) != 0) {
-            fprintf(out, "set %s %s\n", key->key, value);
+            write_set(key->key, value, out);
+            (void)!henge_config_set(&fresh.config, key->key, value, NULL, 0);
         }
     }
 }

@@ -213,6 +213,8 @@ static const struct refusal {
     {"var 2T 1\n", "var: a name is a letter"},
     {"var T-2 1\n", "var: a name is a letter"},
     {"var N 1\nat $N2 crash 1\n", "test.sim:2: no variable $N2"},
+    {"set role a$2\n", "$2 is no byte"},
+    {"set role a$00\n", "$00 is no byte"},
     {"at $ crash 1\n", "no variable $"},
     {"seed -1\n", "seed: 0..9223372036854775807, not -1"},
     {"at 5 crash 1\nseed 7\n", "seed: say it before hosts are named"},
@@ -279,7 +281,7 @@ Test(scenario, long_lines_are_refused) {
     memset(text, 'x', sizeof(text));
     text[sizeof(text) - 1] = '\0';
     cr_expect_not(reading_open(text));
-    cr_expect(strstr(reading.reason, "more than 511 bytes"), "%s", reading.reason);
+    cr_expect(strstr(reading.reason, "more than 4095 bytes"), "%s", reading.reason);
     for (size_t i = 0; i + 1 < 128; i++) {
         text[i] = i % 2 == 0 ? 'x' : ' ';
     }
@@ -299,4 +301,47 @@ Test(scenario, what_is_written_reads_back_the_same) {
         free(first);
         free(second);
     }
+}
+
+static void expect_config_reads_back(void) {
+    const struct henge_config before = reading.settings.config;
+    char *written = reading_written();
+    reading_whole(written);
+    const struct henge_config_key *key;
+    for (size_t i = 0; (key = henge_config_describe(i)) != NULL; i++) {
+        char was[SCENARIO_LINE_BYTES], is[SCENARIO_LINE_BYTES];
+        cr_assert_eq(henge_config_get(&before, key->key, was, sizeof(was)), HENGE_OK);
+        cr_assert_eq(henge_config_get(&reading.settings.config, key->key, is, sizeof(is)),
+                     HENGE_OK);
+        cr_expect_str_eq(is, was, "%s after:\n%s", key->key, written);
+    }
+    free(written);
+}
+
+Test(scenario, two_pairs_of_metadata_read_back) {
+    reading_whole("duration 1\nset meta a=1\nset meta b=\xb2'\xff\n");
+    expect_config_reads_back();
+}
+
+Test(scenario, values_of_the_command_line_read_back) {
+    char longest[HENGE_METADATA_BYTES] = "a=";
+    memset(longest + 2, '#', HENGE_METADATA_BYTES - 3);
+    const char *const settings[][2] = {{"meta", "a=two words"},
+                                       {"meta", "a=#1, b=$X, c=$20"},
+                                       {"meta", "a=' '"},
+                                       {"meta", longest},
+                                       {"role", "a $b #c"},
+                                       {"ring.roles", "a, b"},
+                                       {"networks", "10.0.0.0/8, 127.0.0.0/8"}};
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
+        reading_whole("duration 1\n");
+        cr_assert(scenario_set_config(&reading, settings[i][0], settings[i][1]), "%s",
+                  reading.reason);
+        expect_config_reads_back();
+    }
+}
+
+Test(scenario, a_usual_value_under_another_preset_reads_back) {
+    reading_whole("duration 1\nset preset local\nset probe.period_ms 1000\n");
+    expect_config_reads_back();
 }
