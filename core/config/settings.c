@@ -107,8 +107,8 @@ static const struct setting settings[] = {
         "Takes the verdict or eviction of a live member by another one as a suspicion, which the "
         "member can refute. It guards against members that lie; some deaths are known later."),
     SETTING("verify_members", verify_members, yes_no, "yes | no", ALWAYS(0),
-            "Asks a live member itself before a verdict or a new record of it, so a stolen key "
-            "cannot end or replace it. Includes the two before; deaths and updates take longer."),
+            "Asks a live member itself before a verdict or a new record of it, against stolen "
+            "keys (SECURITY.md). Includes the two before; deaths and updates take longer."),
     SETTING("exchange_keys", exchange_keys, yes_no, "yes | no", ALWAYS(1),
             "Passes changes of the keys on to other members, and takes theirs. With no, a stolen "
             "key can neither change nor learn them, and each step is run on every node."),

@@ -124,7 +124,7 @@ static void ping_dead(struct detector *detector) {
 static struct probe_target target_of(const struct detector *detector, const struct peer *peer) {
     const struct detector_peer *identity = peers_known(&detector->peers, peer);
     return (struct probe_target){.slot = peers_slot(&detector->peers, peer),
-                                 .version = peers_known(&detector->peers, peer)->version,
+                                 .version = identity->version,
                                  .name_hash = identity->name_hash,
                                  .generation = identity->generation};
 }

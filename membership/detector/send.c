@@ -21,14 +21,12 @@ uint32_t send_next_sequence(struct detector *detector) {
 
 /* Only some profiles tell a peer that it is suspected. All tell it that it is held DEAD. */
 struct held send_held(const struct detector *detector, const struct peer *peer) {
-    if (peers_known(&detector->peers, peer)->status == HENGE_DEAD) {
-        return (struct held){.flags = HELD_DEAD,
-                             .version = peers_known(&detector->peers, peer)->version};
+    const struct detector_peer *known = peers_known(&detector->peers, peer);
+    if (known->status == HENGE_DEAD) {
+        return (struct held){.flags = HELD_DEAD, .version = known->version};
     }
-    if (peers_known(&detector->peers, peer)->status == HENGE_SUSPECT &&
-        detector->settings.profile->has_buddy_notice) {
-        return (struct held){.flags = HELD_SUSPECT,
-                             .version = peers_known(&detector->peers, peer)->version};
+    if (known->status == HENGE_SUSPECT && detector->settings.profile->has_buddy_notice) {
+        return (struct held){.flags = HELD_SUSPECT, .version = known->version};
     }
     return (struct held){0};
 }
