@@ -10,6 +10,8 @@
 _Static_assert(sizeof(struct henge_event) == 168,
                "programs that were built with 0.1.0 have room for so much");
 
+enum { RECORDS_AHEAD = 4 };
+
 const char *henge_event_cause_text(enum henge_event_cause cause) {
     static const char *const texts[] = {[HENGE_CAUSE_UNKNOWN] = "",
                                         [HENGE_CAUSE_SILENT] = "did not answer probes",
@@ -35,7 +37,7 @@ static bool is_in(uint8_t status) {
 }
 
 static bool resize(struct gossip_node *node, uint32_t capacity) {
-    struct henge_event *events =
+    struct pending_event *events =
         memory_resize(node->memory, node->events, node->events_capacity * sizeof(*events),
                       capacity * sizeof(*events), HENGE_MEMORY_EVENT);
     if (events != NULL) {
@@ -53,35 +55,34 @@ static bool has_room(struct gossip_node *node) {
             resize(node, more < GOSSIP_NODE_EVENTS_PENDING ? more : GOSSIP_NODE_EVENTS_PENDING));
 }
 
-static struct henge_event *event_next(struct gossip_node *node, enum henge_event_type type) {
+static struct pending_event *event_next(struct gossip_node *node, enum henge_event_type type) {
     if (!has_room(node)) {
         gossip_node_events_flush(node);
     }
-    struct henge_event *event = &node->events[node->events_count++];
-    *event =
-        (struct henge_event){.type = type, .number = ++node->event_number, .by = HENGE_NO_SLOT};
+    struct pending_event *event = &node->events[node->events_count++];
+    *event = (struct pending_event){.type = (uint8_t)type, .by = HENGE_NO_SLOT};
     return event;
 }
 
-static struct henge_event *event_member(struct gossip_node *node, enum henge_event_type type,
-                                        uint32_t slot) {
+static struct pending_event *event_member(struct gossip_node *node, enum henge_event_type type,
+                                          uint32_t slot) {
     const struct member *member = membership_member(node->membership, slot);
-    struct henge_event *event = event_next(node, type);
-    memcpy(event->name, member->record->name, member->record->name_bytes + 1U);
-    event->address = member->record->address;
-    event->generation = member_generation(member);
-    event->version = member->version;
-    event->slot = slot; /* the node's own until it is flushed */
+    struct pending_event *event = event_next(node, type);
+    event->record = record_retain(member->record);
+    event->slot = (uint16_t)slot;
+    event->member.generation = member_generation(member);
+    event->member.version = member->version;
+    event->member.address = member->record->address;
     return event;
 }
 
 static void event_because(struct gossip_node *node, enum henge_event_type type,
                           const struct member_change *change, enum henge_event_cause cause) {
-    struct henge_event *event = event_member(node, type, change->slot);
+    struct pending_event *event = event_member(node, type, change->slot);
     event->cause = (uint8_t)cause;
     if (cause == HENGE_CAUSE_SILENT || cause == HENGE_CAUSE_EVICTED) {
         event->accusers = change->accusers_count;
-        event->by = change->by; /* the node's own slot, too */
+        event->by = change->by < HENGE_NO_SLOT ? (uint16_t)change->by : HENGE_NO_SLOT;
     }
 }
 
@@ -155,10 +156,10 @@ void gossip_node_event_change(struct gossip_node *node, const struct member_chan
 }
 
 void gossip_node_event_topology(struct gossip_node *node, uint64_t old_version) {
-    struct henge_event *event = event_next(node, HENGE_TOPOLOGY_CHANGED);
-    event->ring_version_old = old_version;
-    event->ring_version_new = node->ring_version;
-    event->ring_fingerprint = node->ring_fingerprint;
+    struct pending_event *event = event_next(node, HENGE_TOPOLOGY_CHANGED);
+    event->ring.version_old = old_version;
+    event->ring.version_new = node->ring_version;
+    event->ring.fingerprint = node->ring_fingerprint;
 }
 
 void gossip_node_event_partitioned(struct gossip_node *node, bool begins) {
@@ -168,22 +169,51 @@ void gossip_node_event_partitioned(struct gossip_node *node, bool begins) {
 
 void gossip_node_event_conflict(struct gossip_node *node, uint32_t slot,
                                 const struct henge_address *other, uint64_t other_generation) {
-    struct henge_event *event = event_member(node, HENGE_NAME_CONFLICT, slot);
-    event->address = *other;
-    event->generation = other_generation;
+    struct pending_event *event = event_member(node, HENGE_NAME_CONFLICT, slot);
+    event->member.address = *other;
+    event->member.generation = other_generation;
     if (slot == 0) {
         counter_set(&node->counters.has_name_conflict, 1);
     }
 }
 
+static void tell(struct gossip_node *node, const struct pending_event *pending, uint64_t number) {
+    struct henge_event event = {.type = pending->type,
+                                .number = number,
+                                .slot = HENGE_NO_SLOT,
+                                .is_partitioned = pending->is_partitioned,
+                                .cause = pending->cause,
+                                .accusers = pending->accusers,
+                                .by = gossip_node_shown_slot(node, pending->by)};
+    if (pending->record != NULL) {
+        memcpy(event.name, pending->record->name, pending->record->name_bytes);
+        event.address = pending->member.address;
+        event.generation = pending->member.generation;
+        event.version = pending->member.version;
+        event.slot = gossip_node_shown_slot(node, pending->slot);
+    } else if (pending->type == HENGE_TOPOLOGY_CHANGED) {
+        event.ring_version_old = pending->ring.version_old;
+        event.ring_version_new = pending->ring.version_new;
+        event.ring_fingerprint = pending->ring.fingerprint;
+    }
+    node->hooks.on_event(node->hooks.context, &event);
+}
+
 void gossip_node_events_flush(struct gossip_node *node) {
     for (uint32_t index = 0; index < node->events_count; index++) {
-        struct henge_event *event = &node->events[index];
-        event->slot =
-            event->name[0] == '\0' ? HENGE_NO_SLOT : gossip_node_shown_slot(node, event->slot);
-        event->by = gossip_node_shown_slot(node, event->by);
-        node->hooks.on_event(node->hooks.context, event);
+        if (index + RECORDS_AHEAD < node->events_count) {
+            record_prefetch(node->events[index + RECORDS_AHEAD].record);
+        }
+        tell(node, &node->events[index], node->event_number + index + 1);
     }
+    gossip_node_events_drop(node);
+}
+
+void gossip_node_events_drop(struct gossip_node *node) {
+    for (uint32_t index = 0; index < node->events_count; index++) {
+        record_release(node->store, node->events[index].record);
+    }
+    node->event_number += node->events_count;
     node->events_count = 0;
     if (node->events_capacity > GOSSIP_NODE_EVENTS_KEPT) {
         (void)resize(node, GOSSIP_NODE_EVENTS_KEPT);

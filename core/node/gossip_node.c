@@ -254,7 +254,7 @@ struct gossip_node *gossip_node_create(const struct gossip_node_settings *settin
         gossip_node_destroy(node);
         return NULL;
     }
-    node->events_count = 0;
+    gossip_node_events_drop(node);
     return node;
 }
 
@@ -268,6 +268,7 @@ bool gossip_node_is_reclaimed(const struct gossip_node *node) {
 void gossip_node_destroy(struct gossip_node *node) {
     struct memory *memory = node->memory;
     gossip_node_last_view(node);
+    gossip_node_events_drop(node);
     installed_members_release(node, node->installed);
     if (node->membership != NULL) {
         membership_destroy(node->membership);

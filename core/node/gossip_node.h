@@ -55,6 +55,25 @@ struct gossip_node_settings {
     const char *ring_roles;
 };
 
+/* An event that waits for its view. It has a quarter of the size of a struct henge_event: while
+ * thousands of nodes join each other, each has some hundred. Slots are the node's own. */
+struct pending_event {
+    struct record *record; /* of the member, retained; NULL: it is about none */
+    uint8_t type, cause, accusers;
+    bool is_partitioned;
+    uint16_t slot, by;
+    union {
+        struct {
+            uint64_t generation;
+            uint32_t version;
+            struct henge_address address;
+        } member;
+        struct {
+            uint64_t version_old, version_new, fingerprint;
+        } ring;
+    };
+};
+
 struct ring_roles {
     char names[HENGE_RING_ROLES_MAX][HENGE_LABEL_BYTES];
     struct role_rings rings[HENGE_RING_ROLES_MAX];
@@ -149,9 +168,9 @@ struct gossip_node {
     uint64_t fingerprint_told;
 
     /* Events of this turn. */
-    struct henge_event *events;
+    struct pending_event *events;
     uint32_t events_count, events_capacity;
-    uint64_t event_number;
+    uint64_t event_number; /* of the last one that is no longer pending */
 
     uint64_t now_ns;      /* of the call under way: for the observer */
     uint64_t deadline_ns; /* as told last, for the pause guard */
@@ -294,5 +313,7 @@ void gossip_node_event_partitioned(struct gossip_node *node, bool begins);
 void gossip_node_event_conflict(struct gossip_node *node, uint32_t slot,
                                 const struct henge_address *other, uint64_t other_generation);
 void gossip_node_events_flush(struct gossip_node *node);
+/* Forgets the pending events without telling them. */
+void gossip_node_events_drop(struct gossip_node *node);
 
 #endif

@@ -10,6 +10,7 @@
 #include "core/base/bytes.h"
 #include "core/base/list.h"
 #include "core/base/names.h"
+#include "core/base/prefetch.h"
 #include "henge/address.h"
 #include "henge/config.h"
 #include "henge/members.h"
@@ -48,7 +49,7 @@ struct record_fields {
     } metadata[HENGE_METADATA_PAIRS_MAX]; /* ordered by key, keys distinct */
 };
 
-/* The first 64 bytes are all that comparing, merging and sending a table read of most members. */
+/* A pass over a table reads the fields up to `ring_state`, so they lie together. */
 struct record {
     uint64_t name_hash; /* hash64 of the name */
     uint64_t generation;
@@ -61,10 +62,11 @@ struct record {
     uint32_t zone_number;   /* equal for records of one store with equal region and zone */
     uint32_t payload_version;
     uint32_t references;
+    uint64_t ring_hash; /* used by the owner of the rings; 0: not set yet */
     uint16_t encoded_bytes;
-    struct henge_address address;
     uint16_t weight, vnodes;
     uint8_t ring_state;
+    struct henge_address address;
     uint8_t choices_bytes;
     uint8_t name_bytes, role_bytes, region_bytes, zone_bytes;
     uint8_t boot_id[RECORD_BOOT_BYTES];
@@ -73,11 +75,18 @@ struct record {
     uint64_t digest;                         /* hash64 of the encoding */
     struct record *next;                     /* the store's: of the same name */
     struct list_link order;                  /* see record_store_in_order */
-    uint64_t ring_hash;                      /* used by the owner of the rings; 0: not set yet */
     const char *name, *role, *region, *zone; /* NUL-terminated, in this block */
     const char *const *metadata;             /* key, value, key, value, ... NUL-terminated */
     const uint8_t *choices;                  /* in this block */
 };
+
+/* Starts to load a whole record of typical size. NULL is ignored. */
+static inline void record_prefetch(const struct record *record) {
+    enum { ENCODING_AND_NAME_BYTES = 128 };
+    if (record != NULL) {
+        prefetch_bytes(record, sizeof(*record) + ENCODING_AND_NAME_BYTES);
+    }
+}
 
 struct record_store {
     struct memory *memory;

@@ -181,14 +181,15 @@ static void link_out(struct record_store *store, struct record *record) {
     names_release(&store->zones, record->zone_number);
 }
 
-/* Starts to load the record that will likely be asked for next, with the beginning of its
- * encoding. */
+/* Starts to load the record that will likely be asked for next, and the name after it. */
 static void prefetch_next(const struct record_store *store) {
-    enum { ENCODED_BYTES_TYPICAL = 128 };
     const uint32_t next = names_next(&store->names);
     if (next != NAME_NONE) {
-        const struct record *record = store->names.all[next].value.pointer;
-        prefetch_bytes(record, sizeof(*record) + ENCODED_BYTES_TYPICAL);
+        const struct name *name = &store->names.all[next];
+        record_prefetch(name->value.pointer);
+        if (name->next < store->names.count) {
+            prefetch_bytes(&store->names.all[name->next], sizeof(*name));
+        }
     }
 }
 

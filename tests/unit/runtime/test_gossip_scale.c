@@ -163,9 +163,10 @@ Test(gossip_scale, memory_per_member) {
     uint64_t alone = held_bytes();
     cr_assert_leq(alone, BYTES_ALONE, "what is rarely needed has no memory yet");
     hear_of_all(1);
-    cr_assert_gt(held_bytes(), alone + (uint64_t)OTHERS * BYTES_PER_MEMBER, "events are held back");
+    const uint64_t with_events = held_bytes();
     scale.now_ns += NS_PER_S;
     step();
+    cr_assert_lt(held_bytes(), with_events, "the room for events is given back");
     uint64_t bytes = held_bytes() - alone;
     printf("alone %lu bytes, and %.1f for each of %d members\n", (unsigned long)alone,
            (double)bytes / OTHERS, OTHERS);
