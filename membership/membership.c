@@ -521,6 +521,10 @@ uint32_t membership_slots_expected(const struct membership *membership) {
     return membership->state.table.expected;
 }
 
+const struct table *membership_table(const struct membership *membership) {
+    return &membership->state.table;
+}
+
 const struct member *membership_member(const struct membership *membership, uint32_t slot) {
     ASSERT(slot < membership->state.table.count);
     return &membership->state.table.members[slot];

@@ -169,11 +169,15 @@ enum henge_status membership_install_ring(struct membership *membership, uint64_
 /* The newest installed ring; NULL: none was ever installed. */
 const struct installed_ring *membership_installed_ring(const struct membership *membership);
 
+struct table;
+
 /* Queries. Slots run from 0 to membership_slots - 1. Slot 0 is this node. */
 uint32_t membership_slots(const struct membership *membership);
 /* How many slots there will soon be; 0: not known. */
 uint32_t membership_slots_expected(const struct membership *membership);
 const struct member *membership_member(const struct membership *membership, uint32_t slot);
+/* All of them, for a pass that has to be fast. Valid until the next call that changes anything. */
+const struct table *membership_table(const struct membership *membership);
 /* UINT32_MAX: no member has this name. */
 uint32_t membership_find(const struct membership *membership, uint64_t name_hash);
 /* The slot of the member that has this very record, or NO_SLOT. */

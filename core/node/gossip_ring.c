@@ -15,6 +15,7 @@
 #include "core/base/hash.h"
 #include "core/base/mutant.h"
 #include "core/node/gossip_node.h"
+#include "membership/state/table.h"
 #include <string.h>
 
 static bool is_in_ring(const struct gossip_node *node, const struct member *member,
@@ -140,9 +141,10 @@ static void installed_add(const struct installed_members *installed, struct cont
 }
 
 static void members_add(const struct gossip_node *node, struct content *content) {
-    const uint32_t slots = membership_slots(node->membership);
-    for (uint32_t slot = 0; slot < slots; slot++) {
-        const struct member *member = membership_member(node->membership, slot);
+    const struct table *table = membership_table(node->membership);
+    for (uint32_t slot = 0; slot < table->count; slot++) {
+        const struct member *member = &table->members[slot];
+        table_prefetch_ahead(table, slot);
         if (!is_in_ring(node, member, content->now_ns) ||
             !ring_has_state(content->which, member->record->ring_state) ||
             !is_of_role(content, member->record->role)) {

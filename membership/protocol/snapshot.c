@@ -12,15 +12,6 @@ static uint32_t sub_bucket_of(uint64_t name_hash) {
     return (uint32_t)(name_hash >> 54) % SUB_BUCKETS;
 }
 
-/* Starts to load the record of a later slot. The records of a large table are not in the cache, and
- * a pass would wait for one after the other. */
-static void prefetch_record(const struct table *table, uint32_t slot) {
-    enum { SLOTS_AHEAD = 32 };
-    if (slot + SLOTS_AHEAD < table->count) {
-        __builtin_prefetch(table->members[slot + SLOTS_AHEAD].record);
-    }
-}
-
 static bool has_bucket(uint64_t buckets, uint32_t bucket) {
     return (buckets >> bucket & 1) != 0;
 }
@@ -47,7 +38,7 @@ void sub_buckets_sum(const struct table *table, uint64_t buckets, uint32_t salt,
     memset(sums, 0, sizeof(sums));
     for (uint32_t slot = 0; slot < table->count; slot++) {
         const struct record *record = table->members[slot].record;
-        prefetch_record(table, slot);
+        table_prefetch_ahead(table, slot);
         if (record != NULL) {
             sums[table_bucket(record->name_hash)][sub_bucket_of(record->name_hash)] +=
                 table_share(table, slot);
@@ -88,7 +79,7 @@ struct sub_buckets sub_buckets_lacking(const struct table *table, uint32_t salt,
     uint32_t fewest = table->count;
     for (uint32_t slot = 0; slot < table->count; slot++) {
         const struct record *record = table->members[slot].record;
-        prefetch_record(table, slot);
+        table_prefetch_ahead(table, slot);
         if (record == NULL) {
             continue;
         }
@@ -115,7 +106,7 @@ static bool next_member(struct snapshot *snapshot) {
     while (snapshot->slot < table->count) {
         uint32_t slot = snapshot->slot++;
         const struct member *member = &table->members[slot];
-        prefetch_record(table, slot);
+        table_prefetch_ahead(table, slot);
         if (member->record != NULL &&
             (slot >= snapshot->sub_buckets.from_slot ||
              sub_buckets_have(&snapshot->sub_buckets, member->record->name_hash)) &&

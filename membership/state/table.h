@@ -62,6 +62,14 @@ static inline void table_prefetch(const struct table *table, const struct record
         __builtin_prefetch(&table->by_name.slots[record->name_number]);
     }
 }
+/* For a pass over all slots: starts to load the record of a later one. The records of a large table
+ * are not in the cache, and the pass would wait for one after the other. */
+static inline void table_prefetch_ahead(const struct table *table, uint32_t slot) {
+    enum { SLOTS_AHEAD = 24 };
+    if (slot + SLOTS_AHEAD < table->count && table->members[slot + SLOTS_AHEAD].record != NULL) {
+        PREFETCH_FIELDS(table->members[slot + SLOTS_AHEAD].record, name_hash, ring_state);
+    }
+}
 /* Takes a slot for the name of this record. NO_SLOT: the table is full, or there is no memory. The
  * caller must set the slot's record before the next look-up. */
 uint32_t table_take(struct table *table, const struct record *record);
