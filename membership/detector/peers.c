@@ -10,17 +10,25 @@ enum {
     /* A sample is drawn at random, with this many draws for each peer that is wanted. If the draws
      * may not be enough, the whole list is searched. */
     SAMPLE_DRAWS = 8,
-    SAMPLE_DRAWN_FROM = 64 /* a shorter list is searched at once */
+    SAMPLE_DRAWN_FROM = 64, /* a shorter list is searched at once */
+    DRAWS_AHEAD = 8
 };
 
 static const enum henge_memory_tag TAG = HENGE_MEMORY_MEMBER;
 
-static void put(struct rotation *rotation, uint32_t position, uint32_t slot) {
-    rotation->slots[position] = (uint16_t)slot;
-    rotation->positions[slot] = (uint16_t)position;
+/* Starts to load the positions that the next insertions will draw. They come in runs, when a
+ * snapshot is merged. */
+static void prefetch_draws(const struct rotation *rotation, struct random random) {
+    for (uint32_t i = 1; i <= DRAWS_AHEAD; i++) {
+        prefetch_bytes(&rotation->slots[random_below(&random, (uint64_t)rotation->count + i)], 1);
+    }
 }
 
 void rotation_insert(struct rotation *rotation, struct random *random, uint32_t slot) {
+    uint16_t *slots = rotation->slots;
+    if (rotation->count % DRAWS_AHEAD == 0) {
+        prefetch_draws(rotation, *random);
+    }
     uint32_t position = (uint32_t)random_below(random, (uint64_t)rotation->count + 1);
     uint32_t end = rotation->count++;
     /* Each displaced slot stays on its side of the cursor. The chain ends in the new last
@@ -28,36 +36,53 @@ void rotation_insert(struct rotation *rotation, struct random *random, uint32_t 
     if (position < rotation->cursor) {
         uint32_t border = rotation->cursor++;
         if (border != end) {
-            put(rotation, end, rotation->slots[border]);
+            slots[end] = slots[border];
         }
-        put(rotation, border, rotation->slots[position]);
+        slots[border] = slots[position];
     } else if (position != end) {
-        put(rotation, end, rotation->slots[position]);
+        slots[end] = slots[position];
     }
-    put(rotation, position, slot);
+    slots[position] = (uint16_t)slot;
+}
+
+/* The compiler makes vector compares of the inner loop. */
+static uint32_t position_of(const struct rotation *rotation, uint16_t slot) {
+    enum { AT_ONCE = 64 };
+    uint32_t position = 0;
+    for (; position + AT_ONCE <= rotation->count; position += AT_ONCE) {
+        const uint16_t *slots = &rotation->slots[position];
+        uint16_t found = 0;
+        for (size_t i = 0; i < AT_ONCE; i++) {
+            found = (uint16_t)(found + (slots[i] == slot));
+        }
+        if (found > 0) {
+            break;
+        }
+    }
+    while (position < rotation->count && rotation->slots[position] != slot) {
+        position++;
+    }
+    return position;
 }
 
 void rotation_remove(struct rotation *rotation, uint32_t slot) {
-    uint32_t hole = rotation->positions[slot];
-    ASSERT(hole < rotation->count && rotation->slots[hole] == slot);
+    uint32_t hole = position_of(rotation, (uint16_t)slot);
+    ASSERT(hole < rotation->count);
     if (hole < rotation->cursor) {
         uint32_t border = --rotation->cursor;
-        put(rotation, hole, rotation->slots[border]);
+        rotation->slots[hole] = rotation->slots[border];
         hole = border;
     }
-    uint32_t last = --rotation->count;
-    if (hole != last) {
-        put(rotation, hole, rotation->slots[last]);
-    }
+    rotation->slots[hole] = rotation->slots[--rotation->count];
 }
 
 /* A Fisher-Yates shuffle. */
 static void shuffle(struct rotation *rotation, struct random *random) {
     for (uint32_t left = rotation->count; left > 0; left--) {
         uint32_t position = (uint32_t)random_below(random, left);
-        uint32_t slot = rotation->slots[position];
-        put(rotation, position, rotation->slots[left - 1]);
-        put(rotation, left - 1, slot);
+        uint16_t slot = rotation->slots[position];
+        rotation->slots[position] = rotation->slots[left - 1];
+        rotation->slots[left - 1] = slot;
     }
 }
 
@@ -80,9 +105,9 @@ void peers_init(struct peers *peers, struct peer_interning *peer_interning, stru
                        .capacity_max = peers_max < PEER_SLOTS_MAX ? peers_max + 1 : PEER_SLOTS_MAX};
 }
 
-/* One block has by_slot, and then the slots and positions of the rotation of the probed. */
+/* One block has by_slot, and then the slots of the rotation of the probed. */
 static size_t block_bytes(uint32_t capacity) {
-    return capacity * (sizeof(struct peer) + 2 * sizeof(uint16_t));
+    return capacity * (sizeof(struct peer) + sizeof(uint16_t));
 }
 
 void peers_deinit(struct peers *peers) {
@@ -103,17 +128,15 @@ static bool grow(struct peers *peers, uint32_t slot) {
     if (by_slot == NULL) {
         return false;
     }
-    uint16_t *slots = (uint16_t *)(void *)(by_slot + capacity), *positions = slots + capacity;
+    uint16_t *slots = (uint16_t *)(void *)(by_slot + capacity);
     if (before > 0) {
         memcpy(by_slot, peers->by_slot, before * sizeof(*by_slot));
         memcpy(slots, peers->probed.slots, before * sizeof(*slots));
-        memcpy(positions, peers->probed.positions, before * sizeof(*positions));
     }
     memory_release(peers->memory, peers->by_slot, block_bytes(before), TAG);
     peers->by_slot = by_slot;
     peers->capacity = capacity;
     peers->probed.slots = slots;
-    peers->probed.positions = peers->dead.positions = positions; /* a slot is in one of them */
     return true;
 }
 

@@ -2,7 +2,7 @@
  * order in which it probes them.
  *
  * The detector thread owns the list. Gossip fills it through detector_peer_set. A peer takes 8
- * bytes and 6 of indices, because a simulation of ten thousand nodes holds 10^8 of them. What
+ * bytes and 4 of indices, because a simulation of ten thousand nodes holds 10^8 of them. What
  * gossip says of it is stored once for all detectors (peer_interning.h). Memory grows by an eighth
  * at a time, for slots 0..peers_max, and never because of a packet. */
 #ifndef MEMBERSHIP_DETECTOR_PEERS_H
@@ -23,14 +23,14 @@
  *                                ^cursor          ^count
  *
  * Every slot has one turn per round. The order is shuffled again for the next round, so at most
- * 2N-2 other turns lie between two turns of one slot. A new slot gets a random position. Inserting
- * and removing take O(1), and neither moves another slot across the cursor. So no slot misses its
- * turn or gets two.
+ * 2N-2 other turns lie between two turns of one slot. A new slot gets a random position. Neither
+ * inserting nor removing moves another slot across the cursor. So no slot misses its turn or gets
+ * two. Removing searches the slots: deaths are rare, and an index would cost each insertion a cache
+ * miss.
  *
  * The owner provides the memory. Slots are below 65535. */
 struct rotation {
-    uint16_t *slots;     /* with room for all that are inserted */
-    uint16_t *positions; /* by slot: its index in `slots` */
+    uint16_t *slots; /* with room for all that are inserted */
     uint32_t count;
     uint32_t cursor;
 };

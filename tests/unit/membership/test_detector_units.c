@@ -87,21 +87,22 @@ enum { PLACES = 256 };
 struct carousel {
     struct rotation rotation;
     struct random random;
-    uint16_t slots[PLACES], places[PLACES];
+    uint16_t slots[PLACES];
 };
 
 static void carousel_init(struct carousel *carousel, uint64_t seed) {
     memset(carousel, 0, sizeof(*carousel));
     carousel->random = random_of_seed(seed);
     carousel->rotation.slots = carousel->slots;
-    carousel->rotation.positions = carousel->places;
 }
 
 static void carousel_check(const struct carousel *carousel) {
     const struct rotation *rotation = &carousel->rotation;
     cr_assert_leq(rotation->cursor, rotation->count);
+    bool is_in[PLACES] = {false};
     for (uint32_t i = 0; i < rotation->count; i++) {
-        cr_assert_eq(carousel->places[rotation->slots[i]], i);
+        cr_assert_not(is_in[rotation->slots[i]], "slot %u is there twice", rotation->slots[i]);
+        is_in[rotation->slots[i]] = true;
     }
 }
 
@@ -189,7 +190,9 @@ Test(rotation, a_new_slot_takes_a_random_position) {
             (void)rotation_next(&carousel.rotation, &carousel.random);
         }
         rotation_insert(&carousel.rotation, &carousel.random, 10);
-        hits[carousel.places[10]]++;
+        for (int place = 0; place < 11; place++) {
+            hits[place] += carousel.slots[place] == 10;
+        }
         carousel_check(&carousel);
     }
     for (int place = 0; place < 11; place++) {
