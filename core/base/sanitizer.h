@@ -16,6 +16,14 @@
 #endif
 #endif
 
+#if defined(__SANITIZE_ADDRESS__)
+#define SANITIZER_ADDRESS 1
+#elif defined(__has_feature)
+#define SANITIZER_ADDRESS __has_feature(address_sanitizer)
+#else
+#define SANITIZER_ADDRESS 0
+#endif
+
 #if defined(SANITIZER_THREAD)
 #include <sanitizer/tsan_interface.h>
 void AnnotateIgnoreReadsBegin(const char *file, int line);

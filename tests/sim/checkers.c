@@ -116,7 +116,7 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
     struct sight sight = {
         .change = change,
         .host = host,
-        .subject = change->slot == 0 ? host : sim_host_of_name_hash(sim, member->record->name_hash),
+        .subject = change->slot == 0 ? host : watch_subject(watch, member->record->name_hash),
         .generation = member_generation(member),
         .version = member->version,
         .status = member->status,
@@ -140,7 +140,7 @@ static void on_event(void *context, struct sim *sim, uint32_t host,
     struct watch *watch = &checkers->watch;
     watch->now_ns = sim_now_ns(sim);
     uint32_t subject =
-        event->name[0] == '\0' ? SIM_NOBODY : sim_host_of_name_hash(sim, hash64_text(event->name));
+        event->name[0] == '\0' ? SIM_NOBODY : watch_subject(watch, hash64_text(event->name));
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_event != NULL) {
             listed[i]->on_event(watch, checkers->states[i], host, subject, event);

@@ -8,6 +8,7 @@
  * again from the table. */
 #include "tests/sim/checkers/checker.h"
 #include <stdlib.h>
+#include <string.h>
 
 enum { TOLD_IN = 1, TOLD_SUSPECT = 2, TABLE_IN = 4, TABLE_SUSPECT = 8 };
 
@@ -18,14 +19,14 @@ struct teller {
 };
 
 struct events {
-    uint8_t *pairs; /* host * hosts + subject */
+    uint8_t *pairs; /* by host and watch_column */
     struct teller *tellers;
 };
 
 static bool init(struct watch *watch, void *state) {
     struct events *own = state;
     size_t hosts = watch->hosts_count;
-    own->pairs = calloc(hosts * hosts, 1);
+    own->pairs = calloc(hosts, hosts + 1);
     own->tellers = calloc(hosts, sizeof(*own->tellers));
     return own->pairs != NULL && own->tellers != NULL;
 }
@@ -37,9 +38,12 @@ static void deinit(struct watch *watch, void *state) {
     free(own->tellers);
 }
 
-static uint8_t *pair_of(const struct watch *watch, struct events *own, uint32_t host,
-                        uint32_t subject) {
-    return &own->pairs[(size_t)host * watch->hosts_count + subject];
+static uint8_t *row_of(const struct watch *watch, struct events *own, uint32_t host) {
+    return &own->pairs[(size_t)host * (watch->hosts_count + 1)];
+}
+
+static uint8_t *pair_of(struct watch *watch, struct events *own, uint32_t host, uint32_t subject) {
+    return &row_of(watch, own, host)[watch_column(watch, host, subject)];
 }
 
 static void on_boot(struct watch *watch, void *state, uint32_t host, bool is_end) {
@@ -47,9 +51,7 @@ static void on_boot(struct watch *watch, void *state, uint32_t host, bool is_end
     if (is_end) {
         return;
     }
-    for (uint32_t subject = 0; subject < watch->hosts_count; subject++) {
-        *pair_of(watch, own, host, subject) = 0;
-    }
+    memset(row_of(watch, own, host), 0, watch->columns_count);
     own->tellers[host] = (struct teller){0};
     *pair_of(watch, own, host, host) = TOLD_IN | TABLE_IN; /* it is there before anybody listens */
 }
@@ -82,8 +84,8 @@ static void on_topology(struct watch *watch, struct teller *teller, uint32_t hos
 }
 
 static void on_resync(struct events *own, const struct watch *watch, uint32_t host) {
-    for (uint32_t subject = 0; subject < watch->hosts_count; subject++) {
-        uint8_t *pair = pair_of(watch, own, host, subject);
+    for (uint32_t column = 0; column < watch->columns_count; column++) {
+        uint8_t *pair = &row_of(watch, own, host)[column];
         uint8_t table = *pair & (TABLE_IN | TABLE_SUSPECT);
         *pair = (uint8_t)(table | table >> 2);
     }
@@ -189,8 +191,9 @@ static void on_finish(struct watch *watch, void *state) {
             (watch->sim != NULL && sim_gossip(watch->sim, host)->events_count > 0)) {
             continue;
         }
-        for (uint32_t subject = 0; subject < watch->hosts_count; subject++) {
-            uint8_t pair = *pair_of(watch, own, host, subject);
+        for (uint32_t column = 0; column < watch->columns_count; column++) {
+            const uint32_t subject = column == 0 ? host : watch->columns[column].subject;
+            const uint8_t pair = row_of(watch, own, host)[column];
             if ((pair & (TOLD_IN | TOLD_SUSPECT)) != pair >> 2) {
                 watch_report(watch, 7, host, subject,
                              "told in %d suspect %d, table in %d suspect %d", (pair & TOLD_IN) != 0,

@@ -90,6 +90,17 @@ struct watch {
     bool is_healed;
     uint64_t healed_ns;
 
+    /* Tables by (host, subject) have a row for each host. Subjects get their columns in the order
+     * in which others first hear of them. Snapshots have that order, too, so a node that merges one
+     * walks along its row, and does not jump about in it. Column 0 is the host itself. */
+    uint32_t *column_of; /* by subject; 0: none yet */
+    struct column {
+        uint64_t name_hash;
+        uint32_t subject;
+    } * columns;
+    uint32_t columns_count; /* hosts_count + 1 at most, which is the length of a row */
+    uint32_t column_last;   /* that watch_subject has found */
+
     /* watch_reach.c */
     uint64_t *acquainted; /* a row of bits by host */
     uint32_t words;       /* of a row */
@@ -110,6 +121,11 @@ void watch_deinit(struct watch *watch);
 __attribute__((format(printf, 5, 6))) void watch_report(struct watch *watch, uint8_t invariant,
                                                         uint32_t host, uint32_t subject,
                                                         const char *format, ...);
+
+/* The host with this name, or SIM_NOBODY. Fastest in the order of the columns. */
+uint32_t watch_subject(struct watch *watch, uint64_t name_hash);
+/* Gives the subject a column if it has none. */
+uint32_t watch_column(struct watch *watch, uint32_t host, uint32_t subject);
 
 /* watch_faults.c: the fault set. */
 void watch_action(struct watch *watch, const struct sim_action *action);

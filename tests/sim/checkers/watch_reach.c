@@ -17,7 +17,7 @@ static uint64_t *row_of(const struct watch *watch, uint32_t host) {
 }
 
 bool watch_reach_init(struct watch *watch) {
-    watch->words = (watch->hosts_count + 63) / 64;
+    watch->words = watch->hosts_count / 64 + 1;
     watch->acquainted = calloc((size_t)watch->hosts_count * watch->words, sizeof(uint64_t));
     watch->components = calloc(watch->hosts_count, sizeof(*watch->components));
     watch->queue = calloc(watch->hosts_count, sizeof(*watch->queue));
@@ -32,11 +32,12 @@ void watch_reach_deinit(struct watch *watch) {
 }
 
 void watch_acquaint(struct watch *watch, uint32_t host, uint32_t subject, bool is_known) {
-    uint64_t bit = UINT64_C(1) << (subject % 64);
-    if (is_known) {
-        row_of(watch, host)[subject / 64] |= bit;
+    const uint32_t column = watch_column(watch, host, subject);
+    const uint64_t bit = UINT64_C(1) << (column % 64);
+    if (is_known && host != subject) {
+        row_of(watch, host)[column / 64] |= bit;
     } else {
-        row_of(watch, host)[subject / 64] &= ~bit;
+        row_of(watch, host)[column / 64] &= ~bit;
     }
 }
 
@@ -49,9 +50,10 @@ void watch_begin_anew(struct watch *watch, uint32_t host, bool has_moved, bool h
     }
 }
 
-static bool is_acquainted(const struct watch *watch, uint32_t host, uint32_t other) {
-    return (row_of(watch, host)[other / 64] >> (other % 64) & 1) != 0 ||
-           (row_of(watch, other)[host / 64] >> (host % 64) & 1) != 0;
+/* A host without a column has column 0, whose bit is never set. */
+static bool knows(const struct watch *watch, uint32_t host, uint32_t other) {
+    const uint32_t column = watch->column_of[other];
+    return (row_of(watch, host)[column / 64] >> (column % 64) & 1) != 0;
 }
 
 /* A departed or evicted one unites nobody, even while it is up. */
@@ -67,7 +69,7 @@ static void flood(struct watch *watch, uint32_t first) {
     for (uint32_t at = 0; at < count; at++) {
         for (uint32_t other = 0; other < watch->hosts_count; other++) {
             if (is_there(watch, other) && watch->components[other] == 0 &&
-                is_acquainted(watch, watch->queue[at], other)) {
+                (knows(watch, watch->queue[at], other) || knows(watch, other, watch->queue[at]))) {
                 watch->components[other] = first + 1;
                 watch->queue[count++] = other;
             }
