@@ -15,6 +15,7 @@ set(HENGE_SANITIZE "" CACHE STRING "empty, address or thread")
 set_property(CACHE HENGE_SANITIZE PROPERTY STRINGS "" address thread)
 option(HENGE_COVERAGE "count executed lines and branches" OFF)
 option(HENGE_FUZZ "build the fuzzers, which need clang" OFF)
+option(HENGE_LTO "optimise the libraries and the simulator across files, with gcc" ON)
 option(HENGE_PROGRAMS "build the daemon, the command and the benchmarks, which need glibc" ON)
 option(HENGE_TESTS "build the tests, which need Criterion" ON)
 
@@ -110,10 +111,20 @@ if(HENGE_SANITIZE STREQUAL "")
     add_link_options(LINKER:-z,relro LINKER:-z,now LINKER:-z,noexecstack)
 endif()
 
+# The code has many small functions in small files. gcc inlines them when it links a target that has the property
+# HENGE_USES_LTO, which saves a quarter of the simulator's time. Objects have machine code, too, so that the
+# many tests link quickly.
+if(HENGE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE MATCHES "Rel"
+        AND HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
+    set(HENGE_LTO_OPTIONS -flto -ffat-lto-objects)
+    add_link_options($<IF:$<BOOL:$<TARGET_PROPERTY:HENGE_USES_LTO>>,-flto=auto,-fno-lto>)
+endif()
+
 # One target per folder: henge_room(name SOURCES ... LINK ...). Include lines start at the root.
 function(henge_room name)
     cmake_parse_arguments(ROOM "" "" "SOURCES;LINK" ${ARGN})
     add_library(${name} STATIC ${ROOM_SOURCES})
     target_include_directories(${name} PUBLIC ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
     target_link_libraries(${name} PUBLIC ${ROOM_LINK})
+    target_compile_options(${name} PRIVATE ${HENGE_LTO_OPTIONS})
 endfunction()

@@ -9,6 +9,7 @@ add_library(sim_checkers STATIC
     checkers/i17_broadcasts.c checkers/i18_installed.c checkers/watch.c checkers/watch_faults.c
     checkers/watch_reach.c)
 target_link_libraries(sim_checkers PUBLIC sim m)
+target_compile_options(sim_checkers PRIVATE ${HENGE_LTO_OPTIONS})
 if(NOT HENGE_TESTS)
     return()
 endif()

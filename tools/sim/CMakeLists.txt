@@ -3,6 +3,7 @@ add_library(sim STATIC actions.c engine.c event_queue.c host.c inbox.c network.c
     sampling.c sim_memory.c stream.c trace.c node_scheduler.c)
 target_include_directories(sim PUBLIC ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
 target_link_libraries(sim PUBLIC node)
+target_compile_options(sim PRIVATE ${HENGE_LTO_OPTIONS})
 
 # Scenarios, runs and reports, on top of the engine and of the checkers (tests/sim).
 file(GLOB scenarios CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/sim/scenarios/*.sim)
@@ -20,7 +21,7 @@ add_library(sim_runs STATIC broadcast_measures.c distinct.c measures.c report.c 
 target_link_libraries(sim_runs PUBLIC sim sim_checkers PkgConfig::JANSSON)
 
 add_executable(henge_sim command.c command_scenario.c henge_sim.c signals.c)
-set_target_properties(henge_sim PROPERTIES OUTPUT_NAME henge-sim
+set_target_properties(henge_sim PROPERTIES OUTPUT_NAME henge-sim HENGE_USES_LTO ON
     RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools)
 target_compile_definitions(henge_sim PRIVATE HENGE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(henge_sim PRIVATE sim_runs)
