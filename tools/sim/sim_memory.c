@@ -61,9 +61,9 @@ void *sim_with_room(void *array, size_t count, size_t *capacity, size_t size) {
     return sim_resized(array, *capacity * size);
 }
 
-/* Small blocks of one size lie together. Else each shared record would lie beside the node that made
- * it, on a page of its own, and a pass over a table would miss the TLB for every member. Pools never
- * shrink. AddressSanitizer has to see each block, so it gets none. */
+/* Small blocks of one size lie together. Else each shared record would lie beside the node that
+ * made it, on a page of its own, and a pass over a table would miss the TLB for every member. Pools
+ * never shrink. AddressSanitizer has to see each block, so it gets none. */
 enum { POOL_STEP_BYTES = 64, POOLS_COUNT = 8, POOL_BLOCKS_AT_ONCE = 256 };
 static void *pools[POOLS_COUNT]; /* lists of free blocks */
 

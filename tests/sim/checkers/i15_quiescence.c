@@ -113,6 +113,10 @@ static void on_sample(struct watch *watch, void *state) {
         own->begun_ns = 0;
         return;
     }
+    /* Installing a ring changes no member. The limit has room for the end of one such spread. */
+    if (watch->last_act_ns > own->begun_ns) {
+        own->begun_ns = 0;
+    }
     if (own->begun_ns != 0 &&
         watch->now_ns - own->begun_ns >= QUIESCENCE_PERIODS * watch->period_ns) {
         judge(watch, own);

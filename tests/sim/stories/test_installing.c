@@ -64,3 +64,14 @@ Test(installing, a_released_ring_is_released_everywhere) {
     cr_expect_eq(sim_gossip(stage.sim, 0)->ring_fingerprint, before);
     cr_assert_eq(stage_end(&stage), 0);
 }
+
+/* I15 counts the packets of quiet times. While rings are installed it is not quiet. */
+Test(installing, one_ring_after_the_other_is_no_quiet_time) {
+    stage_init(&stage, 13, 43);
+    cr_assert(stage_form(&stage));
+    for (int64_t version = 1; version <= 30; version++) {
+        stage_act(&stage, SIM_INSTALL, 12, 1, 0, version);
+        stage_run(&stage, 5 * STAGE_SECOND);
+    }
+    cr_assert_eq(stage_end(&stage), 0);
+}
