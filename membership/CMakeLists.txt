@@ -1,7 +1,7 @@
 # The protocol, without I/O.
 henge_room(membership
     SOURCES
-        membership.c messages.c own_record.c reactions.c reports.c rules/profile.c
+        membership.c messages.c own_record.c reactions.c reports.c step.c rules/profile.c
         state/belief.c state/dissemination_bound.c state/forgetting.c state/installed_ring.c
         state/isolation.c state/leave_proof.c state/merge.c state/node_state.c state/record.c
         state/record_store.c state/suspicion.c state/table.c state/targets.c

@@ -174,6 +174,18 @@ bool memory_make_room(struct memory *memory, void *array, uint32_t *capacity, ui
     return true;
 }
 
+uint32_t slots_capacity(uint32_t before, uint32_t slot, uint32_t max, uint32_t expected) {
+    enum { CAPACITY_FIRST = 16, EXPECTED_PART = 16 };
+    uint64_t capacity = before;
+    while (capacity <= slot) {
+        capacity += capacity / 8 + CAPACITY_FIRST;
+    }
+    if (capacity < expected && slot >= expected / EXPECTED_PART) {
+        capacity = expected;
+    }
+    return capacity < max ? (uint32_t)capacity : max;
+}
+
 void memory_release(struct memory *memory, void *block, size_t bytes, enum henge_memory_tag tag) {
     if (block == NULL) {
         return;

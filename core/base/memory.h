@@ -40,6 +40,12 @@ void *memory_resize(struct memory *memory, void *block, size_t old_bytes, size_t
  * then. */
 bool memory_make_room(struct memory *memory, void *array, uint32_t *capacity, uint32_t count,
                       uint32_t max, size_t size, enum henge_memory_tag tag);
+/* Returns the new capacity for a node's array that must hold `slot`, which is below `max`.
+ *
+ * Arrays grow by an eighth, because unused elements cost memory in every node. If the owner knows
+ * how many members to expect (else 0), the array gets its final size as soon as a sixteenth of them
+ * has come: every step copies the array and leaves a hole in memory. */
+uint32_t slots_capacity(uint32_t before, uint32_t slot, uint32_t max, uint32_t expected);
 /* `bytes` is the size that was requested. A NULL block is ignored. */
 void memory_release(struct memory *memory, void *block, size_t bytes, enum henge_memory_tag tag);
 /* Gives the kernel back the whole pages inside these bytes of a block. The block stays allocated;

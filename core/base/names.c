@@ -3,8 +3,6 @@
 #include "core/base/assert.h"
 #include <string.h>
 
-enum { CAPACITY_FIRST = 16, EXPECTED_PART = 16 };
-
 bool names_init(struct names *names, struct memory *memory, uint32_t max,
                 enum henge_memory_tag tag) {
     *names = (struct names){.memory = memory, .tag = tag, .max = max, .first_free = NAME_NONE};
@@ -96,15 +94,4 @@ bool name_index_reserve(struct name_index *index, const struct names *names, uin
 
 void name_index_deinit(struct name_index *index, struct memory *memory, enum henge_memory_tag tag) {
     memory_release(memory, index->slots, index->capacity * sizeof(*index->slots), tag);
-}
-
-uint32_t slots_capacity(uint32_t before, uint32_t slot, uint32_t max, uint32_t expected) {
-    uint64_t capacity = before;
-    while (capacity <= slot) {
-        capacity += capacity / 8 + CAPACITY_FIRST;
-    }
-    if (capacity < expected && slot >= expected / EXPECTED_PART) {
-        capacity = expected;
-    }
-    return capacity < max ? (uint32_t)capacity : max;
 }

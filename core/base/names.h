@@ -66,11 +66,4 @@ static inline uint32_t name_index_get(const struct name_index *index, uint32_t n
     return number < index->capacity ? index->slots[number] : NAME_INDEX_NONE;
 }
 
-/* Returns the new capacity for a node's array that must hold `slot`, which is below `max`.
- *
- * Arrays grow by an eighth, because unused elements cost memory in every node. If the owner knows
- * how many members to expect (else 0), the array gets its final size as soon as a sixteenth of them
- * has come: every step copies the array and leaves a hole in memory. */
-uint32_t slots_capacity(uint32_t before, uint32_t slot, uint32_t max, uint32_t expected);
-
 #endif

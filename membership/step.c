@@ -1,0 +1,199 @@
+/* membership/step.c - what happens when time passes: the step of each behaviour in its order, and
+ * the deadline of the next one. */
+#include "membership/membership.h"
+#include "membership/membership_internal.h"
+#include "membership/state/isolation.h"
+#include "membership/state/suspicion.h"
+
+/* Gossips a suspicion of this node once more, as if it were news. */
+static void tell_again(struct membership *membership, uint32_t slot) {
+    struct merge_result again = {.outcome = MERGE_NEWS, .slot = slot};
+    gossip_news(&membership->gossip, &membership->state, &again);
+}
+
+/* Nobody has confirmed a suspicion in time. The suspect is probed again. If this node is the only
+ * accuser, it also gossips the accusation again, because a member that knows of a refutation
+ * answers it. */
+static void look_again(struct membership *membership, uint32_t slot) {
+    const struct node_state *state = &membership->state;
+    if (!membership->refutation.is_accused) {
+        suspicion_check_again(&membership->suspicion_check, &membership->state, slot);
+    }
+    if (state->suspicions.entries[table_suspicion(&state->table, slot)].accusers_count == 1) {
+        tell_again(membership, slot);
+    }
+}
+
+static void judge_suspicions(struct membership *membership, uint64_t watermark_ns) {
+    struct node_state *state = &membership->state;
+    struct judgement judgement;
+    if (!suspicions_judge(state, &judgement, watermark_ns, isolation_deadline(state))) {
+        return;
+    }
+    uint32_t slot;
+    enum verdict verdict;
+    while ((verdict = suspicions_next_verdict(state, &judgement, &slot)) != VERDICT_NONE) {
+        if (verdict == VERDICT_DEAD) {
+            membership_declare_dead(membership, slot);
+        } else if (verdict == VERDICT_ASK) {
+            member_check_ask(&membership->identity_queries, state, slot);
+        } else {
+            look_again(membership, slot);
+        }
+    }
+}
+
+/* Gossips this node's suspicions again after an isolation, since nobody received them meanwhile. */
+static void repeat_suspicions(struct membership *membership) {
+    const struct suspicions *suspicions = &membership->state.suspicions;
+    for (uint32_t id = 0; id < suspicions->reached; id++) {
+        if (suspicions->entries[id].slot != NO_SLOT &&
+            suspicion_has(suspicions, id, membership->state.name_hash)) {
+            tell_again(membership, suspicions->entries[id].slot);
+        }
+    }
+}
+
+static void forget_members(struct membership *membership) {
+    struct node_state *state = &membership->state;
+    struct partition_healing *healing = &membership->partition_healing;
+    struct forgetting_walk walk = {.slot = 0};
+    uint32_t slot;
+    while (forgetting_is_due(state, &walk) && (slot = forgetting_next(state, &walk)) != NO_SLOT) {
+        gossip_drop(&membership->gossip, state, slot);
+        struct merge_result result = merge_forget(state, slot);
+        partition_healing_former_add(healing, state, &result.dropped);
+    }
+    struct henge_address address;
+    while (tombstones_expire(&state->tombstones, state->now_ns, &address)) {
+        partition_healing_former_add(healing, state, &address);
+    }
+}
+
+/* Replaces a generation that is more than a year away from the clock. Either the clock was set
+ * after the generation began, or the process is that old. A generation from a clock that was years
+ * ahead was accepted by nobody, so a lower one may follow. A generation that was raised above an
+ * earlier one is kept: then the present clock is wrong. */
+static void renew_generation(struct membership *membership) {
+    const uint64_t own = member_generation(&membership->state.table.members[0]);
+    const uint64_t wall_ms = node_state_wall_ms(&membership->state);
+    if (merge_is_far_behind(own, wall_ms)) {
+        /* Without memory the next round tries again. */
+        membership->is_generation_of_clock = own_record_raise_generation(membership, wall_ms);
+    } else if (merge_is_far_behind(wall_ms, own) && membership->is_generation_of_clock &&
+               !membership->name_conflict.is_settled) {
+        (void)own_record_begin_generation(membership, wall_ms);
+    }
+}
+
+static void step_join(struct membership *membership) {
+    struct node_state *state = &membership->state;
+    struct join *join = &membership->join;
+    if (join->state != JOIN_UNDER_WAY) {
+        return;
+    }
+    const bool is_pulling = pull_is_active(&membership->anti_entropy.pulls, state, PULL_FOR_JOIN);
+    if (!is_pulling) {
+        join_ask_hints(join, state);
+    }
+    if (join_is_round_due(join, state) && !is_pulling) {
+        renew_generation(membership);
+        join_ask_round(join, state);
+    }
+}
+
+static void step_names(struct membership *membership) {
+    struct node_state *state = &membership->state;
+    struct name_conflict *conflict = &membership->name_conflict;
+    conflict->is_settled = conflict->is_settled || membership->join.state == JOIN_DONE;
+    conflict->is_returning = conflict->is_returning && membership->join.state == JOIN_UNDER_WAY;
+    const struct conflict_outcome outcome = name_conflict_step(conflict, state);
+    settle_name(membership, &outcome, NULL);
+    const struct wire_claim claim = name_conflict_claim(conflict, state);
+    struct identity_query silent;
+    while (identity_queries_step(&membership->identity_queries, state, &claim, &silent)) {
+        member_check_ended(state, silent.name_hash, &silent.address, NULL);
+    }
+}
+
+static void heal_partitions(struct membership *membership) {
+    struct node_state *state = &membership->state;
+    const struct seeds *seeds = &membership->join.seeds;
+    struct healing_contact contact;
+    while (partition_healing_next(&membership->partition_healing, state, seeds, &contact)) {
+        if (contact.verdict.liveness.generation != 0) {
+            (void)message_send_update(state, &contact.verdict, &contact.address);
+        }
+        anti_entropy_send(state, &contact.address, 0, 0);
+    }
+}
+
+void membership_step(struct membership *membership, uint64_t now_ns, uint64_t watermark_ns,
+                     struct outbox *outbox) {
+    struct node_state *state = &membership->state;
+    state->now_ns = now_ns;
+    state->outbox = outbox;
+    pulls_step(&membership->anti_entropy.pulls, state);
+    if (state->has_yielded) {
+        return;
+    }
+    const bool is_gone = membership->leave.state == LEAVE_DONE;
+    if (!is_gone) {
+        if (isolation_check(state)) {
+            repeat_suspicions(membership);
+        }
+        judge_suspicions(membership, watermark_ns);
+        suspicion_check_step(&membership->suspicion_check, state);
+    }
+    forget_members(membership);
+    own_record_step(membership);
+    step_join(membership);
+    leave_step(&membership->leave, state);
+    eviction_notice_step(&membership->eviction_notice, state);
+    step_names(membership);
+    if (!is_gone) {
+        lazy_push_step(&membership->lazy_push, state, &membership->anti_entropy.pulls,
+                       membership->join.state == JOIN_UNDER_WAY);
+        anti_entropy_step(&membership->anti_entropy, state);
+        heal_partitions(membership);
+        broadcast_step(&membership->broadcasts, state);
+        ring_spread_step(&membership->ring_spread, state);
+    }
+    const uint32_t sync_slot = gossip_step(&membership->gossip, state);
+    if (sync_slot != NO_SLOT) {
+        membership->anti_entropy.wanted_slot = sync_slot;
+    }
+}
+
+uint64_t membership_deadline(const struct membership *membership) {
+    if (membership->state.has_yielded) {
+        return stream_payloads_deadline(&membership->anti_entropy.pulls.payloads);
+    }
+    bool is_gone = membership->leave.state == LEAVE_DONE;
+    const uint64_t deadlines[] = {
+        membership->state.forget_ns,
+        tombstones_deadline(&membership->state.tombstones),
+        stream_payloads_deadline(&membership->anti_entropy.pulls.payloads),
+        own_record_deadline(membership),
+        join_deadline(&membership->join),
+        leave_deadline(&membership->leave),
+        membership->eviction_notice.tell_ns,
+        name_conflict_deadline(&membership->name_conflict),
+        membership->identity_queries.next_ns,
+        gossip_deadline(&membership->gossip),
+        is_gone ? TIME_NEVER : isolation_deadline(&membership->state),
+        is_gone ? TIME_NEVER
+                : suspicion_check_deadline(&membership->suspicion_check, &membership->state),
+        is_gone ? TIME_NEVER : membership->state.suspicions.next_ns,
+        is_gone ? TIME_NEVER : lazy_push_deadline(&membership->lazy_push, &membership->state),
+        is_gone ? TIME_NEVER : anti_entropy_deadline(&membership->anti_entropy, &membership->state),
+        is_gone ? TIME_NEVER : broadcast_deadline(&membership->broadcasts),
+        is_gone ? TIME_NEVER : partition_healing_deadline(&membership->partition_healing),
+        is_gone ? TIME_NEVER : ring_spread_deadline(&membership->ring_spread),
+    };
+    uint64_t first = TIME_NEVER;
+    for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++) {
+        first = time_earlier(first, deadlines[i]);
+    }
+    return first;
+}
