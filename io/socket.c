@@ -20,6 +20,10 @@ enum {
     /* Asked for, best effort: a turn of some ms at 100 000 packets/s must fit, also when the
      * scheduler is late. The kernel cuts it to net.core.rmem_max. */
     RECEIVE_QUEUE_BYTES = 4 << 20,
+    /* A datagram to a dead machine of the same subnet counts against this for 3 s, while the kernel
+     * waits for ARP. 256 fill the usual size, and then nothing is sent to the living either. The
+     * kernel cuts it to net.core.wmem_max. */
+    SEND_QUEUE_BYTES = 4 << 20,
     /* UDP's free port may be taken for TCP; each try is an independent draw. */
     FREE_PORT_TRIES = 64,
     BUSY_PORT_TRIES = 50,
@@ -138,7 +142,7 @@ static bool open_bound(struct henge_address *address, uint32_t link, int type, i
 /* All of this is best effort. */
 static void prepare_udp(int descriptor, const struct henge_address *address) {
     const int one = 1;
-    const int queue_bytes = RECEIVE_QUEUE_BYTES;
+    const int receive_bytes = RECEIVE_QUEUE_BYTES, send_bytes = SEND_QUEUE_BYTES;
     const int priority = TC_PRIO_INTERACTIVE;
     /* ICMP errors go to the error queue, with the peer's address. */
     (void)setsockopt(descriptor, address->family == 6 ? IPPROTO_IPV6 : IPPROTO_IP,
@@ -146,7 +150,8 @@ static void prepare_udp(int descriptor, const struct henge_address *address) {
     if (address_is_wildcard(address)) {
         reply_source_enable(descriptor, address->family);
     }
-    (void)setsockopt(descriptor, SOL_SOCKET, SO_RCVBUF, &queue_bytes, sizeof(queue_bytes));
+    (void)setsockopt(descriptor, SOL_SOCKET, SO_RCVBUF, &receive_bytes, sizeof(receive_bytes));
+    (void)setsockopt(descriptor, SOL_SOCKET, SO_SNDBUF, &send_bytes, sizeof(send_bytes));
     /* Where streams fill the network card's queue, probes do not wait behind them. */
     (void)setsockopt(descriptor, SOL_SOCKET, SO_PRIORITY, &priority, sizeof(priority));
 }

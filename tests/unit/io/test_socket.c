@@ -180,3 +180,20 @@ Test(socket, an_address_of_no_family_is_invalid) {
                  HENGE_INVALID);
     cr_assert_neq(reason[0], '\0');
 }
+
+static int send_queue_bytes(int descriptor) {
+    int bytes = 0;
+    socklen_t size = sizeof(bytes);
+    cr_assert_eq(getsockopt(descriptor, SOL_SOCKET, SO_SNDBUF, &bytes, &size), 0);
+    return bytes;
+}
+
+Test(socket, datagrams_that_wait_for_arp_have_megabytes_if_the_system_allows) {
+    const int wanted = 4 << 20;
+    const int other = socket(AF_INET, SOCK_DGRAM, 0);
+    cr_assert_eq(setsockopt(other, SOL_SOCKET, SO_SNDBUF, &wanted, sizeof(wanted)), 0);
+    const struct pair pair = opened("127.0.0.1:0");
+    cr_expect_eq(send_queue_bytes(pair.udp), send_queue_bytes(other));
+    close_pair(pair);
+    close(other);
+}
