@@ -55,7 +55,7 @@ struct gossip_node_settings {
     const char *ring_roles;
 };
 
-/* An event that waits for its view. It has a quarter of the size of a struct henge_event: while
+/* An event that waits for its view. It has 48 of the 168 bytes of a struct henge_event: while
  * thousands of nodes join each other, each has some hundred. Slots are the node's own. */
 struct pending_event {
     struct record *record; /* of the member, retained; NULL: it is about none */

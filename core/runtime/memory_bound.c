@@ -4,6 +4,7 @@
  * moment in which the old and the new one exist. tests/unit/hosts/test_memory_bound.c fills all at
  * once. */
 #include "core/config/config.h"
+#include "core/node/gossip_node.h"
 #include "core/runtime/io_admission.h"
 #include "core/runtime/role_queues.h"
 #include "henge/runtime.h"
@@ -53,11 +54,12 @@ static uint64_t runtime_bytes(const struct henge_config *config) {
     return bytes;
 }
 
-/* The table and each view may hold another record of every member. */
+/* The table and each view may hold another record of every member, and each pending event one. */
 static uint64_t members_bytes(const struct henge_config *config) {
     const uint64_t members = config->members_max;
     const uint64_t views = config->live_views_max + UINT64_C(1); /* one is being built */
     return members * (MEMBER_BYTES + views * (RECORD_BYTES + VIEW_MEMBER_BYTES)) +
+           GOSSIP_NODE_EVENTS_PENDING * (RECORD_BYTES + 2 * sizeof(struct pending_event)) +
            least(2 * members, TOMBSTONES_MAX) * TOMBSTONE_BYTES;
 }
 

@@ -173,6 +173,17 @@ Test(gossip_scale, memory_per_member) {
     cr_assert_leq(bytes, (uint64_t)OTHERS * BYTES_PER_MEMBER);
 }
 
+Test(gossip_scale, an_event_holds_its_record_until_it_is_told) {
+    hear_of_all(1);
+    const struct record *last = membership_member(scale.node->membership, OTHERS)->record;
+    cr_assert_eq(last->references, 2);
+    scale.now_ns += NS_PER_S;
+    step();
+    for (uint32_t slot = 1; slot <= OTHERS; slot++) {
+        cr_assert_eq(membership_member(scale.node->membership, slot)->record->references, 1);
+    }
+}
+
 /* All at once, more than are listed, to a detector that takes a few at a time: each is told, once,
  * and none twice. */
 Test(gossip_scale, a_detector_with_a_short_queue_gets_all_peers) {
