@@ -17,7 +17,7 @@ set(HENGE_FOREIGN PkgConfig::URING PkgConfig::CK PkgConfig::XXHASH PkgConfig::SO
 add_library(henge_shared SHARED ${HENGE_OBJECTS})
 set_target_properties(henge_shared PROPERTIES
     OUTPUT_NAME henge EXPORT_NAME henge LINKER_LANGUAGE C
-    VERSION ${PROJECT_VERSION} SOVERSION 0 HENGE_USES_LTO ON
+    VERSION ${PROJECT_VERSION} SOVERSION 0
     LINK_DEPENDS ${PROJECT_SOURCE_DIR}/cmake/henge.map)
 target_link_options(henge_shared PRIVATE
     LINKER:--version-script=${PROJECT_SOURCE_DIR}/cmake/henge.map)
@@ -29,13 +29,10 @@ target_link_libraries(henge_shared PRIVATE ${HENGE_FOREIGN} Threads::Threads)
 
 if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     set(joined ${PROJECT_BINARY_DIR}/henge.o)
-    set(join ${CMAKE_LINKER})
-    if(HENGE_LTO_OPTIONS)
-        set(join ${CMAKE_C_COMPILER} -flto=auto -flinker-output=nolto-rel -ffunction-sections -nostdlib)
-    endif()
     add_custom_command(OUTPUT ${joined}
-        COMMAND ${join} -r -o ${joined} ${HENGE_OBJECTS}
-        COMMAND ${CMAKE_OBJCOPY} --wildcard "--keep-global-symbol=henge_*" ${joined}
+        COMMAND ${CMAKE_LINKER} -r -o ${joined} ${HENGE_OBJECTS}
+        COMMAND ${CMAKE_OBJCOPY} --wildcard "--keep-global-symbol=henge_*"
+            "--remove-section=.gnu.lto_*" "--remove-section=.gnu.debuglto_*" ${joined}
         DEPENDS ${HENGE_OBJECTS}
         COMMAND_EXPAND_LISTS VERBATIM
         COMMENT "Joining the folders into henge.o")

@@ -15,7 +15,7 @@ set(HENGE_SANITIZE "" CACHE STRING "empty, address or thread")
 set_property(CACHE HENGE_SANITIZE PROPERTY STRINGS "" address thread)
 option(HENGE_COVERAGE "count executed lines and branches" OFF)
 option(HENGE_FUZZ "build the fuzzers, which need clang" OFF)
-option(HENGE_LTO "optimise the libraries and the simulator across files, with gcc" ON)
+option(HENGE_LTO "optimise the simulator across files, with gcc" ON)
 option(HENGE_PROGRAMS "build the daemon, the command and the benchmarks, which need glibc" ON)
 option(HENGE_TESTS "build the tests, which need Criterion" ON)
 
@@ -112,8 +112,8 @@ if(HENGE_SANITIZE STREQUAL "")
 endif()
 
 # The code has many small functions in small files. gcc inlines them when it links a target that has the property
-# HENGE_USES_LTO, which saves a quarter of the simulator's time. Objects have machine code, too, so that the
-# many tests link quickly.
+# HENGE_USES_LTO, which saves a quarter of the simulator's time. Real nodes gained nothing that could be measured.
+# Objects have machine code, too, for the libraries and the tests.
 if(HENGE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE MATCHES "Rel"
         AND HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     set(HENGE_LTO_OPTIONS -flto -ffat-lto-objects)
