@@ -69,7 +69,7 @@ static void *pools[POOLS_COUNT]; /* lists of free blocks */
 
 static bool is_pooled(size_t bytes, enum henge_memory_tag tag) {
     return !SANITIZER_ADDRESS && tag == HENGE_MEMORY_MEMBER &&
-           bytes < POOLS_COUNT * POOL_STEP_BYTES;
+           bytes / POOL_STEP_BYTES < POOLS_COUNT;
 }
 
 static void pool_put(void *block, size_t bytes) {
