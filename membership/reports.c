@@ -23,7 +23,7 @@ static struct merge_result merge_status(struct membership *membership, const str
 static void accuse(struct membership *membership, const struct member *member, uint32_t slot) {
     struct node_state *state = &membership->state;
     const bool starts = member->status == HENGE_ALIVE;
-    const uint32_t suspicion = table_suspicion(&state->table, slot);
+    const uint32_t suspicion = suspicion_of(&state->suspicions, slot);
     /* There is nothing left to accuse, or this node has accused the member already. */
     if (member->status >= HENGE_DEAD || !node_state_can_speak(state) ||
         (!starts && suspicion_has(&state->suspicions, suspicion, state->name_hash))) {

@@ -19,7 +19,7 @@ static void look_again(struct membership *membership, uint32_t slot) {
     if (!membership->refutation.is_accused) {
         suspicion_check_again(&membership->suspicion_check, &membership->state, slot);
     }
-    if (state->suspicions.entries[table_suspicion(&state->table, slot)].accusers_count == 1) {
+    if (state->suspicions.entries[suspicion_of(&state->suspicions, slot)].accusers_count == 1) {
         tell_again(membership, slot);
     }
 }
@@ -60,7 +60,7 @@ static void forget_members(struct membership *membership) {
     struct forgetting_walk walk = {.slot = 0};
     uint32_t slot;
     while (forgetting_is_due(state, &walk) && (slot = forgetting_next(state, &walk)) != NO_SLOT) {
-        gossip_drop(&membership->gossip, state, slot);
+        gossip_drop(&membership->gossip, slot);
         struct merge_result result = merge_forget(state, slot);
         partition_healing_former_add(healing, state, &result.dropped);
     }

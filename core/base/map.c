@@ -1,6 +1,5 @@
 /* core/base/map.c - see map.h. */
 #include "core/base/map.h"
-#include "core/base/assert.h"
 
 enum { CAPACITY_MIN = 8 };
 #define CAPACITY_MAX (UINT32_C(1) << 31)
@@ -40,9 +39,13 @@ static bool allocate(struct map *map, uint32_t capacity) {
     return true;
 }
 
+struct map map_of(struct memory *memory, enum henge_memory_tag tag) {
+    return (struct map){.memory = memory, .tag = tag};
+}
+
 bool map_init(struct map *map, struct memory *memory, uint32_t expected,
               enum henge_memory_tag tag) {
-    *map = (struct map){.memory = memory, .tag = tag};
+    *map = map_of(memory, tag);
     uint32_t capacity = CAPACITY_MIN;
     while (capacity < CAPACITY_MAX && (uint64_t)capacity * 3 / 4 < expected) {
         capacity *= 2;
@@ -52,7 +55,7 @@ bool map_init(struct map *map, struct memory *memory, uint32_t expected,
 
 void map_deinit(struct map *map) {
     memory_release(map->memory, map->cells, map->capacity * sizeof(struct map_cell), map->tag);
-    *map = (struct map){0};
+    *map = map_of(map->memory, map->tag);
 }
 
 uint32_t *map_find(const struct map *map, uint64_t key) {
@@ -66,7 +69,8 @@ uint32_t *map_find(const struct map *map, uint64_t key) {
 /* On failure the map is unchanged. */
 static bool grow(struct map *map) {
     struct map old = *map;
-    if (old.capacity >= CAPACITY_MAX || !allocate(map, old.capacity * 2)) {
+    if (old.capacity >= CAPACITY_MAX ||
+        !allocate(map, old.capacity > 0 ? old.capacity * 2 : CAPACITY_MIN)) {
         return false;
     }
     for (uint32_t i = 0; i < old.capacity; i++) {
@@ -78,26 +82,27 @@ static bool grow(struct map *map) {
     return true;
 }
 
+bool map_reserve(struct map *map) {
+    return map->count < (uint64_t)map->capacity * 3 / 4 || grow(map);
+}
+
 bool map_set(struct map *map, uint64_t key, uint32_t value) {
-    struct map_cell *cell = cell_of(map, key);
-    if (cell->used) {
-        cell->value = value;
+    uint32_t *found = map_find(map, key);
+    if (found != NULL) {
+        *found = value;
         return true;
     }
-    if ((uint64_t)map->count + 1 > (uint64_t)map->capacity * 3 / 4) {
-        if (!grow(map)) {
-            return false;
-        }
-        cell = cell_of(map, key);
+    if (!map_reserve(map)) {
+        return false;
     }
-    *cell = (struct map_cell){.key = key, .value = value, .used = 1};
+    *cell_of(map, key) = (struct map_cell){.key = key, .value = value, .used = 1};
     map->count++;
     return true;
 }
 
 bool map_remove(struct map *map, uint64_t key) {
-    struct map_cell *cell = cell_of(map, key);
-    if (!cell->used) {
+    const struct map_cell *cell = map->count > 0 ? cell_of(map, key) : NULL;
+    if (cell == NULL || !cell->used) {
         return false;
     }
     /* Closes the gap. A later cell moves into it, unless the cell's home is between the gap and the
@@ -113,7 +118,6 @@ bool map_remove(struct map *map, uint64_t key) {
         }
     }
     map->cells[gap] = (struct map_cell){0};
-    ASSERT(map->count > 0);
     map->count--;
     return true;
 }

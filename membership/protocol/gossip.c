@@ -4,12 +4,14 @@
 #include "core/base/assert.h"
 #include "membership/state/merge.h"
 #include "membership/state/node_state.h"
+#include "membership/state/suspicion.h"
 #include <string.h>
 
 void gossip_init(struct gossip *gossip, struct node_state *state) {
     const struct membership_settings *settings = &state->settings;
     *gossip = (struct gossip){
         .memory = state->memory,
+        .by_slot = map_of(state->memory, HENGE_MEMORY_MEMBER),
         .reached = TOMBSTONE_NEWS_MAX,
         .free_first = GOSSIP_NONE,
         .fresh_due_ns = TIME_NEVER,
@@ -25,11 +27,17 @@ void gossip_init(struct gossip *gossip, struct node_state *state) {
 }
 
 void gossip_deinit(struct gossip *gossip) {
+    map_deinit(&gossip->by_slot);
     memory_release(gossip->memory, gossip->tombstone_news,
                    gossip->tombstone_capacity * sizeof(*gossip->tombstone_news),
                    HENGE_MEMORY_MEMBER);
     memory_release(gossip->memory, gossip->entries, gossip->capacity * sizeof(*gossip->entries),
                    HENGE_MEMORY_MEMBER);
+}
+
+static uint32_t id_of(const struct gossip *gossip, uint32_t slot) {
+    const uint32_t *id = map_find(&gossip->by_slot, slot);
+    return id != NULL ? *id : GOSSIP_NONE;
 }
 
 void gossip_entry_unlink(struct gossip *gossip, uint32_t id) {
@@ -59,12 +67,12 @@ void gossip_entry_link(struct gossip *gossip, uint32_t id) {
     entry->is_queued = 1;
 }
 
-void gossip_entry_end(struct gossip *gossip, struct node_state *state, uint32_t id) {
+void gossip_entry_end(struct gossip *gossip, uint32_t id) {
     gossip_entry_unlink(gossip, id);
     if (id < TOMBSTONE_NEWS_MAX) {
         return;
     }
-    state->table.members[gossip->entries[id].slot].news = GOSSIP_NONE;
+    (void)map_remove(&gossip->by_slot, gossip->entries[id].slot);
     gossip->entries[id].next = gossip->free_first;
     gossip->free_first = (uint16_t)id;
 }
@@ -96,6 +104,7 @@ void gossip_entries_spare(struct gossip *gossip) {
     }
     memory_release(gossip->memory, gossip->entries, gossip->capacity * sizeof(*gossip->entries),
                    HENGE_MEMORY_MEMBER);
+    map_deinit(&gossip->by_slot);
     gossip->entries = NULL;
     gossip->capacity = 0;
     gossip->reached = TOMBSTONE_NEWS_MAX;
@@ -103,22 +112,23 @@ void gossip_entries_spare(struct gossip *gossip) {
 }
 
 /* The entry of this slot, created if needed. GOSSIP_NONE: there is no room. */
-static uint32_t entry_for(struct gossip *gossip, struct node_state *state, uint32_t slot) {
-    uint16_t *news = &state->table.members[slot].news;
-    if (*news != GOSSIP_NONE) {
-        return *news;
+static uint32_t entry_for(struct gossip *gossip, uint32_t slot) {
+    uint32_t id = id_of(gossip, slot);
+    if (id != GOSSIP_NONE) {
+        return id;
     }
-    if (gossip->free_first != GOSSIP_NONE) {
-        *news = gossip->free_first;
-        gossip->free_first = gossip->entries[*news].next;
+    const bool is_reused = gossip->free_first != GOSSIP_NONE;
+    id = is_reused ? gossip->free_first : gossip->reached;
+    if (id == GOSSIP_NONE || !reserve(gossip, id) || !map_set(&gossip->by_slot, slot, id)) {
+        return GOSSIP_NONE;
+    }
+    if (is_reused) {
+        gossip->free_first = gossip->entries[id].next;
     } else {
-        if (gossip->reached == GOSSIP_NONE || !reserve(gossip, gossip->reached)) {
-            return GOSSIP_NONE;
-        }
-        *news = (uint16_t)gossip->reached++;
+        gossip->reached++;
     }
-    gossip->entries[*news].slot = (uint16_t)slot;
-    return *news;
+    gossip->entries[id].slot = (uint16_t)slot;
+    return id;
 }
 
 static void enqueue(struct gossip *gossip, struct node_state *state, uint32_t id,
@@ -145,7 +155,7 @@ static void enqueue(struct gossip *gossip, struct node_state *state, uint32_t id
 
 static void enqueue_slot(struct gossip *gossip, struct node_state *state, uint32_t slot,
                          struct gossip_entry wanted) {
-    uint32_t id = entry_for(gossip, state, slot);
+    uint32_t id = entry_for(gossip, slot);
     if (id != GOSSIP_NONE) {
         enqueue(gossip, state, id, wanted);
     }
@@ -209,12 +219,12 @@ void gossip_own_news(struct gossip *gossip, struct node_state *state) {
 
 void gossip_feedback(struct gossip *gossip, struct node_state *state, uint32_t slot,
                      const struct update *update) {
-    uint32_t id = slot == NO_SLOT ? GOSSIP_NONE : state->table.members[slot].news;
+    uint32_t id = id_of(gossip, slot);
     if (id == GOSSIP_NONE) {
         return;
     }
     struct gossip_entry *entry = &gossip->entries[id];
-    uint32_t suspicion = table_suspicion(&state->table, slot);
+    uint32_t suspicion = suspicion_of(&state->suspicions, slot);
     uint8_t accusers =
         suspicion == NO_SLOT ? 0 : state->suspicions.entries[suspicion].accusers_count;
     /* News that must reach every member is sent in full. A sender that knows fewer accusers has not
@@ -227,20 +237,19 @@ void gossip_feedback(struct gossip *gossip, struct node_state *state, uint32_t s
     }
     if (entry->feedback >= FEEDBACK_ENOUGH &&
         (entry->transmissions > 0 || entry->class == GOSSIP_LATER)) {
-        gossip_entry_end(gossip, state, id);
+        gossip_entry_end(gossip, id);
     }
 }
 
-void gossip_drop(struct gossip *gossip, struct node_state *state, uint32_t slot) {
-    uint32_t id = state->table.members[slot].news;
+void gossip_drop(struct gossip *gossip, uint32_t slot) {
+    uint32_t id = id_of(gossip, slot);
     if (id != GOSSIP_NONE) {
-        gossip_entry_end(gossip, state, id);
+        gossip_entry_end(gossip, id);
     }
 }
 
-const struct gossip_entry *gossip_entry_of(const struct gossip *gossip,
-                                           const struct node_state *state, uint32_t slot) {
-    uint32_t id = state->table.members[slot].news;
+const struct gossip_entry *gossip_entry_of(const struct gossip *gossip, uint32_t slot) {
+    uint32_t id = id_of(gossip, slot);
     return id == GOSSIP_NONE ? NULL : &gossip->entries[id];
 }
 

@@ -65,6 +65,7 @@ struct gossip {
     struct memory *memory;
     /* The first TOMBSTONE_NEWS_MAX are for tombstones, the others for slots. */
     struct gossip_entry *entries;
+    struct map by_slot; /* the id of the entry about each member that has one */
     uint32_t capacity, reached;
     uint16_t free_first;
     uint16_t first[GOSSIP_CLASSES][TRANSMISSIONS_MAX];
@@ -98,10 +99,9 @@ void gossip_tombstone(struct gossip *gossip, struct node_state *state, const str
 void gossip_feedback(struct gossip *gossip, struct node_state *state, uint32_t slot,
                      const struct update *update);
 /* Removes the news about a slot. */
-void gossip_drop(struct gossip *gossip, struct node_state *state, uint32_t slot);
+void gossip_drop(struct gossip *gossip, uint32_t slot);
 /* The queued news about a slot, or NULL. */
-const struct gossip_entry *gossip_entry_of(const struct gossip *gossip,
-                                           const struct node_state *state, uint32_t slot);
+const struct gossip_entry *gossip_entry_of(const struct gossip *gossip, uint32_t slot);
 /* For gossip.c and gossip_send.c only. gossip_wake: an entry was queued. */
 void gossip_wake(struct gossip *gossip, struct node_state *state);
 uint32_t gossip_first_width(const struct node_state *state);
@@ -110,7 +110,7 @@ void gossip_entry_unlink(struct gossip *gossip, uint32_t id);
 /* Releases a large array when nothing is queued. */
 void gossip_entries_spare(struct gossip *gossip);
 /* Removes an entry from its list and from the array. */
-void gossip_entry_end(struct gossip *gossip, struct node_state *state, uint32_t id);
+void gossip_entry_end(struct gossip *gossip, uint32_t id);
 struct update gossip_entry_update(const struct gossip *gossip, const struct node_state *state,
                                   uint32_t id);
 

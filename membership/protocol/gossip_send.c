@@ -160,7 +160,7 @@ static void count_copies(struct gossip *gossip, struct node_state *state,
         struct gossip_entry *entry = &gossip->entries[id];
         uint32_t transmissions = entry->transmissions + copies;
         if (is_done(state, entry, transmissions, limit)) {
-            gossip_entry_end(gossip, state, id);
+            gossip_entry_end(gossip, id);
             continue;
         }
         gossip_entry_unlink(gossip, id);
@@ -256,11 +256,10 @@ static bool send_wave(struct gossip *gossip, struct node_state *state, struct st
     return true;
 }
 
-static void drop(struct gossip *gossip, struct node_state *state, struct stage stage,
-                 size_t class) {
+static void drop(struct gossip *gossip, struct stage stage, size_t class) {
     for (uint32_t sent = stage.first; sent <= stage.last; sent++) {
         while (gossip->first[class][sent] != GOSSIP_NONE) {
-            gossip_entry_end(gossip, state, gossip->first[class][sent]);
+            gossip_entry_end(gossip, gossip->first[class][sent]);
         }
     }
 }
@@ -273,7 +272,7 @@ static void ask_for_sync(struct gossip *gossip, struct node_state *state, struct
         targets_successors(state, 0, false, 1, &successor) == 0) {
         return;
     }
-    drop(gossip, state, stage, GOSSIP_PAYLOAD);
+    drop(gossip, stage, GOSSIP_PAYLOAD);
     gossip->sync_slot = successor;
 }
 
@@ -440,7 +439,7 @@ uint32_t gossip_step(struct gossip *gossip, struct node_state *state) {
     if (gossip->queued > 0 && state->table.live_count == 0) {
         for (size_t class = 0; class < GOSSIP_CLASSES; class ++) {
             /* There is no member to send to. */
-            drop(gossip, state, (struct stage){0, TRANSMISSIONS_MAX - 1}, class);
+            drop(gossip, (struct stage){0, TRANSMISSIONS_MAX - 1}, class);
         }
     }
     if (is_event_driven(state)) {

@@ -1,6 +1,7 @@
 /* membership/protocol/suspicion_check.c - see suspicion_check.h. */
 #include "membership/protocol/suspicion_check.h"
 #include "membership/state/node_state.h"
+#include "membership/state/suspicion.h"
 #include "membership/state/targets.h"
 
 static bool is_able(const struct suspicion_check *check, const struct node_state *state) {
@@ -31,7 +32,7 @@ static void wish(struct suspicion_check *check, struct node_state *state, uint32
 
 void suspicion_check_reported(struct suspicion_check *check, struct node_state *state,
                               uint32_t slot) {
-    uint32_t id = table_suspicion(&state->table, slot);
+    uint32_t id = suspicion_of(&state->suspicions, slot);
     const struct suspicion *suspicion = &state->suspicions.entries[id];
     /* A suspicion is checked only when it starts and if it has an accuser. */
     if (suspicion->started_ns != state->now_ns || suspicion->accusers_count == 0) {

@@ -21,9 +21,8 @@ struct member {
     struct record *record;
     uint32_t version;
     uint32_t status_since; /* in ticks: member_status_since_ns */
-    uint16_t news;         /* gossip.h: id of the entry about this member, or TABLE_NONE */
     /* The next four fields belong to table.h. */
-    uint16_t link;          /* used slot: id of its suspicion; free slot: the next free one */
+    uint16_t link;          /* free slot: the next free one */
     uint16_t live_position; /* its index in table.live */
     __extension__ uint8_t slot_use : 2;
     bool is_changed : 1; /* since table_changes_clear */

@@ -22,15 +22,14 @@ static bool is_legal(const struct member *member, const struct liveness *after) 
 /* A suspicion belongs to one incarnation. It ends when the member refutes it. A new accusation
  * starts without accusers. */
 static void follow_suspicion(struct node_state *state, uint32_t slot, bool is_same) {
-    struct table *table = &state->table;
-    uint32_t id = table_suspicion(table, slot);
-    bool is_suspect = table->members[slot].status == HENGE_SUSPECT;
-    if (id != NO_SLOT && !(is_suspect && is_same)) {
+    const uint32_t id = suspicion_of(&state->suspicions, slot);
+    const bool is_suspect = state->table.members[slot].status == HENGE_SUSPECT;
+    const bool goes_on = id != NO_SLOT && is_suspect && is_same;
+    if (id != NO_SLOT && !goes_on) {
         suspicion_end(&state->suspicions, id);
-        table_suspicion_set(table, slot, id = NO_SLOT);
     }
-    if (is_suspect && id == NO_SLOT) {
-        table_suspicion_set(table, slot, suspicion_start(&state->suspicions, slot, state->now_ns));
+    if (is_suspect && !goes_on) {
+        suspicion_start(&state->suspicions, slot, state->now_ns);
     }
     if (state->suspicions.count > 0) {
         /* A change of the cluster size or of an accuser changes the deadline of every suspicion. */
@@ -48,7 +47,7 @@ static bool is_other_payload(const struct record *left, const struct record *rig
  * the order. */
 static void note_accusers(const struct node_state *state, const struct update *received,
                           struct member_change *report) {
-    const uint32_t id = table_suspicion(&state->table, report->slot);
+    const uint32_t id = suspicion_of(&state->suspicions, report->slot);
     uint64_t by = 0;
     if (report->status == HENGE_DEAD && id != NO_SLOT) {
         by = state->suspicions.entries[id].accusers[0];
@@ -500,8 +499,8 @@ struct update merge_update_of(const struct node_state *state, uint32_t slot, boo
         update.encoded = record->encoded;
         update.encoded_bytes = record->encoded_bytes;
     }
-    const uint32_t id = table_suspicion(&state->table, slot);
-    if (id != NO_SLOT) {
+    if (member->status == HENGE_SUSPECT) {
+        const uint32_t id = suspicion_of(&state->suspicions, slot);
         const struct suspicion *suspicion = &state->suspicions.entries[id];
         update.accusers_count = suspicion->accusers_count;
         memcpy(update.accusers, suspicion->accusers, sizeof(update.accusers));

@@ -42,6 +42,7 @@ struct suspicion_rate_limits {
 struct suspicions {
     struct memory *memory;
     struct suspicion *entries;
+    struct map by_slot; /* the id of the entry of each SUSPECT member */
     uint32_t count, reached, capacity, free_first;
     uint32_t begun;           /* started since the node was created; wraps round */
     uint64_t next_ns;         /* the next deadline; it may be too early, never too late */

@@ -28,6 +28,7 @@ uint64_t suspicion_timeout_ns(uint32_t confirmations, uint32_t k, uint64_t min_n
 void suspicions_init(struct node_state *state) {
     bool is_confirmed = state->settings.profile->is_suspicion_confirmed;
     state->suspicions = (struct suspicions){.memory = state->memory,
+                                            .by_slot = map_of(state->memory, HENGE_MEMORY_MEMBER),
                                             .free_first = NO_SLOT,
                                             .next_ns = TIME_NEVER,
                                             .accusers_max = is_confirmed ? ACCUSERS_MAX : 1,
@@ -37,18 +38,25 @@ void suspicions_init(struct node_state *state) {
 void suspicions_deinit(struct suspicions *suspicions) {
     memory_release(suspicions->memory, suspicions->entries,
                    suspicions->capacity * sizeof(*suspicions->entries), HENGE_MEMORY_MEMBER);
+    map_deinit(&suspicions->by_slot);
     accuser_budgets_deinit(&suspicions->others);
 }
 
 /* Each member has at most one suspicion, so members_max bounds this array too. */
 bool suspicions_reserve(struct suspicions *suspicions) {
-    return suspicions->free_first != NO_SLOT ||
-           memory_make_room(suspicions->memory, &suspicions->entries, &suspicions->capacity,
-                            suspicions->reached, TABLE_SLOTS_MAX, sizeof(*suspicions->entries),
-                            HENGE_MEMORY_MEMBER);
+    return map_reserve(&suspicions->by_slot) &&
+           (suspicions->free_first != NO_SLOT ||
+            memory_make_room(suspicions->memory, &suspicions->entries, &suspicions->capacity,
+                             suspicions->reached, TABLE_SLOTS_MAX, sizeof(*suspicions->entries),
+                             HENGE_MEMORY_MEMBER));
 }
 
-uint32_t suspicion_start(struct suspicions *suspicions, uint32_t slot, uint64_t now_ns) {
+uint32_t suspicion_of(const struct suspicions *suspicions, uint32_t slot) {
+    const uint32_t *id = map_find(&suspicions->by_slot, slot);
+    return id != NULL ? *id : NO_SLOT;
+}
+
+void suspicion_start(struct suspicions *suspicions, uint32_t slot, uint64_t now_ns) {
     uint32_t id = suspicions->free_first;
     if (id != NO_SLOT) {
         suspicions->free_first = suspicions->entries[id].next_free;
@@ -58,14 +66,15 @@ uint32_t suspicion_start(struct suspicions *suspicions, uint32_t slot, uint64_t 
     }
     suspicions->entries[id] = (struct suspicion){
         .started_ns = now_ns, .told_ns = now_ns, .slot = slot, .next_free = NO_SLOT};
+    (void)map_set(&suspicions->by_slot, slot, id); /* reserved */
     suspicions->count++;
     suspicions->begun++;
     suspicions->next_ns = 0; /* the next pass calculates it */
-    return id;
 }
 
 void suspicion_end(struct suspicions *suspicions, uint32_t id) {
     ASSERT(suspicions->entries[id].slot != NO_SLOT);
+    (void)map_remove(&suspicions->by_slot, suspicions->entries[id].slot);
     suspicions->entries[id].slot = NO_SLOT;
     suspicions->entries[id].next_free = suspicions->free_first;
     suspicions->free_first = id;
@@ -209,7 +218,7 @@ static bool add_accuser(struct node_state *state, struct suspicion *suspicion, u
 /* The first accuser starts the suspicion. All others confirm it. */
 bool suspicion_add_accusers(struct node_state *state, uint32_t slot, const struct update *update) {
     struct suspicions *suspicions = &state->suspicions;
-    uint32_t id = table_suspicion(&state->table, slot);
+    uint32_t id = suspicion_of(&state->suspicions, slot);
     bool is_weighed = state->settings.profile->is_accuser_weighed;
     bool is_news = false;
     for (size_t i = 0; i < update->accusers_count; i++) {
@@ -299,7 +308,7 @@ static bool is_unreachable_for_all(const struct node_state *state,
 
 void suspicion_probed(struct node_state *state, uint32_t slot, bool is_unreachable,
                       bool is_port_closed) {
-    uint32_t id = table_suspicion(&state->table, slot);
+    uint32_t id = suspicion_of(&state->suspicions, slot);
     if (id == NO_SLOT) {
         return;
     }
@@ -314,7 +323,7 @@ void suspicion_probed(struct node_state *state, uint32_t slot, bool is_unreachab
 }
 
 void suspicion_asked(struct node_state *state, uint32_t slot, bool is_answered) {
-    const uint32_t id = table_suspicion(&state->table, slot);
+    const uint32_t id = suspicion_of(&state->suspicions, slot);
     if (id == NO_SLOT) {
         return;
     }
@@ -329,7 +338,7 @@ void suspicion_asked(struct node_state *state, uint32_t slot, bool is_answered) 
 
 bool suspicion_verdict_is_shared(const struct node_state *state, uint32_t slot) {
     const struct suspicion *suspicion =
-        &state->suspicions.entries[table_suspicion(&state->table, slot)];
+        &state->suspicions.entries[suspicion_of(&state->suspicions, slot)];
     return !suspicion->is_port_closed ||
            suspicion->started_ns + suspicion_min_ns(state) <= state->now_ns;
 }

@@ -42,7 +42,9 @@ void suspicions_init(struct node_state *state);
 void suspicions_deinit(struct suspicions *suspicions);
 /* Reserves memory for the next suspicion_start. False: no memory. */
 bool suspicions_reserve(struct suspicions *suspicions);
-uint32_t suspicion_start(struct suspicions *suspicions, uint32_t slot, uint64_t now_ns);
+/* The id of the suspicion of this member, or NO_SLOT. */
+uint32_t suspicion_of(const struct suspicions *suspicions, uint32_t slot);
+void suspicion_start(struct suspicions *suspicions, uint32_t slot, uint64_t now_ns);
 void suspicion_end(struct suspicions *suspicions, uint32_t id);
 bool suspicion_has(const struct suspicions *suspicions, uint32_t id, uint64_t accuser);
 void suspicions_shift(struct suspicions *suspicions, uint64_t gap_ns, uint64_t now_ns);

@@ -55,8 +55,7 @@ void table_expect(struct table *table, uint32_t members) {
 }
 
 static struct member member_without_record(enum slot_use use) {
-    return (struct member){
-        .news = TABLE_NONE, .link = TABLE_NONE, .live_position = TABLE_NONE, .slot_use = use & 3U};
+    return (struct member){.link = TABLE_NONE, .live_position = TABLE_NONE, .slot_use = use & 3U};
 }
 
 uint32_t table_take(struct table *table, const struct record *record) {
@@ -93,17 +92,6 @@ void table_slot_free(struct table *table, uint32_t slot) {
     table->members[slot].link =
         table->free_first == NO_SLOT ? TABLE_NONE : (uint16_t)table->free_first;
     table->free_first = slot;
-}
-
-uint32_t table_suspicion(const struct table *table, uint32_t slot) {
-    uint16_t id = table->members[slot].link;
-    return id == TABLE_NONE ? NO_SLOT : id;
-}
-
-/* Each member has at most one suspicion, so an id fits where a slot fits. */
-void table_suspicion_set(struct table *table, uint32_t slot, uint32_t id) {
-    ASSERT(table->members[slot].slot_use == SLOT_USED && (id == NO_SLOT || id < TABLE_NONE));
-    table->members[slot].link = id == NO_SLOT ? TABLE_NONE : (uint16_t)id;
 }
 
 void table_changes_clear(struct table *table) {

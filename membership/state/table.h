@@ -79,9 +79,6 @@ void table_expect(struct table *table, uint32_t members);
 void table_forget(struct table *table, uint32_t slot);
 void table_slot_free(struct table *table, uint32_t slot);
 
-/* The id of the suspicion of a used slot, or NO_SLOT. */
-uint32_t table_suspicion(const struct table *table, uint32_t slot);
-void table_suspicion_set(struct table *table, uint32_t slot, uint32_t id);
 /* Clears has_changes, and is_changed of every member. O(slots). */
 void table_changes_clear(struct table *table);
 

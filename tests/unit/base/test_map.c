@@ -110,3 +110,22 @@ Test(map, is_unchanged_when_it_cannot_grow) {
     cr_assert(map_set(&map, keys, 1), "memory_fail_after fails once");
     map_deinit(&map);
 }
+
+Test(map, an_empty_one_has_no_memory_and_a_reserved_key_needs_none) {
+    struct memory memory;
+    memory_init(&memory, NULL);
+    struct map map = map_of(&memory, HENGE_MEMORY_MEMBER);
+    cr_assert_null(map_find(&map, 1));
+    cr_assert_not(map_remove(&map, 1));
+    memory_fail_after(&memory, 0);
+    cr_assert_not(map_set(&map, 1, 1));
+    for (uint32_t key = 0; key < KEYS; key++) {
+        memory_fail_after(&memory, -1);
+        cr_assert(map_reserve(&map));
+        memory_fail_after(&memory, 0);
+        cr_assert(map_set(&map, key, key));
+    }
+    map_deinit(&map);
+    cr_assert_eq(memory.held_bytes[HENGE_MEMORY_MEMBER], 0);
+    cr_assert_null(map_find(&map, 1));
+}

@@ -155,7 +155,8 @@ static void check_sums(const struct membership *membership) {
         if (position != TABLE_NONE) {
             cr_assert_eq(table->live[position], slot);
         }
-        cr_assert_eq(table_suspicion(table, slot) != NO_SLOT, member->status == HENGE_SUSPECT);
+        cr_assert_eq(suspicion_of(&membership->state.suspicions, slot) != NO_SLOT,
+                     member->status == HENGE_SUSPECT);
         live += is_live && slot != 0;
         if (!is_live) {
             continue;

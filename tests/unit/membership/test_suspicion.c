@@ -36,7 +36,7 @@ static uint8_t status_at(const struct cluster *cluster, uint32_t at, uint32_t su
 
 static uint32_t accusers_at(const struct cluster *cluster, uint32_t at, uint32_t subject) {
     const struct membership *membership = cluster->nodes[at].membership;
-    uint32_t id = table_suspicion(&membership->state.table, cluster_slot(cluster, at, subject));
+    uint32_t id = suspicion_of(&membership->state.suspicions, cluster_slot(cluster, at, subject));
     return id == NO_SLOT ? 0 : membership->state.suspicions.entries[id].accusers_count;
 }
 
