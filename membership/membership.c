@@ -32,7 +32,7 @@ struct membership *membership_create(const struct membership_settings *settings,
         membership_destroy(membership);
         return NULL;
     }
-    const uint64_t generation = member_generation(&state->table.members[0]);
+    const uint64_t generation = member_generation(member_own(state));
     name_conflict_init(&membership->name_conflict, generation);
     pulls_init(&membership->anti_entropy.pulls, state->name_hash, generation);
     ring_spread_init(&membership->ring_spread, state, &membership->anti_entropy.pulls);
@@ -155,14 +155,14 @@ void membership_seeds_set(struct membership *membership, const struct henge_addr
                           size_t count) {
     if (count > 0) {
         seeds_set(&membership->join.seeds, seeds, count,
-                  &membership->state.table.members[0].record->address);
+                  &member_own(&membership->state)->record->address);
     }
 }
 
 void membership_seeds_forget(struct membership *membership) {
     if (membership->join.state != JOIN_UNDER_WAY) {
         seeds_set(&membership->join.seeds, NULL, 0,
-                  &membership->state.table.members[0].record->address);
+                  &member_own(&membership->state)->record->address);
     }
 }
 
@@ -180,10 +180,10 @@ void membership_join(struct membership *membership, const struct henge_address *
     if (state->has_yielded) {
         return;
     }
-    const struct member *own = &state->table.members[0];
+    const struct member *own = member_own(state);
     membership_seeds_set(membership, seeds, count);
     if (own->status == HENGE_LEFT) {
-        const uint64_t left_ns = member_status_since_ns(own, now_ns);
+        const uint64_t left_ns = table_status_since_ns(&state->table, 0, now_ns);
         if (!own_record_raise_generation(membership, member_generation(own))) {
             return;
         }
@@ -231,8 +231,7 @@ void membership_leave(struct membership *membership, uint64_t now_ns, uint64_t d
         membership->leave.state = LEAVE_DONE;
         return;
     }
-    struct liveness liveness = {member_generation(&state->table.members[0]), VERSION_OF_LEAVE,
-                                HENGE_LEFT};
+    struct liveness liveness = {member_generation(member_own(state)), VERSION_OF_LEAVE, HENGE_LEFT};
     state->own_proof = leave_proof_own(state);
     merge_self(state, &liveness, NULL);
     gossip_own_news(&membership->gossip, state);
@@ -248,27 +247,28 @@ uint32_t membership_leave_acks(const struct membership *membership) {
     return membership->leave.acks;
 }
 
-bool membership_evict(struct membership *membership, uint32_t slot, uint64_t now_ns) {
+enum henge_status membership_evict(struct membership *membership, uint32_t slot, uint64_t now_ns) {
     membership->state.now_ns = now_ns;
     if (slot == 0 || slot >= membership->state.table.count ||
         !node_state_can_speak(&membership->state)) {
-        return false;
+        return HENGE_NOT_FOUND;
     }
-    const struct member *member = &membership->state.table.members[slot];
+    const struct member *member = member_at(&membership->state, slot);
     if (member->record == NULL || member->status == HENGE_LEFT) {
-        return false;
+        return HENGE_NOT_FOUND;
     }
     struct update verdict = {
         .name_hash = member->record->name_hash,
         .liveness = {member_generation(member), VERSION_MAX, HENGE_LEFT},
         .proof = {.kind = PROOF_EVICTED, .evictor = membership->state.name_hash}};
     struct henge_address address = member->record->address;
-    if (membership_merge(membership, &verdict, MERGE_COMMAND).outcome != MERGE_NEWS) {
-        return false;
+    const struct merge_result result = membership_merge(membership, &verdict, MERGE_COMMAND);
+    if (result.outcome != MERGE_NEWS) {
+        return result.outcome == MERGE_REFUSED ? HENGE_NO_MEMORY : HENGE_NOT_FOUND;
     }
     membership->state.counters.evictions++;
     eviction_notice_start(&membership->eviction_notice, &membership->state, &verdict, &address);
-    return true;
+    return HENGE_OK;
 }
 
 bool membership_broadcast(struct membership *membership, const void *payload, size_t payload_bytes,
@@ -332,7 +332,7 @@ const struct table *membership_table(const struct membership *membership) {
 
 const struct member *membership_member(const struct membership *membership, uint32_t slot) {
     ASSERT(slot < membership->state.table.count);
-    return &membership->state.table.members[slot];
+    return member_at(&membership->state, slot);
 }
 
 uint32_t membership_find(const struct membership *membership, uint64_t name_hash) {
@@ -342,7 +342,7 @@ uint32_t membership_find(const struct membership *membership, uint64_t name_hash
 uint32_t membership_find_record(const struct membership *membership, const struct record *record) {
     const struct table *table = &membership->state.table;
     const uint32_t slot = table_find_record(table, record);
-    return slot != NO_SLOT && table->members[slot].record == record ? slot : NO_SLOT;
+    return slot != NO_SLOT && table_member(table, slot)->record == record ? slot : NO_SLOT;
 }
 
 uint64_t membership_fingerprint(const struct membership *membership) {

@@ -125,9 +125,9 @@ enum membership_leave_state membership_leave_state(const struct membership *memb
 uint32_t membership_leave_acks(const struct membership *membership);
 
 /* Removes a member by order of the operator: its present generation is LEFT and cannot refute that.
- * The member stops taking part until an explicit join. False: the slot has no member that could be
- * evicted. */
-bool membership_evict(struct membership *membership, uint32_t slot, uint64_t now_ns);
+ * The member stops taking part until an explicit join. HENGE_NOT_FOUND: the slot has no member that
+ * could be evicted. HENGE_NO_MEMORY. */
+enum henge_status membership_evict(struct membership *membership, uint32_t slot, uint64_t now_ns);
 
 /* Sends up to BROADCAST_BYTES_MAX bytes to the programs of all live members, this one included
  * (protocol/broadcast.h). The next step sends the first copies. False: no memory. */

@@ -84,7 +84,8 @@ struct merge_result membership_apply_to_self(struct membership *membership,
                                              const struct incoming_message *incoming);
 
 /* Declares a member dead: the verdict of this node on its own suspicion. */
-void membership_declare_dead(struct membership *membership, uint32_t slot);
+/* False: no memory. */
+bool membership_declare_dead(struct membership *membership, uint32_t slot);
 
 /* messages.c */
 

@@ -28,7 +28,7 @@ static void note_reply(const struct node_state *state, struct gossip_reply *repl
     if (slot == NO_SLOT) {
         is_missed = was_live && tombstones_find(&state->tombstones, received->name_hash) != NULL;
     } else {
-        const struct member *held = &state->table.members[slot];
+        const struct member *held = member_at(state, slot);
         const bool is_new_generation = member_generation(held) > received->liveness.generation;
         const bool was_refuted =
             held->status == HENGE_ALIVE && received->liveness.status != HENGE_ALIVE;
@@ -251,7 +251,7 @@ static void yield_name(struct membership *membership, const struct henge_address
 void settle_name(struct membership *membership, const struct conflict_outcome *outcome,
                  const struct henge_address *address) {
     struct node_state *state = &membership->state;
-    const uint64_t own = member_generation(&state->table.members[0]);
+    const uint64_t own = member_generation(member_own(state));
     switch (outcome->result) {
     case CONFLICT_OPEN:
         return;
@@ -364,7 +364,7 @@ void membership_receive(struct membership *membership, const uint8_t *message, s
     }
     /* The sender means an earlier or later incarnation of this node. */
     if (source->destination_generation != 0 &&
-        source->destination_generation != member_generation(&state->table.members[0])) {
+        source->destination_generation != member_generation(member_own(state))) {
         state->counters.misdirected++;
         return;
     }

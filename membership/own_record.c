@@ -9,17 +9,13 @@
 #include "membership/membership_internal.h"
 #include <string.h>
 
-static const struct member *own_member(const struct membership *membership) {
-    return &membership->state.table.members[0];
-}
-
 /* Without the feature the payload version has no marks: record_marks.h. */
 static bool has_marks(const struct membership *membership) {
-    return (record_features(own_member(membership)->record) & HENGE_FEATURE_HEALTH) != 0;
+    return (record_features(member_own(&membership->state)->record) & HENGE_FEATURE_HEALTH) != 0;
 }
 
 void membership_own_fields(const struct membership *membership, struct record_fields *fields_out) {
-    record_fields_of(own_member(membership)->record, fields_out);
+    record_fields_of(member_own(&membership->state)->record, fields_out);
     fields_out->weight = membership->load_shedding.weight;
     fields_out->vnodes = membership->load_shedding.vnodes;
 }
@@ -66,7 +62,7 @@ bool own_record_create(struct membership *membership, const struct record_fields
 static struct record *record_with(const struct membership *membership,
                                   const struct record_fields *changed, uint64_t generation,
                                   uint32_t payload_version) {
-    const struct record *old = own_member(membership)->record;
+    const struct record *old = member_own(&membership->state)->record;
     struct record_fields fields;
     if (changed != NULL) {
         fields = *changed;
@@ -106,7 +102,7 @@ bool own_record_begin_generation(struct membership *membership, uint64_t generat
 }
 
 bool own_record_raise_generation(struct membership *membership, uint64_t received) {
-    const uint64_t own = member_generation(own_member(membership));
+    const uint64_t own = member_generation(member_own(&membership->state));
     if (!merge_may_surpass(&membership->state, received)) {
         return false;
     }
@@ -117,7 +113,7 @@ bool own_record_raise_generation(struct membership *membership, uint64_t receive
 
 void own_record_set_version(struct membership *membership, uint64_t generation, uint32_t version) {
     struct node_state *state = &membership->state;
-    const struct member *own = own_member(membership);
+    const struct member *own = member_own(&membership->state);
     /* The version is known already, or belongs to an earlier generation. */
     if (generation != member_generation(own) || version <= own->version) {
         return;
@@ -138,7 +134,7 @@ void own_record_set_version(struct membership *membership, uint64_t generation, 
 
 static enum henge_status check(const struct membership *membership,
                                const struct record_fields *fields) {
-    const struct record *own = own_member(membership)->record;
+    const struct record *own = member_own(&membership->state)->record;
     if (fields->name_bytes != own->name_bytes ||
         memcmp(fields->name, own->name, fields->name_bytes) != 0) {
         return HENGE_INVALID;
@@ -157,7 +153,7 @@ static enum henge_status check(const struct membership *membership,
 static enum henge_status put_payload(struct membership *membership,
                                      const struct record_fields *fields) {
     struct refutation *refutation = &membership->refutation;
-    const struct member *own = own_member(membership);
+    const struct member *own = member_own(&membership->state);
     struct record_fields checked = *fields;
     if (checked.address.family == 0) {
         checked.address = own->record->address;
@@ -192,7 +188,7 @@ static enum henge_status put_payload(struct membership *membership,
 
 static enum henge_status set_payload(struct membership *membership,
                                      const struct record_fields *fields) {
-    struct record *before = own_member(membership)->record;
+    struct record *before = member_own(&membership->state)->record;
     /* put_payload may replace this record while `fields` still points into it. */
     record_retain(before);
     enum henge_status status = put_payload(membership, fields);
@@ -205,7 +201,7 @@ enum henge_status own_record_set(struct membership *membership,
     struct flap_damping before = membership->flap_damping;
     /* A ring state that differs from the present one is a command of the owner. The same one does
      * not end a hold. */
-    if (fields->ring_state != own_member(membership)->record->ring_state) {
+    if (fields->ring_state != member_own(&membership->state)->record->ring_state) {
         flap_damping_want(&membership->flap_damping, fields->ring_state);
     }
     enum henge_status status = set_payload(membership, fields);

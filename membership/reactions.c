@@ -20,18 +20,17 @@ static bool is_passed_on(struct membership *membership, const struct merge_resul
     }
     /* The members of a crowd are offered together. */
     if (result->is_new && !result->has_returned &&
-        membership->state.table.members[result->slot].status == HENGE_ALIVE) {
+        member_at(&membership->state, result->slot)->status == HENGE_ALIVE) {
         return !lazy_push_holds_back(&membership->lazy_push, &membership->state);
     }
     /* A member that nobody suspected spreads its new version itself. */
     return origin != MERGE_DIRECT || result->before_status != HENGE_ALIVE ||
-           membership->state.table.members[result->slot].status != HENGE_ALIVE;
+           member_at(&membership->state, result->slot)->status != HENGE_ALIVE;
 }
 
 /* Carries out everything that follows from a change of another member, in this order. */
 static void react(struct membership *membership, const struct update *update,
                   const struct merge_result *result, enum merge_origin origin) {
-    const struct member *members = membership->state.table.members;
     if (result->is_table_full && origin == MERGE_SYNC) {
         anti_entropy_no_room(&membership->anti_entropy, &membership->state);
     }
@@ -48,7 +47,8 @@ static void react(struct membership *membership, const struct update *update,
                               result->dead_since_ns);
     }
     const bool is_of_others = origin == MERGE_GOSSIP || origin == MERGE_SYNC;
-    if (is_of_others && result->slot != NO_SLOT && members[result->slot].status == HENGE_SUSPECT &&
+    if (is_of_others && result->slot != NO_SLOT &&
+        member_at(&membership->state, result->slot)->status == HENGE_SUSPECT &&
         !membership->refutation.is_accused) {
         suspicion_check_reported(&membership->suspicion_check, &membership->state, result->slot);
     }
@@ -205,15 +205,19 @@ struct merge_result membership_apply(struct membership *membership, const struct
     return result;
 }
 
-void membership_declare_dead(struct membership *membership, uint32_t slot) {
+bool membership_declare_dead(struct membership *membership, uint32_t slot) {
     struct node_state *state = &membership->state;
-    const struct member *member = &state->table.members[slot];
+    const struct member *member = member_at(state, slot);
     struct update update = {.name_hash = member->record->name_hash,
                             .liveness = {member_generation(member), member->version, HENGE_DEAD}};
     const bool is_shared = suspicion_verdict_is_shared(state, slot);
     struct merge_result result = merge_update(state, &update, NULL, MERGE_VERDICT, 0);
+    if (result.outcome == MERGE_REFUSED) {
+        return false;
+    }
     ASSERT(result.outcome == MERGE_NEWS);
     result.is_shared_verdict = is_shared;
     state->counters.verdicts++;
     react(membership, &update, &result, MERGE_VERDICT);
+    return true;
 }

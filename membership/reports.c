@@ -66,8 +66,8 @@ bool membership_report(struct membership *membership, const struct detector_repo
     struct node_state *state = &membership->state;
     const uint32_t slot = report->slot;
     const bool is_member =
-        slot > 0 && slot < state->table.count && state->table.members[slot].record != NULL;
-    const struct member *member = is_member ? &state->table.members[slot] : NULL;
+        slot > 0 && slot < state->table.count && member_at(state, slot)->record != NULL;
+    const struct member *member = is_member ? member_at(state, slot) : NULL;
     /* A fingerprint has no generation, and is not worth a cache miss in the record. */
     const bool is_present = report->kind != REPORT_PEER_FINGERPRINT && is_member &&
                             member_generation(member) == report->generation;
@@ -76,8 +76,6 @@ bool membership_report(struct membership *membership, const struct detector_repo
     case REPORT_PROBE_FAILED:
         if (is_present && member->version == report->version) {
             accuse(membership, member, slot);
-        }
-        if (is_present && member->version == report->version) {
             suspicion_probed(state, slot, report->flag, report->is_port_closed);
         }
         return true;
@@ -107,7 +105,7 @@ bool membership_report(struct membership *membership, const struct detector_repo
         flap_damping_reachable(&membership->flap_damping, state, report->flag);
         return true;
     case REPORT_DECLARED_DEAD:
-        if (report->generation == member_generation(&state->table.members[0])) {
+        if (report->generation == member_generation(member_own(state))) {
             flap_damping_declared_dead(&membership->flap_damping, state, report->version,
                                        is_member ? member->record->name_hash : 0);
         }
@@ -141,7 +139,7 @@ void membership_prefetch(const struct membership *membership, const struct detec
         PREFETCH_FIELDS(anti_entropy, reports, reports_count);
         PREFETCH_FIELDS(anti_entropy, agreement, agreement);
     } else if (stage == 1 && slot < table->count) {
-        prefetch_bytes(&table->members[slot], sizeof(*table->members));
+        prefetch_bytes(&table->slots[slot], sizeof(*table->slots));
         prefetch_bytes(anti_entropy->reports,
                        anti_entropy->reports_count * sizeof(*anti_entropy->reports));
     }

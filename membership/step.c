@@ -34,7 +34,9 @@ static void judge_suspicions(struct membership *membership, uint64_t watermark_n
     enum verdict verdict;
     while ((verdict = suspicions_next_verdict(state, &judgement, &slot)) != VERDICT_NONE) {
         if (verdict == VERDICT_DEAD) {
-            membership_declare_dead(membership, slot);
+            if (!membership_declare_dead(membership, slot)) {
+                judgement.next_ns = state->now_ns + RETRY_NS;
+            }
         } else if (verdict == VERDICT_ASK) {
             member_check_ask(&membership->identity_queries, state, slot);
         } else {
@@ -75,7 +77,7 @@ static void forget_members(struct membership *membership) {
  * ahead was accepted by nobody, so a lower one may follow. A generation that was raised above an
  * earlier one is kept: then the present clock is wrong. */
 static void renew_generation(struct membership *membership) {
-    const uint64_t own = member_generation(&membership->state.table.members[0]);
+    const uint64_t own = member_generation(member_own(&membership->state));
     const uint64_t wall_ms = node_state_wall_ms(&membership->state);
     if (merge_is_far_behind(own, wall_ms)) {
         /* Without memory the next round tries again. */

@@ -18,13 +18,14 @@
 #include "membership/state/table.h"
 #include <string.h>
 
-static bool is_in_ring(const struct gossip_node *node, const struct member *member,
+static bool is_in_ring(const struct gossip_node *node, const struct table *table, uint32_t slot,
                        uint64_t now_ns) {
+    const struct member *member = table_member(table, slot);
     if (member->record == NULL || (member->status == HENGE_LEFT && !MUTANT(RING_KEEPS_THE_LEFT))) {
         return false;
     }
-    return member->status != HENGE_DEAD ||
-           now_ns - member_status_since_ns(member, now_ns) < node->settings.ring_removal_delay_ns;
+    return member->status != HENGE_DEAD || now_ns - table_status_since_ns(table, slot, now_ns) <
+                                               node->settings.ring_removal_delay_ns;
 }
 
 struct ring_member gossip_node_ring_member(const struct record *record, uint32_t slot) {
@@ -57,7 +58,8 @@ size_t gossip_node_ring_gather(const struct gossip_node *node, enum henge_ring_w
     uint32_t slots = membership_slots(node->membership);
     for (uint32_t slot = 0; slot < slots; slot++) {
         const struct member *member = membership_member(node->membership, slot);
-        if (is_in_ring(node, member, now_ns) && ring_has_state(which, member->record->ring_state)) {
+        if (is_in_ring(node, membership_table(node->membership), slot, now_ns) &&
+            ring_has_state(which, member->record->ring_state)) {
             struct ring_member *entry = &members_out[count++];
             *entry = gossip_node_ring_member(member->record, slot);
             if (which == HENGE_RING_NEXT && entry->ring_state != HENGE_RING_ACTIVE) {
@@ -143,9 +145,9 @@ static void installed_add(const struct installed_members *installed, struct cont
 static void members_add(const struct gossip_node *node, struct content *content) {
     const struct table *table = membership_table(node->membership);
     for (uint32_t slot = 0; slot < table->count; slot++) {
-        const struct member *member = &table->members[slot];
+        const struct member *member = table_member(table, slot);
         table_prefetch_ahead(table, slot);
-        if (!is_in_ring(node, member, content->now_ns) ||
+        if (!is_in_ring(node, table, slot, content->now_ns) ||
             !ring_has_state(content->which, member->record->ring_state) ||
             !is_of_role(content, member->record->role)) {
             continue;

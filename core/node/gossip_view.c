@@ -6,6 +6,7 @@
  * through the epoch domain and released when no section can hold it any more. The writer never
  * waits. */
 #include "core/node/gossip_node.h"
+#include "membership/state/table.h"
 #include "core/base/assert.h"
 #include "core/base/mutant.h"
 
@@ -232,7 +233,8 @@ static uint64_t removal_next(const struct gossip_node *node, uint64_t now_ns) {
         const struct member *member = membership_member(node->membership, slot);
         if (member->record != NULL && member->status == HENGE_DEAD) {
             uint64_t due_ns =
-                member_status_since_ns(member, now_ns) + node->settings.ring_removal_delay_ns;
+                table_status_since_ns(membership_table(node->membership), slot, now_ns) +
+                node->settings.ring_removal_delay_ns;
             next_ns = due_ns > now_ns && due_ns < next_ns ? due_ns : next_ns;
         }
     }

@@ -257,7 +257,7 @@ static enum henge_status evict(const struct control *control, uint64_t now_ns) {
     for (uint32_t slot = 1; slot < membership_slots(membership); slot++) {
         const struct member *member = membership_member(membership, slot);
         if (member->record != NULL && strcmp(member->record->name, control->key) == 0) {
-            return membership_evict(membership, slot, now_ns) ? HENGE_OK : HENGE_NOT_FOUND;
+            return membership_evict(membership, slot, now_ns);
         }
     }
     return HENGE_NOT_FOUND;

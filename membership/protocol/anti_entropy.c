@@ -219,7 +219,7 @@ static void tell_displaced(struct node_state *state, const struct incoming_messa
     if (slot == NO_SLOT || slot == 0) {
         return;
     }
-    const struct member *member = &state->table.members[slot];
+    const struct member *member = member_at(state, slot);
     if (member->status >= HENGE_DEAD ||
         member_generation(member) < incoming->head.source_generation ||
         memcmp(&member->record->address, &incoming->source->address,
@@ -312,7 +312,7 @@ static uint64_t random_interval(struct anti_entropy *anti_entropy, struct node_s
 
 /* Two members exchange their whole tables. */
 static void full_sync(struct anti_entropy *anti_entropy, struct node_state *state, uint32_t slot) {
-    const struct member *member = &state->table.members[slot];
+    const struct member *member = member_at(state, slot);
     const struct henge_address *address = &member->record->address;
     const uint64_t generation = member_generation(member);
     if (pull_by_stream(&anti_entropy->pulls, state, PULL_FOR_SYNC, address, generation,
@@ -353,7 +353,7 @@ void anti_entropy_step(struct anti_entropy *anti_entropy, struct node_state *sta
         !token_bucket_take(&anti_entropy->budget, state->now_ns)) {
         return;
     }
-    const struct member *member = &state->table.members[anti_entropy->wanted_slot];
+    const struct member *member = member_at(state, anti_entropy->wanted_slot);
     anti_entropy->wanted_slot = NO_SLOT;
     if (member->record != NULL) {
         /* Generation 0, so that an incarnation that is not known here yet accepts it too. */

@@ -206,7 +206,7 @@ static void deliver(const struct node_state *state, const struct wire_broadcast 
 bool broadcast_send(struct broadcasts *broadcasts, struct node_state *state, const void *payload,
                     size_t payload_bytes) {
     const struct wire_broadcast wire = {.origin = state->name_hash,
-                                        .generation = member_generation(&state->table.members[0]),
+                                        .generation = member_generation(member_own(state)),
                                         .sequence = broadcasts->sequence + 1,
                                         .payload = payload,
                                         .payload_bytes = (uint16_t)payload_bytes};
@@ -229,7 +229,7 @@ static void apply(struct broadcasts *broadcasts, struct node_state *state,
      * has just joined may come after its broadcast: then a later copy is taken. */
     const uint32_t slot = table_find(&state->table, wire->origin);
     if (slot == NO_SLOT || slot == 0 ||
-        member_generation(&state->table.members[slot]) != wire->generation ||
+        member_generation(member_at(state, slot)) != wire->generation ||
         !is_news(broadcasts, state, wire)) {
         return;
     }
@@ -342,7 +342,7 @@ static void send_wave(struct broadcasts *broadcasts, struct node_state *state,
     }
     const uint32_t count = choose_targets(state, first->copies, slots);
     while (copies < count && token_bucket_take(&broadcasts->packets, state->now_ns)) {
-        const struct member *member = &state->table.members[slots[copies]];
+        const struct member *member = member_at(state, slots[copies]);
         if (!message_copy(state, packet.message, packet.bytes, &member->record->address,
                           member_generation(member))) {
             break;

@@ -107,7 +107,7 @@ static bool was_away(struct flap_damping *damping, struct node_state *state, uin
     for (uint32_t bit = 0; bit < 2; bit++) {
         is_marked &= (*returned_word(partition, sender, bit) & returned_mask(sender, bit)) != 0;
     }
-    return is_marked || state->table.members[slot].status == HENGE_DEAD;
+    return is_marked || member_at(state, slot)->status == HENGE_DEAD;
 }
 
 /* True if at least half of the members from before the partition were on this node's side. */
@@ -172,7 +172,7 @@ static bool counts(const struct quarantine *quarantine, const struct node_state 
         return false;
     }
     const uint32_t slot = table_find(&state->table, update->accusers[0]);
-    return slot != NO_SLOT && state->table.members[slot].status == HENGE_ALIVE;
+    return slot != NO_SLOT && member_at(state, slot)->status == HENGE_ALIVE;
 }
 
 /* Notes that this node is suspected. True: that happens so often that the node is unhealthy. */
@@ -272,7 +272,7 @@ bool flap_damping_step(struct flap_damping *damping, struct node_state *state) {
     if (!damping->is_dirty || !node_state_can_speak(state)) {
         return false;
     }
-    const struct record *own = state->table.members[0].record;
+    const struct record *own = member_own(state)->record;
     damping->is_dirty = own->ring_state != flap_damping_ring_state(damping);
     return damping->is_dirty;
 }

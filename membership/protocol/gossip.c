@@ -178,7 +178,7 @@ void gossip_tombstone(struct gossip *gossip, struct node_state *state,
 /* Sets the class and the number of waves: see gossip.h. */
 static void set_waves(const struct node_state *state, const struct merge_result *result,
                       struct gossip_entry *entry) {
-    uint8_t status = state->table.members[result->slot].status;
+    uint8_t status = member_at(state, result->slot)->status;
     if (!state->settings.profile->is_event_driven || result->payload_news) {
         return;
     }
@@ -200,7 +200,7 @@ void gossip_news(struct gossip *gossip, struct node_state *state,
     if (result->outcome != MERGE_NEWS || result->slot == NO_SLOT) {
         return;
     }
-    uint8_t status = state->table.members[result->slot].status;
+    uint8_t status = member_at(state, result->slot)->status;
     struct gossip_entry entry = {.class = GOSSIP_STATUS,
                                  .is_full = result->payload_news || result->is_revived};
     if (status == HENGE_LEFT) {

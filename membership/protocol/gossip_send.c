@@ -121,7 +121,7 @@ static void fill(struct gossip *gossip, struct node_state *state, struct packet 
 }
 
 static bool send_to(struct node_state *state, const struct packet *packet, uint32_t slot) {
-    const struct member *member = &state->table.members[slot];
+    const struct member *member = member_at(state, slot);
     return message_copy(state, packet->message, packet->bytes, &member->record->address,
                         member_generation(member));
 }

@@ -81,7 +81,7 @@ void join_ask_round(struct join *join, struct node_state *state) {
     ask_seeds(join, state);
     if (state->now_ns >= join->seeds_only_ns &&
         table_pick(&state->table, &state->random, &slot, 1) == 1) {
-        send_join(join, state, &state->table.members[slot].record->address);
+        send_join(join, state, &member_at(state, slot)->record->address);
     }
 }
 
@@ -128,7 +128,7 @@ void join_pull_over(struct join *join, struct node_state *state, bool is_whole) 
  * generation. It accepts generations up to a year above its own, or more. */
 static enum seed_outcome outcome_of(const struct node_state *state, uint8_t verdict,
                                     uint64_t seed_generation) {
-    const uint64_t own = member_generation(&state->table.members[0]);
+    const uint64_t own = member_generation(member_own(state));
     switch (verdict) {
     case JOIN_ACCEPTED:
         return merge_is_sane(state, seed_generation) ? SEED_ANSWERED : SEED_CLOCK_AHEAD;
@@ -150,7 +150,7 @@ static void note_answer(struct seeds *seeds, const struct node_state *state,
     const enum seed_outcome outcome = outcome_of(state, reply->verdict, seed_generation);
     seeds_note(seeds, &incoming->source->address, outcome);
     if (outcome == SEED_REFUSED_CLOCK) {
-        seeds->clock_gap_ms = member_generation(&state->table.members[0]) - seed_generation;
+        seeds->clock_gap_ms = member_generation(member_own(state)) - seed_generation;
     } else if (outcome == SEED_CLOCK_AHEAD) {
         seeds->clock_gap_ms = seed_generation - node_state_wall_ms(state);
     } else if (outcome == SEED_REFUSED_FULL) {
@@ -159,7 +159,7 @@ static void note_answer(struct seeds *seeds, const struct node_state *state,
 }
 
 static bool is_own_address(const struct node_state *state, const struct henge_address *address) {
-    return memcmp(&state->table.members[0].record->address, address, sizeof(*address)) == 0;
+    return memcmp(&member_own(state)->record->address, address, sizeof(*address)) == 0;
 }
 
 /* Notes the members that a busy seed has named. They are asked at once. Nothing else of the answer
@@ -216,7 +216,7 @@ bool join_reply_get(struct join *join, struct node_state *state, struct incoming
 }
 
 bool join_must_rise(const struct node_state *state, const struct wire_join_reply *reply) {
-    const uint64_t own = member_generation(&state->table.members[0]);
+    const uint64_t own = member_generation(member_own(state));
     return reply->held_kind != HELD_NOTHING &&
            (reply->held.generation > own ||
             (reply->held.generation == own && reply->held_kind == HELD_OTHER_BOOT));
@@ -238,7 +238,7 @@ static void note_held(const struct node_state *state, const struct join_request 
     const uint32_t slot = table_find(&state->table, name_hash);
     const struct tombstone *tombstone = tombstones_find(&state->tombstones, name_hash);
     if (slot != NO_SLOT) {
-        const struct member *member = &state->table.members[slot];
+        const struct member *member = member_at(state, slot);
         const struct record *record = member->record;
         bool is_same = memcmp(record->boot_id, request->fields.boot_id, RECORD_BOOT_BYTES) == 0;
         reply->held_kind = is_same ? HELD_SAME_BOOT : HELD_OTHER_BOOT;
@@ -263,7 +263,7 @@ static bool is_busy(struct join *join, struct node_state *state, bool has_stream
 
 static void judge(struct join *join, struct node_state *state, bool has_stream_room,
                   uint64_t ring_parameters, struct join_request *request) {
-    const struct member *own = &state->table.members[0];
+    const struct member *own = member_own(state);
     const bool has_left = own->status == HENGE_LEFT;
     struct wire_join_reply *reply = &request->reply;
     if (ring_parameters != state->settings.ring_parameters && !MUTANT(LABEL_IGNORED)) {
@@ -289,7 +289,7 @@ bool join_request_get(struct join *join, struct node_state *state,
                       struct incoming_message *incoming, bool has_stream_room,
                       struct join_request *request_out) {
     const struct update *joiner = &request_out->joiner;
-    const uint8_t *own_boot_id = state->table.members[0].record->boot_id;
+    const uint8_t *own_boot_id = member_own(state)->record->boot_id;
     struct wire_join join_message;
     const bool is_good = wire_join_get(&incoming->reader, &join_message) &&
                          wire_update_get(&incoming->reader, state->store, &request_out->joiner,

@@ -66,7 +66,7 @@ static void send_offers(struct node_state *state, uint32_t members, const uint32
                         uint32_t count) {
     const struct wire_offer offer = {state->settings.ring_parameters, members};
     for (uint32_t i = 0; i < count; i++) {
-        const struct member *member = &state->table.members[slots[i]];
+        const struct member *member = member_at(state, slots[i]);
         struct bytes_writer writer = message_begin_answer(state, MESSAGE_OFFER);
         if (writer.start == NULL) {
             return;

@@ -32,7 +32,7 @@ static bool send_leave(struct node_state *state, uint32_t slot) {
     struct update own = merge_update_of(state, 0, false);
     bytes_put_u16(&writer, 1);
     wire_update_put(&writer, &own);
-    const struct member *member = &state->table.members[slot];
+    const struct member *member = member_at(state, slot);
     return message_commit(state, &writer, &member->record->address, member_generation(member));
 }
 
@@ -100,7 +100,7 @@ void leave_ack_receive(struct leave *leave, struct node_state *state,
     /* Only a known member can acknowledge, and only the leave of this generation. */
     if (!incoming_is_good(state, incoming, !incoming->reader.failed) ||
         leave->state == LEAVE_NONE || leave->acks == LEAVE_ACKS_MAX ||
-        generation != member_generation(&state->table.members[0]) ||
+        generation != member_generation(member_own(state)) ||
         table_find(&state->table, from) == NO_SLOT) {
         return;
     }

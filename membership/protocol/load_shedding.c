@@ -34,13 +34,13 @@ static uint32_t priority_of(const struct record *record, uint32_t marks) {
 }
 
 static bool is_its_turn(const struct node_state *state) {
-    const struct record *own = state->table.members[0].record;
+    const struct record *own = member_own(state)->record;
     const uint32_t own_marks = record_health_marks(own);
     const uint32_t own_priority = priority_of(own, own_marks);
     uint32_t owners = 1, as_ill = 1, ahead = 0;
     for (uint32_t slot = 1; slot < state->table.count; slot++) {
-        const struct record *record = state->table.members[slot].record;
-        if (record == NULL || state->table.members[slot].status >= HENGE_DEAD ||
+        const struct record *record = member_at(state, slot)->record;
+        if (record == NULL || member_at(state, slot)->status >= HENGE_DEAD ||
             strcmp(record->role, own->role) != 0) {
             continue;
         }

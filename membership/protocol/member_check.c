@@ -8,16 +8,16 @@
 static uint32_t checked_slot(const struct node_state *state, uint64_t name_hash) {
     const uint32_t slot =
         state->settings.verifies_members ? table_find(&state->table, name_hash) : NO_SLOT;
-    return slot != NO_SLOT && state->table.members[slot].status < HENGE_DEAD ? slot : NO_SLOT;
+    return slot != NO_SLOT && member_at(state, slot)->status < HENGE_DEAD ? slot : NO_SLOT;
 }
 
 static bool is_at(const struct node_state *state, uint32_t slot,
                   const struct henge_address *address) {
-    return memcmp(&state->table.members[slot].record->address, address, sizeof(*address)) == 0;
+    return memcmp(&member_at(state, slot)->record->address, address, sizeof(*address)) == 0;
 }
 
 void member_check_ask(struct identity_queries *queries, struct node_state *state, uint32_t slot) {
-    const struct record *record = state->table.members[slot].record;
+    const struct record *record = member_at(state, slot)->record;
     (void)identity_queries_ask(queries, state, record->name_hash, &record->address);
 }
 
@@ -33,7 +33,7 @@ bool member_check_holds_back(struct identity_queries *queries, struct node_state
         is_at(state, slot, &incoming->source->address)) {
         return false;
     }
-    const struct payload_key held = payload_key_of(state->table.members[slot].record);
+    const struct payload_key held = payload_key_of(member_at(state, slot)->record);
     const struct payload_key received = {fields->generation, fields->payload_version,
                                          update->encoded, update->encoded_bytes};
     if (payload_compare(&received, &held) <= 0) {
@@ -50,7 +50,7 @@ void member_check_ended(struct node_state *state, uint64_t name_hash,
         return;
     }
     /* A process that has left, or has an older generation, does not keep this one alive. */
-    const uint64_t held = member_generation(&state->table.members[slot]);
+    const uint64_t held = member_generation(member_at(state, slot));
     suspicion_asked(state, slot,
                     answer != NULL && answer->status < HENGE_DEAD && answer->generation >= held);
 }

@@ -65,7 +65,7 @@ void incoming_end(struct node_state *state, struct incoming_message *incoming) {
 
 struct message_head message_own_head(const struct node_state *state, enum message_type type) {
     return (struct message_head){(uint8_t)type, state->name_hash,
-                                 member_generation(&state->table.members[0])};
+                                 member_generation(member_own(state))};
 }
 
 struct bytes_writer message_begin(const struct node_state *state, enum message_type type) {

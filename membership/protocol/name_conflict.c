@@ -34,14 +34,14 @@ struct wire_claim name_conflict_claim(const struct name_conflict *conflict,
     if (state->has_yielded) {
         claim.flags |= CLAIM_HAS_YIELDED;
     }
-    memcpy(claim.boot_id, state->table.members[0].record->boot_id, RECORD_BOOT_BYTES);
+    memcpy(claim.boot_id, member_own(state)->record->boot_id, RECORD_BOOT_BYTES);
     return claim;
 }
 
 /* True if the other claim is stronger. Equal claims are not. */
 static bool is_stronger(const struct name_conflict *conflict, const struct node_state *state,
                         const struct wire_claim *other, const struct henge_address *address) {
-    const struct record *own = state->table.members[0].record;
+    const struct record *own = member_own(state)->record;
     bool other_settled = (other->flags & CLAIM_IS_SETTLED) != 0;
     if (other_settled != conflict->is_settled) {
         return other_settled;
@@ -142,7 +142,7 @@ static struct conflict_outcome meet_rival(struct name_conflict *conflict, struct
     }
     if (is_stronger(conflict, state, claim, &incoming->source->address)) {
         name_conflict_ask(conflict, state, &incoming->source->address, generation);
-    } else if (generation >= member_generation(&state->table.members[0])) {
+    } else if (generation >= member_generation(member_own(state))) {
         outcome = (struct conflict_outcome){CONFLICT_BEHIND, generation};
     }
     return outcome;

@@ -43,7 +43,7 @@ void partition_healing_former_add(struct partition_healing *healing, struct node
 
 void partition_healing_remember(struct partition_healing *healing, struct node_state *state,
                                 const struct henge_address *addresses, uint32_t count) {
-    const struct henge_address *own = &state->table.members[0].record->address;
+    const struct henge_address *own = &member_own(state)->record->address;
     for (uint32_t i = 0; i < count; i++) {
         if (memcmp(&addresses[i], own, sizeof(*own)) != 0) {
             partition_healing_former_add(healing, state, &addresses[i]);
@@ -80,9 +80,9 @@ static void list_add_members(struct address_list *list, const struct table *tabl
     for (uint32_t status = HENGE_ALIVE; status <= HENGE_DEAD; status++) {
         count += (statuses & 1u << status) != 0 ? table->statuses[status] : 0;
     }
-    count -= (statuses & 1u << table->members[0].status) != 0; /* this node itself */
+    count -= (statuses & 1u << table_member(table, 0)->status) != 0; /* this node itself */
     for (uint32_t slot = 1; slot < table->count; slot++) {
-        const struct member *member = &table->members[slot];
+        const struct member *member = table_member(table, slot);
         if (member->record == NULL || (statuses & 1u << member->status) == 0) {
             continue;
         }
@@ -147,7 +147,7 @@ static void offer_address(struct drawn *drawn, struct node_state *state,
 
 static void offer_dead(struct drawn *members, struct drawn *forgotten, struct node_state *state) {
     for (uint32_t slot = 0; slot < state->table.count; slot++) {
-        const struct member *member = &state->table.members[slot];
+        const struct member *member = member_at(state, slot);
         if (member->record != NULL && member->status == HENGE_DEAD) {
             const struct update verdict = merge_update_of(state, slot, false);
             offer(members, state, &member->record->address, &verdict);
@@ -239,7 +239,7 @@ bool partition_healing_next(struct partition_healing *healing, struct node_state
     const bool has_candidates = seeds->count > 0 || healing->former_count > 0 ||
                                 state->table.statuses[HENGE_DEAD] > 0 ||
                                 state->tombstones.count > 0;
-    if (state->table.members[0].status == HENGE_LEFT || !has_candidates || MUTANT(CONTACT_NEVER)) {
+    if (member_own(state)->status == HENGE_LEFT || !has_candidates || MUTANT(CONTACT_NEVER)) {
         healing->due_ns = healing->startup_ns = TIME_NEVER;
         return false;
     }

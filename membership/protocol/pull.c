@@ -189,7 +189,7 @@ static bool send_changes(struct node_state *state, const struct incoming_message
     const uint32_t slot = table_find(&state->table, incoming->head.source_name_hash);
     const struct sub_buckets all = sub_buckets_of(BUCKETS_ALL);
     return slot != NO_SLOT &&
-           answer_by_datagram(state, incoming, &state->table.members[slot].record->address, 0, &all,
+           answer_by_datagram(state, incoming, &member_at(state, slot)->record->address, 0, &all,
                               true);
 }
 

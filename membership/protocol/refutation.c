@@ -27,7 +27,7 @@ static void accuse(struct refutation *refutation, const struct node_state *state
     news->is_accusation = true;
     correct(refutation, &source->address);
     refutation->retry_ns = 0;
-    if (received->version < state->table.members[0].version) {
+    if (received->version < member_own(state)->version) {
         refutation->corrections_due = true; /* the sender has not received the refutation yet */
         news->is_refuted = true;
         return;
@@ -80,7 +80,7 @@ static bool is_own_content(const struct record *own, const struct update *update
 static void compare_payload(struct refutation *refutation, struct node_state *state,
                             const struct update *update, const struct record_fields *fields,
                             struct own_news *news) {
-    const struct member *own = &state->table.members[0];
+    const struct member *own = member_own(state);
     uint32_t own_version = own->record->payload_version, surpassed = 0;
     if (fields->payload_version == own_version && !is_own_content(own->record, update)) {
         /* One payload version of one boot has two contents. Either a process was copied, or half of
@@ -101,7 +101,7 @@ static void compare_payload(struct refutation *refutation, struct node_state *st
 struct own_news refutation_receive(struct refutation *refutation, struct node_state *state,
                                    const struct update *update, const struct record_fields *fields,
                                    const struct packet_source *source) {
-    const struct member *own = &state->table.members[0];
+    const struct member *own = member_own(state);
     const struct liveness *received = &update->liveness;
     struct own_news news = {.outcome = MERGE_SAME};
     if (!merge_is_sane(state, received->generation)) {
@@ -175,7 +175,7 @@ static uint64_t adoption_time(const struct refutation *refutation) {
 }
 
 uint64_t refutation_due_generation(struct refutation *refutation, const struct node_state *state) {
-    if (refutation->reported_generation < member_generation(&state->table.members[0]) ||
+    if (refutation->reported_generation < member_generation(member_own(state)) ||
         !node_state_can_speak(state)) {
         refutation->reported_generation = 0;
     }
@@ -189,7 +189,7 @@ uint64_t refutation_due_generation(struct refutation *refutation, const struct n
 }
 
 bool refutation_needs_payload(const struct refutation *refutation, const struct node_state *state) {
-    return refutation->reported_payload_version > state->table.members[0].record->payload_version &&
+    return refutation->reported_payload_version > member_own(state)->record->payload_version &&
            node_state_can_speak(state);
 }
 

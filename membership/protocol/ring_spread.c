@@ -63,7 +63,7 @@ static void tell_some(struct ring_spread *spread, struct node_state *state) {
     const uint32_t wanted = spread->ticks_left > 0 ? settings->fanout : 1;
     const uint32_t count = table_pick(&state->table, &state->random, slots, wanted);
     for (uint32_t i = 0; i < count; i++) {
-        const struct member *member = &state->table.members[slots[i]];
+        const struct member *member = member_at(state, slots[i]);
         tell(spread, state, message_begin(state, MESSAGE_RING), &member->record->address,
              member_generation(member));
     }

@@ -36,7 +36,7 @@ void slow_reports_receive(struct slow_reports *reports, struct node_state *state
     const uint64_t reporter = incoming->head.source_name_hash;
     const uint32_t slot = table_find(&state->table, reporter);
     incoming_trailing(state, incoming);
-    if (slot == NO_SLOT || state->table.members[slot].status >= HENGE_DEAD ||
+    if (slot == NO_SLOT || member_at(state, slot)->status >= HENGE_DEAD ||
         !has_room(reports, state)) {
         return;
     }
@@ -51,7 +51,7 @@ void slow_reports_receive(struct slow_reports *reports, struct node_state *state
 bool slow_reports_note(struct slow_reports *reports, const struct node_state *state,
                        uint32_t slot) {
     const bool is_understood =
-        (record_features(state->table.members[slot].record) & HENGE_FEATURE_HEALTH) != 0;
+        (record_features(member_at(state, slot)->record) & HENGE_FEATURE_HEALTH) != 0;
     reports->due_slot = is_understood ? slot : 0;
     return is_understood;
 }
@@ -69,7 +69,7 @@ static void report(const struct node_state *state, const struct member *member) 
 
 bool slow_reports_step(struct slow_reports *reports, const struct node_state *state) {
     if (reports->due_slot != 0 && node_state_can_speak(state)) {
-        report(state, &state->table.members[reports->due_slot]);
+        report(state, member_at(state, reports->due_slot));
     }
     reports->due_slot = 0;
     const bool before = reports->is_found_slow;

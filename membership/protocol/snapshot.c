@@ -37,7 +37,7 @@ void sub_buckets_sum(const struct table *table, uint64_t buckets, uint32_t salt,
     uint64_t sums[SYNC_BUCKETS][SUB_BUCKETS];
     memset(sums, 0, sizeof(sums));
     for (uint32_t slot = 0; slot < table->count; slot++) {
-        const struct record *record = table->members[slot].record;
+        const struct record *record = table_member(table, slot)->record;
         table_prefetch_ahead(table, slot);
         if (record != NULL) {
             sums[table_bucket(record->name_hash)][sub_bucket_of(record->name_hash)] +=
@@ -78,7 +78,7 @@ struct sub_buckets sub_buckets_lacking(const struct table *table, uint32_t salt,
     uint32_t differing = 0; /* members in the slots so far whose sub-buckets differ */
     uint32_t fewest = table->count;
     for (uint32_t slot = 0; slot < table->count; slot++) {
-        const struct record *record = table->members[slot].record;
+        const struct record *record = table_member(table, slot)->record;
         table_prefetch_ahead(table, slot);
         if (record == NULL) {
             continue;
@@ -105,12 +105,12 @@ static bool next_member(struct snapshot *snapshot) {
     const struct table *table = &snapshot->state->table;
     while (snapshot->slot < table->count) {
         uint32_t slot = snapshot->slot++;
-        const struct member *member = &table->members[slot];
+        const struct member *member = table_member(table, slot);
         table_prefetch_ahead(table, slot);
         if (member->record != NULL &&
             (slot >= snapshot->sub_buckets.from_slot ||
              sub_buckets_have(&snapshot->sub_buckets, member->record->name_hash)) &&
-            (!snapshot->is_of_changes || member->is_changed)) {
+            (!snapshot->is_of_changes || table->slots[slot].is_changed)) {
             snapshot->next = merge_update_of(snapshot->state, slot, member->status < HENGE_LEFT);
             return true;
         }

@@ -18,8 +18,7 @@ static bool is_stranger(const struct node_state *state, uint64_t name_hash) {
     if (slot == NO_SLOT) {
         return tombstones_find(&state->tombstones, name_hash) == NULL;
     }
-    const struct member *member = &state->table.members[slot];
-    return state->now_ns - member_status_since_ns(member, state->now_ns) < STRANGER_NS;
+    return state->now_ns - table_status_since_ns(&state->table, slot, state->now_ns) < STRANGER_NS;
 }
 
 bool stale_peer_check_holds_back(struct identity_queries *queries, struct node_state *state,

@@ -6,7 +6,7 @@
 
 static bool is_able(const struct suspicion_check *check, const struct node_state *state) {
     return state->settings.profile->is_suspicion_verified && state->observer.on_verify != NULL &&
-           state->table.members[0].status == HENGE_ALIVE && !state->isolation.is_cut_off &&
+           member_own(state)->status == HENGE_ALIVE && !state->isolation.is_cut_off &&
            state->now_ns >= check->accused_until_ns;
 }
 
@@ -17,7 +17,7 @@ void suspicion_check_deinit(struct suspicion_check *check, struct node_state *st
 
 static void wish(struct suspicion_check *check, struct node_state *state, uint32_t slot,
                  bool is_witness) {
-    const struct member *member = &state->table.members[slot];
+    const struct member *member = member_at(state, slot);
     if (!is_able(check, state) ||
         !memory_make_room(state->memory, &check->wishes, &check->capacity, check->count,
                           VERIFY_PENDING_MAX, sizeof(*check->wishes), HENGE_MEMORY_MEMBER)) {
@@ -55,7 +55,7 @@ void suspicion_check_accused(struct suspicion_check *check, struct node_state *s
 void suspicion_check_step(struct suspicion_check *check, struct node_state *state) {
     while (check->count > 0) {
         const struct suspicion_check_wish *wish = &check->wishes[check->count - 1];
-        const struct member *member = &state->table.members[wish->slot];
+        const struct member *member = member_at(state, wish->slot);
         bool is_wanted = member->record != NULL && member->status == HENGE_SUSPECT &&
                          member_generation(member) == wish->generation &&
                          member->version == wish->version;

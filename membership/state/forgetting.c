@@ -8,7 +8,8 @@ enum { ROOM_DIVISOR = 16, FORGOTTEN_PER_STEP = 64 };
 
 static uint32_t absent_count(const struct table *table) {
     const uint32_t all = table->statuses[HENGE_DEAD] + table->statuses[HENGE_LEFT];
-    return all - (table->members[0].status >= HENGE_DEAD); /* this node itself may have left */
+    return all -
+           (table_member(table, 0)->status >= HENGE_DEAD); /* this node itself may have left */
 }
 
 /* Slots for new members. A forgotten slot counts, because it is free as soon as the last view that
@@ -47,12 +48,12 @@ static bool is_absent_member(const struct member *member) {
  * planned. */
 static uint32_t next_seen(struct node_state *state, struct forgetting_walk *walk) {
     for (; walk->slot < state->table.count; walk->slot++) {
-        const struct member *member = &state->table.members[walk->slot];
+        const struct member *member = member_at(state, walk->slot);
         if (walk->slot == 0 || !is_absent_member(member)) {
             continue;
         }
-        const uint64_t due_ns =
-            member_status_since_ns(member, state->now_ns) + state->settings.dead_shown_ns;
+        const uint64_t due_ns = table_status_since_ns(&state->table, walk->slot, state->now_ns) +
+                                state->settings.dead_shown_ns;
         if (due_ns <= state->now_ns) {
             return walk->slot++;
         }
@@ -66,9 +67,9 @@ static uint32_t oldest_absent(const struct node_state *state) {
     uint32_t oldest = NO_SLOT;
     uint64_t oldest_ns = TIME_NEVER;
     for (uint32_t slot = 1; slot < state->table.count; slot++) {
-        const struct member *member = &state->table.members[slot];
+        const struct member *member = member_at(state, slot);
         if (is_absent_member(member)) {
-            const uint64_t since_ns = member_status_since_ns(member, state->now_ns);
+            const uint64_t since_ns = table_status_since_ns(&state->table, slot, state->now_ns);
             oldest = since_ns < oldest_ns ? slot : oldest;
             oldest_ns = since_ns < oldest_ns ? since_ns : oldest_ns;
         }
@@ -91,8 +92,7 @@ static uint32_t next_to_make_room(struct node_state *state, struct forgetting_wa
     const uint64_t owner_ns = state->settings.dead_owner_ns;
     const uint64_t kept_ns = spread_ns > owner_ns ? spread_ns : owner_ns;
     const uint32_t slot = oldest_absent(state);
-    const uint64_t until_ns =
-        member_status_since_ns(&table->members[slot], state->now_ns) + kept_ns;
+    const uint64_t until_ns = table_status_since_ns(table, slot, state->now_ns) + kept_ns;
     if (until_ns > state->now_ns && room_of(table) > 0) {
         plan_for(state, until_ns);
         return NO_SLOT;

@@ -35,7 +35,7 @@ void leave_proof_commitment(const struct node_state *state, uint64_t generation,
 struct proof leave_proof_own(const struct node_state *state) {
     struct proof proof = {.kind = PROOF_OWNER};
     if (state->settings.one_way != NULL) {
-        secret_of(state, member_generation(&state->table.members[0]), proof.bytes);
+        secret_of(state, member_generation(member_own(state)), proof.bytes);
     }
     return proof;
 }
@@ -71,7 +71,7 @@ bool leave_proof_is_proven(const struct node_state *state, const struct update *
     }
     uint32_t slot = table_find(&state->table, update->name_hash);
     if (slot != NO_SLOT) {
-        const struct member *member = &state->table.members[slot];
+        const struct member *member = member_at(state, slot);
         struct liveness held = {member_generation(member), member->version, member->status};
         if (liveness_compare(&update->liveness, &held) <= 0) {
             return true; /* not newer than what is held, so it changes nothing */
@@ -105,7 +105,7 @@ struct proof leave_proof_of(const struct node_state *state, uint32_t slot) {
     if (slot == 0) {
         return state->own_proof;
     }
-    const struct member *member = &state->table.members[slot];
+    const struct member *member = member_at(state, slot);
     const struct tombstone *tombstone =
         tombstones_find(&state->tombstones, member->record->name_hash);
     bool is_same = tombstone != NULL && tombstone->liveness.status == HENGE_LEFT &&

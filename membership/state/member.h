@@ -1,6 +1,8 @@
 /* membership/state/member.h - what this node believes about one member, and the report of a change.
  *
- * A member changes only through merge.h. All other code only reads it. */
+ * A member changes only through merge.h. All other code only reads it. Nodes that believe the same
+ * share one struct member (member_interning.h), so a pointer to one is valid only until the next
+ * merge. Only the pointer to a node's own member stays valid, and shows its changes. */
 #ifndef MEMBERSHIP_STATE_MEMBER_H
 #define MEMBERSHIP_STATE_MEMBER_H
 
@@ -20,28 +22,8 @@ struct liveness {
 struct member {
     struct record *record;
     uint32_t version;
-    uint32_t status_since; /* in ticks: member_status_since_ns */
-    /* The next four fields belong to table.h. */
-    uint16_t link;          /* free slot: the next free one */
-    uint16_t live_position; /* its index in table.live */
-    __extension__ uint8_t slot_use : 2;
-    bool is_changed : 1; /* since table_changes_clear */
-    uint8_t status;      /* enum henge_member_status */
+    uint8_t status; /* enum henge_member_status */
 };
-
-/* Ticks of 17 ms. They wrap round after 2.3 years without a change; the change then seems
- * recent. */
-enum { MEMBER_TICK_BITS = 24 };
-
-static inline uint32_t member_tick(uint64_t now_ns) {
-    return (uint32_t)(now_ns >> MEMBER_TICK_BITS);
-}
-
-/* When the status last changed, rounded down by up to one tick. */
-static inline uint64_t member_status_since_ns(const struct member *member, uint64_t now_ns) {
-    uint64_t ticks = member_tick(now_ns) - member->status_since;
-    return (now_ns >> MEMBER_TICK_BITS << MEMBER_TICK_BITS) - (ticks << MEMBER_TICK_BITS);
-}
 
 /* The slot must be in use. */
 static inline uint64_t member_generation(const struct member *member) {

@@ -23,7 +23,7 @@ static bool is_legal(const struct member *member, const struct liveness *after) 
  * starts without accusers. */
 static void follow_suspicion(struct node_state *state, uint32_t slot, bool is_same) {
     const uint32_t id = suspicion_of(&state->suspicions, slot);
-    const bool is_suspect = state->table.members[slot].status == HENGE_SUSPECT;
+    const bool is_suspect = member_at(state, slot)->status == HENGE_SUSPECT;
     const bool goes_on = id != NO_SLOT && is_suspect && is_same;
     if (id != NO_SLOT && !goes_on) {
         suspicion_end(&state->suspicions, id);
@@ -70,14 +70,14 @@ static void tell(const struct node_state *state, const struct member_change *rep
 
 /* The only function that changes a member's state. It also updates everything that depends on the
  * member: counts and fingerprint, its suspicion, the successors, and the time at which it is
- * forgotten. Then it tells the observer. The table takes over `record`; NULL keeps the old one.
- * `received` NULL: a change of this node by itself. */
+ * forgotten. Then it tells the observer. It takes over `record`; NULL keeps the old one. `received`
+ * NULL: a change of this node by itself. */
 static void change_member(struct node_state *state, uint32_t slot, const struct liveness *after,
                           struct record *record, const struct update *received,
                           enum change_origin origin) {
     struct table *table = &state->table;
-    struct member *member = &table->members[slot];
-    struct record *replaced = record != NULL ? member->record : NULL;
+    const struct member *member = member_at(state, slot);
+    struct record *replaced = record != NULL ? record_retain(member->record) : NULL;
     const bool is_new = member->record == NULL;
     const uint64_t fingerprint = table->fingerprint;
     struct member_change report = {.slot = slot,
@@ -98,12 +98,13 @@ static void change_member(struct node_state *state, uint32_t slot, const struct 
     }
     const bool is_same = !is_new && !report.generation_changed && member->version == after->version;
     if (is_new || member->status != after->status || report.generation_changed) {
-        member->status_since = member_tick(state->now_ns);
+        table->slots[slot].status_since = table_tick(state->now_ns);
     }
-    member->record = record != NULL ? record : member->record;
-    ASSERT(member->record != NULL && member->record->held_generation == after->generation);
-    member->version = after->version;
-    member->status = after->status;
+    const struct member changed = {record != NULL ? record : member->record, after->version,
+                                   after->status};
+    ASSERT(changed.record != NULL && changed.record->held_generation == after->generation);
+    table_member_set(table, slot, &changed);
+    record_release(state->store, record);
     report.is_evicted =
         after->status == HENGE_LEFT && leave_proof_of(state, slot).kind == PROOF_EVICTED;
     table_counted_in(table, slot);
@@ -130,8 +131,8 @@ void merge_self(struct node_state *state, const struct liveness *liveness, struc
 
 struct merge_result merge_forget(struct node_state *state, uint32_t slot) {
     struct table *table = &state->table;
-    struct member *member = &table->members[slot];
-    struct record *record = member->record;
+    const struct member *member = member_at(state, slot);
+    const struct record *record = member->record;
     const struct liveness liveness = member_liveness(member);
     ASSERT(slot != 0 && member->status >= HENGE_DEAD);
     const struct member_change report = {.slot = slot,
@@ -147,9 +148,8 @@ struct merge_result merge_forget(struct node_state *state, uint32_t slot) {
         tombstones_prove(&state->tombstones, record->name_hash, &proof);
     }
     tell(state, &report);
-    table->statuses[member->status]--;
+    table->statuses[liveness.status]--;
     table_forget(table, slot);
-    record_release(state->store, record);
     return result;
 }
 
@@ -247,10 +247,17 @@ static struct merge_result no_slot(struct node_state *state) {
     return result;
 }
 
+/* Reserves what change_member needs. Pointers to members are invalid afterwards. */
+static bool has_room(struct node_state *state, const struct liveness *after, uint32_t members) {
+    return member_interning_reserve(state->store, members) &&
+           (after->status != HENGE_SUSPECT || suspicions_reserve(&state->suspicions));
+}
+
 static struct merge_result admit(struct node_state *state, const struct update *update,
                                  const struct record_fields *fields, enum merge_origin origin) {
     const bool is_suspect = update->liveness.status == HENGE_SUSPECT;
-    if (fields == NULL || (is_suspect && !suspicions_reserve(&state->suspicions))) {
+    /* One more, so that a node with a store of its own needs no memory for a verdict. */
+    if (fields == NULL || !has_room(state, &update->liveness, 2)) {
         return refused(state, NO_SLOT);
     }
     struct record *record = record_after(state, NULL, update, fields, update->liveness.generation);
@@ -347,7 +354,7 @@ static void note_loser(const struct member *member, const struct record_fields *
 static void note_conflict(struct node_state *state, uint32_t slot, const struct payload_key *held,
                           const struct payload_key *received, const struct record_fields *fields,
                           struct merge_result *result) {
-    const struct member *member = &state->table.members[slot];
+    const struct member *member = member_at(state, slot);
     int order = payload_compare(received, held);
     if (fields == NULL || order == 0) {
         return;
@@ -380,14 +387,14 @@ static bool is_other_name(const struct member *member, const struct update *upda
  * the old state here. */
 static void note_transition(struct node_state *state, const struct liveness *after,
                             const struct update *update, int order, struct merge_result *result) {
-    const struct member *member = &state->table.members[result->slot];
+    const struct member *member = member_at(state, result->slot);
     result->is_lost = member->status < HENGE_DEAD && after->status == HENGE_DEAD;
     result->is_revived = member->status >= HENGE_DEAD && after->status < HENGE_DEAD;
     if (result->is_revived) {
         tombstones_remove(&state->tombstones, update->name_hash);
         result->has_returned =
             member->status == HENGE_DEAD && after->generation == member_generation(member);
-        result->dead_since_ns = member_status_since_ns(member, state->now_ns);
+        result->dead_since_ns = table_status_since_ns(&state->table, result->slot, state->now_ns);
     } else if (after->status == HENGE_LEFT && order > 0) {
         tombstones_put(&state->tombstones, update->name_hash, &update->liveness,
                        &member->record->address, false, state->now_ns, &result->dropped);
@@ -399,7 +406,7 @@ static struct merge_result merge_known(struct node_state *state, uint32_t slot,
                                        const struct update *update,
                                        const struct record_fields *fields,
                                        enum merge_origin origin) {
-    const struct member *member = &state->table.members[slot];
+    const struct member *member = member_at(state, slot);
     if (is_other_name(member, update, fields) ||
         (MUTANT(VERSION_BEFORE_GENERATION) && update->liveness.version < member->version)) {
         return refused(state, slot);
@@ -422,13 +429,12 @@ static struct merge_result merge_known(struct node_state *state, uint32_t slot,
         return result;
     }
     /* A new generation is accepted only with its payload. */
-    if (!belief_is_admissible(&after) ||
-        (after.liveness.status == HENGE_SUSPECT && !suspicions_reserve(&state->suspicions))) {
+    if (!belief_is_admissible(&after) || !has_room(state, &after.liveness, 1)) {
         return refused(state, slot);
     }
     struct record *record =
-        record_after(state, member->record, update, result.payload_news ? fields : NULL,
-                     after.liveness.generation);
+        record_after(state, member_at(state, slot)->record, update,
+                     result.payload_news ? fields : NULL, after.liveness.generation);
     if (record == NULL) {
         return refused(state, slot);
     }
@@ -449,7 +455,7 @@ uint32_t merge_repeated_slot(const struct node_state *state, const struct update
     if (slot == NO_SLOT || slot == 0) {
         return NO_SLOT;
     }
-    const struct member *member = &state->table.members[slot];
+    const struct member *member = member_at(state, slot);
     const bool is_same = member->record == update->known && member->status == HENGE_ALIVE &&
                          member->version == update->liveness.version;
     return is_same ? slot : NO_SLOT;
@@ -474,7 +480,7 @@ struct merge_result merge_update(struct node_state *state, const struct update *
     }
     ASSERT(slot != 0);
     struct update received = *update;
-    const struct member *member = &state->table.members[slot];
+    const struct member *member = member_at(state, slot);
     const bool is_doubted = state->settings.verifies_verdicts &&
                             (origin == MERGE_GOSSIP || origin == MERGE_SYNC) &&
                             doubt(member, &received, sender);
@@ -487,7 +493,7 @@ struct merge_result merge_update(struct node_state *state, const struct update *
 }
 
 struct update merge_update_of(const struct node_state *state, uint32_t slot, bool is_full) {
-    const struct member *member = &state->table.members[slot];
+    const struct member *member = member_at(state, slot);
     const struct record *record = member->record;
     struct update update = {.name_hash = record->name_hash, .liveness = member_liveness(member)};
     if (member->status == HENGE_LEFT) {

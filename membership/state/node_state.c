@@ -56,7 +56,7 @@ bool node_state_init(struct node_state *state, const struct membership_settings 
                             .isolation = {.received_ns = now_ns},
                             .replies = token_bucket_of(REPLY_PACKETS_PER_S, REPLY_PACKETS_BURST),
                             .notices = token_bucket_of(NOTICES_PER_S, NOTICES_BURST)};
-    table_init(&state->table, memory, &store->names, settings->members_max, now_ns);
+    table_init(&state->table, memory, store, settings->members_max, now_ns);
     state->table.expected = settings->slots_expected;
     state->table.is_zone_blind = !state->settings.profile->is_zone_aware;
     uint32_t tombstones_max = settings->members_max * 2;
@@ -65,9 +65,6 @@ bool node_state_init(struct node_state *state, const struct membership_settings 
 }
 
 void node_state_deinit(struct node_state *state) {
-    for (uint32_t slot = 0; slot < state->table.count; slot++) {
-        record_release(state->store, state->table.members[slot].record);
-    }
     tombstones_deinit(&state->tombstones);
     table_deinit(&state->table);
 }

@@ -111,10 +111,18 @@ void node_state_deinit(struct node_state *state);
 /* See membership_reconfigure. */
 void node_state_reconfigure(struct node_state *state, const struct membership_settings *given);
 
+static inline const struct member *member_at(const struct node_state *state, uint32_t slot) {
+    return table_member(&state->table, slot);
+}
+
+static inline const struct member *member_own(const struct node_state *state) {
+    return &state->table.own;
+}
+
 /* True if this node takes part in its cluster. It does not after a leave, an eviction, or the loss
  * of its name. */
 static inline bool node_state_can_speak(const struct node_state *state) {
-    return state->table.members[0].status != HENGE_LEFT && !state->has_yielded;
+    return member_own(state)->status != HENGE_LEFT && !state->has_yielded;
 }
 
 /* A wait that saves work is longer while the process has too much of it. */

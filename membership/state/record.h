@@ -62,7 +62,8 @@ struct record {
     uint32_t zone_number;   /* equal for records of one store with equal region and zone */
     uint32_t payload_version;
     uint32_t references;
-    uint64_t ring_hash; /* used by the owner of the rings; 0: not set yet */
+    uint64_t ring_hash;    /* used by the owner of the rings; 0: not set yet */
+    uint32_t first_member; /* member_interning.h */
     uint16_t encoded_bytes;
     uint16_t weight, vnodes;
     uint8_t ring_state;
@@ -88,8 +89,16 @@ static inline void record_prefetch(const struct record *record) {
     }
 }
 
+/* See member_interning.h. */
+struct member_interning {
+    struct interned_member *all; /* by id */
+    uint32_t used, capacity;
+    uint32_t free_first;
+};
+
 struct record_store {
     struct memory *memory;
+    struct member_interning members;
     struct names names; /* the value of a name is its first record */
     struct names zones;
     struct list_link sorted, unsorted; /* each record is in one of the two */

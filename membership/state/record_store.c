@@ -5,7 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/prefetch.h"
-#include "membership/state/record.h"
+#include "membership/state/member_interning.h"
 #include <string.h>
 
 static const enum henge_memory_tag TAG = HENGE_MEMORY_MEMBER;
@@ -66,6 +66,8 @@ void record_store_destroy(struct record_store *store) {
     }
     release_all(store, &store->sorted);
     release_all(store, &store->unsorted);
+    memory_release(store->memory, store->members.all,
+                   store->members.capacity * sizeof(*store->members.all), TAG);
     names_deinit(&store->names);
     names_deinit(&store->zones);
     memory_release(store->memory, store, sizeof(*store), TAG);

@@ -193,7 +193,7 @@ static bool counts(const struct node_state *state, uint64_t accuser) {
         return true;
     }
     uint32_t slot = table_find(&state->table, accuser);
-    return slot != NO_SLOT && state->table.members[slot].status == HENGE_ALIVE;
+    return slot != NO_SLOT && member_at(state, slot)->status == HENGE_ALIVE;
 }
 
 /* Adds an accuser that is not in the set. In a full set, one that counts replaces one that does

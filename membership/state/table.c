@@ -5,27 +5,32 @@
 
 static const enum henge_memory_tag TAG = HENGE_MEMORY_MEMBER;
 
-void table_init(struct table *table, struct memory *memory, struct names *names, uint32_t max,
-                uint64_t now_ns) {
+void table_init(struct table *table, struct memory *memory, struct record_store *store,
+                uint32_t max, uint64_t now_ns) {
     *table = (struct table){.memory = memory,
                             .max = max < TABLE_SLOTS_MAX ? max : TABLE_SLOTS_MAX,
                             .free_first = NO_SLOT,
-                            .names = names,
+                            .store = store,
                             .fingerprint_since_ns = now_ns};
 }
 
 uint32_t table_find(const struct table *table, uint64_t name_hash) {
-    const uint32_t slot = name_index_get(&table->by_name, names_find(table->names, name_hash));
+    const uint32_t slot =
+        name_index_get(&table->by_name, names_find(&table->store->names, name_hash));
     return slot == TABLE_NONE ? NO_SLOT : slot;
 }
 
-/* One block has the members, and then the live list. */
+/* One block has the slots, then their live positions, and then the live list. */
 static size_t block_bytes(uint32_t capacity) {
-    return capacity * (sizeof(struct member) + sizeof(uint16_t));
+    return capacity * (sizeof(struct slot) + 2 * sizeof(uint16_t));
 }
 
 void table_deinit(struct table *table) {
-    memory_release(table->memory, table->members, block_bytes(table->capacity), TAG);
+    record_release(table->store, table->own.record);
+    for (uint32_t slot = 1; slot < table->count; slot++) {
+        member_id_release(table->store, table->slots[slot].member);
+    }
+    memory_release(table->memory, table->slots, block_bytes(table->capacity), TAG);
     name_index_deinit(&table->by_name, table->memory, TAG);
 }
 
@@ -35,14 +40,16 @@ static bool grow(struct table *table) {
         return false;
     }
     const uint32_t capacity = slots_capacity(before, before, table->max, table->expected);
-    struct member *members = memory_resize(table->memory, table->members, block_bytes(before),
-                                           block_bytes(capacity), TAG);
-    if (members == NULL) {
+    struct slot *slots =
+        memory_resize(table->memory, table->slots, block_bytes(before), block_bytes(capacity), TAG);
+    if (slots == NULL) {
         return false;
     }
-    table->members = members;
-    table->live =
-        memmove(members + capacity, members + before, table->live_count * sizeof(uint16_t));
+    const uint16_t *from = (const uint16_t *)(const void *)(slots + before);
+    uint16_t *to = (uint16_t *)(void *)(slots + capacity);
+    table->slots = slots;
+    table->live = memmove(to + capacity, from + before, table->live_count * sizeof(*to));
+    table->live_positions = memmove(to, from, before * sizeof(*to));
     table->capacity = capacity;
     return true;
 }
@@ -54,18 +61,14 @@ void table_expect(struct table *table, uint32_t members) {
     }
 }
 
-static struct member member_without_record(enum slot_use use) {
-    return (struct member){.link = TABLE_NONE, .live_position = TABLE_NONE, .slot_use = use & 3U};
-}
-
 uint32_t table_take(struct table *table, const struct record *record) {
-    if (!name_index_reserve(&table->by_name, table->names, record->name_number, table->expected)) {
+    if (!name_index_reserve(&table->by_name, &table->store->names, record->name_number,
+                            table->expected)) {
         return NO_SLOT;
     }
     uint32_t slot = table->free_first;
     if (slot != NO_SLOT) {
-        uint16_t next = table->members[slot].link;
-        table->free_first = next == TABLE_NONE ? NO_SLOT : next;
+        table->free_first = table->slots[slot].next_free;
     } else {
         if (table->count == table->capacity && !grow(table)) {
             return NO_SLOT;
@@ -73,30 +76,44 @@ uint32_t table_take(struct table *table, const struct record *record) {
         slot = table->count++;
     }
     table->by_name.slots[record->name_number] = (uint16_t)slot;
-    table->members[slot] = member_without_record(SLOT_USED);
+    table->slots[slot] = (struct slot){.member = MEMBER_ID_NONE};
+    table->live_positions[slot] = TABLE_NONE;
     return slot;
 }
 
+/* The old member goes last, because both may have the same record. */
+void table_member_set(struct table *table, uint32_t slot, const struct member *member) {
+    if (slot == 0) {
+        struct record *before = table->own.record;
+        table->own = *member;
+        record_retain(member->record);
+        record_release(table->store, before);
+        return;
+    }
+    const uint32_t before = table->slots[slot].member;
+    table->slots[slot].member = member_intern(table->store, member) & MEMBER_ID_MAX;
+    member_id_release(table->store, before);
+}
+
 void table_forget(struct table *table, uint32_t slot) {
-    struct member *member = &table->members[slot];
-    ASSERT(member->slot_use == SLOT_USED && member->live_position == TABLE_NONE);
-    table->by_name.slots[member->record->name_number] = TABLE_NONE;
-    *member = member_without_record(SLOT_FORGOTTEN);
+    const uint32_t id = table->slots[slot].member;
+    ASSERT(id >= MEMBER_ID_FIRST && table->live_positions[slot] == TABLE_NONE);
+    table->by_name.slots[table_member(table, slot)->record->name_number] = TABLE_NONE;
+    table->slots[slot] = (struct slot){.member = MEMBER_ID_FORGOTTEN};
+    member_id_release(table->store, id);
 }
 
 void table_slot_free(struct table *table, uint32_t slot) {
-    if (slot >= table->count || table->members[slot].slot_use != SLOT_FORGOTTEN) {
+    if (slot >= table->count || table->slots[slot].member != MEMBER_ID_FORGOTTEN) {
         return;
     }
-    table->members[slot].slot_use = SLOT_FREE;
-    table->members[slot].link =
-        table->free_first == NO_SLOT ? TABLE_NONE : (uint16_t)table->free_first;
+    table->slots[slot] = (struct slot){.member = MEMBER_ID_NONE, .next_free = table->free_first};
     table->free_first = slot;
 }
 
 void table_changes_clear(struct table *table) {
     for (uint32_t slot = 0; slot < table->count; slot++) {
-        table->members[slot].is_changed = false;
+        table->slots[slot].is_changed = false;
     }
     table->has_changes = false;
 }
@@ -114,7 +131,7 @@ uint32_t table_sum_folded(const struct table *table, uint32_t bucket) {
 }
 
 uint64_t table_share(const struct table *table, uint32_t slot) {
-    const struct member *member = &table->members[slot];
+    const struct member *member = table_member(table, slot);
     return is_live(member) ? member->record->share : 0;
 }
 
@@ -122,12 +139,13 @@ static void live_swap(struct table *table, uint32_t left, uint32_t right) {
     uint16_t slot = table->live[left];
     table->live[left] = table->live[right];
     table->live[right] = slot;
-    table->members[table->live[left]].live_position = (uint16_t)left;
-    table->members[table->live[right]].live_position = (uint16_t)right;
+    table->live_positions[table->live[left]] = (uint16_t)left;
+    table->live_positions[table->live[right]] = (uint16_t)right;
 }
 
 static bool shares_zone(const struct table *table, uint32_t slot) {
-    const struct record *own = table->members[0].record, *other = table->members[slot].record;
+    const struct record *own = table_member(table, 0)->record,
+                        *other = table_member(table, slot)->record;
     return table->is_zone_blind || own->zone_number == other->zone_number;
 }
 
@@ -135,7 +153,7 @@ static void live_add(struct table *table, uint32_t slot) {
     if (slot == 0) {
         return;
     }
-    table->members[slot].live_position = (uint16_t)table->live_count;
+    table->live_positions[slot] = (uint16_t)table->live_count;
     table->live[table->live_count++] = (uint16_t)slot;
     if (shares_zone(table, slot)) {
         live_swap(table, table->near_count++, table->live_count - 1);
@@ -147,14 +165,14 @@ static void live_remove(struct table *table, uint32_t slot) {
         return;
     }
     if (table_is_near(table, slot)) {
-        live_swap(table, table->members[slot].live_position, --table->near_count);
+        live_swap(table, table->live_positions[slot], --table->near_count);
     }
-    live_swap(table, table->members[slot].live_position, --table->live_count);
-    table->members[slot].live_position = TABLE_NONE;
+    live_swap(table, table->live_positions[slot], --table->live_count);
+    table->live_positions[slot] = TABLE_NONE;
 }
 
 bool table_is_near(const struct table *table, uint32_t slot) {
-    return table->members[slot].live_position < table->near_count;
+    return table->live_positions[slot] < table->near_count;
 }
 
 void table_rezone(struct table *table) {
@@ -167,7 +185,7 @@ void table_rezone(struct table *table) {
 }
 
 void table_counted_out(struct table *table, uint32_t slot) {
-    const struct member *member = &table->members[slot];
+    const struct member *member = table_member(table, slot);
     table->statuses[member->status]--;
     if (!is_live(member)) {
         return;
@@ -179,9 +197,10 @@ void table_counted_out(struct table *table, uint32_t slot) {
 }
 
 void table_counted_in(struct table *table, uint32_t slot) {
-    const struct member *member = &table->members[slot];
+    const struct member *member = table_member(table, slot);
     table->statuses[member->status]++;
-    table->members[slot].is_changed = table->has_changes = true;
+    table->slots[slot].is_changed = true;
+    table->has_changes = true;
     if (member_generation(member) > table->highest_generation) {
         table->highest_generation = member_generation(member);
     }
@@ -235,7 +254,7 @@ uint32_t table_pick(struct table *table, struct random *random, uint32_t *slots_
 
 bool table_is_live_address(const struct table *table, const struct henge_address *address) {
     for (uint32_t i = 0; i < table->live_count; i++) {
-        const struct record *record = table->members[table->live[i]].record;
+        const struct record *record = table_member(table, table->live[i])->record;
         if (memcmp(&record->address, address, sizeof(*address)) == 0) {
             return true;
         }

@@ -8,7 +8,7 @@
  * up to `max`, when a new member arrives; nothing else allocates. A member changes only through
  * merge.h. merge.c calls table_counted_out before the change and table_counted_in after it.
  *
- * A member takes 24 bytes, plus 2 in the live list and 2 in the index, because a simulation of ten
+ * A slot takes 8 bytes, plus 4 for the live list and 2 in the index, because a simulation of ten
  * thousand nodes holds 10^8 of them. So slots are stored in 16 bits, with TABLE_NONE for "none".
  * Functions use 32 bits, with NO_SLOT. */
 #ifndef MEMBERSHIP_STATE_TABLE_H
@@ -17,18 +17,28 @@
 #include "core/base/names.h"
 #include "core/base/random.h"
 #include "membership/rules/limits.h"
-#include "membership/state/member.h"
-
-enum slot_use { SLOT_FREE = 0, SLOT_USED, SLOT_FORGOTTEN };
+#include "membership/state/member_interning.h"
 
 enum { TABLE_SLOTS_MAX = NAME_INDEX_NONE, TABLE_NONE = NAME_INDEX_NONE };
 
-_Static_assert(sizeof(struct member) == 24, "the memory of a simulation hangs on it");
+struct slot {
+    uint32_t member : MEMBER_ID_BITS; /* its id; slot 0 has none */
+    uint32_t is_changed : 1;          /* since table_changes_clear */
+    union {
+        uint32_t status_since; /* in ticks: table_status_since_ns */
+        uint32_t next_free;
+    };
+};
+
+_Static_assert(sizeof(struct slot) == 8, "the memory of a simulation hangs on it");
 
 struct table {
     struct memory *memory;
-    struct member *members;
-    uint16_t *live; /* the slots of ALIVE and SUSPECT members, without this node */
+    struct record_store *store;
+    struct member own; /* of slot 0; not interned, so that its changes need no memory */
+    struct slot *slots;
+    uint16_t *live_positions; /* by slot: its index in `live`, or TABLE_NONE */
+    uint16_t *live;           /* the slots of ALIVE and SUSPECT members, without this node */
     uint32_t live_count;
     uint32_t near_count; /* live[0..near_count) are in this node's zone, the others are not */
     bool is_zone_blind;  /* all members count as near */
@@ -36,7 +46,6 @@ struct table {
     uint32_t capacity, max;
     uint32_t expected; /* slots to allocate at once; 0: not known; set after table_init */
     uint32_t free_first;
-    struct names *names; /* those of the record store */
     struct name_index by_name;
     uint32_t statuses[4];        /* members by status, including this node */
     uint64_t sums[SYNC_BUCKETS]; /* fingerprint by bucket of the name hash */
@@ -46,9 +55,31 @@ struct table {
     bool has_changes; /* since table_changes_clear */
 };
 
-void table_init(struct table *table, struct memory *memory, struct names *names, uint32_t max,
-                uint64_t now_ns);
+void table_init(struct table *table, struct memory *memory, struct record_store *store,
+                uint32_t max, uint64_t now_ns);
 void table_deinit(struct table *table);
+
+/* See member.h for how long it is valid. */
+static inline const struct member *table_member(const struct table *table, uint32_t slot) {
+    return slot == 0 ? &table->own : member_of_id(table->store, table->slots[slot].member);
+}
+/* Gives a slot that was taken this member. There must be room for it: member_interning_reserve. */
+void table_member_set(struct table *table, uint32_t slot, const struct member *member);
+
+/* Ticks of 17 ms. They wrap round after 2.3 years without a change; the change then seems
+ * recent. */
+enum { TABLE_TICK_BITS = 24 };
+
+static inline uint32_t table_tick(uint64_t now_ns) {
+    return (uint32_t)(now_ns >> TABLE_TICK_BITS);
+}
+
+/* When the status last changed, rounded down by up to one tick. */
+static inline uint64_t table_status_since_ns(const struct table *table, uint32_t slot,
+                                             uint64_t now_ns) {
+    uint64_t ticks = table_tick(now_ns) - table->slots[slot].status_since;
+    return (now_ns >> TABLE_TICK_BITS << TABLE_TICK_BITS) - (ticks << TABLE_TICK_BITS);
+}
 
 uint32_t table_find(const struct table *table, uint64_t name_hash); /* NO_SLOT */
 /* The same for the name of a record, which is faster. */
@@ -66,12 +97,14 @@ static inline void table_prefetch(const struct table *table, const struct record
  * are not in the cache, and the pass would wait for one after the other. */
 static inline void table_prefetch_ahead(const struct table *table, uint32_t slot) {
     enum { SLOTS_AHEAD = 24 };
-    if (slot + SLOTS_AHEAD < table->count && table->members[slot + SLOTS_AHEAD].record != NULL) {
-        PREFETCH_FIELDS(table->members[slot + SLOTS_AHEAD].record, name_hash, ring_state);
+    const struct record *record =
+        slot + SLOTS_AHEAD < table->count ? table_member(table, slot + SLOTS_AHEAD)->record : NULL;
+    if (record != NULL) {
+        PREFETCH_FIELDS(record, name_hash, ring_state);
     }
 }
 /* Takes a slot for the name of this record. NO_SLOT: the table is full, or there is no memory. The
- * caller must set the slot's record before the next look-up. */
+ * caller must call table_member_set before the next look-up. */
 uint32_t table_take(struct table *table, const struct record *record);
 /* A peer is about to send a table of so many members. The arrays then grow in one step. */
 void table_expect(struct table *table, uint32_t members);

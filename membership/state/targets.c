@@ -8,7 +8,7 @@
 enum { NEAR_SHARE = 3, NEAR_OF = 4 };
 
 static uint64_t distance_of(const struct node_state *state, uint32_t slot) {
-    return state->table.members[slot].record->name_hash - state->name_hash;
+    return member_at(state, slot)->record->name_hash - state->name_hash;
 }
 
 static void find_farthest(const struct node_state *state, struct successors *list) {
@@ -192,7 +192,7 @@ uint32_t targets_dead(struct node_state *state) {
     targets->dead_due_ns = state->now_ns + state->settings.probe_period_ns;
     uint64_t number = random_below(&state->random, dead);
     for (uint32_t slot = 1; slot < table->count; slot++) {
-        const struct member *member = &table->members[slot];
+        const struct member *member = table_member(table, slot);
         if (member->record != NULL && member->status == HENGE_DEAD && number-- == 0) {
             return slot;
         }

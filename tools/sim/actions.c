@@ -48,7 +48,7 @@ static void evict(struct host *host, int64_t whom, uint64_t now_ns) {
     struct membership *membership = host->gossip->membership;
     if (whom >= 0 && whom < sim->settings.hosts && whom != host->number) {
         uint32_t slot = table_find(&membership->state.table, sim->hosts[whom].name_hash);
-        if (slot != NO_SLOT && membership_evict(membership, slot, now_ns)) {
+        if (slot != NO_SLOT && membership_evict(membership, slot, now_ns) == HENGE_OK) {
             gossip_node_publish_ordered(host->gossip, now_ns);
         }
     }

@@ -105,11 +105,12 @@ static void check_successors(const struct cluster *cluster, uint32_t number) {
     for (size_t i = 0; i < 2; i++) {
         for (uint32_t at = 0; at < lists[i]->count; at++) {
             uint32_t nearer = 0, slot = lists[i]->slots[at];
-            uint64_t own = table->members[slot].record->name_hash - membership->state.name_hash;
+            uint64_t own =
+                table_member(table, slot)->record->name_hash - membership->state.name_hash;
             for (uint32_t j = 0; j < table->live_count; j++) {
                 uint32_t other = table->live[j];
                 uint64_t distance =
-                    table->members[other].record->name_hash - membership->state.name_hash;
+                    table_member(table, other)->record->name_hash - membership->state.name_hash;
                 nearer += table_is_near(table, other) == (i == 0) && distance < own;
             }
             cr_assert_eq(nearer, at);

@@ -154,8 +154,9 @@ Test(leave_proof, a_leave_of_a_dead_member_is_checked_by_its_tombstone) {
 }
 
 static void evict(struct cluster *cluster, uint32_t at, uint32_t subject) {
-    cr_assert(membership_evict(cluster->nodes[at].membership, cluster_slot(cluster, at, subject),
-                               cluster->now_ns));
+    cr_assert_eq(membership_evict(cluster->nodes[at].membership, cluster_slot(cluster, at, subject),
+                                  cluster->now_ns),
+                 HENGE_OK);
     cluster->nodes[at].is_dirty = true;
 }
 
@@ -256,10 +257,11 @@ Test(leave_proof, nobody_evicts_itself_or_a_departed_one) {
     struct cluster *cluster = cluster_create(209);
     cluster_form(cluster, 3);
     struct membership *membership = cluster->nodes[0].membership;
-    cr_assert_not(membership_evict(membership, 0, cluster->now_ns));
-    cr_assert_not(membership_evict(membership, 99, cluster->now_ns));
+    cr_assert_eq(membership_evict(membership, 0, cluster->now_ns), HENGE_NOT_FOUND);
+    cr_assert_eq(membership_evict(membership, 99, cluster->now_ns), HENGE_NOT_FOUND);
     evict(cluster, 0, 1);
-    cr_assert_not(membership_evict(membership, cluster_slot(cluster, 0, 1), cluster->now_ns));
+    cr_assert_eq(membership_evict(membership, cluster_slot(cluster, 0, 1), cluster->now_ns),
+                 HENGE_NOT_FOUND);
     cluster_destroy(cluster);
 }
 

@@ -89,8 +89,9 @@ Test(liar, a_crash_a_leave_and_an_eviction_of_the_dead_are_known_where_verdicts_
     cluster_kill(cluster, 1);
     cluster_kill(cluster, 2);
     cr_assert(cluster_run_until(cluster, 30 * NS_PER_S, cluster_agrees));
-    cr_assert(membership_evict(cluster->nodes[0].membership, cluster_slot(cluster, 0, 2),
-                               cluster->now_ns));
+    cr_assert_eq(membership_evict(cluster->nodes[0].membership, cluster_slot(cluster, 0, 2),
+                                  cluster->now_ns),
+                 HENGE_OK);
     cluster->nodes[0].is_dirty = true;
     cluster_run(cluster, NS_PER_S);
     cr_expect_eq(cluster_look(cluster, 9, 2)->status, HENGE_LEFT);

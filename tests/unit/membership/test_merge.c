@@ -130,7 +130,7 @@ static struct liveness held_by(const struct cluster *cluster, uint32_t number) {
     const struct membership *membership = cluster->nodes[number].membership;
     uint32_t slot = table_find(&membership->state.table, stranger_hash());
     if (slot != NO_SLOT) {
-        const struct member *member = &membership->state.table.members[slot];
+        const struct member *member = member_at(&membership->state, slot);
         return (struct liveness){member_generation(member), member->version, member->status};
     }
     const struct tombstone *tombstone =
@@ -243,11 +243,12 @@ Test(merge, a_verdict_may_come_before_its_record) {
 }
 
 Test(merge, since_when_is_known_to_a_tick_for_years) {
-    const uint64_t tick_ns = UINT64_C(1) << MEMBER_TICK_BITS, start_ns = 12345 * NS_PER_S + 678;
-    struct member member = {.status_since = member_tick(start_ns)};
+    const uint64_t tick_ns = UINT64_C(1) << TABLE_TICK_BITS, start_ns = 12345 * NS_PER_S + 678;
+    struct slot slot = {.status_since = table_tick(start_ns)};
+    const struct table table = {.slots = &slot};
     const uint64_t later_ns[] = {0, 1, tick_ns, 60 * NS_PER_S, 800 * 86400 * NS_PER_S};
     for (size_t i = 0; i < sizeof later_ns / sizeof later_ns[0]; i++) {
-        uint64_t since_ns = member_status_since_ns(&member, start_ns + later_ns[i]);
+        uint64_t since_ns = table_status_since_ns(&table, 0, start_ns + later_ns[i]);
         cr_assert(since_ns <= start_ns && start_ns - since_ns < tick_ns);
     }
 }

@@ -48,8 +48,8 @@ Test(merge_refusals, a_name_with_the_same_hash_does_not_take_a_members_place) {
     cr_expect_eq(merge_as_first("first2", 6, HENGE_ALIVE).outcome, MERGE_REFUSED);
     cr_expect_eq(merge_as_first("other", 6, HENGE_DEAD).outcome, MERGE_REFUSED);
     cr_expect_eq(state->counters.updates_refused, 3);
-    cr_expect_eq(state->table.members[slot].status, HENGE_ALIVE);
-    cr_expect_eq(member_generation(&state->table.members[slot]), 5);
+    cr_expect_eq(member_at(state, slot)->status, HENGE_ALIVE);
+    cr_expect_eq(member_generation(member_at(state, slot)), 5);
     cr_expect_eq(merge_as_first("first", 6, HENGE_ALIVE).outcome, MERGE_NEWS);
 }
 

@@ -297,7 +297,7 @@ Test(name_conflict, only_the_answer_to_the_open_query_counts) {
     cluster_start(cluster, 20, 0, 10);
     struct membership *asker = cluster->nodes[1].membership;
     name_conflict_ask(&asker->name_conflict, &asker->state, &cluster->nodes[20].address,
-                      member_generation(&asker->state.table.members[0]));
+                      member_generation(member_own(&asker->state)));
     uint8_t message[1448];
     uint64_t nonce = asker->name_conflict.query.nonce;
     size_t bytes = message_of(cluster, 20, MESSAGE_IDENTITY_REPLY, nonce + 1, CLAIM_IS_SETTLED, 1,

@@ -143,14 +143,14 @@ static void check_sums(const struct membership *membership) {
     uint64_t fingerprint = 0, sums[SYNC_BUCKETS] = {0};
     uint32_t statuses[4] = {0}, live = 0;
     for (uint32_t slot = 0; slot < table->count; slot++) {
-        const struct member *member = &table->members[slot];
+        const struct member *member = table_member(table, slot);
         if (member->record == NULL) {
             continue;
         }
         statuses[member->status]++;
         cr_assert_eq(table_find(table, member->record->name_hash), slot);
         bool is_live = member->status < HENGE_DEAD;
-        uint16_t position = member->live_position;
+        uint16_t position = table->live_positions[slot];
         cr_assert_eq(position != TABLE_NONE, is_live && slot != 0);
         if (position != TABLE_NONE) {
             cr_assert_eq(table->live[position], slot);

@@ -385,7 +385,8 @@ Test(suspicion, the_dead_are_forgotten_and_their_slot_is_used_again) {
     cluster->probes = true;
     cluster_run(cluster, 60 * NS_PER_S);
     cr_assert_eq(status_at(cluster, 0, 4), HENGE_DEAD);
-    uint64_t since_ns = member_status_since_ns(cluster_look(cluster, 0, 4), cluster->now_ns);
+    uint64_t since_ns = table_status_since_ns(membership_table(cluster->nodes[0].membership),
+                                              cluster_slot(cluster, 0, 4), cluster->now_ns);
     cluster_run(cluster, since_ns + 120 * NS_PER_S - TENTH - cluster->now_ns);
     cr_assert_not_null(cluster_look(cluster, 0, 4));
     cluster_run(cluster, 2 * TENTH);

@@ -1,0 +1,69 @@
+/* membership/state/member_interning.c - see member_interning.h.
+ *
+ * The members of one record form a chain. Usually a record has one. It has two or three while the
+ * nodes learn of a suspicion or its refutation. */
+#include "membership/state/member_interning.h"
+#include "core/base/assert.h"
+
+bool member_interning_reserve(struct record_store *store, uint32_t count) {
+    struct member_interning *members = &store->members;
+    while (members->capacity < MEMBER_ID_FIRST + members->used + count) {
+        if (!memory_make_room(store->memory, &members->all, &members->capacity, members->capacity,
+                              MEMBER_ID_MAX, sizeof(*members->all), HENGE_MEMORY_MEMBER)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Without a free one, all ids up to `used` are in use. */
+static uint32_t add(struct member_interning *members, const struct member *member) {
+    uint32_t id = members->free_first;
+    if (id != MEMBER_ID_NONE) {
+        members->free_first = members->all[id].next;
+    } else {
+        id = MEMBER_ID_FIRST + members->used;
+        ASSERT(id < members->capacity);
+    }
+    struct record *record = record_retain(member->record);
+    members->all[id] =
+        (struct interned_member){.member = *member, .references = 1, .next = record->first_member};
+    members->used++;
+    record->first_member = id;
+    return id;
+}
+
+uint32_t member_intern(struct record_store *store, const struct member *member) {
+    struct interned_member *all = store->members.all;
+    for (uint32_t id = member->record->first_member; id != MEMBER_ID_NONE; id = all[id].next) {
+        if (all[id].member.version == member->version && all[id].member.status == member->status) {
+            all[id].references++;
+            return id;
+        }
+    }
+    return add(&store->members, member);
+}
+
+static void drop(struct record_store *store, uint32_t id) {
+    struct member_interning *members = &store->members;
+    struct record *record = members->all[id].member.record;
+    uint32_t *link = &record->first_member;
+    while (*link != id) {
+        link = &members->all[*link].next;
+    }
+    *link = members->all[id].next;
+    members->all[id] = (struct interned_member){.next = members->free_first};
+    members->free_first = id;
+    members->used--;
+    record_release(store, record);
+}
+
+void member_id_release(struct record_store *store, uint32_t id) {
+    if (id < MEMBER_ID_FIRST) {
+        return;
+    }
+    ASSERT(store->members.all[id].references > 0);
+    if (--store->members.all[id].references == 0) {
+        drop(store, id);
+    }
+}
