@@ -9,7 +9,7 @@ henge_room(membership
         state/tombstones.c wire/probe_wire.c wire/ring_wire.c wire/wire.c protocol/anti_entropy.c
         protocol/broadcast.c protocol/flap_damping.c protocol/gossip.c protocol/gossip_send.c
         protocol/identity_query.c protocol/join.c protocol/lazy_push.c protocol/leave.c
-        protocol/member_check.c protocol/message_io.c
+        protocol/member_check.c protocol/message_io.c protocol/packed_snapshot.c
         protocol/name_conflict.c protocol/partition_healing.c protocol/pull.c
         protocol/refutation.c protocol/ring_spread.c protocol/seeds.c protocol/snapshot.c
         protocol/stale_peer_check.c protocol/stream_payload.c protocol/suspicion_check.c

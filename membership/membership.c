@@ -20,7 +20,7 @@ struct membership *membership_create(const struct membership_settings *settings,
     bool is_made = node_state_init(state, settings, observer, store, memory, now_ns);
     suspicions_init(state);
     gossip_init(&membership->gossip, state);
-    anti_entropy_init(&membership->anti_entropy, memory);
+    anti_entropy_init(&membership->anti_entropy, memory, store);
     broadcasts_init(&membership->broadcasts, state);
     join_init(&membership->join, memory);
     lazy_push_init(&membership->lazy_push);

@@ -11,12 +11,13 @@
  * one after a repair that changed something. */
 enum { FIRST_DIVISOR = 2, SOON_DIVISOR = 4 };
 
-void anti_entropy_init(struct anti_entropy *anti_entropy, struct memory *memory) {
+void anti_entropy_init(struct anti_entropy *anti_entropy, struct memory *memory,
+                       struct record_store *store) {
     *anti_entropy = (struct anti_entropy){.memory = memory,
                                           .budget = token_bucket_of(SYNCS_PER_S, SYNCS_BURST),
                                           .wanted_slot = NO_SLOT,
                                           .random_due_ns = TIME_NEVER};
-    stream_payloads_init(&anti_entropy->pulls.payloads, memory);
+    stream_payloads_init(&anti_entropy->pulls.payloads, memory, store);
 }
 
 void anti_entropy_deinit(struct anti_entropy *anti_entropy) {

@@ -44,7 +44,8 @@ struct anti_entropy {
     } agreement;
 };
 
-void anti_entropy_init(struct anti_entropy *anti_entropy, struct memory *memory);
+void anti_entropy_init(struct anti_entropy *anti_entropy, struct memory *memory,
+                       struct record_store *store);
 void anti_entropy_deinit(struct anti_entropy *anti_entropy);
 /* Takes a peer's fingerprint from a ping or an answer. False: it equals this node's own, and the
  * peer's last one did too, or those of all other peers do. */

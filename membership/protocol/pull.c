@@ -1,7 +1,7 @@
 /* membership/protocol/pull.c - see pull.h. */
 #include "membership/protocol/pull.h"
 #include "core/base/assert.h"
-#include "membership/protocol/snapshot.h"
+#include "membership/protocol/packed_snapshot.h"
 #include "membership/state/node_state.h"
 #include <string.h>
 
@@ -152,31 +152,44 @@ static struct sub_buckets sub_buckets_asked(const struct node_state *state,
                              : sub_buckets_of(request->buckets);
 }
 
-/* Writes a snapshot as a stream payload. Joiners share payloads, so it has no request id. It needs
- * none, since a stream has only one request. */
-static struct stream_payload *payload_of_snapshot(struct pulls *pulls,
-                                                  const struct node_state *state,
-                                                  const struct sub_buckets *sub_buckets) {
-    struct stream_payloads *payloads = &pulls->payloads;
-    const size_t room = MESSAGE_BYTES_MAX; /* the limit for datagrams does not apply to streams */
-    struct stream_payload *payload = stream_payload_take(payloads, 2 + room);
+/* NULL: all payloads are in use, or no memory. */
+static struct stream_payload *pack(struct stream_payloads *payloads, const struct node_state *state,
+                                   const struct sub_buckets *sub_buckets) {
+    struct stream_payload *payload =
+        stream_payload_take(payloads, PACKED_HEAD_BYTES + PACKED_MESSAGE_BYTES_MAX);
+    if (payload == NULL) {
+        return NULL;
+    }
+    struct bytes_writer writer = bytes_writer_of(payload->bytes, PACKED_HEAD_BYTES);
     struct snapshot snapshot;
-    uint16_t part = 0;
+    packed_head_put(&writer, state);
+    payload->size = PACKED_HEAD_BYTES;
+    payload->is_packed = true;
     snapshot_start(&snapshot, state, sub_buckets, false);
-    while (payload != NULL && (part == 0 || snapshot.has_next)) {
+    do {
         /* The rest of the table will need as much as what is written. */
         const size_t rest =
             (payload->size / (snapshot.slot + 1) + 1) * (state->table.count - snapshot.slot);
-        payload = stream_payload_reserve(payloads, payload, 2 + room, rest);
-        if (payload != NULL) {
-            uint8_t *at = &payload->bytes[payload->size];
-            const size_t bytes = snapshot_message(&snapshot, at + 2, room, 0, part++);
-            struct bytes_writer writer = bytes_writer_of(at, 2);
-            bytes_put_u16(&writer, (uint16_t)bytes);
-            payload->size += 2 + bytes;
+        payload = stream_payload_reserve(payloads, payload, PACKED_MESSAGE_BYTES_MAX, rest);
+        if (payload == NULL) {
+            return NULL;
         }
-    }
-    return payload != NULL ? stream_payload_fit(payloads, payload) : NULL;
+        writer = bytes_writer_of(&payload->bytes[payload->size], PACKED_MESSAGE_BYTES_MAX);
+        packed_message_put(&writer, &snapshot);
+        payload->size += bytes_written(&writer);
+    } while (snapshot.has_next);
+    return stream_payload_fit(payloads, payload);
+}
+
+/* Makes a snapshot for a stream. Joiners share payloads, so it has no request id. It needs none,
+ * since a stream has only one request. */
+static struct stream_payload *payload_of_snapshot(struct pulls *pulls,
+                                                  const struct node_state *state,
+                                                  const struct sub_buckets *sub_buckets) {
+    struct stream_payload *payload = pack(&pulls->payloads, state, sub_buckets);
+    return payload == NULL || state->outbox->stream_answer_packed != NULL
+               ? payload
+               : stream_payload_unpack(&pulls->payloads, payload);
 }
 
 /* Sends the changes since the shared snapshot was made, as datagrams. They go to the address in the
@@ -230,6 +243,14 @@ void pulls_step(struct pulls *pulls, const struct node_state *state) {
     }
 }
 
+static bool lend(const struct outbox *outbox, uint32_t stream,
+                 const struct stream_payload *payload) {
+    stream_answer_function *answer =
+        payload->is_packed ? outbox->stream_answer_packed : outbox->stream_answer;
+    return answer != NULL && answer(outbox->context, stream, payload->bytes, payload->size,
+                                    stream_payload_token(payload));
+}
+
 static void answer_by_stream(struct pulls *pulls, struct node_state *state,
                              const struct incoming_message *incoming,
                              const struct wire_pull *request) {
@@ -239,8 +260,7 @@ static void answer_by_stream(struct pulls *pulls, struct node_state *state,
     if (payload == NULL) {
         /* This answer needs no memory. Its token 0 is never reported as done. */
         (void)outbox->stream_answer(outbox->context, stream, pulls->busy, sizeof(pulls->busy), 0);
-    } else if (!outbox->stream_answer(outbox->context, stream, payload->bytes, payload->size,
-                                      stream_payload_token(payload))) {
+    } else if (!lend(outbox, stream, payload)) {
         stream_payload_release(&pulls->payloads, payload);
     }
 }

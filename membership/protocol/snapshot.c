@@ -101,6 +101,24 @@ struct sub_buckets sub_buckets_lacking(const struct table *table, uint32_t salt,
     return best;
 }
 
+static void set_next(struct snapshot *snapshot, const struct update *update) {
+    snapshot->next_id = MEMBER_ID_NONE;
+    snapshot->next = *update;
+    snapshot->next_bytes = wire_update_bytes(update);
+}
+
+static void set_next_member(struct snapshot *snapshot, uint32_t slot, const struct member *member) {
+    if (slot != 0 && member->status == HENGE_ALIVE) {
+        const struct update update = snapshot_alive_update(member);
+        snapshot->next_id = snapshot->state->table.slots[slot].member;
+        snapshot->next_bytes = wire_update_bytes(&update);
+    } else {
+        const struct update update =
+            merge_update_of(snapshot->state, slot, member->status < HENGE_LEFT);
+        set_next(snapshot, &update);
+    }
+}
+
 static bool next_member(struct snapshot *snapshot) {
     const struct table *table = &snapshot->state->table;
     while (snapshot->slot < table->count) {
@@ -111,7 +129,7 @@ static bool next_member(struct snapshot *snapshot) {
             (slot >= snapshot->sub_buckets.from_slot ||
              sub_buckets_have(&snapshot->sub_buckets, member->record->name_hash)) &&
             (!snapshot->is_of_changes || table->slots[slot].is_changed)) {
-            snapshot->next = merge_update_of(snapshot->state, slot, member->status < HENGE_LEFT);
+            set_next_member(snapshot, slot, member);
             return true;
         }
     }
@@ -126,14 +144,15 @@ static bool next_tombstone(struct snapshot *snapshot) {
         if (tombstone->is_used && !tombstone->is_second_hand &&
             sub_buckets_have(&snapshot->sub_buckets, tombstone->name_hash) &&
             table_find(&snapshot->state->table, tombstone->name_hash) == NO_SLOT) {
-            snapshot->next = tombstone_update(tombstone);
+            const struct update update = tombstone_update(tombstone);
+            set_next(snapshot, &update);
             return true;
         }
     }
     return false;
 }
 
-static void advance(struct snapshot *snapshot) {
+void snapshot_advance(struct snapshot *snapshot) {
     snapshot->has_next = next_member(snapshot) || next_tombstone(snapshot);
 }
 
@@ -141,20 +160,26 @@ void snapshot_start(struct snapshot *snapshot, const struct node_state *state,
                     const struct sub_buckets *sub_buckets, bool is_of_changes) {
     *snapshot = (struct snapshot){
         .state = state, .sub_buckets = *sub_buckets, .is_of_changes = is_of_changes};
-    advance(snapshot);
+    snapshot_advance(snapshot);
+}
+
+bool snapshot_next_fits(struct snapshot *snapshot, uint16_t count, size_t room) {
+    while (count == 0 && snapshot->has_next && snapshot->next_bytes > room) {
+        snapshot->has_skipped = true;
+        snapshot_advance(snapshot);
+    }
+    return snapshot->has_next && count < MESSAGE_UPDATES_MAX && snapshot->next_bytes <= room;
 }
 
 uint16_t snapshot_put(struct snapshot *snapshot, struct bytes_writer *writer) {
     uint16_t count = 0;
-    for (; snapshot->has_next && count < MESSAGE_UPDATES_MAX; advance(snapshot)) {
-        if (wire_update_bytes(&snapshot->next) <= bytes_room(writer)) {
-            wire_update_put(writer, &snapshot->next);
-            count++;
-        } else if (count == 0) {
-            snapshot->has_skipped = true; /* larger than an empty message */
-        } else {
-            break;
+    for (; snapshot_next_fits(snapshot, count, bytes_room(writer)); count++) {
+        if (snapshot->next_id != MEMBER_ID_NONE) {
+            snapshot->next =
+                snapshot_alive_update(member_of_id(snapshot->state->store, snapshot->next_id));
         }
+        wire_update_put(writer, &snapshot->next);
+        snapshot_advance(snapshot);
     }
     return count;
 }

@@ -11,7 +11,7 @@
  *
  * Members are written in slot order. Live and DEAD members come with their records, because a node
  * that has lost them all needs their addresses. LEFT members and tombstones come without. The same
- * pass makes the datagrams and the payload of a stream. */
+ * pass makes the datagrams and the payload of a stream (packed_snapshot.h). */
 #ifndef MEMBERSHIP_PROTOCOL_SNAPSHOT_H
 #define MEMBERSHIP_PROTOCOL_SNAPSHOT_H
 
@@ -52,13 +52,27 @@ struct snapshot {
     uint32_t slot, tombstone;       /* the next slot and tombstone to look at */
     bool has_next;
     bool has_skipped; /* a member fits into no message of this size and needs a stream */
+    /* The next update: an interned member that is ALIVE, or MEMBER_ID_NONE and `next`. */
+    uint32_t next_id;
     struct update next;
+    size_t next_bytes; /* on the wire */
 };
 
 void snapshot_start(struct snapshot *snapshot, const struct node_state *state,
                     const struct sub_buckets *sub_buckets, bool is_of_changes);
+/* True if the next update fits into a message that has `count` updates and room for so many more
+ * bytes. An update that fits into no message is left out, which sets has_skipped. */
+bool snapshot_next_fits(struct snapshot *snapshot, uint16_t count, size_t room);
+void snapshot_advance(struct snapshot *snapshot);
+/* An ALIVE member has neither accusers nor a proof, so its update needs no table. */
+static inline struct update snapshot_alive_update(const struct member *member) {
+    return (struct update){.name_hash = member->record->name_hash,
+                           .liveness = member_liveness(member),
+                           .encoded = member->record->encoded,
+                           .encoded_bytes = member->record->encoded_bytes};
+}
 /* Writes as many updates as there is room for. Returns their number. The snapshot is complete when
- * has_next is false. An update that fits into no message is left out, which sets has_skipped. */
+ * has_next is false. */
 uint16_t snapshot_put(struct snapshot *snapshot, struct bytes_writer *writer);
 /* Writes one RECORDS message with head and flags. Returns its size. The last message has the flag
  * LAST. */

@@ -1,13 +1,24 @@
 /* membership/protocol/stream_payload.c - see stream_payload.h. */
 #include "membership/protocol/stream_payload.h"
 #include "core/base/assert.h"
+#include "membership/protocol/packed_snapshot.h"
 
-void stream_payloads_init(struct stream_payloads *payloads, struct memory *memory) {
+void stream_payloads_init(struct stream_payloads *payloads, struct memory *memory,
+                          struct record_store *store) {
     *payloads = (struct stream_payloads){
-        .memory = memory, .shared = NO_SLOT, .shared_until_ns = TIME_NEVER};
+        .memory = memory, .store = store, .shared = NO_SLOT, .shared_until_ns = TIME_NEVER};
+}
+
+static void make_empty(struct stream_payloads *payloads, struct stream_payload *payload) {
+    if (payload->is_packed) {
+        packed_release(payload->bytes, payload->size, payloads->store);
+    }
+    payload->is_packed = false;
+    payload->size = 0;
 }
 
 static void free_stream_payload(struct stream_payloads *payloads, struct stream_payload *payload) {
+    make_empty(payloads, payload);
     payloads->entries[payload->index] = NULL;
     memory_release(payloads->memory, payload, sizeof(*payload) + payload->room,
                    HENGE_MEMORY_MEMBER);
@@ -22,6 +33,17 @@ void stream_payloads_deinit(struct stream_payloads *payloads) {
     }
 }
 
+/* NULL: no memory. */
+static struct stream_payload *create(struct stream_payloads *payloads, size_t bytes,
+                                     uint32_t index) {
+    struct stream_payload *payload =
+        memory_alloc(payloads->memory, sizeof(*payload) + bytes, HENGE_MEMORY_MEMBER);
+    if (payload != NULL) {
+        *payload = (struct stream_payload){.room = bytes, .references = 1, .index = index};
+    }
+    return payload;
+}
+
 struct stream_payload *stream_payload_take(struct stream_payloads *payloads, size_t bytes) {
     uint32_t index = 0;
     while (index < STREAM_PAYLOADS_MAX && payloads->entries[index] != NULL) {
@@ -30,12 +52,7 @@ struct stream_payload *stream_payload_take(struct stream_payloads *payloads, siz
     if (index == STREAM_PAYLOADS_MAX) {
         return NULL;
     }
-    struct stream_payload *payload =
-        memory_alloc(payloads->memory, sizeof(*payload) + bytes, HENGE_MEMORY_MEMBER);
-    if (payload != NULL) {
-        *payload = (struct stream_payload){.room = bytes, .references = 1, .index = index};
-    }
-    return payloads->entries[index] = payload;
+    return payloads->entries[index] = create(payloads, bytes, index);
 }
 
 /* The payload may move. NULL: no memory. */
@@ -71,11 +88,29 @@ struct stream_payload *stream_payload_fit(struct stream_payloads *payloads,
     return moved != NULL ? moved : payload;
 }
 
+struct stream_payload *stream_payload_unpack(struct stream_payloads *payloads,
+                                             struct stream_payload *payload) {
+    const uint32_t index = payload->index;
+    struct stream_payload *unpacked =
+        create(payloads, packed_stream_bytes(payload->bytes, payload->size), index);
+    if (unpacked != NULL) {
+        struct packed_reader reader = packed_reader_of(payload->bytes, payload->size);
+        struct bytes_writer writer = bytes_writer_of(unpacked->bytes, unpacked->room);
+        while (packed_next_bytes(&reader) > 0) {
+            bytes_put_u16(&writer, (uint16_t)packed_next_bytes(&reader));
+            packed_unpack(&reader, payloads->store, &writer);
+        }
+        unpacked->size = bytes_written(&writer);
+    }
+    free_stream_payload(payloads, payload);
+    return payloads->entries[index] = unpacked;
+}
+
 void stream_payloads_empty_shared(struct stream_payloads *payloads) {
     struct stream_payload *shared =
         payloads->shared != NO_SLOT ? payloads->entries[payloads->shared] : NULL;
     if (shared != NULL && shared->references == 1 && shared->size > 0) {
-        shared->size = 0;
+        make_empty(payloads, shared);
         (void)stream_payload_fit(payloads, shared);
     }
 }

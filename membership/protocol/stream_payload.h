@@ -13,21 +13,26 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct record_store;
+
 struct stream_payload {
     size_t size, room; /* bytes used and bytes allocated */
     uint32_t references;
     uint32_t index; /* of its entry in struct stream_payloads */
+    bool is_packed; /* its bytes are those of packed_snapshot.h, and hold members */
     uint8_t bytes[];
 };
 
 struct stream_payloads {
     struct memory *memory;
+    struct record_store *store;
     struct stream_payload *entries[STREAM_PAYLOADS_MAX]; /* NULL: free */
     uint32_t shared; /* index of the shared snapshot; NO_SLOT: none */
     uint64_t shared_until_ns;
 };
 
-void stream_payloads_init(struct stream_payloads *payloads, struct memory *memory);
+void stream_payloads_init(struct stream_payloads *payloads, struct memory *memory,
+                          struct record_store *store);
 void stream_payloads_deinit(struct stream_payloads *payloads);
 /* Returns a new payload with room for `bytes` and one reference. NULL: all are in use, or no
  * memory. */
@@ -40,6 +45,9 @@ struct stream_payload *stream_payload_reserve(struct stream_payloads *payloads,
 /* Gives back the room that such a payload does not need. It may move. */
 struct stream_payload *stream_payload_fit(struct stream_payloads *payloads,
                                           struct stream_payload *payload);
+/* Replaces such a payload that is packed by its messages. NULL: no memory, and it is released. */
+struct stream_payload *stream_payload_unpack(struct stream_payloads *payloads,
+                                             struct stream_payload *payload);
 /* True if a snapshot could be sent now: a payload is free, or one is shared. */
 bool stream_payloads_have_room(const struct stream_payloads *payloads);
 void stream_payload_release(struct stream_payloads *payloads, struct stream_payload *payload);

@@ -39,6 +39,9 @@ struct packet_target {
  * "none". */
 #define TOKEN_DETECTOR (UINT64_C(1) << 63)
 
+typedef bool stream_answer_function(void *context, uint32_t stream, const uint8_t *stream_payload,
+                                    size_t stream_payload_bytes, uint64_t stream_payload_token);
+
 struct outbox {
     void *context;
     /* A buffer for one message of at most *capacity_out bytes, or NULL. Only one is in use at a
@@ -66,8 +69,10 @@ struct outbox {
                            const uint8_t *stream_payload, size_t stream_payload_bytes,
                            uint64_t stream_payload_token, uint64_t request_token);
     /* Sends the payload on the stream that brought a request, then ends the stream. */
-    bool (*stream_answer)(void *context, uint32_t stream, const uint8_t *stream_payload,
-                          size_t stream_payload_bytes, uint64_t stream_payload_token);
+    stream_answer_function *stream_answer;
+    /* The same for a snapshot that is still packed (protocol/packed_snapshot.h). Only an outbox
+     * that sends on the thread of the protocol can offer it; others have NULL here. */
+    stream_answer_function *stream_answer_packed;
 };
 
 #endif

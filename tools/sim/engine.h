@@ -246,12 +246,11 @@ size_t network_payload_max(const struct sim *sim);
 /* Appends what a later version might add to a message, if there is room. Returns the new length. */
 size_t network_later_append(struct host *host, uint8_t *message, size_t bytes, size_t room);
 
-/* stream.c. These two are hooks of an outbox: `context` is the host that opens or answers. */
+/* stream.c. These three are hooks of an outbox: `context` is the host that opens or answers. */
 bool stream_open(void *context, const struct packet_target *target, const uint8_t *stream_payload,
                  size_t stream_payload_bytes, uint64_t stream_payload_token,
                  uint64_t request_token);
-bool stream_reply(void *context, uint32_t id, const uint8_t *stream_payload,
-                  size_t stream_payload_bytes, uint64_t stream_payload_token);
+stream_answer_function stream_reply, stream_reply_packed;
 void stream_event(struct sim *sim, const struct event *event);
 /* A frame has been handed over: the next may come. */
 void stream_consumed(struct sim *sim, uint32_t id, bool is_from_client);

@@ -168,7 +168,8 @@ struct outbox network_outbox(struct host *host) {
                            .begin = outbox_begin,
                            .commit = outbox_commit,
                            .stream_request = stream_open,
-                           .stream_answer = stream_reply};
+                           .stream_answer = stream_reply,
+                           .stream_answer_packed = stream_reply_packed};
 }
 
 /* The machine of a process that has ended refuses the packet, if that message gets through. */

@@ -2,12 +2,13 @@
  *
  *   CONNECTING -> OPEN -> ENDING -> free
  *
- * A payload is lent memory. Each record is copied out of it when it arrives, and the next one
+ * A payload is lent memory. Each record is copied or unpacked from it when it arrives, and the next one
  * follows when the receiver has read that: a stream waits, and drops nothing. Lost packets only
  * cost time. A cut or a deaf host stops the stream, and the idle deadline ends it. When a host goes
  * down, the other side hears of the end one delay later. The rules of io/stream.h hold. */
 #include "core/base/assert.h"
 #include "core/base/hash.h"
+#include "membership/protocol/packed_snapshot.h"
 #include "tools/sim/engine.h"
 #include "tools/sim/sim_memory.h"
 #include <string.h>
@@ -32,11 +33,13 @@ enum stream_part { TO_SERVER = 0, TO_CLIENT, LIFE, PARTS };
 enum { FLOWS = 2 };
 
 struct flow {
-    const uint8_t *stream_payload; /* NULL: none, or given back */
-    size_t bytes, at;              /* 0 bytes: there was none yet */
+    bool has_begun;
+    bool is_lent; /* the sender's payload */
+    bool is_packed;
+    bool is_delivered; /* the last record that was read waits to be handed over */
+    uint32_t losses;   /* of the next record */
     uint64_t token;
-    bool is_delivered; /* the record at `at` waits to be handed over */
-    uint32_t losses;   /* of this record */
+    struct packed_reader reader; /* of a payload that is not packed: only its bytes */
 };
 
 struct stream {
@@ -53,6 +56,15 @@ struct stream {
     uint64_t opened_ns, moved_ns;
     bool has_failed;
 };
+
+static struct flow flow_of(const uint8_t *payload, size_t bytes, uint64_t token, bool is_packed) {
+    const struct packed_reader plain = {.bytes = bytes_reader_of(payload, bytes)};
+    return (struct flow){.has_begun = true,
+                         .is_lent = true,
+                         .is_packed = is_packed,
+                         .token = token,
+                         .reader = is_packed ? packed_reader_of(payload, bytes) : plain};
+}
 
 static void arm(struct sim *sim, struct stream *stream, enum stream_part part, uint64_t time_ns) {
     stream->armed[part] = sim_push(sim, time_ns, EVENT_STREAM, (uint32_t)part, stream);
@@ -100,10 +112,10 @@ static void tell(struct host *host, uint8_t kind, uint64_t token, bool failed) {
 static void give_back(struct sim *sim, struct stream *stream, enum stream_part part) {
     struct flow *flow = &stream->flows[part];
     struct host *lender = sender(sim, stream, part);
-    if (flow->stream_payload && lender) {
+    if (flow->is_lent && lender) {
         tell(lender, ROLE_STREAM_PAYLOAD_DONE, flow->token, false);
     }
-    flow->stream_payload = NULL;
+    flow->is_lent = false;
 }
 
 static void finish(struct sim *sim, struct stream *stream) {
@@ -153,16 +165,32 @@ static uint64_t retransmit_ns(uint32_t losses) {
     return wait_ns < RETRANSMIT_LAST_NS ? wait_ns : RETRANSMIT_LAST_NS;
 }
 
+/* In both forms a record begins with its size. */
 static size_t record_bytes(const struct flow *flow) {
-    return flow->stream_payload[flow->at] | (size_t)flow->stream_payload[flow->at + 1] << 8;
+    return packed_next_bytes(&flow->reader);
 }
 
-/* Sends the record at `at`; it arrives after delay_ns and its own length. */
+/* Reads the next record into sim->message. */
+static size_t record_read(struct sim *sim, struct flow *flow) {
+    struct bytes_writer writer = bytes_writer_of(sim->message, sizeof(sim->message));
+    if (flow->is_packed) {
+        packed_unpack(&flow->reader, sim->store, &writer);
+    } else {
+        const size_t bytes = bytes_get_u16(&flow->reader.bytes);
+        const uint8_t *message = bytes_get(&flow->reader.bytes, bytes);
+        ASSERT(message != NULL);
+        bytes_put(&writer, message, bytes);
+    }
+    ASSERT(!writer.failed);
+    return bytes_written(&writer);
+}
+
+/* Sends the next record; it arrives after delay_ns and its own length. */
 static void record_sets_out(struct sim *sim, struct stream *stream, enum stream_part part,
                             uint64_t delay_ns) {
     struct flow *flow = &stream->flows[part];
     struct host *from = sender(sim, stream, part);
-    if (!flow->stream_payload || !from) {
+    if (!flow->is_lent || !from) {
         return;
     }
     size_t bytes = RECORD_HEAD_BYTES + record_bytes(flow) + SIM_PACKET_OVERHEAD;
@@ -219,15 +247,11 @@ static void deliver(struct sim *sim, struct stream *stream, enum stream_part par
     struct flow *flow = &stream->flows[part];
     struct host *from = sender(sim, stream, part);
     struct host *to = side(sim, stream, part);
-    size_t bytes = record_bytes(flow);
-    ASSERT(bytes <= PACKET_BODY_MAX && flow->at + RECORD_HEAD_BYTES + bytes <= flow->bytes);
-    const uint8_t *message = flow->stream_payload + flow->at + RECORD_HEAD_BYTES;
+    size_t bytes = record_read(sim, flow);
     if (host_has(from, SIM_LATER_VERSION) && bytes < network_payload_max(sim)) {
-        memcpy(sim->message, message, bytes);
-        message = sim->message;
         bytes = network_later_append(from, sim->message, bytes, network_payload_max(sim));
     }
-    struct packet *packet = packet_create(message, bytes);
+    struct packet *packet = packet_create(sim->message, bytes);
     packet->from_host = from->number;
     packet->from_address = host_source_address(from);
     packet->to_address = to->address;
@@ -254,7 +278,7 @@ void stream_event(struct sim *sim, const struct event *event) {
     struct flow *flow = &stream->flows[part];
     struct host *from = sender(sim, stream, part);
     struct host *to = side(sim, stream, part);
-    if (!from || !to || !flow->stream_payload) {
+    if (!from || !to || !flow->is_lent) {
         return;
     }
     if (is_blocked(sim, from, to)) {
@@ -273,13 +297,12 @@ void stream_consumed(struct sim *sim, uint32_t id, bool is_from_client) {
     }
     enum stream_part part = is_from_client ? TO_SERVER : TO_CLIENT;
     struct flow *flow = &stream->flows[part];
-    if (!flow->is_delivered || !flow->stream_payload) {
+    if (!flow->is_delivered || !flow->is_lent) {
         return;
     }
     flow->is_delivered = false;
-    flow->at += RECORD_HEAD_BYTES + record_bytes(flow);
     stream->moved_ns = sim->now_ns;
-    if (flow->at < flow->bytes) {
+    if (bytes_left(&flow->reader.bytes) > 0) {
         record_sets_out(sim, stream, part, 0);
         return;
     }
@@ -310,9 +333,8 @@ bool stream_open(void *context, const struct packet_target *target, const uint8_
                               .generation = target->generation,
                               .request_token = request_token,
                               .channel = target->channel,
-                              .flows[TO_SERVER] = {.stream_payload = stream_payload,
-                                                   .bytes = stream_payload_bytes,
-                                                   .token = stream_payload_token},
+                              .flows[TO_SERVER] = flow_of(stream_payload, stream_payload_bytes,
+                                                          stream_payload_token, false),
                               .opened_ns = sim->now_ns,
                               .moved_ns = sim->now_ns};
     client->streams++;
@@ -325,22 +347,30 @@ bool stream_open(void *context, const struct packet_target *target, const uint8_
     return true;
 }
 
-bool stream_reply(void *context, uint32_t id, const uint8_t *stream_payload,
-                  size_t stream_payload_bytes, uint64_t stream_payload_token) {
-    struct host *server = context;
+static bool reply(struct host *server, uint32_t id, struct flow flow) {
     struct sim *sim = server->sim;
     struct stream *stream = find(sim, id);
     if (!stream || stream->state != STREAM_OPEN || stream->sides[TO_SERVER] != server->number ||
-        stream->sides[TO_CLIENT] == SIM_NOBODY || stream->flows[TO_CLIENT].bytes > 0 ||
-        stream_payload_bytes <= RECORD_HEAD_BYTES) {
+        stream->sides[TO_CLIENT] == SIM_NOBODY || stream->flows[TO_CLIENT].has_begun ||
+        bytes_left(&flow.reader.bytes) <= RECORD_HEAD_BYTES) {
         return false;
     }
-    stream->flows[TO_CLIENT] = (struct flow){.stream_payload = stream_payload,
-                                             .bytes = stream_payload_bytes,
-                                             .token = stream_payload_token};
+    stream->flows[TO_CLIENT] = flow;
     stream->moved_ns = sim->now_ns;
     record_sets_out(sim, stream, TO_CLIENT, network_delay_ns(server));
     return true;
+}
+
+bool stream_reply(void *context, uint32_t id, const uint8_t *stream_payload,
+                  size_t stream_payload_bytes, uint64_t stream_payload_token) {
+    return reply(context, id,
+                 flow_of(stream_payload, stream_payload_bytes, stream_payload_token, false));
+}
+
+bool stream_reply_packed(void *context, uint32_t id, const uint8_t *stream_payload,
+                         size_t stream_payload_bytes, uint64_t stream_payload_token) {
+    return reply(context, id,
+                 flow_of(stream_payload, stream_payload_bytes, stream_payload_token, true));
 }
 
 /* Its lent payload is gone with it. The other side hears of the end after a delay. */
@@ -348,7 +378,7 @@ static void side_gone(struct sim *sim, struct stream *stream, enum stream_part f
     struct host *gone = side(sim, stream, flow);
     enum stream_part lent = flow == TO_SERVER ? TO_CLIENT : TO_SERVER;
     gone->streams--;
-    stream->flows[lent].stream_payload = NULL;
+    stream->flows[lent].is_lent = false;
     stream->sides[flow] = SIM_NOBODY;
     if (stream->sides[lent] == SIM_NOBODY) {
         stream->has_failed = true;

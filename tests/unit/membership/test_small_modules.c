@@ -96,7 +96,7 @@ Test(small_modules, token_bucket_gives_burst_then_rate) {
 
 Test(small_modules, stream_payloads_live_as_long_as_they_are_lent) {
     struct stream_payloads stream_payloads;
-    stream_payloads_init(&stream_payloads, &memory);
+    stream_payloads_init(&stream_payloads, &memory, NULL);
     struct stream_payload *stream_payload = stream_payload_take(&stream_payloads, 100);
     uint64_t token = stream_payload_token(stream_payload);
     stream_payload_share(&stream_payloads, stream_payload, 0);
@@ -118,7 +118,7 @@ Test(small_modules, stream_payloads_live_as_long_as_they_are_lent) {
 
 Test(small_modules, a_stream_payload_grows_and_an_outdated_snapshot_is_released) {
     struct stream_payloads payloads;
-    stream_payloads_init(&payloads, &memory);
+    stream_payloads_init(&payloads, &memory, NULL);
     struct stream_payload *payload = stream_payload_take(&payloads, 10);
     payload->size = 10;
     payload = stream_payload_reserve(&payloads, payload, 1000, 5000);
