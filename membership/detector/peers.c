@@ -105,15 +105,22 @@ void peers_init(struct peers *peers, struct peer_interning *peer_interning, stru
                        .capacity_max = peers_max < PEER_SLOTS_MAX ? peers_max + 1 : PEER_SLOTS_MAX};
 }
 
-/* One block has by_slot, and then the slots of the rotation of the probed. */
+static uint32_t groups_of(uint32_t slots) {
+    return (slots + RTT_GROUP_SLOTS - 1) / RTT_GROUP_SLOTS;
+}
+
+/* One block has by_slot, then the slots of the rotation of the probed, and then group_numbers. */
 static size_t block_bytes(uint32_t capacity) {
-    return capacity * (sizeof(struct peer) + sizeof(uint16_t));
+    return capacity * (sizeof(struct peer) + sizeof(uint16_t)) +
+           groups_of(capacity) * sizeof(uint16_t);
 }
 
 void peers_deinit(struct peers *peers) {
     peers_clear(peers);
     memory_release(peers->memory, peers->by_slot, block_bytes(peers->capacity), TAG);
     memory_release(peers->memory, peers->dead.slots, peers->dead_capacity * sizeof(uint16_t), TAG);
+    memory_release(peers->memory, peers->groups, peers->groups_capacity * sizeof(*peers->groups),
+                   TAG);
     name_index_deinit(&peers->by_name, peers->memory, TAG);
 }
 
@@ -132,12 +139,46 @@ static bool grow(struct peers *peers, uint32_t slot) {
     if (before > 0) {
         memcpy(by_slot, peers->by_slot, before * sizeof(*by_slot));
         memcpy(slots, peers->probed.slots, before * sizeof(*slots));
+        memcpy(slots + capacity, peers->group_numbers, groups_of(before) * sizeof(*slots));
     }
     memory_release(peers->memory, peers->by_slot, block_bytes(before), TAG);
     peers->by_slot = by_slot;
     peers->capacity = capacity;
     peers->probed.slots = slots;
+    peers->group_numbers = slots + capacity;
     return true;
+}
+
+/* NULL: no slot of its group was measured. */
+static struct rtt *rtt_at(const struct peers *peers, uint32_t slot) {
+    const uint32_t number = peers->group_numbers[slot / RTT_GROUP_SLOTS];
+    return number > 0 ? &peers->groups[number - 1].of_slot[slot % RTT_GROUP_SLOTS] : NULL;
+}
+
+static void rtt_clear(struct peers *peers, uint32_t slot) {
+    struct rtt *rtt = rtt_at(peers, slot);
+    if (rtt != NULL) {
+        *rtt = (struct rtt){0};
+    }
+}
+
+struct rtt peers_rtt(const struct peers *peers, const struct peer *peer) {
+    const struct rtt *rtt = rtt_at(peers, peers_slot(peers, peer));
+    return rtt != NULL ? *rtt : (struct rtt){0};
+}
+
+void peers_rtt_set(struct peers *peers, const struct peer *peer, struct rtt rtt) {
+    const uint32_t slot = peers_slot(peers, peer);
+    uint16_t *number = &peers->group_numbers[slot / RTT_GROUP_SLOTS];
+    if (*number == 0) {
+        if (!memory_make_room(peers->memory, &peers->groups, &peers->groups_capacity,
+                              peers->groups_count, groups_of(peers->capacity),
+                              sizeof(*peers->groups), TAG)) {
+            return;
+        }
+        *number = (uint16_t)++peers->groups_count;
+    }
+    peers->groups[*number - 1].of_slot[slot % RTT_GROUP_SLOTS] = rtt;
 }
 
 /* Few peers are DEAD, so their list has its own, smaller memory. */
@@ -207,7 +248,7 @@ bool peers_set(struct peers *peers, struct random *random, uint32_t slot,
     peer = &peers->by_slot[slot];
     if (peer->identity != IDENTITY_NONE) {
         if (!peers_is_at(peers, peer, &known->address)) {
-            peer->rtt = (struct rtt){0};
+            rtt_clear(peers, slot);
         }
         peer_interning_give_back(peers->peer_interning, peer->identity);
     }
@@ -223,7 +264,8 @@ static void release(struct peers *peers, uint32_t slot) {
         *named = NAME_INDEX_NONE;
     }
     peer_interning_give_back(peers->peer_interning, peer->identity);
-    *peer = (struct peer){.identity = IDENTITY_NONE};
+    peer->identity = IDENTITY_NONE;
+    rtt_clear(peers, slot);
 }
 
 void peers_remove(struct peers *peers, uint32_t slot) {
@@ -281,7 +323,9 @@ uint32_t peers_prefetch(const struct peers *peers, uint64_t name_hash, uint32_t 
     }
     if (stage == 1) {
         prefetch_bytes(&peers->by_slot[slot], sizeof(struct peer));
+        prefetch_bytes(&peers->group_numbers[slot / RTT_GROUP_SLOTS], sizeof(uint16_t));
     } else {
+        __builtin_prefetch(rtt_at(peers, slot));
         prefetch_bytes(peers_known(peers, &peers->by_slot[slot]), sizeof(struct detector_peer));
     }
     return slot;

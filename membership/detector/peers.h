@@ -1,10 +1,11 @@
 /* membership/detector/peers.h - the detector's own list of peers, by slot and by name hash, and the
  * order in which it probes them.
  *
- * The detector thread owns the list. Gossip fills it through detector_peer_set. A peer takes 8
+ * The detector thread owns the list. Gossip fills it through detector_peer_set. A peer takes 4
  * bytes and 4 of indices, because a simulation of ten thousand nodes holds 10^8 of them. What
  * gossip says of it is stored once for all detectors (peer_interning.h). Memory grows by an eighth
- * at a time, for slots 0..peers_max, and never because of a packet. */
+ * at a time, for slots 0..peers_max. Round trips get their 4 bytes when they are first measured,
+ * which takes hours in a large cluster: a node probes one peer in each period. */
 #ifndef MEMBERSHIP_DETECTOR_PEERS_H
 #define MEMBERSHIP_DETECTOR_PEERS_H
 
@@ -49,10 +50,16 @@ enum { PEER_SLOTS_MAX = NAME_INDEX_NONE };
 
 struct peer {
     uint32_t identity; /* peers_known; IDENTITY_NONE: the slot is not in use */
-    struct rtt rtt;
 };
 
-_Static_assert(sizeof(struct peer) == 8, "the memory of a simulation hangs on it");
+_Static_assert(sizeof(struct peer) == 4, "the memory of a simulation hangs on it");
+
+enum { RTT_GROUP_SLOTS = 8 };
+
+/* The round trips of neighbouring slots. */
+struct rtt_group {
+    struct rtt of_slot[RTT_GROUP_SLOTS];
+};
 
 struct peers {
     struct peer *by_slot;
@@ -61,6 +68,9 @@ struct peers {
     uint32_t expected; /* slots to allocate at once; 0: not known; set after peers_init */
     uint32_t dead_capacity;
     struct rotation probed, dead; /* ALIVE and SUSPECT; DEAD */
+    uint16_t *group_numbers; /* by slot / RTT_GROUP_SLOTS: 1 + its index in `groups`; 0: none */
+    struct rtt_group *groups;
+    uint32_t groups_count, groups_capacity;
     struct name_index by_name;
     struct peer_interning *peer_interning;
     struct memory *memory;
@@ -97,6 +107,10 @@ static inline const struct detector_peer *peers_known(const struct peers *peers,
     return &peers->peer_interning->all[peer->identity].known;
 }
 uint64_t peers_generation(const struct peers *peers, const struct peer *peer);
+/* Zero if the peer was not measured at its present address. */
+struct rtt peers_rtt(const struct peers *peers, const struct peer *peer);
+/* Without memory the peer stays as not measured. */
+void peers_rtt_set(struct peers *peers, const struct peer *peer, struct rtt rtt);
 bool peers_is_at(const struct peers *peers, const struct peer *peer,
                  const struct henge_address *address);
 

@@ -118,14 +118,16 @@ static uint32_t measure(struct detector *detector, const struct incoming *incomi
         return 0;
     }
     const uint64_t round_trip_ns = incoming->received_ns - sent_ns;
-    rtt_measured(&incoming->peer->rtt, round_trip_ns);
+    struct rtt rtt = peers_rtt(&detector->peers, incoming->peer);
+    rtt_measured(&rtt, round_trip_ns);
+    peers_rtt_set(&detector->peers, incoming->peer, rtt);
     rtt_measured(&detector->rtt_of_all, round_trip_ns);
     if (detector->observer.on_round_trip != NULL) {
         detector->observer.on_round_trip(detector->observer.context,
                                          peers_slot(&detector->peers, incoming->peer),
                                          round_trip_ns);
     }
-    const uint32_t smoothed_us = rtt_smoothed_us(&incoming->peer->rtt);
+    const uint32_t smoothed_us = rtt_smoothed_us(&rtt);
     if (schedule_is_far(detector, incoming->peer)) {
         const struct detector_report report = {
             .kind = REPORT_PEER_FAR,

@@ -36,13 +36,15 @@ uint64_t schedule_retry(const struct detector *detector) {
 }
 
 /* The estimate for a peer. One that was never measured gets the estimate of all peers together. */
-static const struct rtt *rtt_of(const struct detector *detector, const struct peer *peer) {
-    return peer->rtt.smoothed != 0 ? &peer->rtt : &detector->rtt_of_all;
+static struct rtt rtt_of(const struct detector *detector, const struct peer *peer) {
+    const struct rtt rtt = peers_rtt(&detector->peers, peer);
+    return rtt.smoothed != 0 ? rtt : detector->rtt_of_all;
 }
 
 /* The smoothed round trip plus a quarter for its variation; 0: never measured. */
 static uint64_t round_trip(const struct detector *detector, const struct peer *peer) {
-    uint64_t smoothed_ns = rtt_smoothed_us(rtt_of(detector, peer)) * NS_PER_US;
+    const struct rtt rtt = rtt_of(detector, peer);
+    uint64_t smoothed_ns = rtt_smoothed_us(&rtt) * NS_PER_US;
     return smoothed_ns + smoothed_ns / 4;
 }
 
@@ -61,8 +63,9 @@ static bool is_far(const struct detector *detector, const struct peer *peer) {
 /* Only steady round trips count. A few long ones during a burst of load are no reason to change the
  * settings. */
 bool schedule_is_far(const struct detector *detector, const struct peer *peer) {
-    uint64_t smoothed_ns = rtt_smoothed_us(&peer->rtt) * NS_PER_US;
-    uint64_t deviation_ns = rtt_deviation_us(&peer->rtt) * NS_PER_US;
+    const struct rtt rtt = peers_rtt(&detector->peers, peer);
+    uint64_t smoothed_ns = rtt_smoothed_us(&rtt) * NS_PER_US;
+    uint64_t deviation_ns = rtt_deviation_us(&rtt) * NS_PER_US;
     return deviation_ns * STEADY_DIVISOR < smoothed_ns &&
            2 * smoothed_ns > longest_timeout(&detector->settings);
 }
@@ -82,10 +85,11 @@ uint64_t schedule_direct_timeout(const struct detector *detector, const struct p
     if (is_far(detector, peer)) {
         return far_timeout(detector, peer);
     }
-    uint64_t timeout_ns = settings->profile->has_rtt_timeouts
-                              ? rtt_timeout_ns(rtt_of(detector, peer), settings->timeout_min_ns,
-                                               settings->timeout_max_ns)
-                              : settings->timeout_max_ns;
+    const struct rtt rtt = rtt_of(detector, peer);
+    uint64_t timeout_ns =
+        settings->profile->has_rtt_timeouts
+            ? rtt_timeout_ns(&rtt, settings->timeout_min_ns, settings->timeout_max_ns)
+            : settings->timeout_max_ns;
     uint64_t half_ns = probe_period(detector) / 2;
     timeout_ns = local_health_stretch(&detector->health, timeout_ns) + schedule_backlogs(detector);
     return timeout_ns < half_ns ? timeout_ns : half_ns;

@@ -85,15 +85,44 @@ Test(peers, round_trip_belongs_to_the_address) {
     peers_init(&peers, peer_interning, &memory, 20);
     struct detector_peer known = known_peer(7, HENGE_ALIVE);
     cr_assert(peers_set(&peers, &random, 3, &known));
-    rtt_measured(&peers_at(&peers, 3)->rtt, 1000000);
+    peers_rtt_set(&peers, peers_at(&peers, 3), (struct rtt){.smoothed = 1000});
     known.generation++;
     cr_assert(peers_set(&peers, &random, 3, &known));
-    cr_assert_eq(rtt_smoothed_us(&peers_at(&peers, 3)->rtt), 1000);
+    cr_assert_eq(peers_rtt(&peers, peers_at(&peers, 3)).smoothed, 1000);
     known.address.port++;
     cr_assert(peers_set(&peers, &random, 3, &known));
-    cr_assert_eq(rtt_smoothed_us(&peers_at(&peers, 3)->rtt), 0);
+    cr_assert_eq(peers_rtt(&peers, peers_at(&peers, 3)).smoothed, 0);
     peers_deinit(&peers);
     peer_interning_destroy(peer_interning);
+}
+
+Test(peers, round_trips_stay_through_growth_and_end_with_their_peer) {
+    enum { PEERS = 200 };
+    struct memory memory;
+    struct peers peers;
+    struct random random = random_of_seed(1);
+    memory_init(&memory, NULL);
+    struct peer_interning *peer_interning = peer_interning_create(&memory);
+    peers_init(&peers, peer_interning, &memory, PEERS);
+    for (uint16_t slot = 0; slot <= PEERS; slot++) {
+        const struct detector_peer known = known_peer(slot, HENGE_ALIVE);
+        cr_assert(peers_set(&peers, &random, slot, &known));
+        memory_fail_after(&memory, slot == 0 ? 0 : -1);
+        if (slot % 11 == 0) {
+            peers_rtt_set(&peers, peers_at(&peers, slot), (struct rtt){1, slot});
+        }
+    }
+    const struct detector_peer other = known_peer(999, HENGE_ALIVE);
+    cr_assert(peers_set(&peers, &random, 22, &other));
+    for (uint32_t slot = 0; slot <= PEERS; slot++) {
+        const bool is_measured = slot % 11 == 0 && slot != 0 && slot != 22;
+        const struct rtt rtt = peers_rtt(&peers, peers_at(&peers, slot));
+        cr_assert_eq(rtt.smoothed, is_measured, "slot %u", slot);
+        cr_assert_eq(rtt.deviation, is_measured ? slot : 0, "slot %u", slot);
+    }
+    peers_deinit(&peers);
+    peer_interning_destroy(peer_interning);
+    cr_assert_eq(memory.held_bytes[HENGE_MEMORY_MEMBER], 0);
 }
 
 Test(peers, without_memory_nothing_changes) {
