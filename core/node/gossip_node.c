@@ -82,6 +82,7 @@ static void on_change(void *context, const struct member_change *change) {
     }
     gossip_node_detector_updates_mark(node, change);
     gossip_node_view_changed(node, change);
+    gossip_node_ring_note(node, change);
     note_publication(node, change);
     if (change->is_forgotten) {
         gossip_node_slot_forgotten(node, change->slot);

@@ -117,6 +117,10 @@ struct gossip_node {
     struct ring_roles *roles;      /* NULL: none */
     /* Of the ring that a program has installed; NULL: the rings follow the members. */
     struct installed_members *installed;
+    /* Of the other live members in the current ring: see gossip_node_ring_note. */
+    struct live_sums {
+        uint64_t hashes, points, count;
+    } live_sums;
     struct publication publication;
     uint64_t members_changed_ns;                     /* for the first time since the last view */
     uint16_t view_changes[GOSSIP_NODE_VIEW_CHANGES]; /* slots that have changed since the view */
@@ -252,6 +256,8 @@ bool gossip_node_ring_renew(struct gossip_node *node, uint64_t now_ns);
 bool gossip_node_ring_is_affordable(const struct gossip_node *node, uint64_t now_ns);
 /* The number and fingerprint of the present one only. */
 void gossip_node_ring_renew_unread(struct gossip_node *node, uint64_t now_ns);
+/* Keeps live_sums. With them a node that nobody reads mostly needs no pass over its table. */
+void gossip_node_ring_note(struct gossip_node *node, const struct member_change *change);
 void gossip_node_rings_release(struct gossip_node *node);
 void shared_ring_release(struct gossip_node *node, struct shared_ring *ring); /* NULL is ignored */
 bool gossip_node_roles_create(struct gossip_node *node, const char *text);    /* false: no memory */

@@ -142,9 +142,47 @@ static void installed_add(const struct installed_members *installed, struct cont
     }
 }
 
+static void live_sums_add(struct live_sums *sums, struct record *record, uint32_t slot,
+                          int64_t times) {
+    if (ring_has_state(HENGE_RING_CURRENT, record->ring_state)) {
+        sums->hashes += (uint64_t)times * gossip_node_ring_hash(record, slot);
+        sums->points += (uint64_t)times * record->vnodes * record->weight;
+        sums->count += (uint64_t)times;
+    }
+}
+
+void gossip_node_ring_note(struct gossip_node *node, const struct member_change *change) {
+    const uint32_t slot = change->slot;
+    if (slot == 0 || !node->settings.is_unread) {
+        return;
+    }
+    struct record *record = membership_member(node->membership, slot)->record;
+    if (!change->is_new && change->before_status < HENGE_DEAD) {
+        live_sums_add(&node->live_sums,
+                      change->before_record != NULL ? change->before_record : record, slot, -1);
+    }
+    if (change->status < HENGE_DEAD) {
+        live_sums_add(&node->live_sums, record, slot, 1);
+    }
+}
+
+/* True if live_sums have all that this ring has of the other members. */
+static bool is_summed(const struct gossip_node *node, const struct content *content) {
+    const struct table *table = membership_table(node->membership);
+    return node->settings.is_unread && content->which == HENGE_RING_CURRENT &&
+           content->role == NULL && table->statuses[HENGE_DEAD] + table->statuses[HENGE_LEFT] == 0;
+}
+
 static void members_add(const struct gossip_node *node, struct content *content) {
     const struct table *table = membership_table(node->membership);
-    for (uint32_t slot = 0; slot < table->count; slot++) {
+    uint32_t slots = table->count;
+    if (is_summed(node, content)) {
+        content->sum = node->live_sums.hashes;
+        content->points = node->live_sums.points;
+        content->count = (size_t)node->live_sums.count;
+        slots = 1; /* this node itself */
+    }
+    for (uint32_t slot = 0; slot < slots; slot++) {
         const struct member *member = table_member(table, slot);
         table_prefetch_ahead(table, slot);
         if (!is_in_ring(node, table, slot, content->now_ns) ||

@@ -204,9 +204,9 @@ void gossip_node_last_view(struct gossip_node *node) {
 }
 
 static uint64_t ring_due(const struct gossip_node *node) {
-    uint64_t due_ns =
-        publication_ring_due(&node->publication, membership_is_suspecting(node->membership),
-                             membership_suspicion_min_ns(node->membership));
+    const bool is_suspecting = membership_is_suspecting(node->membership);
+    const uint64_t min_ns = is_suspecting ? membership_suspicion_min_ns(node->membership) : 0;
+    const uint64_t due_ns = publication_ring_due(&node->publication, is_suspecting, min_ns);
     return due_ns > node->ring_not_before_ns ? due_ns : node->ring_not_before_ns;
 }
 

@@ -15,6 +15,7 @@ bool incoming_begin(struct incoming_message *incoming, const uint8_t *message, s
 /* Only later versions send more updates than `checked` has room for; incoming_next decodes those
  * again. */
 bool incoming_check(struct node_state *state, struct incoming_message *incoming, uint32_t count) {
+    table_prefetch_end(&state->table);
     while (
         incoming->noted < count && incoming->noted < MESSAGE_UPDATES_MAX &&
         wire_update_check(&incoming->reader, state->store, &incoming->checked[incoming->noted])) {

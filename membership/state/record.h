@@ -49,24 +49,24 @@ struct record_fields {
     } metadata[HENGE_METADATA_PAIRS_MAX]; /* ordered by key, keys distinct */
 };
 
-/* A pass over a table reads the fields up to `ring_state`, so they lie together. */
+/* A pass over a table reads the fields up to `ring_state`. So they lie together. */
 struct record {
     uint64_t name_hash; /* hash64 of the name */
-    uint64_t generation;
+    uint64_t share;     /* what a live member with this record adds to the fingerprint: table.h */
+    uint64_t ring_hash; /* used by the owner of the rings; 0: not set yet */
     /* The generation of its member; it differs from `generation` only after
      * record_store_get_later. */
     uint64_t held_generation;
-    uint64_t share; /* what a live member with this record adds to the fingerprint: table.h */
-    const uint8_t *encoded; /* canonical encoding, in this block */
-    uint32_t name_number;   /* in the names of its store */
-    uint32_t zone_number;   /* equal for records of one store with equal region and zone */
-    uint32_t payload_version;
-    uint32_t references;
-    uint64_t ring_hash;    /* used by the owner of the rings; 0: not set yet */
+    uint32_t name_number;  /* in the names of its store */
     uint32_t first_member; /* member_interning.h */
     uint16_t encoded_bytes;
     uint16_t weight, vnodes;
     uint8_t ring_state;
+    uint32_t references;
+    uint32_t zone_number; /* equal for records of one store with equal region and zone */
+    uint64_t generation;
+    const uint8_t *encoded; /* canonical encoding, in this block */
+    uint32_t payload_version;
     struct henge_address address;
     uint8_t choices_bytes;
     uint8_t name_bytes, role_bytes, region_bytes, zone_bytes;

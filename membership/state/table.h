@@ -93,10 +93,19 @@ static inline void table_prefetch(const struct table *table, const struct record
         __builtin_prefetch(&table->by_name.slots[record->name_number]);
     }
 }
+/* Starts to load where the next new members go. */
+static inline void table_prefetch_end(const struct table *table) {
+    __builtin_prefetch(&table->slots[table->count]);
+    __builtin_prefetch(&table->live_positions[table->count]);
+    __builtin_prefetch(&table->live[table->live_count]);
+}
 /* For a pass over all slots: starts to load the record of a later one. The records of a large table
  * are not in the cache, and the pass would wait for one after the other. */
 static inline void table_prefetch_ahead(const struct table *table, uint32_t slot) {
     enum { SLOTS_AHEAD = 24 };
+    if (slot + 2 * SLOTS_AHEAD < table->count) {
+        __builtin_prefetch(table_member(table, slot + 2 * SLOTS_AHEAD));
+    }
     const struct record *record =
         slot + SLOTS_AHEAD < table->count ? table_member(table, slot + SLOTS_AHEAD)->record : NULL;
     if (record != NULL) {

@@ -127,6 +127,7 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
     } else if (sight.subject != SIM_NOBODY) {
         note_acquaintance(watch, &sight, member);
     }
+#pragma GCC unroll 17
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_change != NULL) {
             listed[i]->on_change(watch, checkers->states[i], &sight);
@@ -141,6 +142,7 @@ static void on_event(void *context, struct sim *sim, uint32_t host,
     watch->now_ns = sim_now_ns(sim);
     uint32_t subject =
         event->name[0] == '\0' ? SIM_NOBODY : watch_subject(watch, hash64_text(event->name));
+#pragma GCC unroll 17
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_event != NULL) {
             listed[i]->on_event(watch, checkers->states[i], host, subject, event);
@@ -177,6 +179,7 @@ static void on_step(void *context, struct sim *sim, uint32_t host) {
         return;
     }
     note_joined(watch, host);
+#pragma GCC unroll 17
     for (size_t i = 0; i < LISTED; i++) {
         if (listed[i]->on_step != NULL) {
             listed[i]->on_step(watch, checkers->states[i], host);

@@ -114,7 +114,7 @@ void sim_destroy(struct sim *sim) {
     sim->observers_count = 0; /* they may be gone already */
     for (uint32_t number = 0; number < sim->settings.hosts; number++) {
         if (sim->hosts[number].is_up) {
-            host_end(&sim->hosts[number]);
+            host_destroy_node(&sim->hosts[number]);
         }
         action_cut_ends(&sim->hosts[number], 0);
         host_ring_forget(&sim->hosts[number]);
@@ -233,12 +233,19 @@ static void happen(struct sim *sim, const struct event *event) {
     }
 }
 
+static void prefetch_next(struct sim *sim, uint32_t stage) {
+    if (sim->queue.count > 0 && sim->queue.events[0].kind == EVENT_STREAM) {
+        stream_prefetch(sim, &sim->queue.events[0], stage);
+    }
+}
+
 void sim_run(struct sim *sim, uint64_t until_ns) {
     sim->is_stopped = false;
     while (!sim->is_stopped) {
         uint64_t next_ns = event_queue_time(&sim->queue);
         if (sim->touched_count > 0 && next_ns > sim->now_ns) {
             run_touched_hosts(sim);
+            prefetch_next(sim, 2);
             continue;
         }
         if (next_ns > until_ns) {
@@ -248,7 +255,9 @@ void sim_run(struct sim *sim, uint64_t until_ns) {
         sim->now_ns = event.time_ns;
         sim->events_done++;
         trace_note(sim, event.kind, event.host, 0);
+        prefetch_next(sim, 0);
         happen(sim, &event);
+        prefetch_next(sim, 1);
     }
     if (!sim->is_stopped && until_ns > sim->now_ns) {
         sim->now_ns = until_ns;

@@ -183,6 +183,8 @@ void host_join(struct host *host, int64_t through, uint64_t now_ns);
 void host_seed_moved(struct sim *sim, uint32_t moved);
 void host_boot(struct host *host, int64_t join_through);
 void host_end(struct host *host);
+/* The same at the end of a simulation: keeps nothing for a restart. */
+void host_destroy_node(struct host *host);
 void host_ring_forget(struct host *host);
 uint64_t host_node_ns(const struct host *host, uint64_t virtual_ns);
 /* The first virtual time at which the host's clock shows this. */
@@ -200,6 +202,8 @@ void host_add_address(struct host *host);
 uint32_t host_reached_at(const struct sim *sim, uint32_t address);
 /* The same by its full form. *address_out is its number, UINT32_MAX: it has none. */
 uint32_t host_at(const struct sim *sim, const struct henge_address *address, uint32_t *address_out);
+/* Three stages (core/base/prefetch.h) of loading the host and its node. */
+void host_prefetch(const struct host *host, uint32_t stage);
 bool host_has(const struct host *host, enum sim_action_kind fault);
 
 /* inbox.c */
@@ -251,6 +255,8 @@ bool stream_open(void *context, const struct packet_target *target, const uint8_
                  size_t stream_payload_bytes, uint64_t stream_payload_token,
                  uint64_t request_token);
 stream_answer_function stream_reply, stream_reply_packed;
+/* Three stages of loading what the event will need. */
+void stream_prefetch(struct sim *sim, const struct event *event, uint32_t stage);
 void stream_event(struct sim *sim, const struct event *event);
 /* A frame has been handed over: the next may come. */
 void stream_consumed(struct sim *sim, uint32_t id, bool is_from_client);

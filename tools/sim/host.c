@@ -3,6 +3,7 @@
 #include "core/base/hash.h"
 #include "core/node/node_halves.h"
 #include "core/node/own_record.h"
+#include "core/base/prefetch.h"
 #include "tools/sim/engine.h"
 #include "tools/sim/sim_memory.h"
 #include <inttypes.h>
@@ -304,12 +305,16 @@ void host_seed_moved(struct sim *sim, uint32_t moved) {
 }
 
 void host_end(struct host *host) {
-    struct sim *sim = host->sim;
     trace_boot(host, true);
     /* The peers that a restart would find in its data_dir. */
     host->peers_kept_count =
         membership_former_addresses(host->gossip->membership, host->peers_kept, SIM_PEERS_KEPT);
     ring_keep(host);
+    host_destroy_node(host);
+}
+
+void host_destroy_node(struct host *host) {
+    struct sim *sim = host->sim;
     host->is_up = false;
     host->is_machine_down = seed_of(host, SEED_MACHINE) % 2 == 0;
     stream_host_gone(host);
@@ -321,6 +326,20 @@ void host_end(struct host *host) {
     live_status_deinit(&host->live_status, &sim->nodes_memory);
     host->detector = NULL;
     host->gossip = NULL;
+}
+
+/* With thousands of nodes, the next frame is for one that is not in the cache. */
+void host_prefetch(const struct host *host, uint32_t stage) {
+    if (stage == 0) {
+        PREFETCH_FIELDS(host, sim, generation_kept);
+        PREFETCH_FIELDS(host, ring_kept, traffic);
+    } else if (host->is_up && stage == 1) {
+        prefetch_bytes(host->gossip, sizeof(*host->gossip));
+        prefetch_bytes(host->detector, sizeof(*host->detector));
+    } else if (host->is_up) {
+        membership_prefetch(host->gossip->membership, NULL, 0);
+        (void)detector_prefetch(host->detector->detector, 0, 0);
+    }
 }
 
 bool host_has(const struct host *host, enum sim_action_kind fault) {

@@ -247,6 +247,7 @@ static void deliver(struct sim *sim, struct stream *stream, enum stream_part par
     struct flow *flow = &stream->flows[part];
     struct host *from = sender(sim, stream, part);
     struct host *to = side(sim, stream, part);
+    host_prefetch(to, 2);
     size_t bytes = record_read(sim, flow);
     if (host_has(from, SIM_LATER_VERSION) && bytes < network_payload_max(sim)) {
         bytes = network_later_append(from, sim->message, bytes, network_payload_max(sim));
@@ -262,6 +263,25 @@ static void deliver(struct sim *sim, struct stream *stream, enum stream_part par
     trace_note(sim, TRACE_FRAME, to->number, hash64(packet->body, packet->bytes));
     flow->is_delivered = true;
     inbox_arrive(to, packet);
+}
+
+void stream_prefetch(struct sim *sim, const struct event *event, uint32_t stage) {
+    const struct stream *stream = event->item;
+    const enum stream_part part = (enum stream_part)event->host;
+    if (stage == 0) {
+        prefetch_bytes(stream, sizeof(*stream));
+        return;
+    }
+    if (part == LIFE || side(sim, stream, part) == NULL || sender(sim, stream, part) == NULL) {
+        return;
+    }
+    host_prefetch(side(sim, stream, part), stage - 1);
+    if (stage == 1) {
+        const struct host *from = sender(sim, stream, part);
+        PREFETCH_FIELDS(from, sim, is_up);
+        PREFETCH_FIELDS(from, link_free_ns, traffic);
+        prefetch_bytes(stream->flows[part].reader.bytes.at, PREFETCH_LINE_BYTES);
+    }
 }
 
 void stream_event(struct sim *sim, const struct event *event) {
