@@ -1,17 +1,61 @@
 /* core/base/names.c - see names.h. */
 #include "core/base/names.h"
 #include "core/base/assert.h"
+#include "core/base/hash.h"
 #include <string.h>
+
+enum { BUCKET_BITS_MIN = 3 };
+
+static size_t buckets_bytes(uint32_t bits) {
+    return sizeof(uint32_t) << bits;
+}
+
+/* Multiply-shift hashing (Dietzfelbinger et al. 1997, section 2.2). */
+static uint32_t *bucket_of(const struct names *names, uint64_t hash) {
+    return &names->buckets[hash * names->multiplier >> (64 - names->bucket_bits)];
+}
+
+static void chain(struct names *names, uint32_t number) {
+    uint32_t *bucket = bucket_of(names, names->all[number].hash);
+    names->all[number].chained = *bucket;
+    *bucket = number;
+}
+
+/* No number is free. On failure nothing has changed. The multiplier is made of an address, so that
+ * a sender cannot choose names that collide. */
+static bool buckets_replace(struct names *names, uint32_t bits) {
+    uint32_t *buckets = memory_alloc(names->memory, buckets_bytes(bits), names->tag);
+    if (buckets == NULL) {
+        return false;
+    }
+    memory_release(names->memory, names->buckets, buckets_bytes(names->bucket_bits), names->tag);
+    names->buckets = memset(buckets, 0xff, buckets_bytes(bits));
+    names->bucket_bits = bits;
+    names->multiplier = hash64_pair((uintptr_t)buckets, bits) | 1;
+    for (uint32_t number = 0; number < names->count; number++) {
+        chain(names, number);
+    }
+    return true;
+}
+
+/* Returns the link that holds the number of this name, or NAME_NONE if there is no such name. */
+static uint32_t *link_of(const struct names *names, uint64_t hash) {
+    uint32_t *link = bucket_of(names, hash);
+    while (*link != NAME_NONE && names->all[*link].hash != hash) {
+        link = &names->all[*link].chained;
+    }
+    return link;
+}
 
 bool names_init(struct names *names, struct memory *memory, uint32_t max,
                 enum henge_memory_tag tag) {
     *names = (struct names){.memory = memory, .tag = tag, .max = max, .first_free = NAME_NONE};
-    return map_init(&names->by_hash, memory, 0, tag);
+    return buckets_replace(names, BUCKET_BITS_MIN);
 }
 
 void names_deinit(struct names *names) {
     memory_release(names->memory, names->all, names->capacity * sizeof(*names->all), names->tag);
-    map_deinit(&names->by_hash);
+    memory_release(names->memory, names->buckets, buckets_bytes(names->bucket_bits), names->tag);
 }
 
 static bool is_held(const struct names *names, uint32_t number) {
@@ -26,11 +70,10 @@ uint32_t names_next(const struct names *names) {
 uint32_t names_find(struct names *names, uint64_t hash) {
     uint32_t number = names_next(names);
     if (number == NAME_NONE || names->all[number].hash != hash) {
-        const uint32_t *found = map_find(&names->by_hash, hash);
-        if (found == NULL) {
+        number = *link_of(names, hash);
+        if (number == NAME_NONE) {
             return NAME_NONE;
         }
-        number = *found;
         if (is_held(names, names->last)) {
             names->all[names->last].next = number;
         }
@@ -43,9 +86,10 @@ uint32_t names_find(struct names *names, uint64_t hash) {
 static uint32_t add(struct names *names, uint64_t hash) {
     const bool is_reused = names->first_free != NAME_NONE;
     const uint32_t number = is_reused ? names->first_free : names->count;
+    const bool needs_buckets = number == UINT64_C(1) << names->bucket_bits;
     if (!memory_make_room(names->memory, &names->all, &names->capacity, number, names->max,
                           sizeof(*names->all), names->tag) ||
-        !map_set(&names->by_hash, hash, number)) {
+        (needs_buckets && !buckets_replace(names, names->bucket_bits + 1))) {
         return NAME_NONE;
     }
     if (is_reused) {
@@ -54,6 +98,7 @@ static uint32_t add(struct names *names, uint64_t hash) {
         names->count++;
     }
     names->all[number] = (struct name){.hash = hash, .references = 1};
+    chain(names, number);
     return number;
 }
 
@@ -70,7 +115,7 @@ void names_release(struct names *names, uint32_t number) {
     ASSERT(is_held(names, number));
     struct name *name = &names->all[number];
     if (--name->references == 0) {
-        (void)map_remove(&names->by_hash, name->hash);
+        *link_of(names, name->hash) = name->chained;
         name->next = names->first_free;
         names->first_free = number;
     }

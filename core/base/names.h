@@ -21,6 +21,7 @@ struct name {
     } value;
     uint32_t references; /* 0: the number is free */
     uint32_t next;       /* the name that was found after it; or the next free number */
+    uint32_t chained;    /* the next name in its bucket, or NAME_NONE */
 };
 
 struct names {
@@ -31,7 +32,10 @@ struct names {
     uint32_t capacity, max;
     uint32_t first_free;
     uint32_t last; /* that was found */
-    struct map by_hash;
+    /* A hash table with chaining. A map would hold every hash a second time. */
+    uint32_t *buckets;    /* the first name of each, or NAME_NONE */
+    uint32_t bucket_bits; /* there are at least `count` buckets */
+    uint64_t multiplier;
 };
 
 /* Numbers stay below `max`. False: no memory; names_deinit may still be called. */

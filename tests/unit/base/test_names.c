@@ -67,6 +67,28 @@ Test(names, without_memory_nothing_changes) {
     }
 }
 
+Test(names, hashes_that_collide_in_one_table_are_spread_in_another) {
+    enum { CHOSEN = 200 };
+    struct names known;
+    struct random random = random_of_seed(5);
+    cr_assert(names_init(&known, &memory, NAMES, HENGE_MEMORY_MEMBER));
+    for (uint32_t i = 0; i < CHOSEN; i++) {
+        cr_assert_eq(names_hold(&known, i), i);
+    }
+    while (names.count < CHOSEN) {
+        const uint64_t hash = random_u64(&random);
+        if (hash * known.multiplier >> (64 - known.bucket_bits) == 0) {
+            cr_assert_neq(names_hold(&names, hash), NAME_NONE);
+        }
+    }
+    uint32_t used = 0;
+    for (uint32_t bucket = 0; bucket < UINT32_C(1) << names.bucket_bits; bucket++) {
+        used += names.buckets[bucket] != NAME_NONE;
+    }
+    cr_assert_gt(used, CHOSEN / 4);
+    names_deinit(&known);
+}
+
 Test(names, an_index_keeps_its_slots_while_it_grows) {
     struct name_index index = {0};
     cr_assert_eq(name_index_get(&index, 0), NAME_INDEX_NONE);

@@ -1,4 +1,4 @@
-/* A member that lies about others, and chooses its names. */
+/* A member that lies about others. */
 #include "core/base/hash.h"
 #include "membership/membership_internal.h"
 #include "tests/support/cluster.h"
@@ -96,41 +96,4 @@ Test(liar, a_crash_a_leave_and_an_eviction_of_the_dead_are_known_where_verdicts_
     cluster_run(cluster, NS_PER_S);
     cr_expect_eq(cluster_look(cluster, 9, 2)->status, HENGE_LEFT);
     cluster_destroy(cluster);
-}
-
-enum { CHOSEN = 200, CELLS = 512 };
-
-/* The first cell of a name in a map without a secret: core/base/map.c. */
-static uint64_t cell_without_secret(const char *name) {
-    uint64_t key = hash64_text(name);
-    key = (key ^ (key >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
-    key = (key ^ (key >> 27)) * UINT64_C(0x94d049bb133111eb);
-    return (key ^ (key >> 31)) % CELLS;
-}
-
-Test(liar, names_chosen_to_collide_are_spread_over_the_table) {
-    struct memory memory;
-    char name[16];
-    memory_init(&memory, NULL);
-    struct record_store *store = record_store_create(&memory);
-    struct record_fields fields = {.name = name,
-                                   .role = "",
-                                   .region = "",
-                                   .zone = "",
-                                   .generation = 1,
-                                   .vnodes = 1,
-                                   .address = cluster_address(1)};
-    for (uint32_t number = 0; store->names.count < CHOSEN; number++) {
-        fields.name_bytes = (uint8_t)snprintf(name, sizeof(name), "n%u", number);
-        if (cell_without_secret(name) == 0) {
-            cr_assert_not_null(record_store_get(store, &fields));
-        }
-    }
-    const struct map *map = &store->names.by_hash;
-    cr_assert_eq(map->capacity, CELLS);
-    for (uint32_t cell = 0, run = 0; cell < CELLS; cell++) {
-        run = map->cells[cell].used ? run + 1 : 0;
-        cr_assert_lt(run, CHOSEN / 2);
-    }
-    record_store_destroy(store);
 }

@@ -340,7 +340,8 @@ Test(record, no_memory_is_an_answer) {
     struct record *record = NULL;
     for (int64_t after = 0; record == NULL; after++) {
         cr_assert_lt(after, 8);
-        cr_assert_eq(store->names.by_hash.count + store->zones.by_hash.count, 0);
+        cr_assert(store->names.count == 0 || store->names.all[0].references == 0);
+        cr_assert(store->zones.count == 0 || store->zones.all[0].references == 0);
         memory_fail_after(&memory, after);
         record = record_store_get(store, &fields);
     }
