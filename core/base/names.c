@@ -67,18 +67,22 @@ uint32_t names_next(const struct names *names) {
     return is_held(names, next) ? next : NAME_NONE;
 }
 
+/* A single wrong guess after a right one is usually the start of another snapshot, and says nothing
+ * about the order. */
 uint32_t names_find(struct names *names, uint64_t hash) {
     uint32_t number = names_next(names);
-    if (number == NAME_NONE || names->all[number].hash != hash) {
+    const bool is_guessed = number != NAME_NONE && names->all[number].hash == hash;
+    if (!is_guessed) {
         number = *link_of(names, hash);
         if (number == NAME_NONE) {
             return NAME_NONE;
         }
-        if (is_held(names, names->last)) {
+        if (!names->was_guessed && is_held(names, names->last)) {
             names->all[names->last].next = number;
         }
     }
     names->last = number;
+    names->was_guessed = is_guessed;
     return number;
 }
 

@@ -31,7 +31,8 @@ struct names {
     uint32_t count;   /* numbers that were ever given */
     uint32_t capacity, max;
     uint32_t first_free;
-    uint32_t last; /* that was found */
+    uint32_t last;    /* that was found */
+    bool was_guessed; /* `last`, by names_next */
     /* A hash table with chaining. A map would hold every hash a second time. */
     uint32_t *buckets;    /* the first name of each, or NAME_NONE */
     uint32_t bucket_bits; /* there are at least `count` buckets */
