@@ -4,6 +4,7 @@
 #include "core/base/assert.h"
 #include "core/base/prefetch.h"
 #include "henge/members.h"
+#include "membership/rules/slot_search.h"
 #include <string.h>
 
 enum {
@@ -45,28 +46,8 @@ void rotation_insert(struct rotation *rotation, struct random *random, uint32_t 
     slots[position] = (uint16_t)slot;
 }
 
-/* The compiler makes vector compares of the inner loop. */
-static uint32_t position_of(const struct rotation *rotation, uint16_t slot) {
-    enum { AT_ONCE = 64 };
-    uint32_t position = 0;
-    for (; position + AT_ONCE <= rotation->count; position += AT_ONCE) {
-        const uint16_t *slots = &rotation->slots[position];
-        uint16_t found = 0;
-        for (size_t i = 0; i < AT_ONCE; i++) {
-            found = (uint16_t)(found + (slots[i] == slot));
-        }
-        if (found > 0) {
-            break;
-        }
-    }
-    while (position < rotation->count && rotation->slots[position] != slot) {
-        position++;
-    }
-    return position;
-}
-
 void rotation_remove(struct rotation *rotation, uint32_t slot) {
-    uint32_t hole = position_of(rotation, (uint16_t)slot);
+    uint32_t hole = slot_search(rotation->slots, rotation->count, (uint16_t)slot);
     ASSERT(hole < rotation->count);
     if (hole < rotation->cursor) {
         uint32_t border = --rotation->cursor;

@@ -26,8 +26,7 @@
  * Every slot has one turn per round. The order is shuffled again for the next round, so at most
  * 2N-2 other turns lie between two turns of one slot. A new slot gets a random position. Neither
  * inserting nor removing moves another slot across the cursor. So no slot misses its turn or gets
- * two. Removing searches the slots: deaths are rare, and an index would cost each insertion a cache
- * miss.
+ * two. Removing searches the slots.
  *
  * The owner provides the memory. Slots are below 65535. */
 struct rotation {

@@ -1,6 +1,7 @@
 /* membership/state/table.c - see table.h. */
 #include "membership/state/table.h"
 #include "core/base/assert.h"
+#include "membership/rules/slot_search.h"
 #include <string.h>
 
 static const enum henge_memory_tag TAG = HENGE_MEMORY_MEMBER;
@@ -20,9 +21,9 @@ uint32_t table_find(const struct table *table, uint64_t name_hash) {
     return slot == TABLE_NONE ? NO_SLOT : slot;
 }
 
-/* One block has the slots, then their live positions, and then the live list. */
+/* One block has the slots, and then the live list. */
 static size_t block_bytes(uint32_t capacity) {
-    return capacity * (sizeof(struct slot) + 2 * sizeof(uint16_t));
+    return capacity * (sizeof(struct slot) + sizeof(uint16_t));
 }
 
 void table_deinit(struct table *table) {
@@ -45,11 +46,8 @@ static bool grow(struct table *table) {
     if (slots == NULL) {
         return false;
     }
-    const uint16_t *from = (const uint16_t *)(const void *)(slots + before);
-    uint16_t *to = (uint16_t *)(void *)(slots + capacity);
     table->slots = slots;
-    table->live = memmove(to + capacity, from + before, table->live_count * sizeof(*to));
-    table->live_positions = memmove(to, from, before * sizeof(*to));
+    table->live = memmove(slots + capacity, slots + before, table->live_count * sizeof(uint16_t));
     table->capacity = capacity;
     return true;
 }
@@ -77,7 +75,6 @@ uint32_t table_take(struct table *table, const struct record *record) {
     }
     table->by_name.slots[record->name_number] = (uint16_t)slot;
     table->slots[slot] = (struct slot){.member = MEMBER_ID_NONE};
-    table->live_positions[slot] = TABLE_NONE;
     return slot;
 }
 
@@ -97,7 +94,7 @@ void table_member_set(struct table *table, uint32_t slot, const struct member *m
 
 void table_forget(struct table *table, uint32_t slot) {
     const uint32_t id = table->slots[slot].member;
-    ASSERT(id >= MEMBER_ID_FIRST && table->live_positions[slot] == TABLE_NONE);
+    ASSERT(id >= MEMBER_ID_FIRST && table_member(table, slot)->status >= HENGE_DEAD);
     table->by_name.slots[table_member(table, slot)->record->name_number] = TABLE_NONE;
     table->slots[slot] = (struct slot){.member = MEMBER_ID_FORGOTTEN};
     member_id_release(table->store, id);
@@ -139,23 +136,19 @@ static void live_swap(struct table *table, uint32_t left, uint32_t right) {
     uint16_t slot = table->live[left];
     table->live[left] = table->live[right];
     table->live[right] = slot;
-    table->live_positions[table->live[left]] = (uint16_t)left;
-    table->live_positions[table->live[right]] = (uint16_t)right;
 }
 
-static bool shares_zone(const struct table *table, uint32_t slot) {
-    const struct record *own = table_member(table, 0)->record,
-                        *other = table_member(table, slot)->record;
-    return table->is_zone_blind || own->zone_number == other->zone_number;
+bool table_is_near(const struct table *table, uint32_t slot) {
+    return table->is_zone_blind ||
+           table->own.record->zone_number == table_member(table, slot)->record->zone_number;
 }
 
 static void live_add(struct table *table, uint32_t slot) {
     if (slot == 0) {
         return;
     }
-    table->live_positions[slot] = (uint16_t)table->live_count;
     table->live[table->live_count++] = (uint16_t)slot;
-    if (shares_zone(table, slot)) {
+    if (table_is_near(table, slot)) {
         live_swap(table, table->near_count++, table->live_count - 1);
     }
 }
@@ -164,21 +157,19 @@ static void live_remove(struct table *table, uint32_t slot) {
     if (slot == 0) {
         return;
     }
-    if (table_is_near(table, slot)) {
-        live_swap(table, table->live_positions[slot], --table->near_count);
+    uint32_t position = slot_search(table->live, table->live_count, (uint16_t)slot);
+    ASSERT(position < table->live_count);
+    if (position < table->near_count) {
+        live_swap(table, position, --table->near_count);
+        position = table->near_count;
     }
-    live_swap(table, table->live_positions[slot], --table->live_count);
-    table->live_positions[slot] = TABLE_NONE;
-}
-
-bool table_is_near(const struct table *table, uint32_t slot) {
-    return table->live_positions[slot] < table->near_count;
+    live_swap(table, position, --table->live_count);
 }
 
 void table_rezone(struct table *table) {
     table->near_count = 0;
     for (uint32_t i = 0; i < table->live_count; i++) {
-        if (shares_zone(table, table->live[i])) {
+        if (table_is_near(table, table->live[i])) {
             live_swap(table, table->near_count++, i);
         }
     }

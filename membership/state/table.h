@@ -8,7 +8,7 @@
  * up to `max`, when a new member arrives; nothing else allocates. A member changes only through
  * merge.h. merge.c calls table_counted_out before the change and table_counted_in after it.
  *
- * A slot takes 8 bytes, plus 4 for the live list and 2 in the index, because a simulation of ten
+ * A slot takes 8 bytes, plus 2 in the live list and 2 in the index, because a simulation of ten
  * thousand nodes holds 10^8 of them. So slots are stored in 16 bits, with TABLE_NONE for "none".
  * Functions use 32 bits, with NO_SLOT. */
 #ifndef MEMBERSHIP_STATE_TABLE_H
@@ -37,8 +37,7 @@ struct table {
     struct record_store *store;
     struct member own; /* of slot 0; not interned, so that its changes need no memory */
     struct slot *slots;
-    uint16_t *live_positions; /* by slot: its index in `live`, or TABLE_NONE */
-    uint16_t *live;           /* the slots of ALIVE and SUSPECT members, without this node */
+    uint16_t *live; /* the slots of ALIVE and SUSPECT members, without this node */
     uint32_t live_count;
     uint32_t near_count; /* live[0..near_count) are in this node's zone, the others are not */
     bool is_zone_blind;  /* all members count as near */
@@ -96,7 +95,6 @@ static inline void table_prefetch(const struct table *table, const struct record
 /* Starts to load where the next new members go. */
 static inline void table_prefetch_end(const struct table *table) {
     __builtin_prefetch(&table->slots[table->count]);
-    __builtin_prefetch(&table->live_positions[table->count]);
     __builtin_prefetch(&table->live[table->live_count]);
 }
 /* For a pass over all slots: starts to load the record of a later one. The records of a large table

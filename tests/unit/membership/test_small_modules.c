@@ -5,6 +5,7 @@
 #include "membership/membership_internal.h"
 #include "membership/protocol/stream_payload.h"
 #include "membership/rules/token_bucket.h"
+#include "membership/rules/slot_search.h"
 #include "membership/state/table.h"
 #include "membership/state/tombstones.h"
 #include "tests/support/cluster.h"
@@ -150,11 +151,10 @@ static void check_sums(const struct membership *membership) {
         statuses[member->status]++;
         cr_assert_eq(table_find(table, member->record->name_hash), slot);
         bool is_live = member->status < HENGE_DEAD;
-        uint16_t position = table->live_positions[slot];
-        cr_assert_eq(position != TABLE_NONE, is_live && slot != 0);
-        if (position != TABLE_NONE) {
-            cr_assert_eq(table->live[position], slot);
-        }
+        const uint32_t position = slot_search(table->live, table->live_count, (uint16_t)slot);
+        cr_assert_eq(position < table->live_count, is_live && slot != 0);
+        cr_assert_eq(position < table->near_count,
+                     is_live && slot != 0 && table_is_near(table, slot));
         cr_assert_eq(suspicion_of(&membership->state.suspicions, slot) != NO_SLOT,
                      member->status == HENGE_SUSPECT);
         live += is_live && slot != 0;
