@@ -10,7 +10,7 @@ henge_unit_test(test_membership
         test_flap_damping.c test_forgetting.c test_gossip.c test_join.c test_leave.c
         test_lazy_push.c test_leave_proof.c test_liar.c
         test_merge.c test_name_conflict.c test_partition_healing.c
-        test_merge_refusals.c
+        test_member_interning.c test_merge_refusals.c
         test_reachable.c test_record.c test_ring_spread.c test_seeds.c test_small_modules.c
         test_stale_peer_check.c test_suspicion.c test_verdicts.c
         test_record_marks.c

@@ -193,27 +193,30 @@ Test(lazy_push, a_node_starts_no_sync_until_the_next_round_is_overdue) {
 /* A table of members that differ in nothing but name hash and share. */
 enum { LARGE = 6000 };
 
-static struct table table_of(struct member *members, struct record *records) {
+static struct table table_of(struct slot *slots, struct record *records) {
+    static struct interned_member members[LARGE];
+    static struct record_store store = {.members.all = members};
     struct random random = random_of_seed(13);
     for (uint32_t i = 0; i < LARGE; i++) {
         records[i].name_hash = random_u64(&random);
         records[i].share = random_u64(&random);
-        members[i].record = &records[i];
+        members[i].member.record = i != MEMBER_ID_NONE ? &records[i] : NULL;
+        slots[i].member = i & MEMBER_ID_MAX;
     }
-    return (struct table){.members = members, .count = LARGE};
+    return (struct table){.store = &store, .own.record = records, .slots = slots, .count = LARGE};
 }
 
 Test(lazy_push, a_pull_for_an_offer_brings_little_more_than_what_is_lacking) {
     enum { KNOWN = LARGE / 2, MISSED_SLOT = 100, SALT = 1 };
-    static struct member members[LARGE];
+    static struct slot slots[LARGE];
     static struct record records[LARGE];
-    const struct table table = table_of(members, records);
+    const struct table table = table_of(slots, records);
     struct table earlier = table;
     struct sub_bucket_sums digests;
     earlier.count = KNOWN;
-    members[MISSED_SLOT].record = NULL;
+    slots[MISSED_SLOT].member = MEMBER_ID_NONE;
     sub_buckets_sum(&earlier, BUCKETS_ALL, SALT, &digests);
-    members[MISSED_SLOT].record = &records[MISSED_SLOT];
+    slots[MISSED_SLOT].member = MISSED_SLOT;
     const struct sub_buckets lacking = sub_buckets_lacking(&table, SALT, &digests);
     uint32_t needless = 0;
     for (uint32_t slot = 0; slot < LARGE; slot++) {

@@ -8,6 +8,7 @@
 #include "membership/rules/slot_search.h"
 #include "membership/state/table.h"
 #include "membership/state/tombstones.h"
+#include "membership/state/suspicion.h"
 #include "tests/support/cluster.h"
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,4 +1,5 @@
 /* One gossip half without threads: the rings that it makes of its members. */
+#include "core/base/random.h"
 #include "tests/unit/runtime/gossip_world.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -390,6 +391,33 @@ Test(gossip_ring_apart, without_memory_for_rings_members_are_still_published) {
     cr_assert_neq(henge_ring_fingerprint(ring_now()), alone);
     world_end();
     cr_assert_eq(purse.blocks, 0);
+}
+
+/* Without readers the fingerprint comes from sums that follow each change. */
+Test(gossip_ring_apart, a_node_that_nobody_reads_has_the_fingerprint_of_the_real_ring) {
+    static const char *const names[] = {"b", "c", "d"};
+    static const uint8_t states[] = {HENGE_RING_ACTIVE, HENGE_RING_JOINING, HENGE_RING_DRAINING};
+    for (uint64_t seed = 1; seed <= 30; seed++) {
+        struct random random = random_of_seed(seed);
+        const struct record_fields self = fields_of("a", GENERATION, 1000);
+        struct gossip_node_settings settings = world_settings(&self);
+        settings.is_unread = true;
+        world_begin_as(&settings);
+        for (uint32_t i = 1; i <= 12; i++) {
+            struct record_fields fields = fields_of(names[i % 3], GENERATION, OLD_PORT);
+            fields.payload_version = (uint32_t)random_below(&random, i);
+            fields.weight = (uint16_t)(fields.payload_version % 4);
+            fields.ring_state = states[fields.payload_version % 3];
+            hear_member(&fields, i,
+                        i <= 9 ? (uint8_t)random_below(&random, HENGE_LEFT) : HENGE_ALIVE);
+            step(100 * MS);
+        }
+        step(3000 * MS);
+        const uint64_t summed = world.node->ring_fingerprint;
+        cr_assert(gossip_node_read(world.node, world.now_ns));
+        cr_assert_eq(henge_ring_fingerprint(ring_now()), summed, "seed %d", (int)seed);
+        world_end();
+    }
 }
 
 Test(gossip_ring_apart, a_first_ring_with_too_many_points_is_empty) {
