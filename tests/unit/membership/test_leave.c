@@ -126,11 +126,11 @@ Test(leave, gives_nobody_up_for_the_time_away) {
     report_probe_failed(leaver, cluster_slot(cluster, 0, 3), member_generation(suspect),
                         suspect->version, cluster->now_ns);
     cluster->nodes[0].is_dirty = true;
-    cr_assert_eq(suspect->status, HENGE_SUSPECT);
+    cr_assert_eq(cluster_look(cluster, 0, 3)->status, HENGE_SUSPECT);
     leave(cluster, 0, NS_PER_S);
     cluster_run(cluster, 100 * NS_PER_S);
     cr_assert_eq(membership_leave_state(leaver), LEAVE_DONE);
-    cr_assert_eq(suspect->status, HENGE_SUSPECT);
+    cr_assert_eq(cluster_look(cluster, 0, 3)->status, HENGE_SUSPECT);
     cluster->nodes[0].side = 0;
     cluster_join(cluster, 0, 1);
     cr_assert(cluster_run_until(cluster, 10 * NS_PER_S, cluster_agrees));

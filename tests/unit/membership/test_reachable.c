@@ -9,12 +9,11 @@
 /* `by` reports one more failed probe. */
 static void miss(struct cluster *cluster, uint32_t by, uint32_t subject, bool is_unreachable) {
     struct membership *membership = cluster->nodes[by].membership;
-    const struct member *held = cluster_look(cluster, by, subject);
+    const struct liveness held = member_liveness(cluster_look(cluster, by, subject));
     uint32_t slot = cluster_slot(cluster, by, subject);
-    report_probe_failed(membership, slot, member_generation(held), held->version, cluster->now_ns);
+    report_probe_failed(membership, slot, held.generation, held.version, cluster->now_ns);
     if (is_unreachable) {
-        report_unreachable(membership, slot, member_generation(held), held->version,
-                           cluster->now_ns);
+        report_unreachable(membership, slot, held.generation, held.version, cluster->now_ns);
     }
     cluster->nodes[by].is_dirty = true;
 }
