@@ -3,6 +3,8 @@
 #include "core/base/assert.h"
 #include <string.h>
 
+enum { SCRATCH_SPARE_PART = 2 }; /* so that a growing cluster seldom needs a new array */
+
 struct ring_cache *ring_cache_create(struct memory *memory) {
     struct ring_cache *cache = memory_alloc_zeroed(memory, sizeof(*cache), HENGE_MEMORY_RING);
     if (cache == NULL) {
@@ -48,6 +50,13 @@ static void unused_destroy(struct ring_cache *cache) {
     }
 }
 
+static void scratch_release(struct ring_cache *cache) {
+    memory_release(cache->memory, cache->scratch, cache->scratch_capacity * sizeof(*cache->scratch),
+                   HENGE_MEMORY_RING);
+    cache->scratch = NULL;
+    cache->scratch_capacity = 0;
+}
+
 void ring_cache_destroy(struct ring_cache *cache) {
     if (cache == NULL) {
         return;
@@ -56,18 +65,17 @@ void ring_cache_destroy(struct ring_cache *cache) {
     struct memory *memory = cache->memory;
     unused_destroy(cache);
     names_deinit(&cache->slots);
-    memory_release(memory, cache->scratch, cache->scratch_capacity * sizeof(*cache->scratch),
-                   HENGE_MEMORY_RING);
+    scratch_release(cache);
     memory_release(memory, cache, sizeof(*cache), HENGE_MEMORY_RING);
 }
 
 struct ring_member *ring_cache_scratch(struct ring_cache *cache, uint32_t count) {
-    while (cache->scratch_capacity < count) {
-        if (!memory_make_room(cache->memory, &cache->scratch, &cache->scratch_capacity,
-                              cache->scratch_capacity, UINT16_MAX, sizeof(*cache->scratch),
-                              HENGE_MEMORY_RING)) {
-            return NULL;
-        }
+    if (cache->scratch_capacity < count) {
+        const uint32_t capacity = count + count / SCRATCH_SPARE_PART;
+        scratch_release(cache);
+        cache->scratch =
+            memory_alloc(cache->memory, capacity * sizeof(*cache->scratch), HENGE_MEMORY_RING);
+        cache->scratch_capacity = cache->scratch != NULL ? capacity : 0;
     }
     return cache->scratch;
 }
@@ -227,6 +235,7 @@ uint64_t ring_cache_evict(struct ring_cache *cache, uint64_t now_ns) {
         cache->unused_until_ns = now_ns + RING_CACHE_UNUSED_KEPT_NS;
     } else if (now_ns >= cache->unused_until_ns) {
         unused_destroy(cache);
+        scratch_release(cache);
     }
-    return cache->unused != NULL ? cache->unused_until_ns : TIME_NEVER;
+    return cache->unused != NULL || cache->scratch != NULL ? cache->unused_until_ns : TIME_NEVER;
 }

@@ -86,7 +86,7 @@ void ring_cache_destroy(struct ring_cache *cache);
  * second, so it takes the same time however many members there are. */
 bool ring_cache_allows(struct ring_cache *cache, uint64_t members_fingerprint, uint64_t now_ns);
 
-/* Room for so many members, until the next call; NULL: no memory. */
+/* Room for so many members, until the next call or ring_cache_evict; NULL: no memory. */
 struct ring_member *ring_cache_scratch(struct ring_cache *cache, uint32_t count);
 
 /* One more reference to the table with these sums; NULL: there is none. */
@@ -101,7 +101,8 @@ struct ring_table *ring_cache_get(struct ring_cache *cache, const struct ring_re
  * it. */
 void ring_cache_release(struct ring_cache *cache, struct ring_table *table);
 
-/* Frees unused tables after RING_CACHE_UNUSED_KEPT_NS. Returns when it wants to be called again. */
+/* Frees unused tables and the scratch array after RING_CACHE_UNUSED_KEPT_NS. Returns when it wants
+ * to be called again. */
 uint64_t ring_cache_evict(struct ring_cache *cache, uint64_t now_ns);
 
 #endif

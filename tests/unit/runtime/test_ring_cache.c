@@ -96,6 +96,19 @@ Test(ring_cache, unused_tables_are_limited_and_evicted_after_a_while) {
     cr_assert_null(cache->unused);
 }
 
+Test(ring_cache, the_scratch_array_is_freed_when_no_ring_changes) {
+    const struct ring_request request = request_of(MEMBERS, 1);
+    struct ring_table *table = ring_cache_get(cache, &request, NULL);
+    const uint64_t held_bytes = atomic_load(&memory.held_bytes[HENGE_MEMORY_RING]);
+    cr_assert_not_null(ring_cache_scratch(cache, MEMBERS));
+    cr_assert_eq(ring_cache_evict(cache, 0), RING_CACHE_UNUSED_KEPT_NS);
+    cr_assert_gt(atomic_load(&memory.held_bytes[HENGE_MEMORY_RING]), held_bytes);
+    cr_assert_eq(ring_cache_evict(cache, RING_CACHE_UNUSED_KEPT_NS), TIME_NEVER);
+    cr_assert_eq(atomic_load(&memory.held_bytes[HENGE_MEMORY_RING]), held_bytes);
+    cr_assert_not_null(ring_cache_scratch(cache, MEMBERS));
+    ring_cache_release(cache, table);
+}
+
 Test(ring_cache, an_unused_table_of_another_salt_is_not_reused) {
     const struct ring_request fewer = request_of(MEMBERS - 1, 1);
     ring_cache_release(cache, ring_cache_get(cache, &fewer, NULL));
