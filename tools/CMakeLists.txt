@@ -28,8 +28,8 @@ henge_tool_parts(henged_settings
     henged/flags.c henged/option.c henged/option_origin.c henged/options.c)
 henge_tool_parts(henged_parts
     control/connection.c control/server.c henged/background_join.c henged/event_feed.c
-    henged/event_log.c henged/former_members.c henged/json_info.c henged/json_view.c
-    henged/node_changes.c henged/worker.c)
+    henged/event_history.c henged/event_log.c henged/former_members.c henged/json_info.c
+    henged/json_view.c henged/node_changes.c henged/worker.c)
 
 # henge sends JSON to a daemon. It needs the library only for rings that are saved in files.
 add_executable(henge henge/henge.c)

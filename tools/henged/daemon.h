@@ -4,6 +4,7 @@
 #define TOOLS_HENGED_DAEMON_H
 
 #include "tools/control/server.h"
+#include "tools/henged/event_history.h"
 #include "tools/henged/event_log.h"
 #include "tools/henged/former_members.h"
 #include "tools/henged/options.h"
@@ -11,14 +12,6 @@
 #include "tools/henged/web_page.h"
 
 #include <henge/henge.h>
-
-enum { HISTORY_EVENTS = 1024 }; /* what `henge events` without --follow shows */
-
-/* A ring buffer of the last events. */
-struct event_history {
-    struct henge_event events[HISTORY_EVENTS];
-    uint64_t count; /* of all events so far; the next goes to events[count % HISTORY_EVENTS] */
-};
 
 /* Whether this node is a member of its cluster. If not, its view is out of date. */
 enum own_membership { OWN_MEMBER = 0, OWN_LEFT, OWN_EVICTED };

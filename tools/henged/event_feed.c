@@ -163,7 +163,7 @@ static void event_handle(struct daemon *daemon, const struct henge_event *event,
     struct former_member member;
     struct former_member before;
     const bool is_self = strcmp(event->name, henge_node_name(daemon->node)) == 0;
-    daemon->history.events[daemon->history.count++ % HISTORY_EVENTS] = *event;
+    event_history_add(&daemon->history, event);
     name_conflict_check(daemon, event);
     if (is_self) {
         membership_update(daemon, event);

@@ -173,7 +173,7 @@ static json_t *read_members(struct daemon *daemon, const struct henge_view *view
 static void unchanged_put(json_t *document, const struct event_history *history) {
     const uint64_t now_ms = time_now_ms();
     if (history->count > 0) {
-        const uint64_t last_ms = history->events[(history->count - 1) % HISTORY_EVENTS].time_ms;
+        const uint64_t last_ms = history->last_ms;
         json_put_u64(document, "unchanged_ms", now_ms > last_ms ? now_ms - last_ms : 0);
     }
 }
@@ -285,11 +285,14 @@ static json_t *read_events(struct daemon *daemon, const struct henge_view *view,
     }
     const struct event_history *history = &daemon->history;
     const int64_t asked = json_number(request, "count", HISTORY_EVENTS);
-    const uint64_t most = asked >= 0 && asked < HISTORY_EVENTS ? (uint64_t)asked : HISTORY_EVENTS;
-    const uint64_t first = history->count > most ? history->count - most : 0;
+    const size_t first =
+        asked >= 0 && (uint64_t)asked < history->count ? history->count - (size_t)asked : 0;
     json_t *list = json_array();
-    for (uint64_t i = first; i < history->count; i++) {
-        (void)json_array_append_new(list, json_event(&history->events[i % HISTORY_EVENTS]));
+    for (size_t i = 0, offset = 0; i < history->count; i++) {
+        const struct henge_event event = event_history_read(history, &offset);
+        if (i >= first) {
+            (void)json_array_append_new(list, json_event(&event));
+        }
     }
     json_put(document, "events", list);
     return document;

@@ -17,6 +17,7 @@ henge_unit_test(test_henged
         fake_library.c
         test_control_server.c
         test_event_feed.c
+        test_event_history.c
         test_event_log.c
         test_former_members.c
         test_henged_log.c
