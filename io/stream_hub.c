@@ -31,19 +31,9 @@ static bool allocate_parts(struct stream_hub *hub) {
                              HENGE_MEMORY_NET);
     hub->in_use =
         memory_alloc_array(memory, settings->endpoints_max, sizeof(uint32_t), HENGE_MEMORY_NET);
-    if (hub->streams == NULL || hub->area == NULL || hub->in_use == NULL ||
-        !buffer_pool_init(&hub->pool, memory, settings->buffers, 0) ||
-        !heap_init(&hub->deadlines, memory, settings->streams_max)) {
-        return false;
-    }
-    for (uint32_t i = 0; i < settings->streams_max; i++) {
-        struct hub_stream *stream = &hub->streams[i];
-        list_init(&stream->touched);
-        list_init(&stream->work);
-        list_init(&stream->waiting);
-        list_init(&stream->half_open);
-    }
-    return true;
+    return hub->streams != NULL && hub->area != NULL && hub->in_use != NULL &&
+           buffer_pool_init(&hub->pool, memory, settings->buffers, 0) &&
+           heap_init(&hub->deadlines, memory, settings->streams_max);
 }
 
 struct stream_hub *stream_hub_create(const struct stream_hub_settings *settings,
