@@ -6,7 +6,7 @@
 #include <string.h>
 
 /* Room for members that come later, so that change.c can add them in place. */
-enum { SPARE_PART = 16, SPARE_POINTS = 128, SPARE_SLOTS = 4 };
+enum { SPARE_PART = 16, SPARE_POINTS = 128, SPARE_SLOTS = 4, NAME_STEP_BYTES = 16 };
 
 _Static_assert(RING_POINTS_MAX < INT32_MAX, "indexes of points are 32 bits wide");
 
@@ -38,7 +38,8 @@ struct layout {
     size_t cells, replicas, points, hashes, starts, zones, names, end;
 };
 
-static struct layout layout_of(size_t cells_count, size_t points_capacity, size_t slots_capacity) {
+static struct layout layout_of(size_t cells_count, size_t points_capacity, size_t slots_capacity,
+                               size_t name_bytes) {
     struct layout at;
     at.cells = (sizeof(struct henge_ring) + RING_ALIGNMENT - 1) / RING_ALIGNMENT * RING_ALIGNMENT;
     at.replicas = at.cells + cells_count * sizeof(struct ring_cell);
@@ -47,17 +48,17 @@ static struct layout layout_of(size_t cells_count, size_t points_capacity, size_
     at.starts = at.hashes + slots_capacity * sizeof(uint64_t);
     at.zones = at.starts + (cells_count + 1) * sizeof(uint32_t);
     at.names = at.zones + slots_capacity * sizeof(uint16_t);
-    at.end = at.names + slots_capacity * HENGE_NAME_BYTES;
+    at.end = at.names + slots_capacity * name_bytes;
     return at;
 }
 
 struct henge_ring *ring_allocate(struct memory *memory, size_t slots_count, size_t points_count,
-                                 bool is_compact) {
+                                 size_t name_bytes, bool is_compact) {
     const unsigned bits = cell_bits_for(points_count, is_compact);
     const size_t cells_count = (size_t)1 << bits;
     const size_t points_capacity = points_capacity_for(points_count, cells_count, is_compact);
     const size_t slots_capacity = slots_count + slots_count / SPARE_PART + SPARE_SLOTS;
-    const struct layout at = layout_of(cells_count, points_capacity, slots_capacity);
+    const struct layout at = layout_of(cells_count, points_capacity, slots_capacity, name_bytes);
     char *block = memory_alloc_aligned(memory, at.end, RING_ALIGNMENT, HENGE_MEMORY_RING);
     if (block == NULL) {
         return NULL;
@@ -80,6 +81,7 @@ struct henge_ring *ring_allocate(struct memory *memory, size_t slots_count, size
                                 .slots_count = (uint32_t)slots_count,
                                 .slots_capacity = (uint32_t)slots_capacity,
                                 .points_capacity = (uint32_t)points_capacity,
+                                .name_bytes = (uint16_t)name_bytes,
                                 .is_compact = is_compact};
     if (is_narrow) {
         ring->head = (struct henge_inline_ring){.layout = HENGE_INLINE_LAYOUT,
@@ -88,7 +90,7 @@ struct henge_ring *ring_allocate(struct memory *memory, size_t slots_count, size
     }
     memset(ring->hashes, 0, slots_capacity * sizeof(*ring->hashes));
     memset(ring->zone_of_slot, 0, slots_capacity * sizeof(*ring->zone_of_slot));
-    memset(ring->names, 0, slots_capacity * HENGE_NAME_BYTES);
+    memset(ring->names, 0, slots_capacity * name_bytes);
     return ring;
 }
 
@@ -99,6 +101,15 @@ static bool are_names_valid(const struct ring_members *members) {
         }
     }
     return true;
+}
+
+static size_t name_bytes_for(const struct ring_members *members) {
+    size_t longest = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        const size_t length = strlen(members->all[i].name);
+        longest = length > longest ? length : longest;
+    }
+    return (longest / NAME_STEP_BYTES + 1) * NAME_STEP_BYTES;
 }
 
 static void fill_points(struct henge_ring *ring, const struct ring_parameters *parameters,
@@ -140,8 +151,8 @@ enum henge_status ring_build(struct memory *memory, const struct ring_parameters
     const size_t scratch_bytes = members.points_count * sizeof(uint64_t);
     members.index_of_slot = memory_alloc(memory, index_bytes, HENGE_MEMORY_RING);
     uint64_t *scratch = memory_alloc(memory, scratch_bytes, HENGE_MEMORY_RING);
-    struct henge_ring *ring =
-        ring_allocate(memory, members.slots_count, members.points_count, parameters->is_compact);
+    struct henge_ring *ring = ring_allocate(memory, members.slots_count, members.points_count,
+                                            name_bytes_for(&members), parameters->is_compact);
     enum henge_status status = HENGE_NO_MEMORY;
     if (members.index_of_slot != NULL && scratch != NULL && ring != NULL) {
         status = members_index(&members);

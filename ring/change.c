@@ -74,7 +74,7 @@ static enum henge_status index_by_slot(struct change *change) {
     return members_index(&change->members);
 }
 
-/* Lists the slots that differ. HENGE_FULL: too many. */
+/* Lists the slots that differ. HENGE_FULL: too many, or the ring has no room for a name. */
 static enum henge_status compare(struct change *change) {
     for (size_t slot = 0; slot < change->members.slots_count; slot++) {
         const uint16_t index = change->members.index_of_slot[slot];
@@ -90,6 +90,8 @@ static enum henge_status compare(struct change *change) {
                 change->kept_count += points;
             } else if (!member_name_fits(member->name)) {
                 return HENGE_INVALID;
+            } else if (strlen(member->name) >= change->ring->name_bytes) {
+                return HENGE_FULL;
             }
         }
         if (new != old) {
@@ -245,9 +247,9 @@ static struct henge_ring *copy(struct memory *memory, const struct henge_ring *o
                                const struct ring_members *members) {
     const size_t slots = old->slots_count;
     const size_t cells = ring_cells_count(old);
-    struct henge_ring *ring =
-        ring_allocate(memory, larger_of(slots, members->slots_count),
-                      larger_of(old->points_count, members->points_count), old->is_compact);
+    struct henge_ring *ring = ring_allocate(memory, larger_of(slots, members->slots_count),
+                                            larger_of(old->points_count, members->points_count),
+                                            old->name_bytes, old->is_compact);
     if (ring != NULL) {
         memcpy(ring->cells, old->cells, cells * sizeof(*old->cells));
         memcpy(ring->replicas, old->replicas, cells * sizeof(*old->replicas));
@@ -255,7 +257,7 @@ static struct henge_ring *copy(struct memory *memory, const struct henge_ring *o
         memcpy(ring->starts, old->starts, (cells + 1) * sizeof(*old->starts));
         memcpy(ring->hashes, old->hashes, slots * sizeof(*old->hashes));
         memcpy(ring->zone_of_slot, old->zone_of_slot, slots * sizeof(*old->zone_of_slot));
-        memcpy(ring->names, old->names, slots * HENGE_NAME_BYTES);
+        memcpy(ring->names, old->names, slots * old->name_bytes);
         ring->points_count = old->points_count;
         ring->slots_count = old->slots_count;
         ring->members_count = old->members_count;

@@ -132,7 +132,7 @@ static void owner_remove(struct henge_ring *ring, const struct ring_members *mem
     const uint16_t zone = ring->zone_of_slot[slot];
     ring->hashes[slot] = 0;
     ring->zone_of_slot[slot] = 0;
-    memset(ring_name(ring, slot), 0, HENGE_NAME_BYTES);
+    memset(ring_name(ring, slot), 0, ring->name_bytes);
     ring->members_count--;
     if (zone != slot) {
         return;

@@ -94,7 +94,7 @@ void ring_destroy(struct memory *memory, struct henge_ring *ring);
 struct henge_ring *ring_share(struct memory *memory, const struct henge_ring *ring,
                               const struct ring_parameters *parameters);
 
-/* Changes a ring to have these members instead. The result is byte for byte what ring_build makes,
+/* Changes a ring to have these members instead. The result has the content that ring_build makes,
  * but the work is proportional to the difference (change.c). The ring must have been built with the
  * same salt, and slots must mean the same members in both.
  *

@@ -136,11 +136,12 @@ struct henge_ring {
     uint64_t fingerprint;
     uint64_t version;
     size_t block_bytes;
-    char *names;               /* by slot, HENGE_NAME_BYTES each, padded with NUL; "": no owner */
+    char *names;               /* by slot, name_bytes each, padded with NUL; "": no owner */
     uint64_t *hashes;          /* by slot: owner_hash of its member; 0: no owner */
     uint32_t slots_count;      /* highest slot + 1 */
     uint32_t slots_capacity;   /* the block has room for more slots and points, */
     uint32_t points_capacity;  /* so that change.c can add members in place */
+    uint16_t name_bytes;       /* at most HENGE_NAME_BYTES: the longest name, rounded up */
     bool is_compact;           /* see struct ring_parameters */
     struct memory *own_memory; /* of a ring that the program owns (standalone.c), else NULL */
 };
@@ -150,7 +151,7 @@ struct henge_ring {
 /* Allocates a ring to be filled, with some room for further members. The tables by slot are zero,
  * and so are members_count and zones_count. NULL: no memory. */
 struct henge_ring *ring_allocate(struct memory *memory, size_t slots_count, size_t points_count,
-                                 bool is_compact);
+                                 size_t name_bytes, bool is_compact);
 /* Returns how many bits of a hash select its cell. This depends on the number of points and the
  * kind of ring alone, so that equal rings are equal bytes, whether they were built or changed. */
 unsigned cell_bits_for(size_t points_count, bool is_compact);
@@ -299,7 +300,7 @@ static inline uint64_t last_hash_of(uint64_t token) {
 
 /* The slot must be below slots_count. */
 static inline char *ring_name(const struct henge_ring *ring, uint32_t slot) {
-    return ring->names + (size_t)slot * HENGE_NAME_BYTES;
+    return ring->names + (size_t)slot * ring->name_bytes;
 }
 
 static inline size_t ring_cells_count(const struct henge_ring *ring) {

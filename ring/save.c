@@ -204,7 +204,7 @@ static bool read_points(struct bytes_reader *reader, struct henge_ring *ring, ui
 static enum henge_status read_body(struct memory *memory, const struct header *header,
                                    struct bytes_reader *reader, struct henge_ring **ring_out) {
     struct henge_ring *ring =
-        ring_allocate(memory, header->members_count, header->points_count, false);
+        ring_allocate(memory, header->members_count, header->points_count, HENGE_NAME_BYTES, false);
     uint8_t *is_owner = memory_alloc_zeroed(memory, header->members_count, HENGE_MEMORY_RING);
     enum henge_status status = HENGE_NO_MEMORY;
     if (ring != NULL && is_owner != NULL) {

@@ -37,7 +37,9 @@ static void check_equal(const struct henge_ring *ring, const struct henge_ring *
     cr_assert_arr_eq(ring->replicas, built->replicas, cells * sizeof(*built->replicas));
     cr_assert_arr_eq(ring->hashes, built->hashes, slots * sizeof(*built->hashes));
     cr_assert_arr_eq(ring->zone_of_slot, built->zone_of_slot, slots * sizeof(uint16_t));
-    cr_assert_arr_eq(ring->names, built->names, slots * HENGE_NAME_BYTES);
+    for (uint32_t slot = 0; slot < slots; slot++) {
+        cr_assert_str_eq(ring_name(ring, slot), ring_name(built, slot));
+    }
 }
 
 /* Random changes to the members of a world. Members after world->count have not joined yet. */
@@ -460,5 +462,20 @@ Test(change, fails_for_the_same_members_as_a_build) {
     member->name = "twin";
     history.world->members[98].name = "twin"; /* or both are new */
     check_refused(&history);
+    end(&history);
+}
+
+Test(change, a_name_longer_than_all_others_needs_a_new_build) {
+    struct history history = new_history();
+    char name[HENGE_NAME_BYTES] = "";
+    history.world->members[0].name = name;
+    for (size_t length = 1; length < HENGE_NAME_BYTES; length++) {
+        name[length - 1] = 'x';
+        const bool fits = length < history.spare->name_bytes;
+        cr_assert_eq(apply(&history, history.spare), fits ? HENGE_OK : HENGE_FULL);
+        check_step(&history);
+        cr_assert_str_eq(henge_ring_name(history.ring, 0), name);
+        cr_assert_leq(history.ring->name_bytes, length + 16);
+    }
     end(&history);
 }
