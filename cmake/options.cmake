@@ -1,6 +1,7 @@
 # Compiler settings of every target, and the foreign libraries by pkg-config.
 include(CheckCCompilerFlag)
 include(CheckCSourceCompiles)
+include(CheckLinkerFlag)
 include(CheckPIESupported)
 include(CheckSymbolExists)
 
