@@ -13,14 +13,14 @@
 
 enum { KEY_CONFIG = 256, KEY_READY_FD, KEY_PRINT_CONFIG, KEY_SETTING = 512 };
 
-/* What argp knows: a table that is made once and stays, as argp and the messages point into it. The
- * flag with the key KEY_SETTING + i sets settings[i]. */
-static struct {
+/* What argp knows: a table that exists while the command line is read. The flag with the key
+ * KEY_SETTING + i sets settings[i]. */
+static struct flag_table {
     struct argp_option options[FLAGS_MAX + 1]; /* ended by one without a name */
     const struct henge_config_key *settings[FLAGS_MAX];
     char names[FLAGS_MAX][FLAG_NAME_BYTES];
     size_t options_count, settings_count;
-} table;
+} * table;
 
 void henged_flag_name(const char *key, char name_out[FLAG_NAME_BYTES]) {
     snprintf(name_out, FLAG_NAME_BYTES, "%s", key);
@@ -35,16 +35,16 @@ static bool is_switch(const struct henge_config_key *setting) {
 }
 
 static void table_add(const struct henge_config_key *setting, int group) {
-    const size_t index = table.settings_count;
-    if (index == FLAGS_MAX || table.options_count == FLAGS_MAX) {
+    const size_t index = table->settings_count;
+    if (index == FLAGS_MAX || table->options_count == FLAGS_MAX) {
         fputs("henged: FLAGS_MAX is smaller than the table of settings\n", stderr);
         abort();
     }
-    henged_flag_name(setting->key, table.names[index]);
-    table.settings[index] = setting;
-    table.settings_count++;
-    table.options[table.options_count++] =
-        (struct argp_option){.name = table.names[index],
+    henged_flag_name(setting->key, table->names[index]);
+    table->settings[index] = setting;
+    table->settings_count++;
+    table->options[table->options_count++] =
+        (struct argp_option){.name = table->names[index],
                              .key = KEY_SETTING + (int)index,
                              .arg = "VALUE",
                              .flags = is_switch(setting) ? OPTION_ARG_OPTIONAL : 0,
@@ -59,14 +59,16 @@ static void table_make(const struct henge_config_key *own) {
         {"print-config", KEY_PRINT_CONFIG, NULL, 0, "Print the settings as a file and exit", 1},
     };
     const struct henge_config_key *setting;
-    if (table.options_count > 0) {
-        return;
+    table = calloc(1, sizeof(*table));
+    if (table == NULL) {
+        fputs("henged: out of memory\n", stderr);
+        exit(1);
     }
     for (; own->key != NULL; own++) {
         table_add(own, 1);
     }
     for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
-        table.options[table.options_count++] = others[i];
+        table->options[table->options_count++] = others[i];
     }
     for (size_t i = 0; (setting = henge_config_describe(i)) != NULL; i++) {
         table_add(setting, 2);
@@ -88,10 +90,10 @@ static char *help_filter(int key, const char *text, void *input) {
     struct henge_config defaults;
     char *help;
     (void)input;
-    if (key < KEY_SETTING || key >= KEY_SETTING + (int)table.settings_count) {
+    if (key < KEY_SETTING || key >= KEY_SETTING + (int)table->settings_count) {
         return (char *)(uintptr_t)text;
     }
-    const struct henge_config_key *setting = table.settings[key - KEY_SETTING];
+    const struct henge_config_key *setting = table->settings[key - KEY_SETTING];
     henged_defaults_set(&defaults);
     const bool has_default =
         henge_config_get(&defaults, setting->key, value, sizeof(value)) == HENGE_OK &&
@@ -145,8 +147,8 @@ static int descriptor_parse(const char *argument, struct argp_state *state) {
 
 static error_t option_parse(int key, char *argument, struct argp_state *state) {
     struct henged_flags *flags = state->input;
-    if (key >= KEY_SETTING && key < KEY_SETTING + (int)table.settings_count) {
-        setting_add(flags, table.settings[key - KEY_SETTING], argument, state);
+    if (key >= KEY_SETTING && key < KEY_SETTING + (int)table->settings_count) {
+        setting_add(flags, table->settings[key - KEY_SETTING], argument, state);
         return 0;
     }
     switch (key) {
@@ -190,8 +192,8 @@ static void name_tidy(char *flag) {
 static void suggest(const char *flag) {
     const char *names[FLAGS_MAX + 3] = {"help", "version"};
     char typed[FLAG_NAME_BYTES];
-    for (size_t i = 0; i < table.options_count; i++) {
-        names[i + 2] = table.options[i].name;
+    for (size_t i = 0; i < table->options_count; i++) {
+        names[i + 2] = table->options[i].name;
     }
     snprintf(typed, sizeof(typed), "%.*s", (int)name_bytes(flag), flag);
     const char *nearest = henge_config_suggest(typed, names);
@@ -206,8 +208,8 @@ static void suggest(const char *flag) {
 static bool takes_next(const char *flag) {
     static const char *const of_argp[] = {"help", "usage", "version"};
     const size_t bytes = name_bytes(flag);
-    for (size_t i = 0; i < table.options_count; i++) {
-        const struct argp_option *option = &table.options[i];
+    for (size_t i = 0; i < table->options_count; i++) {
+        const struct argp_option *option = &table->options[i];
         if (strncmp(option->name, flag, bytes) == 0) {
             return option->arg != NULL && option->flags != OPTION_ARG_OPTIONAL &&
                    flag[bytes] == '\0';
@@ -252,10 +254,10 @@ void henged_flags_parse(int argc, char **argv, const struct henge_config_key *ow
         "henged reads its settings again, as by `henge reload`. SIGINT and SIGHUP are left alone "
         "if whoever starts henged ignores them, as nohup does, and a script with &.\n\n"
         "Exit codes: 0 clean, 2 bad usage or configuration, 1 anything else.";
-    const struct argp argp = {
-        .options = table.options, .parser = option_parse, .doc = text, .help_filter = help_filter};
-    *flags_out = (struct henged_flags){.ready_fd = -1};
     table_make(own);
+    const struct argp argp = {
+        .options = table->options, .parser = option_parse, .doc = text, .help_filter = help_filter};
+    *flags_out = (struct henged_flags){.ready_fd = -1};
     arguments_tidy(argc, argv);
     /* Assigned, not defined: a definition of ours would be hidden from libc's argp. */
     argp_program_version = "henged " HENGE_VERSION;
@@ -264,6 +266,8 @@ void henged_flags_parse(int argc, char **argv, const struct henge_config_key *ow
      * usual 29, glibc 2.36 now and then prints the help in front of it. */
     (void)setenv("ARGP_HELP_FMT", "opt-doc-col=36", 0);
     const error_t error = argp_parse(&argp, argc, argv, ARGP_IN_ORDER, NULL, flags_out);
+    free(table);
+    table = NULL;
     if (error != 0) {
         fprintf(stderr, "henged: %s\n", strerror(error));
         exit(2);
