@@ -44,6 +44,9 @@ int own_node_open(struct daemon *daemon);
 /* Destroys what own_node_open has created, also after it has failed. `with_leave`: leaves the
  * cluster first, unless a request has done so. */
 void own_node_close(struct daemon *daemon, bool with_leave);
+/* Sets up malloc for a small heap. Call it before the first allocation, which would reserve 128 KiB
+ * that large blocks are then cut from. */
+void own_node_heap_configure(void);
 /* Gives the free pages inside the heap back to the system. A join or a large reply leaves some. */
 void own_node_heap_trim(void);
 

@@ -28,6 +28,7 @@ static void stop(struct daemon *daemon, int code);
 int main(int argc, char **argv) {
     static struct henged_options options;
     static struct daemon daemon; /* all zero, so that it takes no room in the file */
+    own_node_heap_configure();
     daemon.options = &options;
     daemon.signal_fd = -1;
     (void)signal(SIGPIPE, SIG_IGN); /* the log may be a pipe that is no longer read */

@@ -18,7 +18,7 @@ enum {
 /* Large blocks, such as rings, take no page before it is written, and go back to the system when
  * they are freed. By default glibc keeps them from the second one on, and it makes a heap for each
  * thread. */
-static void heap_keep_small(void) {
+void own_node_heap_configure(void) {
 #ifdef __GLIBC__
     mallopt(M_MMAP_THRESHOLD, LARGE_BLOCK_BYTES);
     mallopt(M_TRIM_THRESHOLD, 4 * LARGE_BLOCK_BYTES);
@@ -43,7 +43,6 @@ static int failed(const char *what, enum henge_status status, const char *reason
 int own_node_open(struct daemon *daemon) {
     const struct henge_config *config = &daemon->options->config;
     char reason[HENGE_REASON_BYTES] = "";
-    heap_keep_small();
     const struct henge_log log = {
         .size_bytes = sizeof(log), .level = HENGE_LOG_DEBUG, .write = henged_log_hook};
     const struct henge_runtime_options options = {.size_bytes = sizeof(options), .log = &log};
