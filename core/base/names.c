@@ -67,22 +67,28 @@ uint32_t names_next(const struct names *names) {
     return is_held(names, next) ? next : NAME_NONE;
 }
 
-/* A single wrong guess after a right one is usually the start of another snapshot, and says nothing
- * about the order. */
+/* A guess that has been right may be wrong once. Frames of many snapshots alternate, and the first
+ * name of a frame says nothing about the order. */
+static void follow(struct name *last, uint32_t number) {
+    const bool was_right = last->next == number;
+    if (!last->was_right) {
+        last->next = number;
+    }
+    last->was_right = was_right;
+}
+
 uint32_t names_find(struct names *names, uint64_t hash) {
     uint32_t number = names_next(names);
-    const bool is_guessed = number != NAME_NONE && names->all[number].hash == hash;
-    if (!is_guessed) {
+    if (number == NAME_NONE || names->all[number].hash != hash) {
         number = *link_of(names, hash);
         if (number == NAME_NONE) {
             return NAME_NONE;
         }
-        if (!names->was_guessed && is_held(names, names->last)) {
-            names->all[names->last].next = number;
-        }
+    }
+    if (is_held(names, names->last)) {
+        follow(&names->all[names->last], number);
     }
     names->last = number;
-    names->was_guessed = is_guessed;
     return number;
 }
 

@@ -9,7 +9,7 @@
 #ifndef CORE_BASE_NAMES_H
 #define CORE_BASE_NAMES_H
 
-#include "core/base/map.h"
+#include "core/base/memory.h"
 
 #define NAME_NONE UINT32_MAX
 
@@ -22,6 +22,7 @@ struct name {
     uint32_t references; /* 0: the number is free */
     uint32_t next;       /* the name that was found after it; or the next free number */
     uint32_t chained;    /* the next name in its bucket, or NAME_NONE */
+    bool was_right;      /* `next`, when it was last used as a guess */
 };
 
 struct names {
@@ -31,8 +32,7 @@ struct names {
     uint32_t count;   /* numbers that were ever given */
     uint32_t capacity, max;
     uint32_t first_free;
-    uint32_t last;    /* that was found */
-    bool was_guessed; /* `last`, by names_next */
+    uint32_t last; /* that was found */
     /* A hash table with chaining. A map would hold every hash a second time. */
     uint32_t *buckets;    /* the first name of each, or NAME_NONE */
     uint32_t bucket_bits; /* there are at least `count` buckets */

@@ -47,7 +47,7 @@ static uint16_t get_count(struct bytes_reader *reader) {
     return bytes_get_u16(reader);
 }
 
-/* Returns the id of the next update. If it has none, its bytes go to the writer, if there is one. */
+/* Returns the id of the next update. The bytes of one without go to the writer, or NULL. */
 static uint32_t get_update(struct bytes_reader *reader, struct bytes_writer *writer) {
     const uint32_t id = bytes_get_u32(reader);
     if (id == MEMBER_ID_NONE) {
@@ -77,7 +77,10 @@ void packed_unpack(struct packed_reader *reader, const struct record_store *stor
     for (uint16_t i = 0; i < records.count; i++) {
         const uint32_t id = get_update(&reader->bytes, writer);
         if (id != MEMBER_ID_NONE) {
-            const struct update update = snapshot_alive_update(member_of_id(store, id));
+            const struct member *member = member_of_id(store, id);
+            const struct update update = snapshot_alive_update(member);
+            /* In a simulation the receiver is about to look for the record in this store. */
+            __builtin_prefetch(&store->names.all[member->record->name_number]);
             wire_update_put(writer, &update);
         }
     }

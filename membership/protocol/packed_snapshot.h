@@ -1,4 +1,4 @@
-/* membership/protocol/packed_snapshot.h - the RECORDS messages of a stream, before they are written.
+/* membership/protocol/packed_snapshot.h - the RECORDS of a stream, before they are written.
  *
  *     snapshot   u64 name hash and u64 generation of the sender, then its messages
  *     message    u16 bytes on the wire, u16 count, then its updates

@@ -5,7 +5,7 @@
 #ifndef MEMBERSHIP_STATE_NODE_STATE_H
 #define MEMBERSHIP_STATE_NODE_STATE_H
 
-#include "core/base/memory.h"
+#include "core/base/map.h"
 #include "core/base/random.h"
 #include "membership/rules/token_bucket.h"
 #include "membership/state/settings.h"
