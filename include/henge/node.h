@@ -167,7 +167,8 @@ henge_node_reconfigure(struct henge_node *node, const struct henge_config *confi
  * as a new generation. With its setting rejoin_after_eviction it does that by itself.
  *
  * HENGE_NOT_FOUND: no member of this name is ALIVE, SUSPECT or DEAD. HENGE_INVALID: the name is
- * this node's own; use henge_node_leave. [may block, about a millisecond] */
+ * this node's own; use henge_node_leave. HENGE_NO_MEMORY: nothing has changed. [may block,
+ * about a millisecond] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_evict(struct henge_node *node,
                                                                  const char *name);
 

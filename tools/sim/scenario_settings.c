@@ -157,8 +157,8 @@ static bool read_boot(struct scenario *scenario, const char *key, const char *va
            scenario_fail(scenario, "%s none, or no such line: not \"%s\"", key, value);
 }
 
-/* In the value of a setting, $ and two hexadecimal digits stand for one byte. These bytes would
- * otherwise end the word or the line, or begin a variable. */
+/* In the value of a setting, $00 to $9f stand for one byte each; a letter after $ begins a
+ * variable. These bytes would otherwise end the word or the line, or begin a variable. */
 static const char escaped_bytes[] = " \t\r#$";
 
 static bool read_set(struct scenario *scenario, const char *key, const char *word) {

@@ -13,7 +13,7 @@ enum {
     OTHERS = 1000,
     PER_MESSAGE = 10,
     GENERATION = 1000,
-    BYTES_PER_MEMBER = 48,
+    BYTES_PER_MEMBER = 14,
     BYTES_ALONE = 6656
 };
 
