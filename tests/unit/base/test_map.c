@@ -129,3 +129,26 @@ Test(map, an_empty_one_has_no_memory_and_a_reserved_key_needs_none) {
     cr_assert_eq(memory.held_bytes[HENGE_MEMORY_MEMBER], 0);
     cr_assert_null(map_find(&map, 1));
 }
+
+/* The first cell of a key in a map without a secret: core/base/map.c. */
+static uint64_t cell_without_secret(uint64_t key, uint32_t cells) {
+    key = (key ^ (key >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
+    key = (key ^ (key >> 27)) * UINT64_C(0x94d049bb133111eb);
+    return (key ^ (key >> 31)) % cells;
+}
+
+Test(map, keys_chosen_to_collide_are_spread_over_the_table) {
+    enum { CHOSEN = 200, CELLS = 512 };
+    struct memory memory;
+    memory_init(&memory, NULL);
+    struct map map = map_of(&memory, HENGE_MEMORY_MEMBER);
+    for (uint64_t key = 0; map.count < CHOSEN; key++) {
+        cr_assert(cell_without_secret(key, CELLS) != 0 || map_set(&map, key, 0));
+    }
+    cr_assert_eq(map.capacity, CELLS);
+    for (uint32_t cell = 0, run = 0; cell < CELLS; cell++) {
+        run = map.cells[cell].used ? run + 1 : 0;
+        cr_assert_lt(run, CHOSEN / 2);
+    }
+    map_deinit(&map);
+}
