@@ -402,10 +402,11 @@ Test(compat, new_daemons_use_the_data_dir_of_released_ones, .timeout = 300) {
         sites[i] = site_make(directory, i + 1, RELEASED);
         site_start(&daemons[i], directory, &sites[i], i == 0 ? "" : daemons[0].address);
         snprintf(sites[i].address, sizeof(sites[i].address), "%s", daemons[i].address);
+        /* The second has something to choose by only once the first owns keys. */
+        cr_assert(daemon_wait_text(&daemons[i], sites[i].name, "ring_state", "active"));
     }
     for (int i = 0; i < COUNT; i++) {
         cr_assert(daemon_wait_info(&daemons[i], "members_alive", COUNT));
-        cr_assert(daemon_wait_text(&daemons[i], sites[i].name, "ring_state", "active"));
         snprintf(choices[i], sizeof(choices[i]), "%s",
                  daemon_text_of(&daemons[i], sites[i].name, "choices"));
         cr_assert(i == 0 || choices[i][0] != '\0', "the first had nothing to choose by");
