@@ -402,21 +402,26 @@ Test(compat, new_daemons_use_the_data_dir_of_released_ones, .timeout = 300) {
         sites[i] = site_make(directory, i + 1, RELEASED);
         site_start(&daemons[i], directory, &sites[i], i == 0 ? "" : daemons[0].address);
         snprintf(sites[i].address, sizeof(sites[i].address), "%s", daemons[i].address);
-        /* The second has something to choose by only once the first owns keys. */
-        cr_assert(daemon_wait_text(&daemons[i], sites[i].name, "ring_state", "active"));
+    }
+    /* The second shows itself active before it joins too, so only its choices tell that it has
+     * chosen. The first had no ring to choose by. */
+    for (uint64_t until_ms = daemon_now_ms() + DAEMON_WAIT_MS;
+         daemon_text_of(&daemons[1], sites[1].name, "choices")[0] == '\0';) {
+        cr_assert_lt(daemon_now_ms(), until_ms, "the second chooses no tokens");
+        daemon_sleep_ms(20);
     }
     for (int i = 0; i < COUNT; i++) {
         cr_assert(daemon_wait_info(&daemons[i], "members_alive", COUNT));
         snprintf(choices[i], sizeof(choices[i]), "%s",
                  daemon_text_of(&daemons[i], sites[i].name, "choices"));
-        cr_assert(i == 0 || choices[i][0] != '\0', "the first had nothing to choose by");
         generations[i] = daemon_number_of(&daemons[i], sites[i].name, "generation");
     }
-    const char *are_peers_kept = "test -s $D/n1.data/n1.peers && test -s $D/n2.data/n2.peers";
+    const char *is_all_saved = "cd $D && test -s n1.data/n1.peers && test -s n2.data/n2.peers && "
+                               "test -s n1.data/n1.place && test -s n2.data/n2.place";
     setenv("D", directory, 1);
     for (uint64_t until_ms = daemon_now_ms() + DAEMON_WAIT_MS;
-         daemon_run(are_peers_kept, NULL, 0) != 0;) {
-        cr_assert_lt(daemon_now_ms(), until_ms, "no addresses are kept");
+         daemon_run(is_all_saved, NULL, 0) != 0;) {
+        cr_assert_lt(daemon_now_ms(), until_ms, "addresses or tokens are not saved");
         daemon_sleep_ms(50);
     }
     for (int i = 0; i < COUNT; i++) {
