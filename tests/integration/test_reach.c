@@ -3,6 +3,7 @@
 #include "tests/support/daemons.h"
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -109,25 +110,19 @@ Test(reach, a_member_with_a_wrong_address_owns_no_keys_and_all_log_why) {
     end();
 }
 
-/* False: a stream or another test has taken the port that was free for datagrams. */
-static bool start_with_second_address(void) {
-    char free_address[64];
-    char all[64];
-    char second[64];
-    close(silent_socket(free_address));
-    snprintf(all, sizeof(all), "0.0.0.0%s", strrchr(free_address, ':'));
-    snprintf(second, sizeof(second), "127.0.0.2%s", strrchr(free_address, ':'));
-    const char *flags[] = {"--preset",    "local", "--join", daemons[0].address, "--bind", all,
-                           "--advertise", second,  NULL};
-    return daemon_start(&daemons[LOST], directory, "other", flags);
-}
-
-/* The member is bound to all addresses. It is probed at 127.0.0.2 and answers from 127.0.0.1. */
+/* The member is bound to all addresses, so the test has a network of its own. It is probed at
+ * 127.0.0.2 and answers from 127.0.0.1. */
 Test(reach, a_member_that_answers_from_another_address_has_a_round_trip_time) {
-    cr_assert(daemons_cluster(daemons, THREE, directory, NULL));
-    for (int ports = 1; !start_with_second_address(); ports++) {
-        cr_assert_lt(ports, 10, "the daemon starts on no port");
+    if (unshare(CLONE_NEWNET) != 0) {
+        daemons_end(directory);
+        cr_skip_test("no right to make a network namespace");
     }
+    cr_assert_eq(daemon_run("PATH=$PATH:/usr/sbin ip link set lo up", NULL, 0), 0);
+    cr_assert(daemons_cluster(daemons, THREE, directory, NULL));
+    const char *flags[] = {"--preset",         "local",          "--join",
+                           daemons[0].address, "--bind",         "0.0.0.0:7946",
+                           "--advertise",      "127.0.0.2:7946", NULL};
+    cr_assert(daemon_start(&daemons[LOST], directory, "other", flags));
     for (int index = 0; index < THREE; index++) {
         int tries = 0;
         while (daemon_number_of(&daemons[index], "other", "rtt_us") == 0) {
