@@ -2,9 +2,9 @@
 henge_room(membership
     SOURCES
         membership.c messages.c own_record.c reactions.c reports.c step.c rules/profile.c
-        state/belief.c state/dissemination_bound.c state/forgetting.c state/installed_ring.c
-        state/isolation.c state/leave_proof.c state/member_interning.c state/merge.c
-        state/node_state.c state/record.c
+        state/belief.c state/change.c state/dissemination_bound.c state/forgetting.c
+        state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
+        state/merge.c state/node_state.c state/record.c
         state/record_store.c state/suspicion.c state/table.c state/targets.c
         state/tombstones.c wire/probe_wire.c wire/ring_wire.c wire/wire.c protocol/anti_entropy.c
         protocol/broadcast.c protocol/flap_damping.c protocol/gossip.c protocol/gossip_send.c

@@ -6,7 +6,7 @@
  *
  * A forgotten member's slot is used again only after table_slot_free. The arrays grow by an eighth,
  * up to `max`, when a new member arrives; nothing else allocates. A member changes only through
- * merge.h. merge.c calls table_counted_out before the change and table_counted_in after it.
+ * merge.h. change.c calls table_counted_out before the change and table_counted_in after it.
  *
  * A slot takes 8 bytes, plus 2 in the live list and 2 in the index, because a simulation of ten
  * thousand nodes holds 10^8 of them. So slots are stored in 16 bits, with TABLE_NONE for "none".
@@ -49,7 +49,7 @@ struct table {
     uint32_t statuses[4];        /* members by status, including this node */
     uint64_t sums[SYNC_BUCKETS]; /* fingerprint by bucket of the name hash */
     uint64_t fingerprint;
-    uint64_t fingerprint_since_ns; /* set by merge.c */
+    uint64_t fingerprint_since_ns; /* set by change.c */
     uint64_t highest_generation;
     bool has_changes; /* since table_changes_clear */
 };
