@@ -165,7 +165,7 @@ struct detector {
     uint64_t now_ns; /* the time of the present turn */
     uint32_t sequence;
     struct rtt rtt_of_all; /* of all peers together; used for a peer that was never measured */
-    uint64_t backlog_ns;   /* from detector_backlog; at most one period */
+    uint64_t backlog_ns;   /* the part that counts: detector_backlog */
 
     /* Schedule. */
     uint64_t next_period_ns;  /* TIME_NEVER: there is no peer to probe */

@@ -21,6 +21,8 @@ enum { LONG_PAUSE_PERIODS = 2 };
  * them. */
 enum { STRAIN_INBOX_PERMILLE = 500 };
 
+enum { BACKLOG_PERIODS_MAX = 8 };
+
 /* Raises the version, up to VERSION_MAX. When gossip learns of VERSION_MAX it begins a new
  * generation. */
 static void raise_version(struct detector *detector, uint32_t received) {
@@ -108,11 +110,15 @@ void detector_strain(struct detector *detector, uint64_t lateness_ns, uint32_t i
     local_health_worsen(&detector->health, 1);
 }
 
+/* A thread may be busy all the time and still answer at once. So a backlog counts for more than a
+ * period only as far as the latest round trips were that long. */
 void detector_backlog(struct detector *detector, uint64_t backlog_ns) {
     const uint64_t period_ns = detector->settings.period_ns;
-    if (detector->settings.profile->has_pause_guard) {
-        detector->backlog_ns = backlog_ns < period_ns ? backlog_ns : period_ns;
+    if (backlog_ns > period_ns) {
+        backlog_ns = time_earlier(backlog_ns, rtt_timeout_ns(&detector->rtt_of_all, period_ns,
+                                                             BACKLOG_PERIODS_MAX * period_ns));
     }
+    detector->backlog_ns = detector->settings.profile->has_pause_guard ? backlog_ns : 0;
 }
 
 void detector_accused(struct detector *detector, uint64_t generation, uint32_t version) {

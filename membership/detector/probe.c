@@ -240,7 +240,7 @@ static void judge_if_all_was_read(struct detector *detector, struct probe *probe
 }
 
 /* A backlog that began after the ping was sent delays its answer, and would delay the helpers'
- * answers too. So the probe waits up to two periods before it asks them. */
+ * answers too. So the probe waits for twice the backlog before it asks them. */
 static bool is_put_off(const struct detector *detector, struct probe *probe) {
     uint64_t until_ns = probe->direct_sent_ns + schedule_backlogs(detector);
     if (probe->is_refused || detector->backlog_ns < probe->timeout_ns ||

@@ -275,6 +275,42 @@ Test(detector, a_backlog_gives_answers_the_time_they_need) {
     world_destroy();
 }
 
+/* Node 0 has had a backlog for a minute, and node 1 is silent. Returns the time from the ping until
+ * helpers are asked. */
+static uint64_t patience_in_a_long_backlog(uint64_t latency_ns) {
+    world_create(6, 6);
+    world_run(30 * PERIOD);
+    world.latency_ns = latency_ns;
+    for (uint32_t node = 0; node < world.count; node++) {
+        detector_backlog(world.nodes[node].detector, 60 * PERIOD);
+    }
+    for (int period = 0; period < 200; period++) {
+        world_run(PERIOD);
+        detector_backlog(world.nodes[0].detector, 60 * PERIOD);
+    }
+    cr_assert_eq(world_failures(0), 0, "late answers are answers");
+    const uint64_t sent_ns = world_run_to_ping(0, 1)->time_ns;
+    const uint32_t since = world.log_count;
+    world.nodes[1].is_crashed = true;
+    world_run(20 * PERIOD);
+    uint64_t asked_ns = TIME_NEVER;
+    for (uint32_t i = since; i < world.log_count; i++) {
+        if (world.log[i].from == 0 && world.log[i].message.head.type == MESSAGE_PING_REQ) {
+            asked_ns = time_earlier(asked_ns, world.log[i].time_ns);
+        }
+    }
+    world_destroy();
+    return asked_ns - sent_ns;
+}
+
+Test(detector, a_long_backlog_counts_as_far_as_round_trips_are_long) {
+    cr_assert_eq(patience_in_a_long_backlog(LATENCY), 2 * PERIOD, "busy, but quick");
+    const uint64_t round_trip_ns = 3 * PERIOD;
+    const uint64_t patience_ns = patience_in_a_long_backlog(round_trip_ns / 2);
+    cr_assert_geq(patience_ns, 2 * round_trip_ns - PERIOD / 100);
+    cr_assert_lt(patience_ns, 3 * round_trip_ns);
+}
+
 /* A backlog does not change the fact that a port is closed. */
 Test(detector, a_backlog_does_not_put_off_what_was_refused) {
     world_create(6, 6);
