@@ -106,6 +106,7 @@ struct content {
     uint64_t slots_sum; /* of the slot of each member, which is not in the fingerprint */
     uint64_t points;
     size_t count;
+    bool is_steady;    /* all members are known to be ACTIVE, so the next ring is the same */
     bool is_too_large; /* the last ring stays; if there is none, an empty one is made */
 };
 
@@ -176,7 +177,9 @@ static bool is_summed(const struct gossip_node *node, const struct content *cont
 static void members_add(const struct gossip_node *node, struct content *content) {
     const struct table *table = membership_table(node->membership);
     uint32_t slots = table->count;
+    content->is_steady = true;
     if (is_summed(node, content)) {
+        content->is_steady = false;
         content->sum = node->live_sums.hashes;
         content->points = node->live_sums.points;
         content->count = (size_t)node->live_sums.count;
@@ -185,8 +188,11 @@ static void members_add(const struct gossip_node *node, struct content *content)
     for (uint32_t slot = 0; slot < slots; slot++) {
         const struct member *member = table_member(table, slot);
         table_prefetch_ahead(table, slot);
-        if (!is_in_ring(node, table, slot, content->now_ns) ||
-            !ring_has_state(content->which, member->record->ring_state) ||
+        if (!is_in_ring(node, table, slot, content->now_ns)) {
+            continue;
+        }
+        content->is_steady &= member->record->ring_state == HENGE_RING_ACTIVE;
+        if (!ring_has_state(content->which, member->record->ring_state) ||
             !is_of_role(content, member->record->role)) {
             continue;
         }
@@ -340,29 +346,29 @@ static bool is_other_ring(const struct gossip_node *node, const struct content *
            node->ring_installed_version != installed_version(node);
 }
 
-static bool current_renew(struct gossip_node *node, uint64_t now_ns) {
-    const struct content now = content_of(node, HENGE_RING_CURRENT, NULL, now_ns);
-    node->is_ring_refused |= now.is_too_large;
-    if (has_to_stay(node->ring, &now) ||
-        (is_made_of(node, node->ring, &now) && node->ring_fingerprint == now.fingerprint)) {
+static bool current_renew(struct gossip_node *node, const struct content *now) {
+    node->is_ring_refused |= now->is_too_large;
+    if (has_to_stay(node->ring, now) ||
+        (is_made_of(node, node->ring, now) && node->ring_fingerprint == now->fingerprint)) {
         return true;
     }
     /* Other members have the slots now, so a program that keeps slots with a version needs a new
      * one. */
-    const bool is_new = node->ring != NULL || is_other_ring(node, &now);
-    if (!ring_make(node, &now, node->ring_version + is_new, &node->ring)) {
+    const bool is_new = node->ring != NULL || is_other_ring(node, now);
+    if (!ring_make(node, now, node->ring_version + is_new, &node->ring)) {
         return false;
     }
     if (is_new) {
-        ring_replaced(node, now.fingerprint);
+        ring_replaced(node, now->fingerprint);
     }
     return true;
 }
 
-/* The next ring of all, or of a role: the present one itself where it is the same. */
-static bool next_renew(struct gossip_node *node, const char *role, struct shared_ring *current,
-                       struct shared_ring **next, uint64_t version, uint64_t now_ns) {
-    const struct content then = content_of(node, HENGE_RING_NEXT, role, now_ns);
+/* The ring that follows the one of `now`: the present one itself where it is the same. */
+static bool next_renew(struct gossip_node *node, const struct content *now,
+                       struct shared_ring *current, struct shared_ring **next, uint64_t version) {
+    const struct content then =
+        now->is_steady ? *now : content_of(node, HENGE_RING_NEXT, now->role, now->now_ns);
     node->is_ring_refused |= then.is_too_large;
     if (has_to_stay(current, &then) || is_made_of(node, current, &then)) {
         node->is_ring_torn |= *next != current;
@@ -386,7 +392,7 @@ static bool role_renew(struct gossip_node *node, struct role_rings *rings, uint6
         }
         rings->version++;
     }
-    return next_renew(node, rings->role, rings->current, &rings->next, rings->version, now_ns);
+    return next_renew(node, &now, rings->current, &rings->next, rings->version);
 }
 
 /* A value that henge_config_set has taken: neither too many nor too long. */
@@ -415,9 +421,10 @@ bool gossip_node_ring_renew(struct gossip_node *node, uint64_t now_ns) {
     const uint32_t slots = membership_slots(node->membership);
     const uint32_t installed = node->installed != NULL ? node->installed->count : 0;
     const uint32_t most = slots > installed ? slots : installed;
+    const struct content now = content_of(node, HENGE_RING_CURRENT, NULL, now_ns);
     node->is_ring_refused = false;
-    bool is_done = ring_cache_scratch(node->rings, most) != NULL && current_renew(node, now_ns) &&
-                   next_renew(node, NULL, node->ring, &node->ring_next, node->ring_version, now_ns);
+    bool is_done = ring_cache_scratch(node->rings, most) != NULL && current_renew(node, &now) &&
+                   next_renew(node, &now, node->ring, &node->ring_next, node->ring_version);
     for (size_t i = 0; is_done && node->roles != NULL && i < node->roles->count; i++) {
         is_done = role_renew(node, &node->roles->rings[i], now_ns);
     }
