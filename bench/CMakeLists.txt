@@ -44,7 +44,8 @@ target_sources(bench_messages PRIVATE
     messages_subjects.c)
 # Of the library it sees include/henge only; daemons it speaks to as henge does.
 add_executable(bench_cluster
-    cluster/cluster.c cluster/in_process.c cluster/loss.c cluster/machine.c cluster/nodes.c
+    cluster/busy.c cluster/cluster.c cluster/in_process.c cluster/loss.c cluster/machine.c
+    cluster/nodes.c
     cluster/options.c cluster/phases.c cluster/processes.c cluster/single.c cluster/spread.c
     cluster/svg.c cluster/watch.c)
 target_link_libraries(bench_cluster PRIVATE

@@ -48,7 +48,8 @@
  *   page that n processes have as 1/n (Pss), "private" only what nobody else has
  *
  * With --loss P everything runs in a network namespace of its own, and once the bootstrap is done P
- * of a hundred IP packets are lost where they arrive.
+ * of a hundred IP packets are lost where they arrive. With --busy N, so many other processes then
+ * compete for the CPUs. Everything takes longer, but no live node should be declared DEAD.
  *
  * Exit codes: 0 printed, 1 something did not happen in time or could not be written, 2 usage. */
 #include "bench/cluster/cluster.h"
@@ -69,7 +70,8 @@ static bool run(void) {
     row("setting: runtimes", options->has_processes ? options->nodes : options->runtimes, "");
     row("setting: threads of each", options->config.threads, "");
     row("setting: packets lost", options->loss_percent, "%");
-    if (!bootstrap() || !loss_begin()) {
+    row("setting: busy processes", options->busy, "");
+    if (!bootstrap() || !loss_begin() || !busy_begin()) {
         return false;
     }
     for (size_t i = 0; i < PHASES; i++) {
@@ -105,7 +107,7 @@ int main(int count, char **arguments) {
         return 1;
     }
     watch_open();
-    if (!loss_prepare() || !nodes_open() || !run()) {
+    if (!loss_prepare() || !busy_prepare() || !nodes_open() || !run()) {
         cluster.has_failed = true;
     }
     if (cluster.is_terminal) {

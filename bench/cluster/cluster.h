@@ -12,6 +12,7 @@
  *     spread.c      update, crash, join: when does each node hear of it?
  *     single.c      one more node in a process of its own (single_node.c)
  *     loss.c        lost packets
+ *     busy.c        other programs that take CPU time
  *     svg.c         the run as a picture
  *
  * The main thread runs the phases and watches; the crew makes the calls that block. */
@@ -31,6 +32,7 @@ enum {
     NODES_MAX = 10000,
     PROCESSES_MAX = 1000,
     RUNTIMES_MAX = 64,
+    BUSY_MAX = 256,
     ROWS_MAX = 96,
     ROW_NAME_BYTES = 48,
     TURNS_MAX = 16, /* of the phases crash and join */
@@ -41,7 +43,7 @@ enum {
 
 /* The command line; options.c says what each is for. */
 struct options {
-    uint32_t nodes, runtimes, changes, restart_s, churn_s, idle_s, limit_s, updates, crashes;
+    uint32_t nodes, runtimes, changes, restart_s, churn_s, idle_s, limit_s, updates, crashes, busy;
     double churn_per_s, loss_percent;
     bool has_processes; /* every node is a henged */
     bool has_readers;   /* every node is read, so every node has a view and a ring */
@@ -216,6 +218,11 @@ void phase_single(void);
  * thread; and the loss. False, with the reason on stderr. */
 bool loss_prepare(void);
 bool loss_begin(void);
+
+/* busy.c: the processes that --busy asks for, to be made before any thread; and their start. False,
+ * with the reason on stderr. */
+bool busy_prepare(void);
+bool busy_begin(void);
 
 /* svg.c. False: not written. */
 bool svg_write(const char *path);

@@ -36,6 +36,7 @@ static const char help[] =
     "  --churn R        joins and leaves per second of the churn phase (0: none)\n"
     "  --duration S     seconds of churn, 1..86400 (60)\n"
     "  --loss P         per cent of all IP packets that are lost, 0..50 (0)\n"
+    "  --busy N         processes that spin beside the nodes after the bootstrap, 0..256 (0)\n"
     "  --limit S        seconds that anything is waited for, 1..86400 (120)\n"
     "  --no-readers     nobody reads: nodes without views and rings\n"
     "  --set KEY=VALUE  any setting of henge but name, bind and join, for all nodes\n"
@@ -123,6 +124,7 @@ static const struct word {
              {"restart-s", NUMBER, &cluster.options.restart_s, 0, DAY_S},
              {"duration", NUMBER, &cluster.options.churn_s, 1, DAY_S},
              {"limit", NUMBER, &cluster.options.limit_s, 1, DAY_S},
+             {"busy", NUMBER, &cluster.options.busy, 0, BUSY_MAX},
              {"churn", DECIMAL, &cluster.options.churn_per_s, 0, 1000},
              {"loss", DECIMAL, &cluster.options.loss_percent, 0, 50},
              {"processes", ON, &cluster.options.has_processes, 0, 0},
