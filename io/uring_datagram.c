@@ -7,8 +7,9 @@
  * fail at once, and spin.
  *
  * The kernel fills provided buffers in turn, so it would touch all there are, however few packets
- * come. It has a share of them. To have none left costs an endpoint a new start and no packet;
- * where it happens to several at once, the kernel is given twice as many. */
+ * come. So at rest it has one for each endpoint. To have none left costs an endpoint a new start
+ * and no packet. The kernel is then given twice as many: up to a share of all, and beyond that if
+ * it happens to several endpoints at once. */
 #include "core/base/assert.h"
 #include "io/socket.h"
 #include "io/uring_loop.h"
@@ -21,7 +22,7 @@
 #define URING_SENDS_BY_ADDRESS IORING_SETUP_DEFER_TASKRUN
 #endif
 
-enum { PROVIDED_SHARE = 16, PROVIDED_MIN = 32, DIRECT_MAX = 32 /* datagrams after an error */ };
+enum { PROVIDED_SHARE = 16, PROVIDED_MIN = 16, DIRECT_MAX = 32 /* datagrams after an error */ };
 
 static uint32_t least(uint32_t one, uint32_t other) {
     return one < other ? one : other;
@@ -45,8 +46,9 @@ static void provide_wanted(struct uring_loop *loop) {
 }
 
 static uint32_t provided_usual(const struct uring_loop *loop) {
-    const uint32_t share = loop->received.count / PROVIDED_SHARE;
-    return least(loop->received.count, share > PROVIDED_MIN ? share : PROVIDED_MIN);
+    const uint32_t usual =
+        least(loop->transport.settings.endpoints_max, loop->received.count / PROVIDED_SHARE);
+    return least(loop->received.count, usual > PROVIDED_MIN ? usual : PROVIDED_MIN);
 }
 
 /* The surplus that the kernel got in a flood is not replaced as it is filled. */
@@ -159,7 +161,8 @@ static void receive_again(struct uring_loop *loop, uint32_t id, int32_t result) 
     }
     if (result == -ENOBUFS) {
         loop->transport.counters.receive_stalls++;
-        if (!list_is_empty(&loop->endpoints_stalled)) {
+        if (loop->provided_wanted < loop->received.count / PROVIDED_SHARE ||
+            !list_is_empty(&loop->endpoints_stalled)) {
             loop->provided_wanted = least(2 * loop->provided_wanted, loop->received.count);
         }
         list_insert_last(&loop->endpoints_stalled, &loop->endpoints[id].stalled);

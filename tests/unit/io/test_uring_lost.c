@@ -6,6 +6,7 @@
 #include "io/uring_loop.h"
 #include "tests/unit/io/transport_world.h"
 #include <dlfcn.h>
+#include <unistd.h>
 #include <errno.h>
 #include <string.h>
 
@@ -197,5 +198,25 @@ Test(uring_lost, refused_submissions_are_made_later, .timeout = CASE_LIMIT_S) {
     endpoint_close(world->transport, endpoints[0]);
     endpoint_close(world->transport, endpoints[1]);
     WORLD_UNTIL(world, world->endpoints_closed[0] == 1 && world->endpoints_closed[1] == 1);
+    world_destroy(world);
+}
+
+Test(uring_lost, the_kernel_gets_more_buffers_when_it_had_none_left, .timeout = CASE_LIMIT_S) {
+    enum { BUFFERS = 1024, SHARE = BUFFERS / 16, BURST = 100, BURSTS = 4 };
+    struct transport_settings settings = world_settings(HENGE_TRANSPORT_IO_URING);
+    world_destroy(world_of_uring()); /* skips the test without io_uring */
+    settings.receive_buffers = BUFFERS;
+    struct world *world = world_create(&settings);
+    const struct uring_loop *loop = uring_loop_of(world->transport);
+    struct henge_address bound;
+    (void)world_endpoint(world, world_loopback(), &bound);
+    const int sender = foreign_socket(&bound);
+    cr_assert_lt(loop->provided_wanted, SHARE / 2);
+    for (uint32_t sent = 1; sent <= BURSTS * BURST; sent++) {
+        cr_assert_eq(send(sender, "x", 1, 0), 1);
+        WORLD_UNTIL(world, sent % BURST != 0 || world->arrivals_count == sent);
+    }
+    cr_assert_eq(loop->provided_wanted, SHARE);
+    close(sender);
     world_destroy(world);
 }
