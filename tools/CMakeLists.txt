@@ -44,6 +44,10 @@ if(TARGET henge_static)
     henge_tool_settings(henged)
     target_link_libraries(henged PRIVATE henged_parts henged_settings henged_log ring_plan tools_common henge_static
         Threads::Threads)
+    # Its own code parses options and JSON, and none of it is hot.
+    foreach(part henged henged_parts henged_settings henged_log tools_common)
+        target_compile_options(${part} PRIVATE $<$<NOT:$<CONFIG:Debug>>:-Os>)
+    endforeach()
     # The kernel maps the neighbours of each page that is used, so unused code is resident, too.
     target_link_options(henged PRIVATE LINKER:--gc-sections)
     # Packed relocations take 1 KiB instead of 23. They need glibc 2.36 and binutils 2.38.
