@@ -72,7 +72,7 @@ static struct record *record_with(const struct membership *membership,
     if (fields.address.family == 0) {
         fields.address = old->address;
     }
-    memcpy(fields.boot_id, old->boot_id, RECORD_BOOT_BYTES);
+    memcpy(fields.boot_id, record_boot_id(old), RECORD_BOOT_BYTES);
     leave_proof_commitment(&membership->state, generation, fields.leave_commitment);
     fields.generation = generation;
     const uint32_t marks = load_shedding_apply(&membership->load_shedding, &fields) |

@@ -55,7 +55,7 @@ static const struct view_member *live_member(const struct henge_view *view, uint
 /* A process has one boot id, but can get a new generation: it left and joined again, for example.
  * Its connections live on. */
 static bool is_same_process(const struct connection *connection, const struct view_member *member) {
-    return memcmp(connection->boot_id, member->record->boot_id, RECORD_BOOT_BYTES) == 0;
+    return memcmp(connection->boot_id, record_boot_id(member->record), RECORD_BOOT_BYTES) == 0;
 }
 
 enum henge_status connection_table_attach(struct connection_table *table,
@@ -81,7 +81,7 @@ enum henge_status connection_table_attach(struct connection_table *table,
     connection->generation = generation;
     connection->name_hash = member->record->name_hash;
     connection->record_digest = member->record->digest;
-    memcpy(connection->boot_id, member->record->boot_id, RECORD_BOOT_BYTES);
+    memcpy(connection->boot_id, record_boot_id(member->record), RECORD_BOOT_BYTES);
     list_remove(&connection->link);
     list_insert_last(&table->connected, &connection->link);
     return HENGE_OK;

@@ -110,7 +110,7 @@ static enum henge_event_cause update_cause(const struct gossip_node *node,
     }
     /* A generation can rise without a restart; a process has one boot id. */
     if (change->generation_changed &&
-        memcmp(before->boot_id, record->boot_id, RECORD_BOOT_BYTES) != 0) {
+        memcmp(record_boot_id(before), record_boot_id(record), RECORD_BOOT_BYTES) != 0) {
         return HENGE_CAUSE_RESTARTED;
     }
     const uint32_t marks = record_health_marks(record);

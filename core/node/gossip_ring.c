@@ -31,15 +31,15 @@ static bool is_in_ring(const struct gossip_node *node, const struct table *table
 struct ring_member gossip_node_ring_member(const struct record *record, uint32_t slot) {
     return (struct ring_member){
         .name = record->name,
-        .zone = record->zone,
-        .region = record->region,
-        .role = record->role,
+        .zone = record_zone(record),
+        .region = record_region(record),
+        .role = record_role(record),
         .slot = (uint16_t)slot,
         .vnodes = record->vnodes,
         .weight = MUTANT(RING_OF_SLOTS) ? (uint16_t)(slot % 3) : record->weight,
         .ring_state = record->ring_state,
         .choices_bytes = record->choices_bytes,
-        .choices = record->choices,
+        .choices = record_choices(record),
     };
 }
 
@@ -193,7 +193,7 @@ static void members_add(const struct gossip_node *node, struct content *content)
         }
         content->is_steady &= member->record->ring_state == HENGE_RING_ACTIVE;
         if (!ring_has_state(content->which, member->record->ring_state) ||
-            !is_of_role(content, member->record->role)) {
+            !is_of_role(content, record_role(member->record))) {
             continue;
         }
         content_add(content, hash_in(content, member->record, slot), member->record->name_hash,

@@ -153,7 +153,7 @@ enum henge_status gossip_node_set_weight(struct gossip_node *node, uint16_t weig
 bool gossip_node_token_selection_of(const struct gossip_node *node, const uint8_t **choices_out,
                                     uint8_t *bytes_out) {
     const struct record *own = membership_member(node->membership, 0)->record;
-    *choices_out = own->choices;
+    *choices_out = record_choices(own);
     *bytes_out = own->choices_bytes;
     return !membership_is_choosing_tokens(node->membership) && node->settings.token_choices > 1 &&
            node->has_joined;

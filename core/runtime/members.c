@@ -42,11 +42,11 @@ static void member_fill(const struct henge_view *view, size_t index, struct heng
         .weight = record->weight,
         .vnodes = record->vnodes,
         .choices_bytes = record->choices_bytes,
-        .choices = record->choices,
+        .choices = record_choices(record),
         .slot = view->view_slots->shown_slots[index],
-        .role = record->role,
-        .region = record->region,
-        .zone = record->zone,
+        .role = record_role(record),
+        .region = record_region(record),
+        .zone = record_zone(record),
         .metadata_count = record->metadata_count,
         .rtt_us = live.rtt_us,
         .last_seen_ms = UINT64_MAX,
@@ -104,7 +104,7 @@ enum henge_status henge_member_metadata(const struct henge_member *member, uint3
     if (record == NULL || index >= record->metadata_count) {
         return HENGE_NOT_FOUND;
     }
-    const char *const *pair = &record->metadata[(size_t)2 * index];
+    const char *const *pair = &record_metadata(record)[(size_t)2 * index];
     *key_out = pair[0];
     *value_out = pair[1];
     return HENGE_OK;
@@ -112,17 +112,17 @@ enum henge_status henge_member_metadata(const struct henge_member *member, uint3
 
 const char *member_value(const struct record *record, const char *key) {
     if (strcmp(key, "role") == 0) {
-        return record->role;
+        return record_role(record);
     }
     if (strcmp(key, "zone") == 0) {
-        return record->zone;
+        return record_zone(record);
     }
     if (strcmp(key, "region") == 0) {
-        return record->region;
+        return record_region(record);
     }
     for (size_t i = 0; i < record->metadata_count; i++) {
-        if (strcmp(record->metadata[2 * i], key) == 0) {
-            return record->metadata[2 * i + 1];
+        if (strcmp(record_metadata(record)[2 * i], key) == 0) {
+            return record_metadata(record)[2 * i + 1];
         }
     }
     return NULL;

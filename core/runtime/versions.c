@@ -23,8 +23,8 @@ const char *henge_feature_text(uint32_t feature) {
 enum henge_status henge_member_version(const struct henge_member *member,
                                        struct henge_version *version_out) {
     const struct record *record = member->record;
-    return record != NULL && boot_id_version(record->boot_id, version_out) ? HENGE_OK
-                                                                           : HENGE_NOT_FOUND;
+    return record != NULL && boot_id_version(record_boot_id(record), version_out) ? HENGE_OK
+                                                                                  : HENGE_NOT_FOUND;
 }
 
 uint32_t henge_view_features(const struct henge_view *view) {

@@ -240,13 +240,14 @@ static void note_held(const struct node_state *state, const struct join_request 
     if (slot != NO_SLOT) {
         const struct member *member = member_at(state, slot);
         const struct record *record = member->record;
-        bool is_same = memcmp(record->boot_id, request->fields.boot_id, RECORD_BOOT_BYTES) == 0;
+        bool is_same =
+            memcmp(record_boot_id(record), request->fields.boot_id, RECORD_BOOT_BYTES) == 0;
         reply->held_kind = is_same ? HELD_SAME_BOOT : HELD_OTHER_BOOT;
         reply->held = member_liveness(member);
         reply->held_address = record->address;
         reply->has_tokens = record->ring_state != HENGE_RING_JOINING || record->choices_bytes > 0;
         reply->choices_bytes = record->choices_bytes;
-        memcpy(reply->choices, record->choices, record->choices_bytes);
+        memcpy(reply->choices, record_choices(record), record->choices_bytes);
     } else if (tombstone != NULL) {
         reply->held_kind = HELD_OTHER_BOOT; /* a tombstone has no boot id */
         reply->held = tombstone->liveness;
@@ -289,7 +290,7 @@ bool join_request_get(struct join *join, struct node_state *state,
                       struct incoming_message *incoming, bool has_stream_room,
                       struct join_request *request_out) {
     const struct update *joiner = &request_out->joiner;
-    const uint8_t *own_boot_id = member_own(state)->record->boot_id;
+    const uint8_t *own_boot_id = record_boot_id(member_own(state)->record);
     struct wire_join join_message;
     const bool is_good = wire_join_get(&incoming->reader, &join_message) &&
                          wire_update_get(&incoming->reader, state->store, &request_out->joiner,

@@ -41,7 +41,7 @@ static bool is_its_turn(const struct node_state *state) {
     for (uint32_t slot = 1; slot < state->table.count; slot++) {
         const struct record *record = member_at(state, slot)->record;
         if (record == NULL || member_at(state, slot)->status >= HENGE_DEAD ||
-            strcmp(record->role, own->role) != 0) {
+            strcmp(record_role(record), record_role(own)) != 0) {
             continue;
         }
         const uint32_t marks = record_health_marks(record);

@@ -34,7 +34,7 @@ struct wire_claim name_conflict_claim(const struct name_conflict *conflict,
     if (state->has_yielded) {
         claim.flags |= CLAIM_HAS_YIELDED;
     }
-    memcpy(claim.boot_id, member_own(state)->record->boot_id, RECORD_BOOT_BYTES);
+    memcpy(claim.boot_id, record_boot_id(member_own(state)->record), RECORD_BOOT_BYTES);
     return claim;
 }
 
@@ -49,7 +49,7 @@ static bool is_stronger(const struct name_conflict *conflict, const struct node_
     if (other->seniority != conflict->seniority) {
         return other->seniority < conflict->seniority;
     }
-    int order = memcmp(other->boot_id, own->boot_id, RECORD_BOOT_BYTES);
+    int order = memcmp(other->boot_id, record_boot_id(own), RECORD_BOOT_BYTES);
     if (order == 0) {
         order = memcmp(address, &own->address, sizeof(*address));
     }

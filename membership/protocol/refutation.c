@@ -120,8 +120,8 @@ struct own_news refutation_receive(struct refutation *refutation, struct node_st
         news.is_evicted = !undo_eviction(refutation, state, update, source);
         return news;
     }
-    bool is_other_boot =
-        fields != NULL && memcmp(fields->boot_id, own->record->boot_id, RECORD_BOOT_BYTES) != 0;
+    bool is_other_boot = fields != NULL && memcmp(fields->boot_id, record_boot_id(own->record),
+                                                  RECORD_BOOT_BYTES) != 0;
     if (!is_present || (is_other_boot && received->status < HENGE_DEAD)) {
         if (own->status == HENGE_LEFT) {
             return news; /* this node has left, so it has nothing to defend */

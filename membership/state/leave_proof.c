@@ -77,7 +77,7 @@ bool leave_proof_is_proven(const struct node_state *state, const struct update *
             return true; /* not newer than what is held, so it changes nothing */
         }
         if (member->record->generation == update->liveness.generation) {
-            return matches(state, proof, member->record->leave_commitment);
+            return matches(state, proof, record_leave_commitment(member->record));
         }
         return fields != NULL && matches(state, proof, fields->leave_commitment);
     }

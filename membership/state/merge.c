@@ -23,7 +23,7 @@ struct merge_result merge_forget(struct node_state *state, uint32_t slot) {
                    state->now_ns, &result.dropped);
     if (member->status == HENGE_DEAD && record->generation == liveness.generation) {
         struct proof proof = {.kind = PROOF_COMMITMENT};
-        memcpy(proof.bytes, record->leave_commitment, sizeof(proof.bytes));
+        memcpy(proof.bytes, record_leave_commitment(record), sizeof(proof.bytes));
         tombstones_prove(&state->tombstones, record->name_hash, &proof);
     }
     change_forget(state, slot);

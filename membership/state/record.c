@@ -143,9 +143,9 @@ const char *record_fields_check(const struct record_fields *fields) {
 void record_fields_of(const struct record *record, struct record_fields *fields_out) {
     memset(fields_out, 0, offsetof(struct record_fields, metadata));
     fields_out->name = record->name;
-    fields_out->role = record->role;
-    fields_out->region = record->region;
-    fields_out->zone = record->zone;
+    fields_out->role = record_role(record);
+    fields_out->region = record_region(record);
+    fields_out->zone = record_zone(record);
     fields_out->name_bytes = record->name_bytes;
     fields_out->role_bytes = record->role_bytes;
     fields_out->region_bytes = record->region_bytes;
@@ -157,14 +157,14 @@ void record_fields_of(const struct record *record, struct record_fields *fields_
     fields_out->vnodes = record->vnodes;
     fields_out->ring_state = record->ring_state;
     fields_out->choices_bytes = record->choices_bytes;
-    fields_out->choices = record->choices;
-    memcpy(fields_out->boot_id, record->boot_id, RECORD_BOOT_BYTES);
-    memcpy(fields_out->leave_commitment, record->leave_commitment, RECORD_PROOF_BYTES);
+    fields_out->choices = record_choices(record);
+    memcpy(fields_out->boot_id, record_boot_id(record), RECORD_BOOT_BYTES);
+    memcpy(fields_out->leave_commitment, record_leave_commitment(record), RECORD_PROOF_BYTES);
     fields_out->metadata_count = record->metadata_count;
     for (size_t i = 0; i < record->metadata_count; i++) {
         struct record_pair *pair = &fields_out->metadata[i];
-        pair->key = record->metadata[2 * i];
-        pair->value = record->metadata[2 * i + 1];
+        pair->key = record_metadata(record)[2 * i];
+        pair->value = record_metadata(record)[2 * i + 1];
         pair->key_bytes = (uint8_t)strlen(pair->key);
         pair->value_bytes = (uint16_t)strlen(pair->value);
     }
@@ -172,10 +172,10 @@ void record_fields_of(const struct record *record, struct record_fields *fields_
 
 enum {
     RECORD_FORMAT = 1,
-    /* format, generation, payload version, family, port, weight, vnodes, ring state, boot id,
-     * commitment, four text lengths, metadata count */
-    RECORD_FIXED_BYTES =
-        1 + 8 + 4 + 1 + 2 + 2 + 2 + 1 + RECORD_BOOT_BYTES + RECORD_PROOF_BYTES + 4 + 2,
+    /* format, name length, generation, payload version, family, port, weight, vnodes, ring state */
+    HEAD_FIXED_BYTES = 1 + 1 + 8 + 4 + 1 + 2 + 2 + 2 + 1,
+    /* boot id, commitment, three text lengths, metadata count */
+    TAIL_FIXED_BYTES = RECORD_BOOT_BYTES + RECORD_PROOF_BYTES + 3 + 2,
     PAIR_FIXED_BYTES = 1 + 2,
     RING_STATE_MASK = 0x03,
     CHOICES_FOLLOW = 0x04 /* in the same byte as the ring state */
@@ -185,11 +185,17 @@ static size_t address_bytes(uint8_t family) {
     return family == 4 ? 4 : 16;
 }
 
+_Static_assert(HEAD_FIXED_BYTES + HENGE_NAME_BYTES + 16 + 1 + HENGE_RING_CHOICES_BYTES <= UINT8_MAX,
+               "the offset of the boot id has one byte");
+
+size_t record_boot_id_offset(const struct record_fields *fields) {
+    return HEAD_FIXED_BYTES + fields->name_bytes + address_bytes(fields->address.family) +
+           (fields->choices_bytes > 0 ? 1U + fields->choices_bytes : 0);
+}
+
 size_t record_encoding_bytes(const struct record_fields *fields) {
-    size_t total = RECORD_FIXED_BYTES + address_bytes(fields->address.family);
-    total +=
-        (size_t)fields->name_bytes + fields->role_bytes + fields->region_bytes + fields->zone_bytes;
-    total += fields->choices_bytes > 0 ? 1U + fields->choices_bytes : 0;
+    size_t total = record_boot_id_offset(fields) + TAIL_FIXED_BYTES + fields->role_bytes +
+                   fields->region_bytes + fields->zone_bytes;
     for (size_t i = 0; i < fields->metadata_count; i++) {
         total += PAIR_FIXED_BYTES + (size_t)fields->metadata[i].key_bytes +
                  fields->metadata[i].value_bytes;

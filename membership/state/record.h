@@ -49,7 +49,13 @@ struct record_fields {
     } metadata[HENGE_METADATA_PAIRS_MAX]; /* ordered by key, keys distinct */
 };
 
-/* A pass over a table reads the fields up to `ring_state`. So they lie together. */
+/* A record is the head of one block:
+ *
+ *     struct record | metadata pointers | encoding | name, role, region, zone | metadata texts
+ *
+ * Texts are NUL-terminated. The functions below find the parts that have no pointer, since a daemon
+ * holds thousands of records. A pass over a table reads the fields up to `ring_state`. So they lie
+ * together. */
 struct record {
     uint64_t name_hash; /* hash64 of the name */
     uint64_t share;     /* what a live member with this record adds to the fingerprint: table.h */
@@ -62,24 +68,51 @@ struct record {
     uint16_t encoded_bytes;
     uint16_t weight, vnodes;
     uint8_t ring_state;
+    uint8_t choices_bytes;
     uint32_t references;
     uint32_t zone_number; /* equal for records of one store with equal region and zone */
     uint64_t generation;
-    const uint8_t *encoded; /* canonical encoding, in this block */
+    const uint8_t *encoded; /* the canonical encoding */
     uint32_t payload_version;
     struct henge_address address;
-    uint8_t choices_bytes;
     uint8_t name_bytes, role_bytes, region_bytes, zone_bytes;
-    uint8_t boot_id[RECORD_BOOT_BYTES];
-    uint8_t leave_commitment[RECORD_PROOF_BYTES];
-    uint16_t metadata_count;
-    uint64_t digest;                         /* hash64 of the encoding */
-    struct record *next;                     /* the store's: of the same name */
-    struct list_link order;                  /* see record_store_in_order */
-    const char *name, *role, *region, *zone; /* NUL-terminated, in this block */
-    const char *const *metadata;             /* key, value, key, value, ... NUL-terminated */
-    const uint8_t *choices;                  /* in this block */
+    uint8_t metadata_count;
+    uint8_t boot_id_offset; /* in the encoding */
+    uint16_t block_bytes;
+    uint64_t digest;        /* hash64 of the encoding */
+    struct record *next;    /* the store's: of the same name */
+    struct list_link order; /* see record_store_in_order */
+    const char *name;
 };
+
+static inline const char *record_role(const struct record *record) {
+    return record->name + record->name_bytes + 1;
+}
+
+static inline const char *record_region(const struct record *record) {
+    return record_role(record) + record->role_bytes + 1;
+}
+
+static inline const char *record_zone(const struct record *record) {
+    return record_region(record) + record->region_bytes + 1;
+}
+
+/* Key, value, key, value, ... */
+static inline const char *const *record_metadata(const struct record *record) {
+    return (const char *const *)(const void *)(record + 1);
+}
+
+static inline const uint8_t *record_boot_id(const struct record *record) {
+    return record->encoded + record->boot_id_offset;
+}
+
+static inline const uint8_t *record_leave_commitment(const struct record *record) {
+    return record_boot_id(record) + RECORD_BOOT_BYTES;
+}
+
+static inline const uint8_t *record_choices(const struct record *record) {
+    return record_boot_id(record) - record->choices_bytes;
+}
 
 /* Starts to load a whole record of typical size. NULL is ignored. */
 static inline void record_prefetch(const struct record *record) {
@@ -142,6 +175,8 @@ void record_fields_of(const struct record *record, struct record_fields *fields_
 /* The canonical encoding, whose layout is drawn in record.c. Each content has exactly one
  * encoding, so records are compared by their bytes. */
 size_t record_encoding_bytes(const struct record_fields *fields);
+/* Where the boot id is in it: behind the choices, and before the leave commitment. */
+size_t record_boot_id_offset(const struct record_fields *fields);
 void record_encode(struct bytes_writer *writer, const struct record_fields *fields);
 /* The hash of the name in an encoding that is not checked yet; any number if it has none. */
 uint64_t record_name_hash_of(const uint8_t *encoded, size_t encoded_bytes);

@@ -31,7 +31,7 @@ bool boot_id_version(const uint8_t boot_id[RECORD_BOOT_BYTES], struct henge_vers
 
 uint32_t record_features(const struct record *record) {
     struct henge_version version;
-    return boot_id_version(record->boot_id, &version) ? version.features : 0;
+    return boot_id_version(record_boot_id(record), &version) ? version.features : 0;
 }
 
 uint32_t record_health_marks(const struct record *record) {

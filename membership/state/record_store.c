@@ -10,11 +10,6 @@
 
 static const enum henge_memory_tag TAG = HENGE_MEMORY_MEMBER;
 
-struct record_block {
-    size_t bytes; /* of the whole block */
-    struct record record;
-};
-
 struct record_store *record_store_create(struct memory *memory) {
     struct record_store *store = memory_alloc_zeroed(memory, sizeof(*store), TAG);
     if (store == NULL) {
@@ -39,13 +34,8 @@ static void set_generation(struct record *record, uint64_t held_generation) {
         hash64_pair(record->name_hash, hash64_pair(held_generation, record->payload_version));
 }
 
-static struct record_block *block_of(struct record *record) {
-    return (struct record_block *)(void *)((char *)record - offsetof(struct record_block, record));
-}
-
 static void block_release(struct record_store *store, struct record *record) {
-    struct record_block *block = block_of(record);
-    memory_release(store->memory, block, block->bytes, TAG);
+    memory_release(store->memory, record, record->block_bytes, TAG);
 }
 
 static struct record *record_of(const struct list_link *link) {
@@ -83,29 +73,27 @@ static const char *put_text(char **at, const char *text, size_t size) {
     return start;
 }
 
-/* The token choices are stored after the texts. */
 static size_t text_bytes(const struct record_fields *fields) {
     size_t total = (size_t)fields->name_bytes + fields->role_bytes + fields->region_bytes +
-                   fields->zone_bytes + 4 + fields->choices_bytes;
+                   fields->zone_bytes + 4;
     for (size_t i = 0; i < fields->metadata_count; i++) {
         total += (size_t)fields->metadata[i].key_bytes + fields->metadata[i].value_bytes + 2;
     }
     return total;
 }
 
-/* Allocates a record as one block: head, metadata pointers, encoding, texts. */
 static struct record *record_make(struct record_store *store, const struct record_fields *fields,
                                   const uint8_t *encoded, size_t encoded_bytes) {
     size_t pointers = 2 * (size_t)fields->metadata_count * sizeof(char *);
-    size_t bytes = sizeof(struct record_block) + pointers + encoded_bytes + text_bytes(fields);
-    struct record_block *block = memory_alloc_zeroed(store->memory, bytes, TAG);
-    if (block == NULL) {
+    size_t bytes = sizeof(struct record) + pointers + encoded_bytes + text_bytes(fields);
+    ASSERT(bytes <= UINT16_MAX);
+    struct record *record = memory_alloc_zeroed(store->memory, bytes, TAG);
+    if (record == NULL) {
         return NULL;
     }
-    block->bytes = bytes;
-    struct record *record = &block->record;
-    const char **metadata = (const char **)(void *)(block + 1);
-    uint8_t *copy = (uint8_t *)(block + 1) + pointers;
+    record->block_bytes = (uint16_t)bytes;
+    const char **metadata = (const char **)(void *)(record + 1);
+    uint8_t *copy = (uint8_t *)(record + 1) + pointers;
     char *text = (char *)copy + encoded_bytes;
     memcpy(copy, encoded, encoded_bytes);
     record->encoded = copy;
@@ -116,27 +104,21 @@ static struct record *record_make(struct record_store *store, const struct recor
     record->weight = fields->weight;
     record->vnodes = fields->vnodes;
     record->ring_state = fields->ring_state;
-    memcpy(record->boot_id, fields->boot_id, RECORD_BOOT_BYTES);
-    memcpy(record->leave_commitment, fields->leave_commitment, RECORD_PROOF_BYTES);
+    record->choices_bytes = fields->choices_bytes;
+    record->boot_id_offset = (uint8_t)record_boot_id_offset(fields);
     record->name_bytes = fields->name_bytes;
     record->role_bytes = fields->role_bytes;
     record->region_bytes = fields->region_bytes;
     record->zone_bytes = fields->zone_bytes;
     record->name = put_text(&text, fields->name, fields->name_bytes);
-    record->role = put_text(&text, fields->role, fields->role_bytes);
-    record->region = put_text(&text, fields->region, fields->region_bytes);
-    record->zone = put_text(&text, fields->zone, fields->zone_bytes);
-    record->metadata_count = fields->metadata_count;
+    (void)put_text(&text, fields->role, fields->role_bytes);
+    (void)put_text(&text, fields->region, fields->region_bytes);
+    (void)put_text(&text, fields->zone, fields->zone_bytes);
+    record->metadata_count = (uint8_t)fields->metadata_count;
     for (size_t i = 0; i < fields->metadata_count; i++) {
         const struct record_pair *pair = &fields->metadata[i];
         metadata[2 * i] = put_text(&text, pair->key, pair->key_bytes);
         metadata[2 * i + 1] = put_text(&text, pair->value, pair->value_bytes);
-    }
-    record->metadata = metadata;
-    record->choices_bytes = fields->choices_bytes;
-    record->choices = (const uint8_t *)text;
-    if (fields->choices_bytes > 0) {
-        memcpy(text, fields->choices, fields->choices_bytes);
     }
     record->name_hash = hash64(record->name, fields->name_bytes);
     record->digest = hash64(encoded, encoded_bytes);
@@ -150,7 +132,8 @@ static struct record *link_in(struct record_store *store, struct record *record)
     if (record == NULL) {
         return NULL;
     }
-    const uint64_t zone_hash = hash64_pair(hash64_text(record->region), hash64_text(record->zone));
+    const uint64_t zone_hash =
+        hash64_pair(hash64_text(record_region(record)), hash64_text(record_zone(record)));
     record->zone_number = names_hold(&store->zones, zone_hash);
     if (record->zone_number != NAME_NONE) {
         record->name_number = names_hold(&store->names, record->name_hash);

@@ -18,7 +18,7 @@ static const struct record *victim(void) {
 static bool is_held_at(int host) {
     const struct member *held = host_member(host, VICTIM);
     return held != NULL && held->status < HENGE_DEAD &&
-           memcmp(held->record->boot_id, victim()->boot_id, RECORD_BOOT_BYTES) == 0 &&
+           memcmp(record_boot_id(held->record), record_boot_id(victim()), RECORD_BOOT_BYTES) == 0 &&
            held->record->address.port == victim()->address.port &&
            held->record->weight == victim()->weight;
 }

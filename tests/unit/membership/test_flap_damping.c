@@ -274,7 +274,7 @@ static void place(struct cluster *cluster, uint32_t number) {
 static bool has_choices_at(const struct cluster *cluster, uint32_t at, uint32_t subject) {
     const struct record *record = cluster_look(cluster, at, subject)->record;
     return record->choices_bytes == sizeof choices &&
-           memcmp(record->choices, choices, sizeof choices) == 0;
+           memcmp(record_choices(record), choices, sizeof choices) == 0;
 }
 
 Test(flap_damping, a_new_node_is_joining_until_it_has_tokens) {

@@ -87,7 +87,7 @@ Test(record, brings_choices_if_there_are_any) {
     cr_assert_eq(memcmp(back.choices, choices, 3), 0);
     struct record *record = record_store_get(store, &back);
     cr_assert_eq(record->choices_bytes, 3);
-    cr_assert_eq(memcmp(record->choices, choices, 3), 0);
+    cr_assert_eq(memcmp(record_choices(record), choices, 3), 0);
     struct record_fields loose;
     record_fields_of(record, &loose);
     cr_assert_eq(record_store_get(store, &loose), record);
@@ -96,6 +96,32 @@ Test(record, brings_choices_if_there_are_any) {
     for (size_t cut = 0; cut < size; cut++) {
         reader = bytes_reader_of(bytes, cut);
         cr_assert_not(record_decode(&reader, &back), "cut at %zu", cut);
+    }
+}
+
+Test(record, every_part_is_found_behind_the_shortest_and_the_longest_head) {
+    char name[HENGE_NAME_BYTES];
+    uint8_t many[HENGE_RING_CHOICES_BYTES];
+    memset(name, 'n', sizeof(name));
+    memset(many, 0x12, sizeof(many));
+    for (int form = 0; form < 8; form++) {
+        struct record_fields fields = sample();
+        fields.name = name;
+        fields.name_bytes = (form & 1) != 0 ? HENGE_NAME_BYTES - 1 : 1;
+        fields.address.family = (form & 2) != 0 ? 6 : 4;
+        fields.choices = many;
+        fields.choices_bytes = (uint8_t)((form & 4) != 0 ? HENGE_RING_CHOICES_BYTES : 0);
+        memset(fields.leave_commitment, 0xab, RECORD_PROOF_BYTES);
+        struct record *record = record_store_get(store, &fields);
+        cr_assert_eq(memcmp(record_choices(record), many, fields.choices_bytes), 0);
+        cr_assert_arr_eq(record_boot_id(record), fields.boot_id, RECORD_BOOT_BYTES);
+        cr_assert_arr_eq(record_leave_commitment(record), fields.leave_commitment,
+                         RECORD_PROOF_BYTES);
+        cr_assert_str_eq(record_role(record), "store");
+        cr_assert_str_eq(record_region(record), "");
+        cr_assert_str_eq(record_zone(record), "zone-a");
+        cr_assert_str_eq(record_metadata(record)[1], "ssd");
+        record_release(store, record);
     }
 }
 
@@ -218,10 +244,10 @@ Test(record, equal_contents_are_one_object) {
     struct record *third = record_store_get(store, &fields);
     cr_assert_neq(first, third);
     cr_assert_str_eq(first->name, "alpha.1");
-    cr_assert_str_eq(first->metadata[2], "rack");
-    cr_assert_str_eq(first->metadata[3], "");
+    cr_assert_str_eq(record_metadata(first)[2], "rack");
+    cr_assert_str_eq(record_metadata(first)[3], "");
     record_release(store, first);
-    cr_assert_str_eq(second->zone, "zone-a", "still referred to");
+    cr_assert_str_eq(record_zone(second), "zone-a", "still referred to");
     record_release(store, second);
     record_release(store, third);
 }
@@ -276,7 +302,7 @@ Test(record, is_found_by_its_encoding) {
     record = record_store_get_decoded(store, &decoded, bytes, count);
     cr_assert_eq(record->encoded_bytes, count);
     cr_assert_arr_eq(record->encoded, bytes, count);
-    cr_assert_str_eq(record->metadata[2], "rack");
+    cr_assert_str_eq(record_metadata(record)[2], "rack");
     cr_assert_eq(record_store_find(store, bytes, count), record);
     record_release(store, record);
 }

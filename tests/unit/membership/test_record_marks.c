@@ -2,17 +2,16 @@
 #include "core/base/random.h"
 #include "membership/state/record_marks.h"
 #include <criterion/criterion.h>
-#include <string.h>
 
 Test(record_marks, random_boot_ids_have_neither_version_nor_health) {
     struct random random = random_of_seed(1);
     uint32_t marked = 0;
     for (int i = 0; i < 100000; i++) {
         const uint64_t words[] = {random_u64(&random), random_u64(&random)};
-        struct record record = {.payload_version = (uint32_t)i};
+        struct record record = {.payload_version = (uint32_t)i, .encoded = (const uint8_t *)words};
         struct henge_version version;
-        memcpy(record.boot_id, words, sizeof(words));
-        marked += boot_id_version(record.boot_id, &version) || record_health_marks(&record) != 0;
+        marked +=
+            boot_id_version(record_boot_id(&record), &version) || record_health_marks(&record) != 0;
     }
     cr_assert_eq(marked, 0);
 }

@@ -164,7 +164,7 @@ Test(sim_hosts, metadata_reaches_all) {
     for (uint32_t host = 0; host < 10; host++) {
         const struct record *record = sim_look(world.sim, host, 3)->record;
         cr_assert_eq(record->payload_version, before + 2);
-        cr_assert_str_eq(record->metadata[1], "2");
+        cr_assert_str_eq(record_metadata(record)[1], "2");
     }
 }
 
@@ -223,7 +223,7 @@ Test(sim_hosts, nodes_of_a_later_version_are_understood) {
     world_act(SIM_RESTART, 3, 2, SECONDS(1));
     world_run(SECONDS(30));
     cr_assert(world_agrees());
-    cr_assert_str_eq(sim_look(world.sim, 4, 2)->record->metadata[1], "1");
+    cr_assert_str_eq(record_metadata(sim_look(world.sim, 4, 2)->record)[1], "1");
     uint64_t unknown = 0;
     for (uint32_t host = 0; host < 6; host++) {
         unknown += world_counters(host).unknown_type;

@@ -40,7 +40,7 @@ Test(sim_network, loss_at_one_host_affects_one_direction) {
     world_act(SIM_METADATA, 3, 0, 0);
     world_act(SIM_METADATA, 4, 0, 0);
     world_run(SECONDS(1) - 1);
-    cr_assert_str_eq(sim_look(world.sim, 0, 3)->record->metadata[1], "2");
+    cr_assert_str_eq(record_metadata(sim_look(world.sim, 0, 3)->record)[1], "2");
     cr_assert_eq(sim_look(world.sim, 3, 4)->record->metadata_count, 0);
 }
 
