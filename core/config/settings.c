@@ -174,6 +174,9 @@ static const struct setting settings[] = {
     NUMBER("probe.indirect", probe_indirect, 0, 8, PRESET(3, 3, 3),
            "Members asked to probe a peer that did not answer. More give fewer false alarms on "
            "lossy links, and send more while a member is silent."),
+    NUMBER("probe.skipped_periods", probe_skipped_periods, 0, 3, PRESET(0, 0, 0),
+           "Periods without a probe after each one. Raise it where thousands of nodes share a "
+           "few CPUs; each delays the detection of a crash by one period on average."),
     NUMBER("suspicion.max_factor", suspicion_max_factor, 1, 20, CHANGES(PRESET(6, 6, 6)),
            "A suspicion with one accuser lasts this many times the shortest one. Raise it "
            "against false verdicts by one bad node; a crash that few notice is then declared "

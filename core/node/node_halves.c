@@ -82,6 +82,7 @@ void node_settings_detector(const struct henge_config *config,
         .timeout_min_ns = config->probe_timeout_min_ms * NS_PER_MS,
         .timeout_max_ns = config->probe_timeout_max_ms * NS_PER_MS,
         .slow_ns = config->health_slow_ms * NS_PER_MS,
+        .skipped_periods = config->probe_skipped_periods,
         .indirect = config->probe_indirect,
         .peers_max = config->members_max,
     };

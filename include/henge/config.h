@@ -243,6 +243,11 @@ struct henge_config {
     /* exchange_keys: yes | no (yes). With no, this node neither takes keys from other members nor
      * gives them any. Each call of henge/keys.h is then made on every node. */
     uint32_t exchange_keys;
+    /* probe.skipped_periods: 0..3 (0). Periods without a probe after each one. Raise it where
+     * thousands of nodes share a few CPUs: with 1 they cost about half as much at rest. Each
+     * skipped period delays the detection of a crash by one period on average. Timeouts and
+     * suspicions keep their length. */
+    uint32_t probe_skipped_periods;
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

@@ -14,10 +14,11 @@ struct detector_settings {
     uint64_t generation;
     uint64_t period_ns;
     uint64_t timeout_min_ns, timeout_max_ns;
-    uint64_t slow_ns;        /* for the owner: a longer round trip is slow; 0: none is */
-    uint32_t indirect;       /* helpers that are asked when a peer does not answer */
-    uint32_t peers_max;      /* slots go from 0 to peers_max */
-    uint32_t slots_expected; /* slots to allocate at once; 0: not known */
+    uint64_t slow_ns;         /* for the owner: a longer round trip is slow; 0: none is */
+    uint32_t indirect;        /* helpers that are asked when a peer does not answer */
+    uint32_t skipped_periods; /* without a probe, after each one */
+    uint32_t peers_max;       /* slots go from 0 to peers_max */
+    uint32_t slots_expected;  /* slots to allocate at once; 0: not known */
     uint64_t random_seed;
 };
 

@@ -1,6 +1,6 @@
 /* membership/detector/schedule.c - when probes begin, and how long they wait for an answer.
  *
- * One probe begins in each period. A verification begins at once when gossip requests it. So
+ * One probe begins in each period that is not skipped. A verification begins at once when gossip requests it. So
  * several members probe a suspect within a few round trips, where SWIM needs a round of the
  * list. */
 #include "membership/detector/detector.h"
@@ -24,6 +24,11 @@ enum {
 /* The probe period, stretched by local health. */
 static uint64_t probe_period(const struct detector *detector) {
     return local_health_stretch(&detector->health, detector->settings.period_ns);
+}
+
+/* The time from one periodic probe to the next, for a period of this length. */
+static uint64_t probe_interval(const struct detector *detector, uint64_t period_ns) {
+    return period_ns * (1 + (uint64_t)detector->settings.skipped_periods);
 }
 
 uint64_t schedule_backlogs(const struct detector *detector) {
@@ -150,7 +155,7 @@ static void begin_period(struct detector *detector) {
     const struct peer *peer = peers_at(peers, slot);
     const struct probe_target target = target_of(detector, peer);
     const uint64_t length_ns = probe_length(detector, peer);
-    detector->next_period_ns = detector->now_ns + probe_period(detector);
+    detector->next_period_ns = detector->now_ns + probe_interval(detector, probe_period(detector));
     probing_begin(detector, &detector->probes[0], target, length_ns);
     ping_dead(detector);
 }
@@ -159,8 +164,8 @@ static void begin_period(struct detector *detector) {
  * moments. */
 static void pick_phase(struct detector *detector) {
     detector->is_unscheduled = false;
-    detector->next_period_ns =
-        detector->now_ns + random_below(&detector->random, detector->settings.period_ns);
+    const uint64_t interval_ns = probe_interval(detector, detector->settings.period_ns);
+    detector->next_period_ns = detector->now_ns + random_below(&detector->random, interval_ns);
 }
 
 /* A free verification; NULL: all are in use. */

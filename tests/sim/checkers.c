@@ -240,6 +240,7 @@ static void take_settings(struct watch *watch, struct sim *sim) {
     const struct henge_config *config = &settings->config;
     const struct sim_network *network = &settings->network;
     watch->period_ns = config->probe_period_ms * UINT64_C(1000000);
+    watch->skipped_periods = config->probe_skipped_periods;
     watch->tombstone_ns = config->tombstone_hours * UINT64_C(3600000000000);
     watch->is_strict = settings->profile == NULL || settings->profile == &profile_henge;
     watch->is_heavy_always = network->loss_ppm > WATCH_LOSS_LIGHT_PPM ||

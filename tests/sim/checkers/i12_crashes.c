@@ -39,6 +39,7 @@ uint64_t crashes_bound_ns(const struct watch *watch) {
     uint64_t members = live + watch->missed;
     uint64_t probed = PROBED_PERIODS * members / live;
     probed = probed > 2 * members - 1 ? 2 * members - 1 : probed;
+    probed *= 1 + watch->skipped_periods;
     /* Fully stretched when a quarter and more are down. */
     uint64_t stretch = 4 * watch->missed >= members
                            ? LOCAL_HEALTH_MAX

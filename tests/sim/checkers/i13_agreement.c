@@ -190,6 +190,7 @@ static uint64_t count_differences(const struct watch *watch) {
 uint64_t agreement_bound_ns(const struct watch *watch) {
     double size = watch->up_count < 2 ? 2 : (double)watch->up_count;
     uint64_t periods = PERIODS_BASE + (uint64_t)(PERIODS_PER_LOG * ceil(log2(size)));
+    periods *= 1 + watch->skipped_periods;
     /* Each lets go of its dead at its own time. */
     uint64_t removal_ns = sim_settings(watch->sim)->config.ring_removal_delay_ms * NS_PER_MS;
     return periods * watch->period_ns + watch->settle_ns + watch->suspicion_max_ns + removal_ns;

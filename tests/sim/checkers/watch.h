@@ -65,6 +65,7 @@ struct watch {
 
     /* The configuration, and what follows from it and the present size. */
     uint64_t period_ns;
+    uint64_t skipped_periods; /* after each probe */
     uint64_t tombstone_ns;
     uint64_t dissemination_ns; /* D */
     uint64_t suspicion_min_ns, suspicion_max_ns;

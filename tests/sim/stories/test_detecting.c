@@ -45,6 +45,25 @@ Test(detecting, a_crash_is_suspected_within_periods_and_dead_after_the_shortest_
     cr_assert_eq(stage_end(&stage), 0);
 }
 
+Test(detecting, skipped_periods_save_probes_and_leave_the_suspicion_as_long) {
+    enum { HOSTS = 32, PERIODS = 120 };
+    for (uint32_t skipped = 0; skipped <= 3; skipped++) {
+        stage_init(&stage, HOSTS, 1 + skipped);
+        stage.settings.config.probe_skipped_periods = skipped;
+        cr_assert(stage_form(&stage));
+        stage_run(&stage, 5 * STAGE_SECOND);
+        stage_reset(&stage);
+        stage_run(&stage, PERIODS * STAGE_SECOND);
+        cr_assert_eq(stage.tally.packets[MESSAGE_PING], HOSTS * PERIODS / (1 + skipped));
+        stage_act(&stage, SIM_CRASH, 7, 1, 0, 0);
+        cr_assert(stage_run_until(&stage, 30 * STAGE_SECOND, is_suspected_by_all));
+        stage_run(&stage, 1900 * STAGE_MS);
+        cr_assert_eq(stage.tally.changes[HENGE_DEAD], 0, "a refutation could still come");
+        cr_assert(stage_run_until(&stage, 1500 * STAGE_MS, is_buried), "%u skipped", skipped);
+        cr_assert_eq(stage_end(&stage), 0);
+    }
+}
+
 /* All accuse a process that stands still, as they accuse one that has ended. But the host of the
  * latter says so, and it gets less time. */
 Test(detecting, a_process_that_stands_still_gets_more_time_than_one_that_has_ended) {

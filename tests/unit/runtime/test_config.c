@@ -25,6 +25,7 @@ static const struct number_key {
     {"probe.timeout_min_ms", 1, 60000, 50},
     {"probe.timeout_max_ms", 1, 60000, 500},
     {"probe.indirect", 0, 8, 3},
+    {"probe.skipped_periods", 0, 3, 0},
     {"suspicion.max_factor", 1, 20, 6},
     {"gossip.fanout", 1, 16, 4},
     {"gossip.tick_ms", 10, 60000, 200},
