@@ -123,7 +123,7 @@ static void set_weight(struct ring_member *member, uint16_t weight) {
 }
 
 static void set_name(struct subject *subject, size_t index, uint64_t number) {
-    snprintf(subject->texts[index][0], TEXT_BYTES, "node-%llu", (unsigned long long)number);
+    snprintf(subject->texts[index][0], TEXT_BYTES, "node-%016llx", (unsigned long long)number);
     set_weight(&subject->members[index], 1);
 }
 
