@@ -26,7 +26,6 @@
 #define SENDS_WAIT_NS NS_PER_MS
 
 enum {
-    BURST_PART = 4,      /* of all that may be under way; the queues are resident even if empty */
     DESTROY_WAITS = 200, /* of DESTROY_WAIT_MS each, for cancelled operations to end */
     DESTROY_WAIT_MS = 10
 };
@@ -296,12 +295,11 @@ static bool set_up_ring(struct uring_loop *loop, char *reason_out, size_t reason
     loop->setup_flags = features.setup_flags;
     const struct transport_settings *settings = &loop->transport.settings;
     const uint32_t operations = uring_operations_max(settings);
-    const uint32_t submissions = entries_for(operations / BURST_PART, 1, URING_SUBMISSIONS);
+    const uint32_t submissions = entries_for(operations, 1, URING_SUBMISSIONS);
     /* One for each operation, and for each datagram that a receive brings; not fewer than
      * submissions, which the kernel would refuse. */
-    const uint32_t completions =
-        entries_for(((uint64_t)operations + settings->receive_buffers) / BURST_PART, submissions,
-                    URING_COMPLETIONS_MAX);
+    const uint32_t completions = entries_for((uint64_t)operations + settings->receive_buffers,
+                                             submissions, URING_COMPLETIONS_MAX);
     struct io_uring_params params = {.flags = features.setup_flags | IORING_SETUP_CQSIZE,
                                      .cq_entries = completions};
     const int result = io_uring_queue_init_params(submissions, &loop->ring, &params);
