@@ -1,8 +1,8 @@
 /* membership/detector/schedule.c - when probes begin, and how long they wait for an answer.
  *
- * One probe begins in each period that is not skipped. A verification begins at once when gossip requests it. So
- * several members probe a suspect within a few round trips, where SWIM needs a round of the
- * list. */
+ * One probe begins in each period that is not skipped. A verification begins at once when gossip
+ * requests it. So several members probe a suspect within a few round trips, where SWIM needs a
+ * round of the list. */
 #include "membership/detector/detector.h"
 #include "membership/detector/detector_internal.h"
 
