@@ -22,7 +22,7 @@ export PATH="$scratch/bin:$PATH"
 : >"$installed"
 expect 0 "setup: installing" "$top/tools/setup"
 for package in gcc cmake ninja-build liburing-dev libck-dev libcriterion-dev; do
-    printf '%s\n' "$said" | grep -qw -- "$package" || fail "$package is not named"
+    grep -qw -- "$package" <<<"$said" || fail "$package is not named"
 done
 rm "$installed.log"
 expect 0 "setup: nothing to install" "$top/tools/setup"
