@@ -66,7 +66,7 @@ void condition_inputs_note(struct henge_node *node, const struct member_change *
     }
     inputs->has_unscanned_changes = true;
     inputs->is_zone_load_stale = true;
-    if (counter_get(&node->conditions.active) != 0) { /* their causes name members */
+    if (node->conditions.active_count > 0) { /* their causes name members */
         node->conditions.report.conditions.is_current = false;
     }
 }

@@ -5,28 +5,33 @@
 #include "core/health/down_members.h"
 #include "core/health/health_report.h"
 #include "core/runtime/runtime_internal.h"
+#include <string.h>
 
 #define TICK_NS NS_PER_S
 
-_Static_assert((int)CONDITION_COUNT <= (int)HENGE_CONDITIONS_MAX, "each condition needs a bit");
-
 static bool has_lasted(const struct conditions *conditions, enum condition_id id, uint32_t ms,
                        uint64_t now_ns) {
-    return now_ns - conditions->present_since_ns[id] >= ms * NS_PER_MS;
+    return now_ns - conditions->each[id].present_since_ns >= ms * NS_PER_MS;
 }
 
-/* A node that is out of the cluster has a frozen view, so only the reason is worth reporting. */
-static uint32_t present_now(const struct henge_node *node, uint64_t now_ns) {
-    uint32_t present = 0;
-    for (uint32_t id = 0; id < CONDITION_COUNT; id++) {
-        if (condition_rules[id].is_present(node, now_ns)) {
-            present |= 1U << id;
-            if (condition_rules[id].is_exclusive) {
-                return 1U << id;
-            }
+/* Marks the rules that hold in a zeroed array, and returns their number. */
+static uint32_t find_present(const struct henge_node *node, uint64_t now_ns,
+                             bool is_present[CONDITION_COUNT]) {
+    uint32_t count = 0;
+    for (enum condition_id id = 0; id < CONDITION_COUNT; id++) {
+        if (!condition_rules[id].is_present(node, now_ns)) {
+            continue;
         }
+        /* A node that is out of the cluster has a frozen view, so only the reason is reported. */
+        if (condition_rules[id].is_exclusive) {
+            memset(is_present, 0, CONDITION_COUNT * sizeof(*is_present));
+            is_present[id] = true;
+            return 1;
+        }
+        is_present[id] = true;
+        count++;
     }
-    return present;
+    return count;
 }
 
 static void log_raised(const struct henge_node *node, const struct condition_rule *rule) {
@@ -53,13 +58,13 @@ static void log_changes(struct henge_node *node, uint64_t now_ns) {
     for (enum condition_id id = 0; id < CONDITION_COUNT; id++) {
         const struct condition_rule *rule = &condition_rules[id];
         const bool is_active = condition_is_active(conditions, id);
-        const bool is_logged = (conditions->logged >> id & 1) != 0;
+        const bool is_logged = conditions->each[id].is_logged;
         if (is_active && !is_logged && has_lasted(conditions, id, rule->log_after_ms, now_ns)) {
-            conditions->logged |= 1U << id;
+            conditions->each[id].is_logged = true;
             log_raised(node, rule);
         } else if (!is_active && is_logged &&
                    (rule->is_exclusive || !is_out_of_cluster(conditions))) {
-            conditions->logged &= ~(1U << id);
+            conditions->each[id].is_logged = false;
             log_write(&node->runtime->log, HENGE_LOG_INFO, "%s: condition %s cleared",
                       node->config.name, rule->name);
         }
@@ -69,29 +74,34 @@ static void log_changes(struct henge_node *node, uint64_t now_ns) {
 /* Returns whether a condition was raised or cleared. */
 static bool evaluate(struct henge_node *node, uint64_t now_ns) {
     struct conditions *conditions = &node->conditions;
-    const uint32_t present = present_now(node, now_ns);
-    if (present == 0 && conditions->present == 0) {
+    bool is_present[CONDITION_COUNT] = {false};
+    const uint32_t present_count = find_present(node, now_ns, is_present);
+    if (present_count == 0 && conditions->present_count == 0) {
         return false;
     }
-    const uint32_t was_active = (uint32_t)counter_get(&conditions->active);
-    uint32_t active = was_active & present;
+    conditions->present_count = present_count;
+    conditions->active_count = 0;
+    bool has_changed = false;
     for (enum condition_id id = 0; id < CONDITION_COUNT; id++) {
         const struct condition_rule *rule = &condition_rules[id];
-        const uint32_t bit = 1U << id;
-        if ((present & ~conditions->present & bit) != 0) {
-            conditions->present_since_ns[id] = now_ns;
+        struct condition_status *status = &conditions->each[id];
+        if (is_present[id] && !status->is_present) {
+            status->present_since_ns = now_ns;
         }
-        if ((present & ~active & bit) != 0 &&
-            (has_lasted(conditions, id, rule->hold_ms, now_ns) ||
-             (rule->is_certain != NULL && rule->is_certain(node, now_ns)))) {
-            active |= bit;
-            conditions->raised_ms[id] = runtime_wall_ms(node->runtime);
+        status->is_present = is_present[id];
+        const bool was_active = condition_is_active(conditions, id);
+        const bool is_active =
+            is_present[id] && (was_active || has_lasted(conditions, id, rule->hold_ms, now_ns) ||
+                               (rule->is_certain != NULL && rule->is_certain(node, now_ns)));
+        if (is_active != was_active) {
+            has_changed = true;
+            status->raised_ms = is_active ? runtime_wall_ms(node->runtime) : 0;
+            atomic_store_explicit(&status->is_active, is_active, memory_order_relaxed);
         }
+        conditions->active_count += is_active;
     }
-    conditions->present = present;
-    counter_set(&conditions->active, active);
     log_changes(node, now_ns);
-    return active != was_active;
+    return has_changed;
 }
 
 /* `is_thorough` also runs the passes over all members, which are too costly for every step. */
@@ -114,7 +124,7 @@ static void update(struct henge_node *node, bool is_thorough, uint64_t now_ns) {
     gossip_node_sole_member_set(node->gossip, counters->alive + counters->suspect == 1 &&
                                                   counter_get(&node->down.count) == 0);
     const bool has_changed = evaluate(node, now_ns);
-    if (has_changed || (is_thorough && conditions->present != 0)) {
+    if (has_changed || (is_thorough && conditions->present_count > 0)) {
         conditions->report.conditions.is_current = false;
     }
     health_report_publish(node, is_thorough);
@@ -152,7 +162,7 @@ uint64_t conditions_deadline(const struct henge_node *node) {
         report->is_wanted && !(report->conditions.is_current && report->down.is_current);
     /* The thread that polls a topology does not wake this one. */
     const bool has_topology = counter_get(&conditions->topology.is_polled) != 0;
-    return conditions->present != 0 || is_unpublished || has_topology || node->down.awaited > 0
+    return conditions->present_count > 0 || is_unpublished || has_topology || node->down.awaited > 0
                ? conditions->tick_ns
                : TIME_NEVER;
 }

@@ -1,7 +1,7 @@
 /* core/health/health_report.c - see health_report.h. */
 #include "core/health/health_report.h"
 #include "base/caller_struct.h"
-#include "core/health/condition_rules.h"
+#include "core/health/conditions.h"
 #include "core/health/down_members.h"
 #include "core/runtime/registry.h"
 #include <stdio.h>
@@ -33,20 +33,23 @@ static void list_free(struct henge_node *node, struct report_list *list) {
     }
 }
 
+/* Callers read as many elements as are counted from an array of HENGE_CONDITIONS_MAX. */
 static struct report_list *list_conditions(struct henge_node *node) {
-    const uint64_t active = counter_get(&node->conditions.active);
-    struct report_list *list = list_create(node, (size_t)__builtin_popcountll(active),
-                                           sizeof(struct henge_condition_state));
+    const struct conditions *conditions = &node->conditions;
+    const size_t count = conditions->active_count < HENGE_CONDITIONS_MAX ? conditions->active_count
+                                                                         : HENGE_CONDITIONS_MAX;
+    struct report_list *list = list_create(node, count, sizeof(struct henge_condition_state));
     if (list == NULL) {
         return NULL;
     }
     struct henge_condition_state *state = (void *)list->elements;
+    const struct henge_condition_state *end = state + count;
     for (int severity = HENGE_SEVERITY_CRITICAL; severity >= HENGE_SEVERITY_WARNING; severity--) {
-        for (enum condition_id id = 0; id < CONDITION_COUNT; id++) {
+        for (enum condition_id id = 0; id < CONDITION_COUNT && state < end; id++) {
             const struct condition_rule *rule = &condition_rules[id];
-            if ((int)rule->severity == severity && (active >> id & 1) != 0) {
+            if ((int)rule->severity == severity && condition_is_active(conditions, id)) {
                 *state = condition_rule_state(rule);
-                state->since_ms = node->conditions.raised_ms[id];
+                state->since_ms = conditions->each[id].raised_ms;
                 rule->describe(node, state++);
             }
         }

@@ -61,12 +61,62 @@ static void histogram_add(struct text *text, const struct henge_metric *metric,
     text_add(text, "%s_count{node=\"%s\"} %" PRIu64 "\n", name, node, count);
 }
 
-static void conditions_add(struct text *text, const char *name, const struct henge_node *node) {
+static void condition_add(struct text *text, const struct henge_node *node,
+                          const struct henge_condition_state *condition, bool is_active) {
+    text_add(text, "henge_condition{node=\"%s\",name=\"%s\",severity=\"%s\"} %d\n",
+             henge_node_name(node), condition->name, henge_severity_text(condition->severity),
+             is_active);
+}
+
+static void original_conditions_add(struct text *text, const struct henge_node *node) {
     struct henge_condition_state condition = {.size_bytes = sizeof(condition)};
     for (size_t index = 0; henge_condition_at(index, &condition) == HENGE_OK; index++) {
-        text_add(text, "%s{node=\"%s\",name=\"%s\",severity=\"%s\"} %d\n", name,
-                 henge_node_name(node), condition.name, henge_severity_text(condition.severity),
-                 henge_condition_is_active(node, condition.name));
+        condition_add(text, node, &condition, henge_condition_is_active(node, condition.name));
+    }
+}
+
+static bool is_original_condition(const char *name) {
+    struct henge_condition_state condition = {.size_bytes = sizeof(condition)};
+    for (size_t index = 0; henge_condition_at(index, &condition) == HENGE_OK; index++) {
+        if (strcmp(condition.name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The documented buffer sizes account only for the original conditions, so the others take what
+ * space is left at the end. They are inserted at `offset`, since a family's samples must be
+ * adjacent. Without `with_inactive`, only the active ones are. Returns false if any did not fit. */
+static bool newer_conditions_insert(struct text *text, size_t offset, const struct henge_node *node,
+                                    bool with_inactive) {
+    struct henge_condition_state condition = {.size_bytes = sizeof(condition)};
+    for (size_t index = 0; henge_condition_catalog_at(index, &condition) == HENGE_OK; index++) {
+        const bool is_active = henge_condition_is_active(node, condition.name);
+        if (is_original_condition(condition.name) || !(is_active || with_inactive)) {
+            continue;
+        }
+        char line[256];
+        struct text sample = {.start = line, .room = sizeof(line)};
+        condition_add(&sample, node, &condition, is_active);
+        if (sample.used >= text->room - text->used) {
+            return false;
+        }
+        memmove(text->start + offset + sample.used, text->start + offset, text->used - offset);
+        memcpy(text->start + offset, line, sample.used);
+        offset += sample.used;
+        text->used += sample.used;
+    }
+    return true;
+}
+
+/* If the buffer is too small for all of them, the active ones matter. */
+static void newer_conditions_add(struct text *text, size_t offset, const struct henge_node *node) {
+    const size_t used = text->used;
+    if (!newer_conditions_insert(text, offset, node, true)) {
+        memmove(text->start + offset, text->start + offset + (text->used - used), used - offset);
+        text->used = used;
+        (void)newer_conditions_insert(text, offset, node, false);
     }
 }
 
@@ -111,7 +161,7 @@ static bool group_add(struct text *text, enum metric_group group, const struct h
                      type_text(metric->type));
         }
         if (row->format == METRIC_PER_CONDITION) {
-            conditions_add(text, metric->name, node);
+            original_conditions_add(text, node);
         } else {
             samples_add(text, row, stats, henge_node_name(node));
         }
@@ -136,7 +186,9 @@ enum henge_status henge_stats_prometheus(const struct henge_node *node, char *te
     /* Applications written for earlier versions may pass a buffer that holds no more. */
     if (group_add(&text, METRICS_OPTIONAL, &stats, node) &&
         group_add(&text, METRICS_CONDITIONS, &stats, node)) {
+        const size_t conditions_end = text.used;
         (void)group_add(&text, METRICS_TOPOLOGY, &stats, node);
+        newer_conditions_add(&text, conditions_end, node);
     }
     text_out[text.used] = '\0';
     *bytes_out = text.used;

@@ -121,13 +121,17 @@ struct health_report {
     struct report_mailbox conditions, down;
 };
 
+struct condition_status {
+    _Atomic bool is_active; /* any thread */
+    bool is_present;        /* the rule holds, possibly not yet for its hold_ms */
+    bool is_logged;         /* the log says that it is active */
+    uint64_t present_since_ns, raised_ms;
+};
+
 struct conditions {
-    counter active;   /* any thread: bit 1 << enum condition_id */
-    uint32_t present; /* the rule holds, possibly not yet for its hold_ms */
-    uint32_t logged;  /* the log says that it is active */
+    struct condition_status each[CONDITION_COUNT];
+    uint32_t present_count, active_count;
     uint64_t tick_ns; /* when the periodic work is due */
-    uint64_t present_since_ns[CONDITION_COUNT];
-    uint64_t raised_ms[CONDITION_COUNT];
     struct condition_inputs inputs;
     struct topology_health topology;
     struct health_report report;

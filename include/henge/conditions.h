@@ -30,7 +30,7 @@ extern "C" {
 
 enum {
     HENGE_MISSING_GRACE_MS = 10000,  /* see henge_down_members_restore */
-    HENGE_CONDITIONS_MAX = 32,       /* no version has more conditions */
+    HENGE_CONDITIONS_MAX = 32,       /* no version reports more active conditions */
     HENGE_CONDITION_TEXT_BYTES = 384 /* a cause or a remedy, and its NUL */
 };
 
@@ -51,14 +51,20 @@ struct henge_condition_state {
 HENGE_PUBLIC const char *henge_severity_text(enum henge_severity severity);
 
 /* Copies up to `capacity` active conditions, the most severe first. *count_out is the number of
- * active conditions, even if not all of them fit. With capacity 0 the array may be NULL.
+ * active conditions, even if not all of them fit, but never more than HENGE_CONDITIONS_MAX: beyond
+ * that, the least severe are left out. With capacity 0 the array may be NULL.
  * [may block, briefly] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_conditions_get(struct henge_node *node, struct henge_condition_state *conditions_out,
                      size_t capacity, size_t *count_out);
 
-/* Enumerates every condition that this library can raise. since_ms is 0 and the texts are empty.
- * HENGE_NOT_FOUND: the index is past the end. [wait-free] */
+/* Enumerates every condition that this library can raise. There is no upper bound on their number.
+ * since_ms is 0 and the texts are empty. HENGE_NOT_FOUND: the index is past the end. [wait-free] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_condition_catalog_at(size_t index, struct henge_condition_state *condition_out);
+
+/* The same, but only for the original HENGE_CONDITIONS_MAX conditions, so that they always fit an
+ * array of that size. New code should call henge_condition_catalog_at. [wait-free] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_condition_at(size_t index, struct henge_condition_state *condition_out);
 

@@ -170,6 +170,8 @@ HENGE_PUBLIC uint64_t henge_metric_value(const struct henge_metric *metric,
  *
  * A 36 KiB buffer is always sufficient, and 32 KiB always holds all but henge_topology_*. With a
  * smaller one, the conditions, histograms and newer counters are omitted if they do not fit.
+ * Conditions that henge_condition_at does not list use the space that is left; if that is not enough
+ * for all of them, the inactive ones are omitted. 64 KiB holds everything.
  * Returns HENGE_FULL if even the remaining metrics, which need at most 16 KiB, do not fit.
  * [non-blocking] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status

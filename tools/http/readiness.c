@@ -31,7 +31,7 @@ static bool is_listed(const char *list, const char *name) {
 
 static bool is_condition(const char *item, size_t length) {
     struct henge_condition_state known = {.size_bytes = sizeof(known)};
-    for (size_t i = 0; henge_condition_at(i, &known) == HENGE_OK; i++) {
+    for (size_t i = 0; henge_condition_catalog_at(i, &known) == HENGE_OK; i++) {
         if (is_item(item, length, known.name)) {
             return true;
         }
