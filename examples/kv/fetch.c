@@ -192,36 +192,22 @@ static void ask(struct fetch *fetch) {
 }
 
 /* What is left from an earlier ownership may predate a deletion whose tombstone has expired. */
-static enum visit remove_leftover(void *change_epoch, uint64_t hash, const struct record *record) {
+static enum visit remove_leftover(void *drop_before, uint64_t hash, const struct record *record) {
     (void)hash;
-    return record_epoch(record) < *(uint64_t *)change_epoch ? REMOVE : KEEP;
+    return record_epoch(record) < *(uint64_t *)drop_before ? REMOVE : KEEP;
 }
 
-/* Waits until the topology knows this process: an earlier one may have reported the same range as
- * complete, so that it is about to become this member's, and nothing in it may be removed. */
 static void start(struct fetch *fetch) {
     struct cluster *cluster = fetch->cluster;
-    const struct henge_topology_event *event = &fetch->event;
-    struct henge_topology_status status = topology_status(cluster);
-    const struct henge_view *view;
-    struct henge_route route;
-    henge_reader_begin(cluster->reader, &view);
-    fetch->is_started = status.is_ready && henge_view_epoch(view) == status.epoch &&
-                        henge_view_route(view, event->until, status.replicas, &route) == HENGE_OK;
-    henge_reader_end(cluster->reader);
-    if (!fetch->is_started) {
-        return;
-    }
+    struct henge_topology_event *event = &fetch->event;
+    fetch->is_started = true;
     fetch->rollbacks = cluster->store.rollbacks;
     fetch->finished = 0;
     fetch->source = event->sources_count - 1;
     next_source(fetch);
-    for (uint32_t i = 0; i < route.pending_count; i++) {
-        if (route.pending[i].slot == cluster->self && event->missed_since == 0 &&
-            !cluster->has_old_records) {
-            store_scan(&cluster->store, event->after, event->until, remove_leftover,
-                       &status.change_epoch);
-        }
+    if (event->drop_before != 0 && !cluster->has_old_records) {
+        store_scan(&cluster->store, event->after, event->until, remove_leftover,
+                   &event->drop_before);
     }
     ask(fetch);
 }

@@ -28,7 +28,9 @@
  *   and pass it back as options.disk_id. As long as it has saved none, it sets options.is_empty.
  * - When a poll yields a new status.refill_epoch, treat all records stored so far as old. Answer no
  *   request from them, and set them aside, or stop, before merging a FETCH. They may be the last
- *   copy: if refill_epoch returns to 0 without a FETCH, all other owners were declared lost.
+ *   copy: if refill_epoch returns to 0 without a FETCH, all other owners were declared lost. The
+ *   node admits no request, and yields no FETCH or DELETE, until the next poll or, with
+ *   options.confirms_refill, until henge_topology_confirm_refill.
  *
  * A node has at most one struct henge_topology, which one application thread at a time may use. */
 #ifndef HENGE_TOPOLOGY_H
@@ -68,6 +70,9 @@ struct henge_topology_options {
      * nor a metadata pair, gets no events and cannot have a store. */
     bool is_observer;
     uint64_t disk_id; /* the status.disk_id that was saved with the application's data; 0: none */
+    /* The application calls henge_topology_confirm_refill. Set it if setting old records aside takes
+     * longer than until the next poll. */
+    bool confirms_refill;
 };
 
 /* Resumes the epoch that data_dir has, if any. `options` and `reason_out` may be NULL. Uses one
@@ -99,18 +104,37 @@ HENGE_PUBLIC int henge_topology_fd(const struct henge_topology *topology);
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_topology_poll(struct henge_topology *topology, uint64_t now_ns, uint64_t *next_ns_out);
 
-/* --- Events --- */
+/* Reports that no request can see the records from before status.refill_epoch any more, which lets
+ * the node admit requests and fetch. Requests that were admitted earlier have all released their
+ * views by the time the status shows that epoch. A process that restarts during a refill must
+ * confirm it again, so save the epoch together with the act of setting the records aside. Poll
+ * afterwards. HENGE_STALE: that is not the current refill_epoch. [non-blocking] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_topology_confirm_refill(struct henge_topology *topology, uint64_t refill_epoch);
+
+/* --- Events ---
+ *
+ * FETCH and DELETE remove versions by `drop_before`, so they can be carried out late and on any
+ * thread. Every write that is admitted later has a version at or above that bound, and needs no
+ * ordering against them. A fetched record keeps its old version, however, so there is one rule:
+ *
+ *     For each key, the drops and merges of events take effect in the order of the events, and a
+ *     FETCH drops before it merges.
+ *
+ * So before a FETCH touches a range, wait for every DELETE and every cancelled FETCH that overlaps
+ * it to finish, or abandon the rest of their work. A drop must compare and remove each version
+ * atomically with respect to writes of that key. */
 
 enum henge_topology_event_type {
     /* Merge the range from `sources_needed` of the sources, so that the higher version wins, and
      * call henge_topology_arrived. Each source must check henge_view_admit_fetch. If too few of
      * them answer, keep trying until the fetch is cancelled. If the member owns the range only in
-     * the next ring, first wait for status.is_ready and drop the versions from before
-     * status.change_epoch. They are leftovers of an earlier ownership, which no read may use. */
+     * the next ring, `drop_before` is not 0: first drop those versions. They are leftovers of an
+     * earlier ownership, which no read may use, and which could bring back a deleted key. */
     HENGE_TOPOLOGY_FETCH = 0,
     HENGE_TOPOLOGY_CANCELLED, /* stop fetching; what is still needed comes in a later FETCH */
-    /* Delete the keys, if there are any. The member may own the range again at any time, so spare
-     * the writes that are admitted after the event has been taken. */
+    /* Drop the versions below `drop_before`, if there are any. The member may own the range again
+     * at any time, and the bound spares the writes that it admits then. */
     HENGE_TOPOLOGY_DELETE,
     /* This member advertises HENGE_RING_DRAINING, owns nothing any more, and may leave. A drain by
      * HENGE_CHANGE_DRAIN alone does not cause it, so the member keeps running and can rejoin. */
@@ -141,7 +165,10 @@ struct henge_topology_event {
     /* Slots, best first. henge_members_by_slot fails for one that gossip does not list: treat it as
      * unreachable, and look it up again on each retry. */
     uint16_t sources[HENGE_ROUTE_OWNERS_MAX];
-    uint64_t unused[4];
+    /* FETCH, DELETE: drop the range's versions, including tombstones, whose epoch is below this.
+     * Versions from gossip mode count as epoch 0. Only a FETCH can have 0, which drops nothing. */
+    uint64_t drop_before;
+    uint64_t unused[3];
 };
 
 /* Takes the next event. Carry out events in order. HENGE_EMPTY: there is none until the next poll.
@@ -149,7 +176,7 @@ struct henge_topology_event {
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_topology_next(struct henge_topology *topology, struct henge_topology_event *event_out);
 
-/* Reports that the keys of a fetch are stored as durably as an acknowledged write. Poll afterwards.
+/* Reports that a fetch's drop and merges are as durable as an acknowledged write. Poll afterwards.
  * HENGE_NOT_FOUND: the fetch was cancelled. HENGE_NO_MEMORY: call it again. [non-blocking] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_topology_arrived(struct henge_topology *topology, uint64_t id);

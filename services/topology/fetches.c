@@ -230,6 +230,7 @@ static void fetch_plan(struct henge_topology *topology, struct fetch *fetch, enu
     fetch->event.id = ++topology->last_id;
     fetch->event.epoch = topology->record->epoch;
     fetch->event.missed_since = missed_since(topology, kind);
+    fetch->event.drop_before = kind == JOB_GAIN ? topology->record->change_epoch : 0;
     fetch->event.sources_count = sources->count;
     fetch->event.sources_needed = sources->needed;
     memcpy(fetch->event.sources, sources->slots, sizeof(sources->slots));
@@ -273,15 +274,25 @@ static bool job_plan(struct henge_topology *topology, enum job_kind kind) {
     return true;
 }
 
+static bool job_must_wait(const struct henge_topology *topology, enum job_kind kind) {
+    const struct readiness *readiness = &topology->readiness;
+    /* Leftovers may be dropped only once no earlier write is in flight, and the epoch names this
+     * run: until then, an arrival that the previous run reported could still cause the switch. */
+    if (kind == JOB_GAIN) {
+        return readiness->run_epoch == 0 || readiness->ready_epoch < topology->jobs[kind].epoch;
+    }
+    return kind == JOB_CATCH_UP && !job_is_done(topology, JOB_REFILL);
+}
+
 bool fetches_plan(struct henge_topology *topology) {
     /* After a restart in an older epoch, the member would delete what it has fetched. */
     if (topology->readiness.synced_epoch < topology->holdings.since_epoch ||
-        !topology->readiness.is_in_own_cluster) {
+        !topology->readiness.is_in_own_cluster || topology->readiness.has_old_records) {
         return true;
     }
     for (enum job_kind kind = 0; kind < JOB_COUNT; kind++) {
-        const bool must_wait = kind == JOB_CATCH_UP && !job_is_done(topology, JOB_REFILL);
-        if (!must_wait && !job_is_done(topology, kind) && !job_plan(topology, kind)) {
+        if (!job_must_wait(topology, kind) && !job_is_done(topology, kind) &&
+            !job_plan(topology, kind)) {
             return false;
         }
     }

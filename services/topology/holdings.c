@@ -121,6 +121,8 @@ bool holdings_next_delete(struct henge_topology *topology, struct henge_topology
     }
     const struct range range = deletable->all[0];
     *event_out = event_of_range(HENGE_TOPOLOGY_DELETE, range);
+    /* Owning the range again takes a later epoch, which also raises its fencing token. */
+    event_out->drop_before = topology->followed_epoch + 1;
     return ranges_remove(deletable, &topology->memory, range);
 }
 

@@ -6,7 +6,8 @@
  *    acknowledge a deposed primary.
  * 2. No thread holds an older view. Otherwise a write admitted for the old primary could be applied
  *    after the new one has read the key.
- * 3. It names this disk. Otherwise the member would vote without its acknowledged writes. */
+ * 3. It names this disk. Otherwise the member would vote without its acknowledged writes. If it
+ *    records the disk as empty, the application must also have set its old records aside. */
 #include "services/topology/topology_internal.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -275,9 +276,35 @@ static void cluster_check(struct henge_topology *topology) {
     }
 }
 
+/* Reveals a refill once no earlier request can still write, and holds requests back until the
+ * application has reacted to it. */
+static void refill_follow(struct henge_topology *topology) {
+    struct readiness *readiness = &topology->readiness;
+    const uint64_t epoch =
+        has_recorded_disk(topology) && topology->self->is_empty ? topology->self->disk_epoch : 0;
+    readiness->refill_epoch = readiness->quiesced_epoch >= epoch ? epoch : 0;
+    readiness->has_old_records = epoch != 0 && epoch != readiness->confirmed_refill_epoch;
+    if (readiness->has_old_records && readiness->refill_epoch != 0 &&
+        !topology->options.confirms_refill) {
+        wake_now(topology); /* the next poll confirms it */
+    }
+}
+
+enum henge_status henge_topology_confirm_refill(struct henge_topology *topology,
+                                                uint64_t refill_epoch) {
+    if (refill_epoch == 0 || refill_epoch != topology->readiness.refill_epoch) {
+        return HENGE_STALE;
+    }
+    topology->readiness.confirmed_refill_epoch = refill_epoch;
+    wake_now(topology);
+    return HENGE_OK;
+}
+
 static void publish(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
+    refill_follow(topology);
     const bool is_ready = has_recorded_disk(topology) && readiness->is_in_own_cluster &&
+                          !readiness->has_old_records &&
                           readiness->quiesced_epoch >= topology->self->disk_epoch;
     readiness->ready_epoch = is_ready ? readiness->quiesced_epoch : 0;
     node_topology_set_ready_epoch(topology->node, readiness->ready_epoch);
@@ -293,8 +320,9 @@ void readiness_step(struct henge_topology *topology) {
     } else if (readiness->run_epoch == 0) {
         readiness->run_epoch = epoch;
     }
-    readiness->refill_epoch =
-        has_recorded_disk(topology) && topology->self->is_empty ? topology->self->disk_epoch : 0;
+    if (!topology->options.confirms_refill) {
+        readiness->confirmed_refill_epoch = readiness->refill_epoch; /* as of the previous poll */
+    }
     cluster_check(topology);
     publish(topology); /* a withdrawal must not wait for the disk */
     if (epoch > readiness->synced_epoch ||

@@ -210,7 +210,7 @@ int henge_topology_fd(const struct henge_topology *topology) {
 /* With rings that no poll has seen, the member may own a deletable range again. */
 static bool are_holdings_current(struct henge_topology *topology) {
     view_enter(topology);
-    const bool is_current = topology->record != NULL && topology->holdings.since_epoch != 0 &&
+    const bool is_current = topology->record != NULL && topology->followed_epoch != 0 &&
                             topology->record->rings_epoch == topology->holdings.rings_epoch;
     view_leave(topology);
     return is_current;
@@ -218,7 +218,7 @@ static bool are_holdings_current(struct henge_topology *topology) {
 
 static bool next_release(struct henge_topology *topology, struct henge_topology_event *event_out) {
     if ((topology->holdings.deletable.count == 0 && topology->drained != DRAINED_DUE) ||
-        !are_holdings_current(topology)) {
+        topology->readiness.has_old_records || !are_holdings_current(topology)) {
         return false;
     }
     if (holdings_next_delete(topology, event_out)) {

@@ -45,10 +45,12 @@ struct readiness {
     uint64_t quiesced_epoch;         /* synced, and no older view is held */
     uint64_t ready_epoch, run_epoch; /* as published to the node */
     uint64_t refill_epoch;           /* as in the status */
+    uint64_t confirmed_refill_epoch; /* whose old records the application has set aside */
     uint64_t awaited_ns;             /* when that grace period began */
     uint64_t save_ns, failed_ns;     /* after a failed save: when to retry, and the first failure */
     bool has_save_failed;
     bool is_identity_unsaved;
+    bool has_old_records;   /* the disk is recorded as empty, and the refill is not confirmed */
     bool is_unconfirmed;    /* the record came from data_dir, and no epoch has named this run yet */
     bool is_in_own_cluster; /* nothing suggests that data_dir belongs to another cluster */
     bool is_foreign;        /* the members that this node sees say that it does */

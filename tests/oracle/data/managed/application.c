@@ -49,6 +49,7 @@ static void close_topology(struct member *member) {
     henge_topology_destroy(host->topology);
     host->topology = NULL;
     memset(host->gained, 0, sizeof(host->gained));
+    memset(host->dropped, 0, sizeof(host->dropped));
 }
 
 static int topology_fd(const struct member *member) {
@@ -68,7 +69,7 @@ static void on_delete(const struct member *member, const struct henge_topology_e
                 fail(FAILURE_API, "%s got DELETE for key %u, which it owns", member->name, key);
             }
             world.deleted += host->disk[key].counter != 0;
-            host->disk[key] = (struct copy){0};
+            host_drop(host, key, event->drop_before);
         }
     }
 }

@@ -56,6 +56,11 @@ void fetches_begin(struct member *member, const struct henge_topology_event *eve
     if (set_has(sources, member->index) || set_count(sources) != event->sources_count) {
         fail(FAILURE_API, "a FETCH on %s lists itself, or a source twice", member->name);
     }
+    for (uint32_t key = 0; key < MANAGED_KEYS && event->drop_before != 0; key++) {
+        if (key_is_in(key, event->after, event->until)) {
+            host_drop(host_of(member), key, event->drop_before);
+        }
+    }
     trace_range(member, event->after, event->until,
                 "#%" PRIu64 " FETCH from %u of %s in epoch %" PRIu64 ", missed since %" PRIu64,
                 event->id, event->sources_needed, text_of_set(sources).chars, event->epoch,

@@ -12,7 +12,8 @@ bool model_enable_mutant(const char *name) {
                                                            "NO_REWRITE",
                                                            "READ_NOT_CONFIRMED",
                                                            "WRITE_NOT_PINNED",
-                                                           "SOURCE_NOT_FENCED"};
+                                                           "SOURCE_NOT_FENCED",
+                                                           "RECOVERY_SPANS_TOKENS"};
     for (int i = APPLICATION_CORRECT + 1; i < APPLICATION_MUTANTS; i++) {
         if (strcmp(names[i], name) == 0) {
             model.mutant = (enum application_mutant)i;

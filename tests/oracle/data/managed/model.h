@@ -19,6 +19,7 @@ enum application_mutant {
     APPLICATION_READ_NOT_CONFIRMED,
     APPLICATION_WRITE_NOT_PINNED,
     APPLICATION_SOURCE_NOT_FENCED,
+    APPLICATION_RECOVERY_SPANS_TOKENS,
     APPLICATION_MUTANTS
 };
 
@@ -42,6 +43,7 @@ struct host {
     struct copy disk[MANAGED_KEYS];
     uint64_t gained[MANAGED_KEYS];  /* the token of the last GAINED; 0 after a LOST */
     uint64_t fetched[MANAGED_KEYS]; /* the epoch of the last full fetch that has arrived */
+    uint64_t dropped[MANAGED_KEYS]; /* this process's last drop_before */
 
     bool has_lost_data;  /* but not its data_dir, so the next start passes is_empty */
     bool is_foreign;     /* it runs on the data_dir of another cluster */
@@ -51,6 +53,11 @@ struct host {
     bool is_overruled; /* an operator's change may have overridden what it advertises */
     uint32_t full_fetches, deletes;
 };
+
+static inline void host_drop(struct host *host, uint32_t key, uint64_t drop_before) {
+    host->disk[key] = host->disk[key].epoch < drop_before ? (struct copy){0} : host->disk[key];
+    host->dropped[key] = drop_before;
+}
 
 struct model {
     enum application_mutant mutant;

@@ -132,7 +132,8 @@ static void write_back(struct member *member, uint32_t key, struct operation *op
     const struct henge_view *view;
     henge_reader_begin(member->reader, &view);
     if (henge_quorum_begin(view, world.keys[key].hash, &operation->quorum) == HENGE_OK &&
-        operation->quorum.since_epoch == token) {
+        (operation->quorum.since_epoch == token ||
+         model.mutant == APPLICATION_RECOVERY_SPANS_TOKENS)) {
         tally("operations", "takeovers");
         send_round(member, view, key, MESSAGE_WRITE);
     } else {

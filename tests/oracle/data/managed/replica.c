@@ -27,6 +27,10 @@ static bool is_admitted(const struct message *request, enum henge_status status)
 
 static void apply(struct message *request) {
     history_check_write(request->to, request->key, request->epoch);
+    if (request->copies[0].epoch < host_of(request->to)->dropped[request->key]) {
+        fail(FAILURE_API, "%s applies a write of key %u that a late drop would remove",
+             request->to->name, request->key);
+    }
     copy_merge(&host_of(request->to)->disk[request->key], request->copies[0]);
     if (request->key == tracing.key) {
         trace(request->to, "applies value %u from %s under token %" PRIu64,
