@@ -76,7 +76,7 @@ void cluster_execute(struct cluster *cluster, enum operation_kind kind, struct s
                      struct slice value, operation_done done, void *context) {
     if (cluster->is_managed) {
         queue_add(cluster, kind, key, value, done, context);
-    } else if (kind == SET_NX || kind == INCR) {
+    } else if (kind == SET_NX || is_increment(kind)) {
         done(context, &(struct result){.outcome = NEEDS_TOPOLOGY});
     } else {
         quorum_begin(cluster, kind, key, value, done, context);

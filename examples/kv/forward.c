@@ -29,6 +29,11 @@ static void deliver(struct queue *queue, const char *bytes, size_t size) {
             last = result.value.bytes != NULL ? result.value : last;
             at += record_size(record);
         }
+        /* A primary that predates INCR_BY skips it, and reports success without a value. */
+        if (operation->kind == INCR_BY && result.outcome == SUCCEEDED &&
+            result.value.bytes == NULL) {
+            result.outcome = NEEDS_UPGRADE;
+        }
         operation->done(operation->context, &result);
     }
     queue_advance(queue);

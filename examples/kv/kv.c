@@ -53,9 +53,9 @@ static int listen_for_clients(const struct henge_config *config, uint16_t *port)
 static void accept_client(struct server *server) {
     static const char refusal[] = "-ERR max number of clients reached\r\n";
     const int fd = accept4(server->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-    if (fd >= 0 && server->clients_count < server->clients_max &&
+    if (fd >= 0 && server->clients.count < server->clients_max &&
         watch(server, fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET)) {
-        client_open(server, fd);
+        client_open(&server->clients, fd);
     } else if (fd >= 0) {
         (void)send(fd, refusal, sizeof(refusal) - 1, MSG_NOSIGNAL);
         close(fd);
@@ -84,7 +84,7 @@ static void run(struct server *server) {
     struct cluster *cluster = &server->cluster;
     struct epoll_event events[EVENTS_MAX];
     while (!cluster->is_over) {
-        clients_turn(server);
+        clients_turn(&server->clients);
         const uint64_t now = now_ns();
         const uint64_t next = cluster_turn(cluster, now);
         if (!server->is_serving && (cluster->is_managed || cluster_is_settled(cluster))) {
@@ -92,8 +92,8 @@ static void run(struct server *server) {
         }
         const uint64_t left_ms = next > now ? (next - now) / 1000000 + 1 : 0;
         const int wait_ms = left_ms < WAIT_MS ? (int)left_ms : WAIT_MS;
-        const int count =
-            epoll_wait(server->epoll, events, EVENTS_MAX, server->ready != NULL ? 0 : wait_ms);
+        const int count = epoll_wait(server->epoll, events, EVENTS_MAX,
+                                     server->clients.ready != NULL ? 0 : wait_ms);
         for (int i = 0; i < count; i++) {
             const int fd = events[i].data.fd;
             if (fd == server->listener) {
@@ -106,8 +106,8 @@ static void run(struct server *server) {
                 cluster->topology_ns = 0;
             } else if (cluster->transfers != NULL && fd == henge_transfers_fd(cluster->transfers)) {
                 cluster->transfers_ns = 0;
-            } else if (server->clients[fd] != NULL) {
-                client_ready(server->clients[fd],
+            } else if (server->clients.by_fd[fd] != NULL) {
+                client_ready(server->clients.by_fd[fd],
                              (events[i].events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0);
             } /* otherwise it is the messenger or the store, which cluster_turn polls */
         }
@@ -146,6 +146,7 @@ static bool start(struct server *server, size_t members) {
     /* Keep descriptors in reserve: a listener that cannot accept stays readable forever. */
     const long room = sysconf(_SC_OPEN_MAX) - (DESCRIPTORS_MAX - CLIENTS_MAX);
     server->clients_max = room < 1 ? 1 : room < CLIENTS_MAX ? (size_t)room : CLIENTS_MAX;
+    server->clients.engine = engine_of(cluster);
     server->epoll = epoll_create1(EPOLL_CLOEXEC);
     server->signals = signalfd(-1, &signals, SFD_CLOEXEC);
     server->listener = listen_for_clients(&config, &server->port);

@@ -1,10 +1,12 @@
 /* kv.h - the modules of kv, from the bottom up. See README.md for the design and its guarantees.
- * managed.h continues with the modules of the managed topology.
+ * frontend.h has the Redis front end, and managed.h the modules of the managed topology.
  *
  * A single thread owns all of these structures. Allocation failure terminates the process, so
  * everything that clients can grow has an explicit limit. */
 #ifndef EXAMPLES_KV_KV_H
 #define EXAMPLES_KV_KV_H
+
+#include "examples/kv/frontend.h"
 
 #include <henge/henge.h>
 #include <henge/messenger.h>
@@ -12,52 +14,6 @@
 #include <henge/transfers.h>
 #include <sys/queue.h>
 #include <sys/types.h>
-
-/* --- buffer.c: a growable FIFO byte buffer --- */
-/* A zeroed struct is an empty buffer. The contents are memory[begin .. end - 1]. */
-struct buffer {
-    char *memory;
-    size_t begin, end, room;
-};
-
-static inline char *buffer_bytes(const struct buffer *buffer) {
-    return buffer->begin == 0 ? buffer->memory : buffer->memory + buffer->begin; /* no NULL + 0 */
-}
-static inline size_t buffer_size(const struct buffer *buffer) {
-    return buffer->end - buffer->begin;
-}
-/* Returns space for `more` bytes. After writing, commit them with `buffer->end += written`. */
-char *buffer_reserve(struct buffer *buffer, size_t more);
-void buffer_append(struct buffer *buffer, const void *bytes, size_t size);
-void buffer_take(struct buffer *buffer, size_t size);
-void buffer_free(struct buffer *buffer);
-size_t buffers_total(void);  /* bytes allocated by all buffers */
-void *allocate(size_t size); /* zeroed; release with free() */
-
-/* --- resp.c: the Redis protocol, version 2 --- */
-enum {
-    RESP_VALUE_MAX = 16 * 1024 * 1024, /* maximum size of a key or value */
-    RESP_COMMAND_MAX = 2 * RESP_VALUE_MAX + 1024 * 1024,
-    RESP_INLINE_MAX = 64 * 1024,
-    RESP_ARGUMENTS_MAX = 1024
-};
-
-struct slice {
-    const char *bytes;
-    size_t size;
-};
-
-struct command {
-    struct slice arguments[RESP_ARGUMENTS_MAX]; /* point into the input buffer */
-    size_t count;                               /* 0 for an empty line, which gets no reply */
-};
-
-/* Parses one command and returns its size in bytes, or 0 if it is incomplete. Returns -1 if it is
- * malformed or too large, after which the stream cannot be resynchronized. */
-ssize_t resp_read(const char *bytes, size_t size, struct command *command_out);
-void resp_write_text(struct buffer *out, const char *text);           /* appends CRLF to `text` */
-void resp_write_number(struct buffer *out, char type, size_t number); /* ':', or '*' for an array */
-void resp_write_value(struct buffer *out, const void *bytes, size_t size);
 
 /* --- store.c: the local copy, in memory (memory.c) or in LMDB (disk.c) --- */
 enum { STORE_SHIFT = 44, STORE_BUCKETS = 1 << (64 - STORE_SHIFT), STORE_STRIPES = 1 << 16 };
@@ -225,31 +181,6 @@ void messages_reply(struct cluster *cluster, uint64_t id, const void *reply, siz
 /* Handles messages, commits the store, and returns the time at which to call it again. */
 uint64_t messages_turn(struct cluster *cluster, uint64_t now);
 
-/* --- Operations on one key, in either mode --- */
-enum operation_kind { GET = 0, EXISTS, SET, DELETE, SET_NX, INCR };
-
-static inline bool is_read(enum operation_kind kind) {
-    return kind <= EXISTS;
-}
-
-struct result {
-    enum outcome {
-        SUCCEEDED = 0,
-        UNAVAILABLE, /* nothing was changed */
-        IN_DOUBT,    /* the change may have happened */
-        FULL,
-        FULL_IN_DOUBT,
-        NOT_AN_INTEGER,
-        WOULD_OVERFLOW,
-        NEEDS_TOPOLOGY,
-        MOVED /* a forwarded operation has reached a process that is no longer the primary */
-    } outcome;
-    bool existed;       /* the key had a value before the operation; not set for SET */
-    struct slice value; /* GET, INCR; valid only during the callback */
-};
-
-typedef void (*operation_done)(void *context, const struct result *result); /* called once */
-
 /* --- cluster.c: the henge node, and the switch from gossip mode to a managed topology --- */
 enum { COPIES_MAX = 3, RETRY_NS = 10 * 1000000, TRANSFERS_MAX = 1024, QUEUE_BUCKETS = 1 << 14 };
 enum { ANSWER_MS = 20000 }; /* gossip mode's request timeout; requests to the dead fail sooner */
@@ -332,7 +263,7 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
 void cluster_changed(struct cluster *cluster);
 /* Does all pending work, and returns the time at which to call it again. */
 uint64_t cluster_turn(struct cluster *cluster, uint64_t now);
-/* Starts an operation, which any process accepts. `value` is used only by SET and SET_NX. */
+/* Starts an operation, which any process accepts. See struct engine. */
 void cluster_execute(struct cluster *cluster, enum operation_kind kind, struct slice key,
                      struct slice value, operation_done done, void *context);
 bool cluster_is_settled(struct cluster *cluster); /* every member has all the keys that it owns */
@@ -364,27 +295,16 @@ void quorum_convert(struct cluster *cluster);
 void quorum_answer(struct cluster *cluster, const struct request *request, size_t size,
                    struct buffer *reply);
 
-/* --- info.c: commands that describe this process --- */
-struct server;
+/* --- engine.c: executes the front end's commands on a struct cluster --- */
+struct engine engine_of(struct cluster *cluster);
 
-void info_write(struct server *server, struct buffer *out);
-void info_write_primary(struct cluster *cluster, struct slice key, struct buffer *out);
-
-/* --- client.c: client connections; kv.c: the event loop --- */
-enum { CLIENTS_MAX = 4096, DESCRIPTORS_MAX = CLIENTS_MAX + 128 };
-
+/* --- kv.c: the event loop --- */
 struct server {
     struct cluster cluster;
     int epoll, listener, signals;
     uint16_t port;
-    size_t clients_count, clients_max;
-    struct client *clients[DESCRIPTORS_MAX]; /* indexed by file descriptor */
-    struct client *ready;                    /* clients with work for clients_turn */
+    struct clients clients;
+    size_t clients_max;
     bool is_serving;
 };
-
-void client_open(struct server *server, int fd);
-void client_ready(struct client *client, bool has_hung_up);
-/* Reads commands, executes them and writes the replies, batching system calls. */
-void clients_turn(struct server *server);
 #endif

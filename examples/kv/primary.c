@@ -14,28 +14,19 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
-/* Like Redis, accepts only the canonical form of a 64-bit integer. */
-static enum outcome increment(struct slice *value, char *digits, size_t capacity) {
-    int64_t number = 0;
-    if (value->bytes != NULL) {
-        if (value->size >= capacity) {
-            return NOT_AN_INTEGER;
-        }
-        memcpy(digits, value->bytes, value->size);
-        digits[value->size] = '\0';
-        number = strtoll(digits, NULL, 10);
-        if ((size_t)snprintf(digits, capacity, "%" PRId64, number) != value->size ||
-            memcmp(digits, value->bytes, value->size) != 0) {
-            return NOT_AN_INTEGER;
-        }
+static enum outcome increment(struct slice *value, struct queued_operation *operation) {
+    const struct slice argument = record_value(record_in_buffer(&operation->record));
+    int64_t number = 0, amount = 1;
+    if ((value->bytes != NULL && !resp_parse_integer(*value, &number)) ||
+        (operation->kind == INCR_BY && !resp_parse_integer(argument, &amount))) {
+        return NOT_AN_INTEGER;
     }
-    if (number == INT64_MAX) {
+    if (__builtin_add_overflow(number, amount, &number)) {
         return WOULD_OVERFLOW;
     }
-    *value = (struct slice){digits, (size_t)snprintf(digits, capacity, "%" PRId64, number + 1)};
+    const int size = snprintf(operation->digits, sizeof(operation->digits), "%" PRId64, number);
+    *value = (struct slice){operation->digits, (size_t)size};
     return SUCCEEDED;
 }
 
@@ -51,11 +42,11 @@ static bool apply(struct queue *queue, bool completes, struct slice *value_out) 
         if (kind == SET || kind == (result.existed ? DELETE : SET_NX)) {
             value = record_value(record_in_buffer(&operation->record));
             changes = true;
-        } else if (kind == INCR) {
-            result.outcome = increment(&value, operation->digits, sizeof(operation->digits));
+        } else if (is_increment(kind)) {
+            result.outcome = increment(&value, operation);
             changes |= result.outcome == SUCCEEDED;
         }
-        if (kind == GET || (kind == INCR && result.outcome == SUCCEEDED)) {
+        if (kind == GET || (is_increment(kind) && result.outcome == SUCCEEDED)) {
             result.value = value;
         }
         if (completes) {
