@@ -4,19 +4,19 @@ henge_room(runtime
         api/conditions_api.c api/health.c api/installed_ring.c api/keys.c api/members.c
         api/memory_bound.c api/node.c api/node_calls.c api/node_check.c api/node_join.c
         api/node_maintain.c api/reader.c api/reconfigure.c api/runtime.c api/runtime_parts.c
-        api/primary.c api/socket_address.c
+        api/primary.c api/socket_address.c api/watchdog.c
         metrics/metric_table.c metrics/prometheus.c metrics/stats.c
         roles/detector_role.c roles/gossip_control.c roles/gossip_role.c roles/io_receive.c
         roles/io_role.c roles/io_role_notify.c roles/key_spread.c roles/node_lifecycle.c roles/node_prefetch.c
         roles/placement_writer.c roles/role_loop.c roles/store_link.c roles/topology_link.c
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
         health/condition_topology.c health/conditions.c health/down_members.c health/health_report.c
-        health/zone_balance.c
+        health/fault_detector.c health/zone_balance.c
         runtime/address_watch.c runtime/broadcasts.c runtime/control.c runtime/inbox.c
         runtime/io_admission.c runtime/maintenance.c runtime/node_event.c runtime/node_log.c
         runtime/registry.c runtime/role_queues.c runtime/seed_names.c runtime/subscriptions.c
         runtime/versions.c runtime/view_holders.c runtime/node_census.c runtime/node_hints.c
-        runtime/node_topology.c
+        runtime/node_topology.c runtime/evidence.c
         discovery/resolve.c discovery/seed_query.c discovery/seed_source.c discovery/seed_srv.c
         storage/data_file.c storage/installed_file.c storage/key_set.c storage/keys_file.c
         storage/node_files.c storage/ring_tally.c

@@ -47,6 +47,7 @@ void node_free(struct henge_node *node) {
     }
     node_join_forget(node);
     health_report_free(node);
+    evidence_deinit(&node->evidence, memory);
     node_files_close(&node->files);
     seed_names_destroy(node->seeds, memory);
     inboxes_destroy(inboxes, node->runtime->transport, memory);
@@ -85,6 +86,7 @@ static enum henge_status node_allocate(struct henge_runtime *runtime,
         return HENGE_NO_MEMORY;
     }
     node->live_status.clock = &runtime->loop.clock;
+    evidence_init(&node->evidence, &runtime->loop.clock, node->config.topology_stall_ms);
     *node_out = node;
     return HENGE_OK;
 }

@@ -298,6 +298,10 @@ static const struct setting settings[] = {
     NUMBER("topology.init_members", topology_init_members, 0, 65534, ALWAYS(0),
            "Initializes the topology once this many members own keys. Set it to the size of a new "
            "cluster; 0 waits for `henge topology init`."),
+    TIME("topology.stall_ms", topology_stall_ms, 1, 0, 600000, ALWAYS(3000),
+         "How long the application, its disk or a connection may make no progress before this "
+         "member reports a fault and primaries move; at least 2000 applies. Raise it above the "
+         "longest normal pause, at the cost of slower failover. 0 turns the detection off."),
 };
 
 enum { SETTINGS_COUNT = sizeof(settings) / sizeof(settings[0]) };

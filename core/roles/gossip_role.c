@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "core/health/conditions.h"
+#include "core/health/fault_detector.h"
 #include "core/roles/store_link.h"
 #include "core/runtime/subscriptions.h"
 #include "core/roles/placement_writer.h"
@@ -247,6 +248,7 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
         look_at_wall(node, now_ns);
         membership_backlog(node->gossip->membership, has_backlog);
         loop->key_id = key_spread_key_id(&role->keys, now_ns);
+        fault_detector_step(node, now_ns);
         step_node(role, node, now_ns);
         conditions_step(node, now_ns, &loop->outbox);
         loop->key_id = 0;
@@ -255,6 +257,7 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
         node_log_step(&node->log, node->gossip, now_ns);
         struct node_timer timer = gossip_node_timer(node->gossip);
         timer.deadline_ns = time_earlier(timer.deadline_ns, conditions_deadline(node));
+        timer.deadline_ns = time_earlier(timer.deadline_ns, fault_detector_deadline(node));
         role_loop_timer(loop, node->id, timer, now_ns);
     }
     loop->touched_count -= i;

@@ -16,6 +16,7 @@
 #include "core/runtime/condition_state.h"
 #include "core/runtime/control.h"
 #include "core/runtime/durations.h"
+#include "core/runtime/fault_state.h"
 #include "core/runtime/inbox.h"
 #include "core/runtime/io_admission.h"
 #include "core/storage/node_files.h"
@@ -173,6 +174,7 @@ struct henge_node {
     _Atomic bool is_placement_unsaved; /* cleared by its thread */
     struct node_log log;
     struct address_watch address_watch;
+    struct fault_detector faults;
     struct conditions conditions;                                        /* `active`: anyone */
     struct down_members down;                                            /* `count`: anyone */
     counter keys_malformed;                                              /* read by anyone */
@@ -216,6 +218,8 @@ struct henge_node {
     _Atomic uint64_t broadcasts_full_ns; /* of the token bucket for them: broadcasts.c */
 
     _Atomic uint64_t hints[NODE_HINTS_MAX]; /* node_hints.h: name hashes; 0: free */
+
+    struct evidence evidence; /* any thread */
 
     uint32_t calls;         /* registry.h, under its lock: that are inside */
     _Atomic bool is_ending; /* henge_node_destroy has begun */

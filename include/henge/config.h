@@ -278,6 +278,11 @@ struct henge_config {
      * keys. 0 waits for `henge topology init`. */
     uint32_t topology_init_members;
     uint32_t topology_reserved; /* 0 */
+    /* topology.stall_ms: 0..600000 (3000). How long the application or its disk may make no
+     * progress before the member reports a fault (henge/watchdog.h); at least 2000 applies. 0 turns
+     * the detection of gray failures off. */
+    uint32_t topology_stall_ms;
+    uint32_t topology_stall_reserved; /* 0 */
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

@@ -68,5 +68,6 @@
 #include <henge/topology_store.h>
 #include <henge/transfers.h>
 #include <henge/versions.h>
+#include <henge/watchdog.h>
 
 #endif

@@ -53,6 +53,9 @@ void health_publish(struct henge_topology *topology) {
     const struct readiness *readiness = &topology->readiness;
     struct topology_health *health = health_of(topology);
     counter_set(&health->is_polled, true);
+    if (!topology->options.is_observer) {
+        henge_watchdog_progress(&topology->node->evidence.own);
+    }
     counter_set(&health->unsynced_epoch,
                 topology->options.is_observer ? 0 : readiness->quiesced_epoch + 1);
     counter_set(&health->has_save_failed, readiness->has_save_failed);
@@ -79,4 +82,5 @@ void health_withdraw(struct henge_topology *topology) {
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         counter_set(all[i], 0);
     }
+    henge_watchdog_idle(&topology->node->evidence.own);
 }

@@ -49,6 +49,7 @@ static const struct number_key {
     {"topology.out_after_s", 0, 2592000, 600},
     {"topology.replicas", 1, 8, 3},
     {"topology.init_members", 0, 65534, 0},
+    {"topology.stall_ms", 0, 600000, 3000},
 };
 
 Test(config, a_number_is_accepted_up_to_its_limits_only) {

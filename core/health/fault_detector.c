@@ -1,0 +1,211 @@
+/* core/health/fault_detector.c - see fault_detector.h. */
+#include "core/health/fault_detector.h"
+#include "core/node/own_record.h"
+#include "base/hash.h"
+#include <string.h>
+
+#define SAMPLE_NS (250 * NS_PER_MS) /* while something may be wrong */
+/* Samples are at most a second apart. After a longer gap, the whole process was paused or starved,
+ * which says nothing about the application. */
+#define PAUSE_NS (2 * NS_PER_S)
+/* A topology asks to be polled every second. */
+#define POLL_PERIOD_NS NS_PER_S
+#define PUNCTUAL_NS (2 * POLL_PERIOD_NS + SAMPLE_NS)
+enum { PUNCTUAL_POLLS_MIN = 3 };
+#define SLOW_DISK_HOLD_NS (30 * NS_PER_S)
+/* Links that failed together recover one by one, as TCP retries each of them. */
+#define MANY_LINKS_HOLD_NS (15 * NS_PER_S)
+enum { REPORTERS_MAX = 3 }; /* further reports about the same member would add nothing */
+
+/* --- The node itself --- */
+
+/* Returns whether a state that began at since_ns has lasted too long. */
+static bool has_stalled(struct henge_node *node, uint64_t since_ns, uint64_t now_ns) {
+    struct fault_detector *detector = &node->faults;
+    since_ns = time_later(since_ns, detector->resumed_ns);
+    const uint64_t due_ns = since_ns + node->evidence.stall_ns;
+    if (now_ns < due_ns && now_ns + POLL_PERIOD_NS > due_ns) {
+        detector->due_ns = now_ns + SAMPLE_NS;
+    }
+    return now_ns >= due_ns;
+}
+
+static uint32_t watchdog_faults(struct henge_node *node, struct henge_watchdog *watchdog,
+                                uint64_t now_ns) {
+    const uint64_t progress = counter_get(&watchdog->progress);
+    const uint64_t sync_ns = counter_get(&watchdog->sync_ns);
+    const uint64_t slow_ns = counter_get(&watchdog->slow_ns);
+    if (progress != watchdog->seen_progress) {
+        watchdog->seen_progress = progress;
+        watchdog->seen_ns = now_ns;
+    }
+    return (progress % 2 != 0 && has_stalled(node, watchdog->seen_ns, now_ns) ? FAULT_STALLED
+                                                                              : 0u) |
+           (sync_ns != 0 && has_stalled(node, sync_ns, now_ns) ? FAULT_DISK_HUNG : 0u) |
+           (slow_ns != 0 && now_ns < slow_ns + SLOW_DISK_HOLD_NS ? FAULT_DISK_SLOW : 0u);
+}
+
+/* An application may poll rarely by design. Unless it has a watchdog, a late poll is therefore a
+ * fault only after punctual ones. */
+static uint32_t topology_faults(struct henge_node *node, uint64_t now_ns) {
+    struct fault_detector *detector = &node->faults;
+    struct henge_watchdog *own = &node->evidence.own;
+    const uint64_t seen_ns = own->seen_ns;
+    const uint32_t faults = watchdog_faults(node, own, now_ns);
+    if (own->seen_ns != seen_ns) {
+        detector->punctual_polls =
+            now_ns - seen_ns <= PUNCTUAL_NS ? detector->punctual_polls + 1 : 0;
+    }
+    const bool is_punctual = detector->punctual_polls >= PUNCTUAL_POLLS_MIN ||
+                             evidence_watchdogs(&node->evidence) != NULL;
+    return is_punctual ? faults : faults & ~(uint32_t)FAULT_STALLED;
+}
+
+static bool is_view_pinned(struct henge_node *node, uint64_t now_ns) {
+    struct fault_detector *detector = &node->faults;
+    const struct gossip_node *gossip = node->gossip;
+    const uint64_t epoch =
+        atomic_load_explicit(&gossip->view, memory_order_relaxed)->primaries.epoch;
+    const uint64_t oldest = gossip->retired_count > 0 ? gossip->retired[0]->primaries.epoch : epoch;
+    if (oldest == epoch || oldest != detector->oldest_epoch || detector->oldest_ns == 0) {
+        detector->oldest_epoch = oldest;
+        detector->oldest_ns = oldest < epoch ? now_ns : 0;
+    }
+    return oldest < epoch && has_stalled(node, detector->oldest_ns, now_ns);
+}
+
+static uint32_t own_faults(struct henge_node *node, uint64_t now_ns) {
+    uint32_t faults = topology_faults(node, now_ns);
+    for (struct henge_watchdog *watchdog = evidence_watchdogs(&node->evidence); watchdog != NULL;
+         watchdog = watchdog->next) {
+        faults |= watchdog_faults(node, watchdog, now_ns);
+    }
+    return faults | (is_view_pinned(node, now_ns) ? FAULT_VIEW_PINNED : 0u);
+}
+
+/* --- Links --- */
+
+/* All members may lose the same peer at the same moment. Each waits for a time whose distribution
+ * doubles the number of reporters per sample, so that the first few reports suppress the rest
+ * (Nonnenmacher and Biersack, "Scalable Feedback for Large Groups"). */
+static uint64_t report_delay_ns(const struct henge_node *node, const struct record *peer) {
+    const struct membership *membership = node->gossip->membership;
+    const uint64_t hash =
+        hash64_pair(membership_member(membership, 0)->record->name_hash, peer->name_hash);
+    uint64_t delay_ns = 0;
+    for (uint64_t rank = hash % membership_slots(membership) / 8; rank > 0; rank /= 2) {
+        delay_ns += SAMPLE_NS;
+    }
+    return node->evidence.stall_ns * 2 / 3 + delay_ns;
+}
+
+static bool has_enough_reporters(const struct henge_node *node, const struct record *peer) {
+    const struct membership *membership = node->gossip->membership;
+    uint32_t count = 0;
+    for (uint32_t slot = 1; slot < membership_slots(membership) && count < REPORTERS_MAX; slot++) {
+        const struct member *member = membership_member(membership, slot);
+        if (member->record != NULL && member->status < HENGE_DEAD) {
+            const struct fault_report report = fault_report_of(member->record);
+            count += fault_report_names(&report, fault_peer_id(peer->name_hash));
+        }
+    }
+    return count == REPORTERS_MAX;
+}
+
+/* Returns the peer of a failing link, or NULL if something else explains the failures. */
+static const struct record *peer_of(const struct henge_node *node, const struct link_watch *watch) {
+    const struct henge_view *view = atomic_load_explicit(&node->gossip->view, memory_order_relaxed);
+    struct henge_member member;
+    if (!watch->is_active || henge_members_by_slot(view, watch->slot, &member) != HENGE_OK ||
+        member.is_self || member.status > (watch->is_reported ? HENGE_SUSPECT : HENGE_ALIVE)) {
+        return NULL;
+    }
+    return (fault_report_of(member.record).flags & FAULTS_HUNG) == 0 ? member.record : NULL;
+}
+
+/* `has_contact`: some member has answered since the previous sample. */
+static void link_follow(struct link_watch *watch, struct failing_link link, bool has_contact) {
+    if (watch->is_active && watch->slot == link.slot && watch->series == link.series) {
+        watch->has_contact |= has_contact;
+    } else {
+        *watch = (struct link_watch){.series = link.series,
+                                     .slot = (uint16_t)link.slot,
+                                     .is_active = link.slot != HENGE_NO_SLOT};
+    }
+}
+
+static void links_sample(struct henge_node *node, struct fault_report *report, uint64_t now_ns) {
+    struct fault_detector *detector = &node->faults;
+    struct evidence *evidence = &node->evidence;
+    const bool has_contact = atomic_load_explicit(&evidence->has_contact, memory_order_relaxed);
+    uint32_t active = 0, failing = 0;
+    for (uint32_t i = 0; i < EVIDENCE_LINKS; i++) {
+        struct link_watch *watch = &detector->links[i];
+        const struct failing_link link = evidence_link_at(evidence, i);
+        link_follow(watch, link, has_contact);
+        const struct record *peer = peer_of(node, watch);
+        active += watch->is_active;
+        failing += peer != NULL && link.span_ns >= evidence->stall_ns / 3;
+        watch->is_reported = peer != NULL && report->peers_count < FAULT_PEERS_MAX &&
+                             (watch->is_reported || (link.span_ns >= report_delay_ns(node, peer) &&
+                                                     !has_enough_reporters(node, peer)));
+        if (watch->is_reported) {
+            report->peers[report->peers_count++] = fault_peer_id(peer->name_hash);
+            report->flags |= watch->has_contact ? 0u : FAULT_NO_CONTACT;
+        }
+    }
+    if (active > 0) {
+        atomic_store_explicit(&evidence->has_contact, false, memory_order_relaxed);
+        detector->due_ns = now_ns + SAMPLE_NS;
+    }
+    if (failing > 1) {
+        detector->many_links_ns = now_ns + MANY_LINKS_HOLD_NS;
+    }
+    if (report->peers_count > 0 && now_ns < detector->many_links_ns) {
+        report->flags |= FAULT_MANY_LINKS;
+    }
+}
+
+/* --- The report --- */
+
+static bool advertise(struct henge_node *node, const struct fault_report *report, uint64_t now_ns) {
+    struct membership *membership = node->gossip->membership;
+    const char *current =
+        record_metadata_get(membership_member(membership, 0)->record, FAULT_REPORT_KEY);
+    char text[FAULT_REPORT_BYTES];
+    struct record_fields fields;
+    fault_report_write(report, text);
+    if (strcmp(text, current != NULL ? current : "") == 0) {
+        return true;
+    }
+    membership_own_fields(membership, &fields);
+    return own_record_set_pair(&fields, FAULT_REPORT_KEY, text[0] != '\0' ? text : NULL) ==
+               HENGE_OK &&
+           record_fields_check(&fields) == NULL &&
+           membership_set_payload(membership, &fields, now_ns) == HENGE_OK;
+}
+
+void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
+    struct fault_detector *detector = &node->faults;
+    const bool is_watching = node->evidence.stall_ns != 0 && node->gossip->topology != NULL &&
+                             counter_get(&node->evidence.own.progress) % 2 != 0;
+    const bool has_report = detector->report.flags != 0 || detector->report.peers_count > 0;
+    if ((!is_watching && !has_report && detector->due_ns == 0) ||
+        now_ns < time_earlier(node->conditions.tick_ns, fault_detector_deadline(node))) {
+        return;
+    }
+    if (now_ns > detector->sampled_ns + PAUSE_NS && (detector->report.flags & FAULTS_HUNG) == 0) {
+        detector->resumed_ns = now_ns;
+    }
+    detector->sampled_ns = now_ns;
+    detector->due_ns = 0;
+    detector->report = (struct fault_report){0};
+    if (is_watching) {
+        detector->report.flags = own_faults(node, now_ns);
+        links_sample(node, &detector->report, now_ns);
+    }
+    detector->is_unpublished = !advertise(node, &detector->report, now_ns);
+    if (detector->is_unpublished) {
+        detector->due_ns = now_ns + POLL_PERIOD_NS;
+    }
+}

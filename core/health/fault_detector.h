@@ -1,0 +1,22 @@
+/* core/health/fault_detector.h - turns a node's evidence (core/runtime/evidence.h) into its fault
+ * report (ring/fault_report.h), and advertises that.
+ *
+ * It runs on the gossip thread, which keeps working when the application's threads hang. A healthy
+ * node is sampled on the tick of its conditions, and so causes no additional wake-ups. */
+#ifndef CORE_HEALTH_FAULT_DETECTOR_H
+#define CORE_HEALTH_FAULT_DETECTOR_H
+
+#include "core/runtime/runtime_internal.h"
+
+/* Call it before each step of the node, which then spreads a changed report. */
+void fault_detector_step(struct henge_node *node, uint64_t now_ns);
+
+static inline uint64_t fault_detector_deadline(const struct henge_node *node) {
+    return node->faults.due_ns != 0 ? node->faults.due_ns : TIME_NEVER;
+}
+
+static inline struct fault_report fault_report_of(const struct record *record) {
+    return fault_report_read(record_metadata_get(record, FAULT_REPORT_KEY));
+}
+
+#endif

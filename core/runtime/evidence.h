@@ -1,0 +1,67 @@
+/* core/runtime/evidence.h - what the threads of a node record about its data path: the state behind
+ * henge/watchdog.h. The gossip thread samples it (core/health/fault_detector.h).
+ *
+ * Recording is wait-free, and any thread may do it. Atomics are relaxed unless noted, because each
+ * value stands alone and a lost update only delays a detection. */
+#ifndef CORE_RUNTIME_EVIDENCE_H
+#define CORE_RUNTIME_EVIDENCE_H
+
+#include "base/memory.h"
+#include "core/node/counters.h"
+#include "henge/watchdog.h"
+
+struct program_clock;
+
+enum { EVIDENCE_LINKS = 64, EVIDENCE_LINE_BYTES = 128 };
+
+struct henge_watchdog {
+    struct evidence *evidence;
+    struct henge_watchdog *next;
+    _Atomic bool is_in_use;
+
+    /* Written by its user. */
+    counter progress;    /* odd while the thread is working */
+    counter sync_ns;     /* when the sync in progress began; 0: there is none */
+    counter slow_ns;     /* when the last of a series of slow syncs ended */
+    uint32_t slow_syncs; /* in a row */
+
+    /* Gossip thread: the last value of `progress`, and when it was first seen. */
+    uint64_t seen_progress, seen_ns;
+};
+
+struct evidence {
+    /* The topology's: `progress` counts its polls, and is even unless the node is a member. */
+    struct henge_watchdog own;
+    char padding[EVIDENCE_LINE_BYTES]; /* all threads read what follows */
+
+    const struct program_clock *clock;
+    uint64_t stall_ns;                          /* topology.stall_ms */
+    _Atomic(struct henge_watchdog *) watchdogs; /* freed with the node */
+    _Atomic bool has_contact;                   /* an answer has arrived; the sampler clears it */
+    /* The members whose last request failed, by slot % EVIDENCE_LINKS; 0: none. A member whose
+     * entry is taken goes unrecorded, which is harmless because only a few can be reported. */
+    _Atomic uint64_t links[EVIDENCE_LINKS];
+    char end_padding[EVIDENCE_LINE_BYTES];
+};
+
+/* A series of failed requests without an answer. */
+struct failing_link {
+    uint32_t slot;    /* HENGE_NO_SLOT: there is none */
+    uint32_t series;  /* differs from that of the previous series */
+    uint64_t span_ns; /* from its first to its last failure */
+};
+
+void evidence_init(struct evidence *evidence, const struct program_clock *clock, uint32_t stall_ms);
+void evidence_deinit(struct evidence *evidence, struct memory *memory);
+/* NULL: no memory. */
+struct henge_watchdog *evidence_add_watchdog(struct evidence *evidence, struct memory *memory);
+/* The first of the application's watchdogs, including destroyed ones, which are idle. */
+struct henge_watchdog *evidence_watchdogs(const struct evidence *evidence);
+
+/* As henge_watchdog_request. */
+void evidence_answered(struct evidence *evidence, uint32_t slot);
+void evidence_failed(struct evidence *evidence, uint32_t slot);
+/* Returns an entry of `links`, and removes it instead if its last failure is too old. */
+struct failing_link evidence_link_at(struct evidence *evidence, uint32_t index);
+
+#endif

@@ -1,0 +1,30 @@
+/* core/runtime/fault_state.h - the state of core/health/fault_detector.h. Gossip thread. */
+#ifndef CORE_RUNTIME_FAULT_STATE_H
+#define CORE_RUNTIME_FAULT_STATE_H
+
+#include "core/runtime/evidence.h"
+#include "ring/fault_report.h"
+
+/* What the detector knows about one entry of evidence.links. */
+struct link_watch {
+    uint32_t series;
+    uint16_t slot;
+    bool is_active;
+    bool has_contact; /* another member has answered since the series began */
+    bool is_reported;
+};
+
+struct fault_detector {
+    uint64_t sampled_ns;
+    uint64_t due_ns;     /* of a sample before the next tick of the conditions; 0: none */
+    uint64_t resumed_ns; /* when the gossip thread itself last ran again after a pause */
+    uint32_t punctual_polls;
+    uint64_t oldest_epoch,
+        oldest_ns;          /* of the views that are held, and since when it is outdated */
+    uint64_t many_links_ns; /* until when FAULT_MANY_LINKS applies */
+    struct link_watch links[EVIDENCE_LINKS];
+    struct fault_report report;
+    bool is_unpublished; /* the node's metadata has no space for the report */
+};
+
+#endif

@@ -1,0 +1,47 @@
+/* ring/fault_report.h - what a member of a managed topology has observed on its data path.
+ *
+ *     henge.faults = FLAGS [PEER]...
+ *
+ * The fields are hexadecimal numbers. The metadata pair exists only while there is a fault, so a
+ * healthy cluster gossips nothing. Any thread. */
+#ifndef RING_FAULT_REPORT_H
+#define RING_FAULT_REPORT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define FAULT_REPORT_KEY "henge.faults"
+enum { FAULT_PEERS_MAX = 8, FAULT_REPORT_BYTES = 9 * (1 + FAULT_PEERS_MAX) };
+
+enum fault_flag {
+    FAULT_STALLED = 1 << 0, /* a thread of the application makes no progress */
+    FAULT_DISK_HUNG = 1 << 1,
+    FAULT_VIEW_PINNED =
+        1 << 2, /* a view of an older epoch keeps it from adopting the current one */
+    FAULT_DISK_SLOW = 1 << 3,
+    /* These qualify the peers. */
+    FAULT_NO_CONTACT = 1 << 4, /* no other member has answered since, either */
+    FAULT_MANY_LINKS = 1 << 5, /* several links have failed recently, so the fault may be its own */
+
+    FAULTS_HUNG = FAULT_STALLED | FAULT_DISK_HUNG,
+    FAULTS_NOT_SERVING = FAULTS_HUNG | FAULT_VIEW_PINNED
+};
+
+struct fault_report {
+    uint32_t flags;
+    uint32_t peers_count;
+    uint32_t peers[FAULT_PEERS_MAX]; /* members that do not answer it, by fault_peer_id */
+};
+
+/* `name_hash` is the hash64 of the member's name. */
+static inline uint32_t fault_peer_id(uint64_t name_hash) {
+    return (uint32_t)name_hash;
+}
+
+bool fault_report_names(const struct fault_report *report, uint32_t peer_id);
+/* The text is empty if there is nothing to report. */
+void fault_report_write(const struct fault_report *report, char text_out[FAULT_REPORT_BYTES]);
+/* Reads as many fields as are well-formed. NULL is an empty report. */
+struct fault_report fault_report_read(const char *text);
+
+#endif
