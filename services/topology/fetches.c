@@ -5,7 +5,10 @@
  * its progress when that changes.
  *
  * With n owners, an acknowledged write is on q = n/2 + 1 of them. Any n - q + 1 owners therefore
- * include one that has it, and a member that has kept its disk counts as one of those. */
+ * include one that has it, and a member that has kept its disk counts as one of those.
+ *
+ * Only fetches_max fetches are open at a time. One that waits for dead sources would keep its place
+ * forever, so it is started last and gives way to any fetch that can make progress. */
 #include "base/hash.h"
 #include "services/topology/topology_internal.h"
 
@@ -89,7 +92,29 @@ static void sources_sort(const struct henge_topology *topology, struct sources *
     }
 }
 
+static enum outlook outlook_of(const struct henge_topology *topology, const uint16_t *slots,
+                               uint32_t count, uint32_t needed) {
+    uint32_t running = 0, healthy = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct henge_member source;
+        if (henge_members_by_slot(topology->view, slots[i], &source) == HENGE_OK &&
+            source.status <= HENGE_SUSPECT) {
+            running++;
+            healthy += roster_member(topology, slots[i])->status != TOPOLOGY_DOWN;
+        }
+    }
+    return healthy >= needed   ? OUTLOOK_GOOD
+           : running >= needed ? OUTLOOK_DOUBTFUL
+                               : OUTLOOK_BLOCKED;
+}
+
 /* --- Jobs --- */
+
+static void job_rewind(struct job *job) {
+    job->pass = OUTLOOK_GOOD;
+    job->plan_from = 0;
+    job->has_displaced = false;
+}
 
 static const struct ranges *needed_by(const struct henge_topology *topology, enum job_kind kind) {
     return kind == JOB_GAIN ? &topology->holdings.pending : &topology->holdings.current;
@@ -183,8 +208,8 @@ bool fetches_follow(struct henge_topology *topology) {
     bool has_memory = true;
     for (enum job_kind kind = 0; kind < JOB_COUNT; kind++) {
         struct job *job = &topology->jobs[kind];
-        job->plan_from = 0;
-        job->is_planned = job->lacks_sources = false;
+        job_rewind(job);
+        job->lacks_sources = false;
         has_memory &= kind == JOB_GAIN ||
                       ranges_intersect(&job->done, &topology->memory, needed_by(topology, kind));
     }
@@ -236,41 +261,78 @@ static void fetch_plan(struct henge_topology *topology, struct fetch *fetch, enu
     memcpy(fetch->event.sources, sources->slots, sizeof(sources->slots));
 }
 
-static struct fetch *unused_fetch(const struct henge_topology *topology) {
+static struct fetch *fetch_in(const struct henge_topology *topology, enum fetch_state state) {
     for (uint32_t i = 0; i < topology->options.fetches_max; i++) {
-        if (topology->fetches[i].state == FETCH_UNUSED) {
+        if (topology->fetches[i].state == state) {
             return &topology->fetches[i];
         }
     }
     return NULL;
 }
 
+/* Returns the open fetch that should give way to one of this job, or NULL. That is one with a worse
+ * outlook or, if the job has no fetch at all, one of a job with a lower priority. */
+static struct fetch *fetch_to_displace(const struct henge_topology *topology, enum job_kind kind) {
+    const enum outlook pass = topology->jobs[kind].pass;
+    struct fetch *lesser = NULL;
+    bool has_own = false;
+    for (uint32_t i = 0; i < topology->options.fetches_max; i++) {
+        struct fetch *fetch = &topology->fetches[i];
+        const enum outlook outlook =
+            outlook_of(topology, fetch->event.sources, fetch->event.sources_count,
+                       fetch->event.sources_needed);
+        if (outlook > pass) {
+            return fetch;
+        }
+        has_own |= fetch->kind == kind;
+        lesser = outlook == pass && fetch->kind > kind ? fetch : lesser;
+    }
+    return has_own ? NULL : lesser;
+}
+
+/* Returns an unused fetch, or NULL if the job has to wait for one. */
+static struct fetch *fetch_acquire(struct henge_topology *topology, enum job_kind kind) {
+    if (fetch_in(topology, FETCH_UNUSED) == NULL && fetch_in(topology, FETCH_CANCELLED) == NULL) {
+        struct fetch *displaced = fetch_to_displace(topology, kind);
+        if (displaced != NULL) {
+            cancel(displaced);
+            topology->jobs[displaced->kind].has_displaced = true;
+        }
+    }
+    return fetch_in(topology, FETCH_UNUSED);
+}
+
+/* Plans the ranges with the job's current outlook, and moves on to the next one unless it has run
+ * out of fetches. */
 static bool job_plan(struct henge_topology *topology, enum job_kind kind) {
     struct job *job = &topology->jobs[kind];
-    struct range range;
-    while (!job->is_planned &&
+    struct range range = {0};
+    while (range.last != UINT64_MAX &&
            ranges_find_difference(needed_by(topology, kind), &job->done, job->plan_from, &range)) {
         if (kind != JOB_CATCH_UP && (range.first | FULL_FETCH_MASK) < range.last) {
             range.last = range.first | FULL_FETCH_MASK;
         }
         if (!open_fetches_cut(topology, kind, &range)) {
-            struct fetch *fetch = unused_fetch(topology);
-            if (fetch == NULL) {
-                return true;
-            }
             struct sources sources = sources_cut(topology, kind, &range);
             if (sources.needed > sources.count) {
                 job->lacks_sources = true; /* only a new epoch can change that */
-            } else if (sources.needed > 0) {
+            } else if (sources.needed == 0) {
+                if (!ranges_add(&job->done, &topology->memory, range)) {
+                    return false;
+                }
+            } else if (outlook_of(topology, sources.slots, sources.count, sources.needed) <=
+                       job->pass) {
+                struct fetch *fetch = fetch_acquire(topology, kind);
+                if (fetch == NULL) {
+                    return true;
+                }
                 fetch_plan(topology, fetch, kind, range, &sources);
-            } else if (!ranges_add(&job->done, &topology->memory, range)) {
-                return false;
             }
         }
         job->plan_from = range.last + 1;
-        job->is_planned = range.last == UINT64_MAX;
     }
-    job->is_planned = true;
+    job->pass++;
+    job->plan_from = 0;
     return true;
 }
 
@@ -290,10 +352,25 @@ bool fetches_plan(struct henge_topology *topology) {
         !topology->readiness.is_in_own_cluster || topology->readiness.has_old_records) {
         return true;
     }
+    const uint64_t members = henge_view_fingerprint(topology->view);
     for (enum job_kind kind = 0; kind < JOB_COUNT; kind++) {
-        if (!job_must_wait(topology, kind) && !job_is_done(topology, kind) &&
-            !job_plan(topology, kind)) {
-            return false;
+        if (members != topology->planned_members || topology->jobs[kind].has_displaced) {
+            job_rewind(&topology->jobs[kind]);
+        }
+    }
+    topology->planned_members = members;
+    for (enum outlook pass = 0; pass < OUTLOOK_COUNT; pass++) {
+        for (enum job_kind kind = 0; kind < JOB_COUNT; kind++) {
+            const struct job *job = &topology->jobs[kind];
+            if (job->pass != pass || job_must_wait(topology, kind) || job_is_done(topology, kind)) {
+                continue;
+            }
+            if (!job_plan(topology, kind)) {
+                return false;
+            }
+            if (job->pass == pass) {
+                return true; /* nothing less urgent may take the fetch that it waits for */
+            }
         }
     }
     return true;

@@ -9,8 +9,17 @@
 #define SAVE_PATIENCE_NS (1 * NS_PER_S)
 /* All members together report progress at most a hundred times per second. */
 #define PROGRESS_NS_PER_MEMBER (10 * NS_PER_MS)
+enum { MEMBERS_MAX_DEFAULT = 8192 };
 
 /* --- The report --- */
+
+/* Only a limit that a record can reach is worth its space in the metadata. */
+static void report_limits(const struct henge_config *config, uint32_t limits[LIMIT_STORE]) {
+    const uint32_t bytes_max = config->ring_installed_bytes_max;
+    limits[LIMIT_BYTES] = bytes_max < HENGE_TOPOLOGY_RECORD_BYTES_MAX ? bytes_max : 0;
+    limits[LIMIT_POINTS] = config->ring_points_max < RING_POINTS_MAX ? config->ring_points_max : 0;
+    limits[LIMIT_MEMBERS] = config->members_max < MEMBERS_MAX_DEFAULT ? config->members_max : 0;
+}
 
 enum henge_status report_publish(struct henge_topology *topology) {
     const struct readiness *readiness = &topology->readiness;
@@ -23,6 +32,7 @@ enum henge_status report_publish(struct henge_topology *topology) {
     report->has_store = topology->steering.coordinator != NULL;
     report->may_propose = topology->steering.may_propose;
     report->store = topology->steering.health;
+    report_limits(&topology->node->config, report->limits);
     if (!readiness->has_save_failed || topology->now_ns - readiness->failed_ns < SAVE_PATIENCE_NS) {
         topology_report_write(report, text);
     }

@@ -131,9 +131,11 @@ static void adopt(struct henge_topology *topology, const struct coordinator_outp
         node_topology_adopt(topology->node, output->record, output->record_bytes);
     if (status != HENGE_OK && status != HENGE_STALE && status != HENGE_STOPPED) {
         char text[256];
-        (void)snprintf(text, sizeof(text), "cannot adopt the epoch that the topology store has: %s",
-                       status == HENGE_FULL ? "its ring exceeds ring.points_max; raise that setting"
-                                            : henge_status_text(status));
+        (void)snprintf(
+            text, sizeof(text), "cannot adopt the epoch that the topology store has: %s",
+            status == HENGE_FULL
+                ? "it exceeds ring.installed_bytes_max or ring.points_max; raise them on every node"
+                : henge_status_text(status));
         log_problem(topology, &topology->steering.adoption_log, HENGE_LOG_ERROR, text);
     }
     view_leave(topology);
@@ -171,6 +173,7 @@ static bool step(struct henge_topology *topology, uint64_t *next_ns_out) {
     *next_ns_out = output.next_ns;
     steering->health = output.store;
     steering->may_propose = output.may_propose;
+    topology->report.exceeded = output.exceeded;
     topology->report.fork_epoch = time_later(topology->report.fork_epoch, output.fork_epoch);
     (void)snprintf(steering->store_reason, sizeof(steering->store_reason), "%s",
                    output.store_reason);

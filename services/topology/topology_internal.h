@@ -78,12 +78,23 @@ enum job_kind {
     JOB_COUNT
 };
 
+/* Whether enough sources of a range can be expected to answer. Fetches start in this order. */
+enum outlook {
+    OUTLOOK_GOOD = 0,
+    OUTLOOK_DOUBTFUL, /* it depends on a source that is running, but marked down */
+    OUTLOOK_BLOCKED,
+    OUTLOOK_COUNT
+};
+
 struct job {
     uint64_t epoch; /* that created it; 0: there is no such job */
     struct ranges done;
-    uint64_t plan_from; /* everything below is done, being fetched, or without enough sources */
+    /* Ranges with a better outlook than `pass`, and those with that outlook below `plan_from`, are
+     * done, being fetched, or without enough sources. */
+    enum outlook pass;
+    uint64_t plan_from;
     uint64_t arrivals;
-    bool is_planned; /* so is everything else */
+    bool has_displaced; /* one of its fetches has given way, and must be planned again */
     bool lacks_sources;
     bool is_reported;
 };
@@ -196,7 +207,8 @@ struct henge_topology {
     struct readiness readiness;
     struct holdings holdings;
     struct job jobs[JOB_COUNT];
-    struct fetch *fetches; /* options.fetches_max */
+    struct fetch *fetches;    /* options.fetches_max */
+    uint64_t planned_members; /* the henge_view_fingerprint behind the jobs' outlooks */
     uint64_t last_id;
     struct primaries primaries;
     struct steering steering;

@@ -28,7 +28,8 @@ struct coordinator *coordinator_create(const struct coordinator_options *options
     coordinator->random = random_of_seed(options->seed);
     coordinator->policy.out_after_ms =
         options->out_after_ms != 0 ? options->out_after_ms : OUT_AFTER_MS;
-    coordinator->policy.asked_ns = coordinator->work_ns = TIME_NEVER;
+    coordinator->policy.asked_ns = coordinator->policy.outage_ns = coordinator->work_ns =
+        TIME_NEVER;
     store_session_init(&coordinator->session, options->memory, options->label);
     return coordinator;
 }
@@ -37,7 +38,8 @@ static void deactivate(struct coordinator *coordinator) {
     store_session_close(&coordinator->session);
     watches_release(&coordinator->watches, coordinator->memory);
     coordinator->census.stage = CENSUS_NONE;
-    coordinator->policy.asked_ns = coordinator->work_ns = TIME_NEVER;
+    coordinator->policy.asked_ns = coordinator->policy.outage_ns = coordinator->work_ns =
+        TIME_NEVER;
     coordinator->is_active = coordinator->may_propose = false;
 }
 
@@ -265,5 +267,7 @@ void coordinator_step(struct coordinator *coordinator, const struct coordinator_
     output->next_ns = coordinator->next_ns;
     output->census_id = is_asking(&coordinator->census) ? coordinator->census.id : 0;
     output->fork_epoch = coordinator->session.fork_epoch;
+    output->exceeded =
+        input->now_ns < coordinator->exceeded_ns ? coordinator->exceeded : LIMIT_NONE;
     describe_store(coordinator, output);
 }

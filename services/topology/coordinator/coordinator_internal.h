@@ -44,6 +44,8 @@ struct coordinator {
 
     uint64_t work_ns, work_epoch; /* since when that epoch has needed a successor, or TIME_NEVER */
     uint64_t policy_ns;           /* the policy rests until then, after an impossible epoch */
+    enum topology_limit exceeded; /* has refused an automatic change, */
+    uint64_t exceeded_ns;         /* which is reported until then */
     enum henge_store_health logged_health;
     uint64_t logged_hint, hint_ns; /* a hash of the last hint, and when the next may follow */
 };

@@ -1,15 +1,10 @@
-/* services/topology/coordinator/draft.c - copies, annotates and seals the next epoch. */
+/* services/topology/coordinator/draft.c - copies and annotates the next epoch. */
 #include "services/topology/coordinator/draft.h"
 #include "base/assert.h"
 #include "base/clock.h"
-#include "services/topology/coordinator/fences.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-
-/* A change that adds members must leave this much for the fences and history of later epochs, so
- * that a full record never prevents a failover. */
-enum { FENCE_BYTES = 11, RESERVED_BYTES = TOPOLOGY_FENCES_MAX * FENCE_BYTES + 32768 };
 
 /* Gives the draft its own copies of the roster and the queue. */
 static bool copy_arrays(struct draft *draft) {
@@ -49,6 +44,13 @@ bool draft_begin(struct draft *draft, struct situation *situation,
 bool draft_fork(const struct draft *draft, struct draft *fork_out) {
     *fork_out = *draft;
     return copy_arrays(fork_out);
+}
+
+void draft_conclude(struct draft *draft, struct draft *fork, bool is_accepted) {
+    draft_release(is_accepted ? draft : fork);
+    if (is_accepted) {
+        *draft = *fork;
+    }
 }
 
 void draft_release(struct draft *draft) {
@@ -113,78 +115,4 @@ bool draft_is_due(const struct draft *draft, uint64_t at_ns) {
         situation->next_ns = time_earlier(situation->next_ns, at_ns);
     }
     return at_ns <= situation->now_ns;
-}
-
-static enum henge_status encode(const struct draft *draft, const struct topology_record *record,
-                                uint8_t **bytes_out, size_t *size_out) {
-    struct memory *memory = draft->situation->survey->memory;
-    enum henge_status status = topology_record_encode(memory, record, bytes_out, size_out);
-    const struct topology_record *base = draft->base;
-    const bool has_grown = base == NULL || record->members_count > base->members_count ||
-                           record->queue_count > base->queue_count;
-    if (status == HENGE_OK && has_grown &&
-        *size_out - (size_t)record->fences_count * FENCE_BYTES >
-            HENGE_TOPOLOGY_RECORD_BYTES_MAX - RESERVED_BYTES) {
-        memory_release(memory, *bytes_out, *size_out, HENGE_MEMORY_RING);
-        status = HENGE_FULL;
-    }
-    if (status == HENGE_FULL) {
-        return draft_refuse(draft, HENGE_REFUSED,
-                            "a record with %u members would be too large for the store; use fewer "
-                            "members, shorter names or fewer token choices",
-                            record->members_count);
-    }
-    return status;
-}
-
-enum henge_status draft_seal(const struct draft *draft, uint64_t proposal, uint8_t **bytes_out,
-                             size_t *size_out) {
-    struct topology_record record = draft->record;
-    if (draft->base == NULL || record.change_epoch != draft->base->change_epoch) {
-        record.rings_epoch = record.epoch;
-    }
-    char summary[DRAFT_SUMMARY_BYTES + 32];
-    (void)snprintf(summary, sizeof(summary), "%s and %u more", draft->summary, draft->omitted);
-    struct topology_history history[TOPOLOGY_HISTORY_MAX];
-    const uint32_t dropped = record.history_count == TOPOLOGY_HISTORY_MAX;
-    record.history_count -= dropped;
-    for (uint32_t i = 0; i < record.history_count; i++) {
-        history[i] = record.history[i + dropped];
-    }
-    history[record.history_count++] =
-        (struct topology_history){.epoch = record.epoch,
-                                  .time_ms = draft->situation->wall_ms,
-                                  .proposal = proposal,
-                                  .proposer = draft->situation->self,
-                                  .summary = draft->omitted > 0 ? summary : draft->summary};
-    record.history = history;
-
-    struct topology_fence everything = {.until = UINT64_MAX, .epoch = record.epoch};
-    record.fences = &everything;
-    record.fences_count = 1;
-    const char *problem = topology_record_problem(&record);
-    if (problem != NULL) {
-        return draft_refuse(draft, HENGE_REFUSED, "the new epoch would be invalid: %s", problem);
-    }
-    if (draft->base == NULL || draft->is_recovery) {
-        return encode(draft, &record, bytes_out, size_out);
-    }
-    struct fences fences;
-    if (!fences_derive(draft->situation->survey, draft->base, &record, &fences)) {
-        return HENGE_NO_MEMORY;
-    }
-    if (fences.count <= TOPOLOGY_FENCES_MAX) {
-        record.fences = fences.all;
-        record.fences_count = fences.count;
-    }
-    enum henge_status status = encode(draft, &record, bytes_out, size_out);
-    /* The former disks of many empty members can use up the space that is reserved for fences. */
-    if (status == HENGE_REFUSED && record.fences_count > 1) {
-        record.fences = &everything;
-        record.fences_count = 1;
-        draft->situation->reason[0] = '\0';
-        status = encode(draft, &record, bytes_out, size_out);
-    }
-    fences_release(&fences, draft->situation->survey->memory);
-    return status;
 }

@@ -18,6 +18,7 @@ struct situation {
     uint64_t now_ns, wall_ms;
     uint64_t next_ns;                /* transitions lower it to when they will be due */
     char reason[HENGE_REASON_BYTES]; /* why a change was refused, or has to wait */
+    enum topology_limit exceeded;    /* the limit, if any, that has refused a change */
 };
 
 struct draft {
@@ -38,6 +39,8 @@ bool draft_begin(struct draft *draft, struct situation *situation,
                  const struct topology_record *base, size_t changes_count);
 /* Makes a copy on which to try changes. False: no memory. */
 bool draft_fork(const struct draft *draft, struct draft *fork_out);
+/* Releases a fork, after making it the draft if it `is_accepted`. */
+void draft_conclude(struct draft *draft, struct draft *fork, bool is_accepted);
 void draft_release(struct draft *draft);
 
 /* Adds a member that is not in the roster and has no weight. Pointers to other members expire. */

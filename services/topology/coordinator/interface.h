@@ -78,7 +78,9 @@ struct coordinator_output {
     enum henge_store_health store;
     bool may_propose;
     const char *store_reason;
-    uint64_t fork_epoch; /* set by every step, for the report */
+    /* Set by every step, for the report. */
+    uint64_t fork_epoch;
+    enum topology_limit exceeded; /* keeps refusing an automatic change */
 };
 
 struct coordinator_options {

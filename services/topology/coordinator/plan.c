@@ -44,6 +44,7 @@ static enum henge_status plan_in(struct situation *situation, struct batch batch
     if (status == HENGE_OK) {
         /* Neither the cluster ID nor the number of replicas affects whether INIT is possible. */
         status = record == NULL ? init_compose(&draft, 1, 1) : requests_apply(&draft, batch, plan);
+        status = status == HENGE_OK ? limits_check(&draft) : status;
     }
     draft_release(&draft);
     return status;

@@ -6,6 +6,16 @@
 
 /* Members that start together join in one change. */
 #define BATCH_NS (500 * NS_PER_MS)
+/* If members' requests cannot be granted together, this many are tried one by one. */
+enum { SINGLE_ATTEMPTS_MAX = 8 };
+
+/* Ends a fork of the draft, and keeps its edits if all members can adopt them and no key loses its
+ * quorum. Otherwise the situation has the reason, and a later evaluation tries again. */
+static void keep_if_viable(struct draft *draft, struct draft *trial) {
+    draft_conclude(draft, trial,
+                   !trial->has_moved || (limits_check(trial) == HENGE_OK &&
+                                         quorums_check_starting(trial) == HENGE_OK));
+}
 
 /* --- Down members --- */
 
@@ -149,13 +159,16 @@ static enum wish wish_of(const struct topology_record *record, const struct peer
         return request == 0 ? WISH_DRAIN : WISH_WEIGHT;
     }
     /* A JOINING member is still choosing its tokens, or is being damped. */
-    return request != 0 && peer->gossip.ring_state == HENGE_RING_ACTIVE ? WISH_JOIN : WISH_NONE;
+    return request != 0 && peer->gossip.ring_state == HENGE_RING_ACTIVE && !peer->gossip.is_failing
+               ? WISH_JOIN
+               : WISH_NONE;
 }
 
-static void grant(struct draft *draft, enum wish wish) {
+/* Grants this wish to the peers from index `first` up to `end`. */
+static void grant(struct draft *draft, enum wish wish, size_t first, size_t end) {
     const struct survey *survey = draft->situation->survey;
     int64_t spare = moves_spare_owners(&draft->record);
-    for (size_t i = 0; i < survey->count; i++) {
+    for (size_t i = first; i < end; i++) {
         const struct peer *peer = &survey->peers[i];
         if (wish_of(&draft->record, peer) != wish) {
             continue;
@@ -177,6 +190,31 @@ static void grant(struct draft *draft, enum wish wish) {
     }
 }
 
+/* Grants the wishes up to `last` in one batch, if that is viable. */
+static void grant_batch(struct draft *draft, enum wish last, size_t first, size_t end) {
+    struct draft trial;
+    if (draft_fork(draft, &trial)) {
+        for (enum wish wish = WISH_JOIN; wish <= last; wish++) {
+            grant(&trial, wish, first, end);
+        }
+        keep_if_viable(draft, &trial);
+    }
+}
+
+/* One request that is not viable must not hold up the others. */
+static void grant_viable(struct draft *draft, enum wish last) {
+    const struct survey *survey = draft->situation->survey;
+    grant_batch(draft, last, 0, survey->count);
+    for (size_t i = 0, attempts = 0;
+         i < survey->count && attempts < SINGLE_ATTEMPTS_MAX && !draft_has_notes(draft); i++) {
+        const enum wish wish = wish_of(&draft->record, &survey->peers[i]);
+        if (wish != WISH_NONE && wish <= last) {
+            grant_batch(draft, last, i, i + 1);
+            attempts++;
+        }
+    }
+}
+
 static void grant_wishes(struct policy *policy, struct draft *draft) {
     const struct survey *survey = draft->situation->survey;
     const int64_t spare = moves_spare_owners(&draft->record);
@@ -189,9 +227,7 @@ static void grant_wishes(struct policy *policy, struct draft *draft) {
     policy->asked_ns =
         is_grantable ? time_earlier(policy->asked_ns, draft->situation->now_ns) : TIME_NEVER;
     if (has_wishes && (!is_grantable || draft_is_due(draft, policy->asked_ns + BATCH_NS))) {
-        grant(draft, WISH_JOIN);
-        grant(draft, WISH_WEIGHT);
-        grant(draft, WISH_DRAIN);
+        grant_viable(draft, WISH_DRAIN);
     }
 }
 
@@ -208,6 +244,16 @@ static void reinstate(struct draft *draft) {
     }
 }
 
+static void repair(const struct policy *policy, struct draft *draft) {
+    struct draft trial;
+    if (draft_fork(draft, &trial)) {
+        reinstate(&trial);
+        take_out_lost(&trial);
+        take_out(policy, &trial);
+        keep_if_viable(draft, &trial);
+    }
+}
+
 enum henge_status policy_advance(struct policy *policy, struct draft *draft) {
     const bool is_changing = draft->record.change_epoch != 0;
     if (!watches_find_gainers(draft->situation->watches, draft->situation->survey, draft->base)) {
@@ -219,18 +265,24 @@ enum henge_status policy_advance(struct policy *policy, struct draft *draft) {
             return HENGE_OK;
         }
     }
-    const enum henge_status status = requests_dequeue(draft);
+    enum henge_status status = HENGE_OK;
+    if (is_changing) {
+        status = suspension_advance(policy, draft);
+    } else {
+        policy->outage_ns = TIME_NEVER;
+    }
+    if (status == HENGE_OK && !draft_has_notes(draft)) {
+        status = requests_dequeue(draft);
+    }
     if (status != HENGE_OK || draft_has_notes(draft)) {
         return status;
     }
     /* The member that has stalled the change cannot be taken out until another one has joined. */
     if (stages_is_stalled(draft) && moves_spare_owners(&draft->record) <= 0) {
-        grant(draft, WISH_JOIN);
+        grant_viable(draft, WISH_JOIN);
     }
     if (!is_changing || (!draft_has_notes(draft) && stages_is_stalled(draft))) {
-        reinstate(draft);
-        take_out_lost(draft);
-        take_out(policy, draft);
+        repair(policy, draft);
     }
     if (!is_changing && !draft_has_notes(draft)) {
         grant_wishes(policy, draft);

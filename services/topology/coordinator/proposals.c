@@ -68,7 +68,8 @@ static bool compose(struct coordinator *coordinator, struct draft *draft) {
         }
         const uint64_t cluster_id =
             store_session_cluster_id(&coordinator->session, random_u64(&coordinator->random));
-        return init_compose(draft, cluster_id, coordinator->replicas) == HENGE_OK;
+        return init_compose(draft, cluster_id, coordinator->replicas) == HENGE_OK &&
+               limits_check(draft) == HENGE_OK;
     }
     liveness_update(draft);
     if (!draft_has_notes(draft) && draft_is_due(draft, coordinator->policy_ns) &&
@@ -92,8 +93,11 @@ static bool is_my_turn(struct coordinator *coordinator, const struct draft *draf
 void proposals_advance(struct coordinator *coordinator, struct round *round) {
     struct draft draft;
     round->situation.reason[0] = '\0';
+    round->situation.exceeded = LIMIT_NONE;
+    const bool is_changing = round->record != NULL && round->record->change_epoch != 0;
     /* After running out of memory, the next periodic read brings another attempt. */
-    if (!draft_begin(&draft, &round->situation, round->record, 0)) {
+    if (!draft_begin(&draft, &round->situation, round->record,
+                     is_changing ? round->record->members_count : 0)) {
         return;
     }
     if (!compose(coordinator, &draft)) {
@@ -102,6 +106,10 @@ void proposals_advance(struct coordinator *coordinator, struct round *round) {
                proposal_submit(coordinator, round, &draft, random_u64(&coordinator->random)) !=
                    HENGE_OK) {
         coordinator->policy_ns = round->situation.now_ns + RETRY_NS;
+    }
+    if (round->situation.exceeded != LIMIT_NONE) {
+        coordinator->exceeded = round->situation.exceeded;
+        coordinator->exceeded_ns = round->situation.now_ns + 2 * RETRY_NS;
     }
     log_hint(coordinator, round);
     draft_release(&draft);

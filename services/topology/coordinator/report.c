@@ -3,15 +3,43 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 enum { FLAG_HAS_STORE = 1, FLAG_MAY_PROPOSE = 2, FLAG_IS_MOVING = 4 };
+enum { EXCEEDED_SHIFT = 5, EXCEEDED_MASK = 7 }; /* of the flags */
 enum { DIGITS_MAX = 16, PROGRESS_MAX = 100 };
+
+const char *topology_limit_name(enum topology_limit limit) {
+    static const char *const names[LIMIT_STORE] = {"", "ring.installed_bytes_max",
+                                                   "ring.points_max", "members_max"};
+    return limit < LIMIT_STORE ? names[limit] : "";
+}
+
+static void limits_append(const uint32_t limits[LIMIT_STORE], char text[TOPOLOGY_REPORT_BYTES]) {
+    const size_t used = strlen(text);
+    if ((limits[LIMIT_BYTES] | limits[LIMIT_POINTS] | limits[LIMIT_MEMBERS]) != 0 &&
+        (size_t)snprintf(text + used, TOPOLOGY_REPORT_BYTES - used, " =%x,%x,%x",
+                         limits[LIMIT_BYTES], limits[LIMIT_POINTS],
+                         limits[LIMIT_MEMBERS]) >= TOPOLOGY_REPORT_BYTES - used) {
+        text[used] = '\0'; /* a truncated number would be a much lower limit */
+    }
+}
+
+static void limits_read(const char *text, uint32_t limits_out[LIMIT_STORE]) {
+    const char *at = strchr(text, '=');
+    for (int limit = LIMIT_BYTES; limit < LIMIT_STORE && at != NULL; limit++) {
+        char *end;
+        limits_out[limit] = (uint32_t)strtoul(at + 1, &end, 16);
+        at = *end == ',' ? end : NULL;
+    }
+}
 
 void topology_report_write(const struct topology_report *report,
                            char text_out[TOPOLOGY_REPORT_BYTES]) {
-    const unsigned flags = (report->has_store ? FLAG_HAS_STORE : 0u) |
-                           (report->may_propose ? FLAG_MAY_PROPOSE : 0u) |
-                           (report->is_moving ? FLAG_IS_MOVING : 0u);
+    const unsigned flags =
+        (report->has_store ? FLAG_HAS_STORE : 0u) | (report->may_propose ? FLAG_MAY_PROPOSE : 0u) |
+        (report->is_moving ? FLAG_IS_MOVING : 0u) | (unsigned)report->exceeded << EXCEEDED_SHIFT;
     char fork[DIGITS_MAX + 2] = "";
     if (report->fork_epoch != 0) {
         (void)snprintf(fork, sizeof(fork), " %" PRIx64, report->fork_epoch);
@@ -22,6 +50,7 @@ void topology_report_write(const struct topology_report *report,
                    report->cluster_id, report->disk_id, report->run, report->previous_run,
                    report->arrived_epoch, report->caught_up_epoch, (unsigned)report->progress,
                    flags, (unsigned)report->store, fork);
+    limits_append(report->limits, text_out);
 }
 
 /* Reads one field and the space after it. */
@@ -58,6 +87,9 @@ bool topology_report_read(const char *text, struct topology_report *report_out) 
         return false;
     }
     (void)field_read(&text, &report.fork_epoch); /* optional */
+    limits_read(text, report.limits);
+    const uint64_t exceeded = flags >> EXCEEDED_SHIFT & EXCEEDED_MASK;
+    report.exceeded = exceeded <= LIMIT_STORE ? (enum topology_limit)exceeded : LIMIT_STORE;
     report.progress = (uint8_t)progress;
     report.is_moving = (flags & FLAG_IS_MOVING) != 0;
     report.has_store = (flags & FLAG_HAS_STORE) != 0;

@@ -2,6 +2,8 @@
  *
  *     henge.topology = CLUSTER DISK RUN PREVIOUS_RUN ARRIVED CAUGHT_UP PROGRESS FLAGS STORE [FORK]
  *
+ * A member that has lowered a memory limit appends " =BYTES,POINTS,MEMBERS", always last.
+ *
  * The fields are hexadecimal numbers, and a reader ignores any that follow. Every change of a
  * report is gossiped to all members, so it must not change with every epoch. Any thread. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_REPORT_H
@@ -20,6 +22,15 @@ static inline bool disk_is_volatile(uint64_t disk_id) {
     return (disk_id & VOLATILE_DISK_BITS) == VOLATILE_DISK_BITS;
 }
 
+/* What can keep the record from growing. */
+enum topology_limit {
+    LIMIT_NONE = 0,
+    LIMIT_BYTES,   /* ring.installed_bytes_max */
+    LIMIT_POINTS,  /* ring.points_max */
+    LIMIT_MEMBERS, /* members_max */
+    LIMIT_STORE    /* HENGE_TOPOLOGY_RECORD_BYTES_MAX, which is not a setting */
+};
+
 struct topology_report {
     uint64_t cluster_id; /* of the record that the member holds, or 0 */
     uint64_t disk_id;    /* not 0; a new disk_id needs a new run */
@@ -36,7 +47,12 @@ struct topology_report {
     bool has_store;
     bool may_propose;              /* from struct coordinator_output */
     enum henge_store_health store; /* likewise */
+    enum topology_limit exceeded;  /* likewise */
+    uint32_t limits[LIMIT_STORE];  /* by enum topology_limit; 0: the member has not lowered it */
 };
+
+/* Returns the name of the setting. */
+const char *topology_limit_name(enum topology_limit limit);
 
 void topology_report_write(const struct topology_report *report,
                            char text_out[TOPOLOGY_REPORT_BYTES]);

@@ -129,13 +129,20 @@ static struct batch queued_batch(const struct topology_record *record, uint32_t 
     return (struct batch){.all = record->queue + first, .count = end - first};
 }
 
+/* HENGE_BUSY: the batch `starts_now`, and would cost keys their quorum. */
+static enum henge_status apply_checked(struct draft *draft, struct batch batch, bool starts_now) {
+    enum henge_status status = moves_apply(draft, batch);
+    status = status == HENGE_OK ? limits_check(draft) : status;
+    return status == HENGE_OK && starts_now ? quorums_check_starting(draft) : status;
+}
+
 /* Applies all of a batch or nothing. */
-static enum henge_status try_batch(struct draft *draft, struct batch batch) {
+static enum henge_status try_batch(struct draft *draft, struct batch batch, bool starts_now) {
     struct draft trial;
     if (!draft_fork(draft, &trial)) {
         return HENGE_NO_MEMORY;
     }
-    const enum henge_status status = moves_apply(&trial, batch);
+    const enum henge_status status = apply_checked(&trial, batch, starts_now);
     draft_release(&trial);
     return status == HENGE_OK ? moves_apply(draft, batch) : status;
 }
@@ -144,17 +151,17 @@ enum henge_status requests_dequeue(struct draft *draft) {
     struct topology_record *record = &draft->record;
     for (uint32_t at = 0; at < record->queue_count;) {
         const struct batch batch = queued_batch(record, at);
-        const bool is_next = record->change_epoch == 0;
+        const bool is_next = record->change_epoch == 0 && at == 0;
         if (!is_next && !stages_is_preempted(draft, batch)) {
             at += batch.count;
             continue;
         }
-        const enum henge_status status = try_batch(draft, batch);
+        const enum henge_status status = try_batch(draft, batch, true);
         if (status == HENGE_NO_MEMORY) {
             return status;
         }
         /* A batch that fails out of turn may depend on an earlier one. */
-        if (status != HENGE_OK && !is_next) {
+        if (status == HENGE_BUSY || (status != HENGE_OK && !is_next)) {
             at += batch.count;
             continue;
         }
@@ -228,14 +235,14 @@ static enum henge_status fast_forward(struct draft *draft) {
             return HENGE_OK;
         }
         const struct batch batch = queued_batch(record, at);
-        if (try_batch(draft, batch) == HENGE_NO_MEMORY) {
+        if (try_batch(draft, batch, false) == HENGE_NO_MEMORY) {
             return HENGE_NO_MEMORY;
         }
         at += batch.count;
     }
 }
 
-/* Tries the batch on the ring to which it will be applied. */
+/* Tries the batch on the ring to which it will be applied. HENGE_BUSY: as apply_checked. */
 static enum henge_status rehearse(const struct draft *draft, struct batch batch, bool must_wait,
                                   struct henge_topology_plan *plan_out) {
     struct draft before, after;
@@ -244,7 +251,7 @@ static enum henge_status rehearse(const struct draft *draft, struct batch batch,
     }
     enum henge_status status = HENGE_NO_MEMORY;
     if ((!must_wait || fast_forward(&before) == HENGE_OK) && draft_fork(&before, &after)) {
-        status = moves_apply(&after, batch);
+        status = apply_checked(&after, batch, !must_wait);
         if (status == HENGE_OK && plan_out != NULL) {
             status = measure(&before, &after, plan_out);
         }
@@ -272,7 +279,7 @@ static void recover(struct draft *draft) {
 }
 
 static enum henge_status apply_control(struct draft *draft, const struct topology_queued *change) {
-    switch (change->kind) {
+    switch ((enum henge_change_kind)change->kind) {
     case HENGE_CHANGE_ABORT:
         return stages_abort(draft);
     case HENGE_CHANGE_LOST:
@@ -280,11 +287,21 @@ static enum henge_status apply_control(struct draft *draft, const struct topolog
     case HENGE_CHANGE_RECOVER:
         recover(draft);
         return HENGE_OK;
-    default:
+    case HENGE_CHANGE_HOLD:
+    case HENGE_CHANGE_RELEASE:
         draft->record.is_held = change->kind == HENGE_CHANGE_HOLD;
         draft_note(draft, draft->record.is_held ? "hold" : "release", NULL);
         return HENGE_OK;
+    case HENGE_CHANGE_INIT: /* requests_check_base has refused it */
+    case HENGE_CHANGE_JOIN: /* these are for moves_apply */
+    case HENGE_CHANGE_DRAIN:
+    case HENGE_CHANGE_WEIGHT:
+    case HENGE_CHANGE_OUT:
+    case HENGE_CHANGE_REPLACE:
+        break;
     }
+    return draft_refuse(draft, HENGE_INVALID, "a change of kind %u is not supported here",
+                        (unsigned)change->kind);
 }
 
 enum henge_status requests_apply(struct draft *draft, struct batch batch,
@@ -304,9 +321,13 @@ enum henge_status requests_apply(struct draft *draft, struct batch batch,
     if (!watches_find_gainers(draft->situation->watches, draft->situation->survey, draft->base)) {
         return HENGE_NO_MEMORY;
     }
-    const bool must_wait = draft->record.change_epoch != 0 ? !stages_is_preempted(draft, batch)
-                                                           : draft->record.queue_count > 0;
+    bool must_wait = draft->record.change_epoch != 0 ? !stages_is_preempted(draft, batch)
+                                                     : draft->record.queue_count > 0;
     enum henge_status status = rehearse(draft, batch, must_wait, plan_out);
+    if (status == HENGE_BUSY) {
+        must_wait = true;
+        status = rehearse(draft, batch, must_wait, plan_out);
+    }
     if (status == HENGE_OK) {
         status = must_wait ? enqueue(draft, batch) : moves_apply(draft, batch);
         stages_publish(draft);

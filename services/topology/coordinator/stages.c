@@ -68,8 +68,23 @@ bool stages_switch(struct draft *draft) {
     return true;
 }
 
+static void drop_first_batch(struct draft *draft) {
+    struct topology_record *record = &draft->record;
+    uint32_t count = 0;
+    for (; count < record->queue_count && record->queue[count].batch == record->queue[0].batch;
+         count++) {
+        draft_note(draft, "abort", record->queue[count].name);
+    }
+    record->queue_count -= count;
+    memmove(record->queue, record->queue + count, record->queue_count * sizeof(*record->queue));
+}
+
 enum henge_status stages_abort(struct draft *draft) {
     struct topology_record *record = &draft->record;
+    if (record->change_epoch == 0 && record->queue_count > 0) {
+        drop_first_batch(draft);
+        return HENGE_OK;
+    }
     if (record->change_epoch == 0) {
         return draft_refuse(draft, HENGE_REFUSED, "there is no change in progress to abort");
     }
@@ -122,18 +137,18 @@ static bool interferes(const struct draft *draft, const struct topology_queued *
 
 bool stages_is_preempted(const struct draft *draft, struct batch batch) {
     bool is_urgent = false;
-    for (uint32_t i = 0; i < batch.count && draft->record.change_epoch != 0; i++) {
+    for (uint32_t i = 0; i < batch.count; i++) {
         const struct topology_queued *change = &batch.all[i];
         /* Without a spare owner, the member that has stalled the change cannot be taken out. */
         is_urgent |= change->kind == HENGE_CHANGE_JOIN && moves_spare_owners(&draft->record) <= 0;
         if (change->kind == HENGE_CHANGE_OUT || change->kind == HENGE_CHANGE_REPLACE) {
             is_urgent = true;
-            if (interferes(draft, change)) {
+            if (draft->record.change_epoch != 0 && interferes(draft, change)) {
                 return true;
             }
         }
     }
-    return is_urgent && stages_is_stalled(draft);
+    return is_urgent && (draft->record.change_epoch == 0 || stages_is_stalled(draft));
 }
 
 void stages_prune(struct draft *draft) {
@@ -143,6 +158,12 @@ void stages_prune(struct draft *draft) {
     for (uint32_t i = 0; i < record->members_count;) {
         struct topology_member *member = &record->members[i];
         const bool is_gone = !member_is_in_a_ring(member) && member->status == TOPOLOGY_DOWN;
+        const struct watch *watch = watches_find(draft->situation->watches, member->name);
+        /* A joiner that crashes repeatedly must be recognized when it returns. */
+        if (is_gone && !member->is_excluded && watch != NULL && watch->setbacks > 0) {
+            i++;
+            continue;
+        }
         if (is_gone && !member->is_excluded) {
             draft_note(draft, "forgotten", member->name);
             draft_remove(draft, member);

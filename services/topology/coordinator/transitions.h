@@ -5,7 +5,7 @@
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_TRANSITIONS_H
 #define SERVICES_TOPOLOGY_COORDINATOR_TRANSITIONS_H
 
-#include "services/topology/coordinator/draft.h"
+#include "services/topology/coordinator/limits.h"
 
 /* Requested changes, in the form in which the record queues them. */
 struct batch {
@@ -38,6 +38,13 @@ int64_t moves_spare_owners(const struct topology_record *record);
 /* Copies a peer's zone, region, role and tokens, and its run if the entry has none. */
 void member_describe(struct topology_member *member, const struct peer *peer);
 
+/* --- quorums.c: whether the next ring costs keys a quorum that the current ring gives them --- */
+
+/* HENGE_BUSY, with a reason: it does. HENGE_NO_MEMORY. */
+enum henge_status quorums_check_running(const struct draft *draft);
+/* The same, but assumes that members which have recently disrupted a change will do so again. */
+enum henge_status quorums_check_starting(const struct draft *draft);
+
 /* --- stages.c: publish, then switch or abort. These need watches_find_gainers. --- */
 
 /* Starts a change, or restarts the one in progress, if the next ring has been edited. */
@@ -47,7 +54,8 @@ bool stages_switch(struct draft *draft);
 enum henge_status stages_abort(struct draft *draft);
 /* The change in progress waits for a member that is down. */
 bool stages_is_stalled(const struct draft *draft);
-/* The batch need not wait for the change in progress, but amends it. */
+/* The batch need not wait: it amends the change in progress or, if there is none, overtakes the
+ * queued batches that cannot start. */
 bool stages_is_preempted(const struct draft *draft, struct batch batch);
 /* Forgets former members that are gone. */
 void stages_prune(struct draft *draft);
@@ -84,7 +92,12 @@ enum henge_status requests_check_base(const struct draft *draft, struct batch ba
 struct policy {
     uint32_t out_after_ms; /* UINT32_MAX: never */
     uint64_t asked_ns;     /* since when members' requests have been waiting, or TIME_NEVER */
+    uint64_t outage_ns;    /* since when the change in progress has cost a quorum, or TIME_NEVER */
 };
+
+/* suspension.c: undoes as much of the change in progress as it takes to restore all quorums. The
+ * draft needs the capacity to queue a change for every member. */
+enum henge_status suspension_advance(struct policy *policy, struct draft *draft);
 
 /* Takes the next step, if any, of the change in progress, the queue or the members' requests. */
 enum henge_status policy_advance(struct policy *policy, struct draft *draft);

@@ -13,6 +13,11 @@ enum { FLAPS_FREE = 2, FLAPS_MAX = 7 };
 /* The delay before a return is reversed. It doubles with each further down mark, up to 16 s. */
 #define REVERSAL_NS (2 * NS_PER_S)
 enum { REVERSAL_DOUBLINGS_MAX = 3 };
+/* How long a member must have been back before a change depends on it. This doubles with each
+ * further setback, up to 320 s. Setbacks are forgotten after SETBACK_MEMORY_NS without one. */
+#define PROBATION_NS (5 * NS_PER_S)
+#define SETBACK_MEMORY_NS (900 * NS_PER_S)
+enum { SETBACKS_MAX = 7 };
 /* After a longer gap between updates, this member was paused and has observed nothing. */
 #define PAUSE_NS (10 * NS_PER_S)
 
@@ -66,6 +71,16 @@ static bool follow_roster(struct watches *watches, struct memory *memory,
     return true;
 }
 
+static void count_setbacks(struct watch *watch, const struct topology_member *member,
+                           bool is_gaining, uint64_t now_ns) {
+    if (is_gaining && member->status == TOPOLOGY_DOWN && watch->status != TOPOLOGY_DOWN) {
+        watch->setbacks = watch->setbacks < SETBACKS_MAX ? watch->setbacks + 1 : SETBACKS_MAX;
+        watch->setback_ns = now_ns;
+    } else if (now_ns - watch->setback_ns >= SETBACK_MEMORY_NS) {
+        watch->setbacks = 0;
+    }
+}
+
 static void observe(struct watch *watch, const struct topology_member *member,
                     const struct peer *peer, uint64_t now_ns) {
     const bool is_down = member->status == TOPOLOGY_DOWN;
@@ -92,9 +107,11 @@ static void observe(struct watch *watch, const struct topology_member *member,
     watch->failing_ns = peer != NULL && peer->gossip.is_failing
                             ? time_earlier(watch->failing_ns, now_ns)
                             : TIME_NEVER;
-    /* Aborting a member's removal gives it the whole delay again. */
+    /* Aborting a member's removal gives it the whole delay again. A member that is down but running
+     * has only been set aside: it still has its data, and would rejoin as soon as it was out. */
+    const bool is_gone = is_down && !(is_recorded && peer_is_live(peer));
     watch->down_ns =
-        is_down && member->next_weight != 0 ? time_earlier(watch->down_ns, now_ns) : TIME_NEVER;
+        is_gone && member->next_weight != 0 ? time_earlier(watch->down_ns, now_ns) : TIME_NEVER;
 }
 
 bool watches_update(struct watches *watches, const struct survey *survey,
@@ -109,6 +126,8 @@ bool watches_update(struct watches *watches, const struct survey *survey,
     watches->updated_ns = now_ns;
     for (uint32_t i = 0; i < watches->count; i++) {
         const struct topology_member *member = &record->members[i];
+        const bool is_gaining = record->change_epoch != 0 && watches->all[i].is_gainer;
+        count_setbacks(&watches->all[i], member, is_gaining, now_ns);
         observe(&watches->all[i], member, survey_find(survey, member->name), now_ns);
     }
     return true;
@@ -124,6 +143,12 @@ uint64_t watch_reversal_ns(const struct watch *watch) {
     const unsigned repeats = watch->flaps > 0 ? watch->flaps - 1U : 0;
     const unsigned doublings = repeats < REVERSAL_DOUBLINGS_MAX ? repeats : REVERSAL_DOUBLINGS_MAX;
     return watch->return_ns == TIME_NEVER ? 0 : watch->return_ns + (REVERSAL_NS << doublings);
+}
+
+uint64_t watch_reliable_ns(const struct watch *watch) {
+    return watch->setbacks == 0 || watch->return_ns == TIME_NEVER
+               ? 0
+               : watch->return_ns + (PROBATION_NS << (watch->setbacks - 1));
 }
 
 bool watches_find_gainers(struct watches *watches, const struct survey *survey,

@@ -14,21 +14,32 @@ struct watch {
     uint64_t alive_ns;   /* when its recorded run was last seen ALIVE */
     uint64_t missing_ns; /* since when gossip has not listed its recorded run */
     uint64_t status_ns;  /* since when it has had `status` */
-    uint64_t down_ns;    /* since when it has been DOWN while this member could propose */
+    uint64_t down_ns;    /* since when it has been DOWN and gone, while this member could propose */
     uint64_t failing_ns; /* since when it has reported HENGE_FAILING */
     uint64_t flap_ns;    /* when `flaps` last changed */
     uint64_t return_ns;  /* when it last ceased to be DOWN */
+    uint64_t setback_ns; /* when `setbacks` last grew */
+    uint8_t setbacks;    /* recent down marks while it was gaining ranges */
     uint8_t status;      /* enum topology_status */
     uint8_t flaps;       /* recent down marks */
     bool is_gainer;      /* it gains ranges in the change of `gainers_epoch` */
     bool has_answered;   /* the current census */
 };
 
+/* A cached result of quorums.c. */
+struct blocker {
+    uint64_t digest; /* of both rings and the members' standings */
+    uint32_t index;  /* in the roster, or HENGE_NO_SLOT */
+};
+enum { BLOCKERS_MAX = 16 };
+
 struct watches {
     struct watch *all; /* in name order */
     uint32_t count;
     uint64_t epoch, gainers_epoch;
     uint64_t updated_ns;
+    struct blocker blockers[BLOCKERS_MAX];
+    uint32_t blockers_added;
 };
 
 /* Brings the watches in line with the record's roster, and with gossip. False: no memory. */
@@ -48,5 +59,7 @@ struct watch *watches_find(const struct watches *watches, const char *name);
 uint64_t watch_promotion_ns(const struct watch *watch);
 /* When a member that has returned may be marked down again on evidence from before its return. */
 uint64_t watch_reversal_ns(const struct watch *watch);
+/* When a change may depend on a member again that has failed during an earlier one. */
+uint64_t watch_reliable_ns(const struct watch *watch);
 
 #endif

@@ -187,6 +187,8 @@ Test(changes, joiners_that_die_do_not_block_the_owners) {
         node_kill(*letter);
     }
     world_settle();
+    cr_assert(entry('d')->next_weight == 0 && !entry('d')->is_excluded);
+    world_run(910000); /* until their failures have been forgotten */
     cr_assert(latest()->members_count == 3u);
 }
 

@@ -112,7 +112,10 @@ struct fleet *fleet_create(uint64_t seed, const struct henge_allocator *allocato
 }
 
 struct fleet *fleet_settled(uint32_t count) {
-    struct fleet *fleet = fleet_create(1, NULL);
+    return fleet_form(fleet_create(1, NULL), count);
+}
+
+struct fleet *fleet_form(struct fleet *fleet, uint32_t count) {
     fleet->options.init_members = count;
     for (uint32_t i = 0; i < count; i++) {
         fleet_start(fleet, i);

@@ -60,6 +60,8 @@ struct fleet {
 struct fleet *fleet_create(uint64_t seed, const struct henge_allocator *allocator);
 /* Starts `count` members, initializes the topology, and writes every key. */
 struct fleet *fleet_settled(uint32_t count);
+/* The same for a fleet that has been created and configured. Returns it. */
+struct fleet *fleet_form(struct fleet *fleet, uint32_t count);
 void fleet_destroy(struct fleet *fleet);
 
 /* The two halves of fleet_start. */

@@ -1,0 +1,21 @@
+/* services/topology/coordinator/limits.h - keeps the record within the members' memory limits.
+ *
+ * A member ignores an epoch that exceeds its ring.installed_bytes_max or ring.points_max, and then
+ * takes no part in failover. So the record grows only while every later epoch is certain to fit,
+ * which is the case if it fits without its optional parts: the fences, of which one is enough, and
+ * the texts of the history. Those parts use whatever space is left. */
+#ifndef SERVICES_TOPOLOGY_COORDINATOR_LIMITS_H
+#define SERVICES_TOPOLOGY_COORDINATOR_LIMITS_H
+
+#include "services/topology/coordinator/draft.h"
+
+/* Refuses a draft whose roster, queue or next ring has grown beyond the limits of a member that
+ * needs the record. HENGE_REFUSED: the situation has a reason and `exceeded`. HENGE_NO_MEMORY. */
+enum henge_status limits_check(const struct draft *draft);
+
+/* Encodes the sealed form of a draft, and gives up as much of its optional parts as necessary.
+ * Modifies the record's history. As draft_seal. */
+enum henge_status limits_encode(const struct draft *draft, struct topology_record *record,
+                                uint8_t **bytes_out, size_t *size_out);
+
+#endif

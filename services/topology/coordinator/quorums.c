@@ -1,0 +1,119 @@
+/* services/topology/coordinator/quorums.c - checks whether the next ring costs keys a quorum.
+ *
+ * During a change, a quorum needs a majority of the current and of the next owners. If a range with
+ * owners {a, b, c} moves to {a, d, e}, and d and e fail, it is unavailable although all of its data
+ * is on healthy members. Removing a member that is down never has that effect by itself. */
+#include "base/hash.h"
+#include "services/topology/coordinator/ring_pair.h"
+#include "services/topology/coordinator/transitions.h"
+
+enum standing {
+    STANDING_ABSENT = 0, /* it cannot be counted on to vote */
+    STANDING_DOUBTFUL,   /* it votes, but has recently failed while it was gaining ranges */
+    STANDING_RELIABLE
+};
+
+static enum standing standing_of(const struct draft *draft, const struct topology_member *member,
+                                 bool is_cautious) {
+    const struct peer *peer = survey_find(draft->situation->survey, member->name);
+    if (member->status == TOPOLOGY_DOWN || member->is_empty ||
+        (peer != NULL && peer->gossip.is_failing)) {
+        return STANDING_ABSENT;
+    }
+    const struct watch *watch = watches_find(draft->situation->watches, member->name);
+    return is_cautious && watch != NULL && !draft_is_due(draft, watch_reliable_ns(watch))
+               ? STANDING_DOUBTFUL
+               : STANDING_RELIABLE;
+}
+
+/* Returns a new owner that keeps the range from having a quorum, or HENGE_NO_SLOT. */
+static uint32_t blocker_of_move(const struct henge_ring_move *move, const uint8_t *standings) {
+    uint32_t voters = 0, next_voters = 0, blocker = HENGE_NO_SLOT;
+    for (uint32_t i = 0; i < move->old_count; i++) {
+        voters += standings[move->old_slots[i]] != STANDING_ABSENT;
+    }
+    for (uint32_t i = 0; i < move->new_count; i++) {
+        if (standings[move->new_slots[i]] == STANDING_RELIABLE) {
+            next_voters++;
+        } else if ((move->gained >> i & 1) != 0) {
+            blocker = move->new_slots[i];
+        }
+    }
+    const bool is_lost = 2 * voters > move->old_count && 2 * next_voters <= move->new_count;
+    return is_lost ? blocker : (uint32_t)HENGE_NO_SLOT;
+}
+
+static bool find_blocker(const struct draft *draft, const uint8_t *standings,
+                         uint32_t *blocker_out) {
+    struct ring_pair pair;
+    struct henge_ring_move move;
+    if (!ring_pair_of(&pair, draft->situation->survey, &draft->record)) {
+        return false;
+    }
+    *blocker_out = HENGE_NO_SLOT;
+    while (*blocker_out == HENGE_NO_SLOT && henge_ring_diff_next(&pair.moves, &move) == HENGE_OK) {
+        *blocker_out = blocker_of_move(&move, standings);
+    }
+    ring_pair_release(&pair);
+    return true;
+}
+
+/* Building two rings is expensive, and the same question recurs at every evaluation. */
+static bool find_blocker_cached(const struct draft *draft, const uint8_t *standings,
+                                uint32_t *blocker_out) {
+    struct watches *watches = draft->situation->watches;
+    uint64_t digest = hash64(standings, draft->record.members_count);
+    for (uint32_t i = 0; i < draft->record.members_count; i++) {
+        const struct topology_member *member = &draft->record.members[i];
+        const struct ring_member current = topology_ring_member(member, HENGE_RING_CURRENT);
+        digest = hash64_pair(hash64_pair(digest, ring_member_hash(&current)), member->next_weight);
+    }
+    for (uint32_t i = 0; i < BLOCKERS_MAX; i++) {
+        if (watches->blockers[i].digest == digest) {
+            *blocker_out = watches->blockers[i].index;
+            return true;
+        }
+    }
+    if (!find_blocker(draft, standings, blocker_out)) {
+        return false;
+    }
+    watches->blockers[watches->blockers_added++ % BLOCKERS_MAX] =
+        (struct blocker){.digest = digest, .index = *blocker_out};
+    return true;
+}
+
+static enum henge_status check(const struct draft *draft, bool is_cautious) {
+    const struct topology_record *record = &draft->record;
+    struct memory *memory = draft->situation->survey->memory;
+    uint8_t *standings = memory_alloc_array(memory, record->members_count, 1, HENGE_MEMORY_RING);
+    if (standings == NULL) {
+        return HENGE_NO_MEMORY;
+    }
+    uint32_t owners = 0, unreliable = 0, blocker = HENGE_NO_SLOT;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        standings[i] = (uint8_t)standing_of(draft, &record->members[i], is_cautious);
+        owners += record->members[i].next_weight != 0;
+        unreliable += record->members[i].next_weight != 0 && standings[i] != STANDING_RELIABLE;
+    }
+    /* Too few failures to outvote the other owners of any range need no closer look. */
+    const bool has_memory =
+        2 * unreliable < (owners < record->replicas ? owners : record->replicas) ||
+        find_blocker_cached(draft, standings, &blocker);
+    memory_release(memory, standings, record->members_count, HENGE_MEMORY_RING);
+    if (!has_memory || blocker == HENGE_NO_SLOT) {
+        return has_memory ? HENGE_OK : HENGE_NO_MEMORY;
+    }
+    return draft_refuse(draft, HENGE_BUSY,
+                        "a change has to wait, because it would leave keys without a quorum: %s "
+                        "would gain them, but is down, failing or empty, or has recently failed. "
+                        "Repair it, or use `henge topology out` or `replace`",
+                        record->members[blocker].name);
+}
+
+enum henge_status quorums_check_running(const struct draft *draft) {
+    return check(draft, false);
+}
+
+enum henge_status quorums_check_starting(const struct draft *draft) {
+    return check(draft, true);
+}
