@@ -1,5 +1,6 @@
 /* core/health/condition_rules.c - see condition_rules.h. */
 #include "core/health/condition_rules.h"
+#include "core/health/condition_faults.h"
 #include "core/health/condition_inputs.h"
 #include "core/health/down_members.h"
 #include "core/health/condition_network.h"
@@ -486,6 +487,12 @@ const struct condition_rule condition_rules[CONDITION_COUNT] = {
         .is_present = is_name_contested, .describe = describe_name_contested},
     [CONDITION_NODE_SLOW] = {"node_slow", WARNING, .log_after_ms = ROUTINE_MS,
         .is_present = is_node_slow, .describe = describe_node_slow},
+    [CONDITION_MEMBERS_STALLED] = {"members_stalled", WARNING,
+        .is_present = members_stalled_holds, .describe = members_stalled_describe},
+    [CONDITION_LINKS_FAILING] = {"links_failing", WARNING,
+        .is_present = links_failing_holds, .describe = links_failing_describe},
+    [CONDITION_DISKS_SLOW] = {"disks_slow", WARNING,
+        .is_present = disks_slow_holds, .describe = disks_slow_describe},
     [CONDITION_MEMBERS_SUSPECT] = {"members_suspect", WARNING, UNSTABLE, .log_after_ms = ROUTINE_MS,
         .is_present = has_suspects, .describe = describe_suspects},
     [CONDITION_MEMBERS_DOWN] = {"members_down", WARNING,

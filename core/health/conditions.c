@@ -1,5 +1,6 @@
 /* core/health/conditions.c - see conditions.h. */
 #include "core/health/conditions.h"
+#include "core/health/condition_faults.h"
 #include "core/health/condition_inputs.h"
 #include "core/health/condition_topology.h"
 #include "core/health/down_members.h"
@@ -115,6 +116,7 @@ static void update(struct henge_node *node, bool is_thorough, uint64_t now_ns) {
     }
     if (is_thorough) {
         down_members_end_grace(node, now_ns);
+        fault_inputs_scan(node);
         condition_inputs_scan(node);
     }
     address_watch_step(&node->address_watch, now_ns);

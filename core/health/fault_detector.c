@@ -188,7 +188,7 @@ static bool advertise(struct henge_node *node, const struct fault_report *report
 void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     struct fault_detector *detector = &node->faults;
     const bool is_watching = node->evidence.stall_ns != 0 && node->gossip->topology != NULL &&
-                             counter_get(&node->evidence.own.progress) % 2 != 0;
+                             evidence_is_watched(&node->evidence);
     const bool has_report = detector->report.flags != 0 || detector->report.peers_count > 0;
     if ((!is_watching && !has_report && detector->due_ns == 0) ||
         now_ns < time_earlier(node->conditions.tick_ns, fault_detector_deadline(node))) {
@@ -204,6 +204,7 @@ void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
         detector->report.flags = own_faults(node, now_ns);
         links_sample(node, &detector->report, now_ns);
     }
+    node->conditions.inputs.has_unscanned_changes |= detector->is_unpublished;
     detector->is_unpublished = !advertise(node, &detector->report, now_ns);
     if (detector->is_unpublished) {
         detector->due_ns = now_ns + POLL_PERIOD_NS;

@@ -33,6 +33,9 @@ enum condition_id {
     CONDITION_SETTINGS_DIFFER,
     CONDITION_NAME_CONTESTED,
     CONDITION_NODE_SLOW,
+    CONDITION_MEMBERS_STALLED,
+    CONDITION_LINKS_FAILING,
+    CONDITION_DISKS_SLOW,
     CONDITION_MEMBERS_SUSPECT,
     CONDITION_MEMBERS_DOWN,
     CONDITION_ZONE_MISMATCH,
@@ -61,9 +64,11 @@ struct condition_inputs {
     bool has_other_seeds;    /* the configuration names a seed other than this node */
     bool has_requested_join; /* the application has named seeds in a call */
     bool has_unscanned_changes;
-    uint32_t scanned_down; /* down members at the last scan */
-    uint32_t zones_down;   /* zones with several down members and no live one */
-    uint32_t zone_members; /* of the first such zone */
+    bool has_failing_links; /* a live member's fault report names a peer */
+    uint32_t fault_flags;   /* of all those reports */
+    uint32_t scanned_down;  /* down members at the last scan */
+    uint32_t zones_down;    /* zones with several down members and no live one */
+    uint32_t zone_members;  /* of the first such zone */
     char zone[HENGE_LABEL_BYTES];
     uint32_t zone_load_percent; /* see zone_balance.h */
     bool is_zone_load_stale;

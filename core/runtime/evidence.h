@@ -30,14 +30,15 @@ struct henge_watchdog {
 };
 
 struct evidence {
-    /* The topology's: `progress` counts its polls, and is even unless the node is a member. */
+    /* The topology's: `progress` counts its polls. */
     struct henge_watchdog own;
     char padding[EVIDENCE_LINE_BYTES]; /* all threads read what follows */
 
     const struct program_clock *clock;
     uint64_t stall_ns;                          /* topology.stall_ms */
     _Atomic(struct henge_watchdog *) watchdogs; /* freed with the node */
-    _Atomic bool has_contact;                   /* an answer has arrived; the sampler clears it */
+    _Atomic bool is_watched;
+    _Atomic bool has_contact; /* an answer has arrived; the sampler clears it */
     /* The members whose last request failed, by slot % EVIDENCE_LINKS; 0: none. A member whose
      * entry is taken goes unrecorded, which is harmless because only a few can be reported. */
     _Atomic uint64_t links[EVIDENCE_LINKS];
@@ -50,6 +51,11 @@ struct failing_link {
     uint32_t series;  /* differs from that of the previous series */
     uint64_t span_ns; /* from its first to its last failure */
 };
+
+/* Whether the node has a struct henge_topology that is more than an observer. */
+static inline bool evidence_is_watched(const struct evidence *evidence) {
+    return atomic_load_explicit(&evidence->is_watched, memory_order_relaxed);
+}
 
 void evidence_init(struct evidence *evidence, const struct program_clock *clock, uint32_t stall_ms);
 void evidence_deinit(struct evidence *evidence, struct memory *memory);

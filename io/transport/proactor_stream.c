@@ -264,6 +264,12 @@ bool stream_is_unresponsive(struct transport *transport, uint32_t id) {
     return stream != NULL && stream->descriptor >= 0 && socket_is_unresponsive(stream->descriptor);
 }
 
+bool stream_is_retransmitting(struct transport *transport, uint32_t id) {
+    const struct proactor_stream *stream = proactor_stream_find(transport, id);
+    return stream != NULL && stream->descriptor >= 0 &&
+           socket_is_retransmitting(stream->descriptor);
+}
+
 bool stream_has_ended(struct transport *transport, uint32_t id) {
     const struct proactor_stream *stream = proactor_stream_find(transport, id);
     return stream != NULL && stream->descriptor >= 0 && socket_has_ended(stream->descriptor);

@@ -14,6 +14,7 @@ enum {
     KEEPALIVE_INTERVAL_S = 1,
     KEEPALIVE_PROBES = 6,
     SILENCE_MS = 4000,
+    EARLY_SILENCE_MS = 500,
     RETRANSMITS_MIN = 3,
     WINDOW_PROBES_MIN = 2,
     WINDOW_PROBE_INTERVAL_MAX_MS = 2000
@@ -46,6 +47,14 @@ bool socket_is_unresponsive(int descriptor) {
     /* A peer that is short of memory discards retransmissions, but still answers each of them. */
     return is_silent && info.tcpi_retransmits >= RETRANSMITS_MIN &&
            info.tcpi_last_data_sent < info.tcpi_last_ack_recv;
+}
+
+bool socket_is_retransmitting(int descriptor) {
+    struct tcp_info info = {0};
+    socklen_t bytes = sizeof(info);
+    return getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, &info, &bytes) == 0 &&
+           (info.tcpi_retransmits > 0 || info.tcpi_probes > 0) &&
+           info.tcpi_last_ack_recv >= EARLY_SILENCE_MS;
 }
 
 bool socket_has_ended(int descriptor) {

@@ -19,6 +19,10 @@ void socket_keep_alive(int descriptor);
  * it once a second and act on the second consecutive true. */
 bool socket_is_unresponsive(int descriptor);
 
+/* An earlier sign of the same, which packet loss also causes: a retransmission or a probe is
+ * unanswered, and nothing has been acknowledged for 0.5 s. */
+bool socket_is_retransmitting(int descriptor);
+
 /* True if the peer has already closed or reset the connection, and no input is left. */
 bool socket_has_ended(int descriptor);
 

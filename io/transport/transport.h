@@ -161,6 +161,7 @@ uint32_t stream_write_now(struct transport *transport, uint32_t stream, const ui
  * without a socket, the checks return false. */
 void stream_keep_alive(struct transport *transport, uint32_t stream);
 bool stream_is_unresponsive(struct transport *transport, uint32_t stream);
+bool stream_is_retransmitting(struct transport *transport, uint32_t stream);
 bool stream_has_ended(struct transport *transport, uint32_t stream);
 /* Bytes that have arrived but that on_read has not reported yet. Bytes inside an adapter's own
  * buffers are not counted. */

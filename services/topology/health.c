@@ -49,13 +49,19 @@ static void availability_sample(struct henge_topology *topology, uint64_t peers_
     counter_set(&health->misplaced, availability.misplaced);
 }
 
+static void heartbeat(struct henge_topology *topology, bool is_watched) {
+    struct evidence *evidence = &topology->node->evidence;
+    henge_watchdog_progress(&evidence->own);
+    if (evidence_is_watched(evidence) != is_watched) { /* all workers read this cache line */
+        atomic_store_explicit(&evidence->is_watched, is_watched, memory_order_relaxed);
+    }
+}
+
 void health_publish(struct henge_topology *topology) {
     const struct readiness *readiness = &topology->readiness;
     struct topology_health *health = health_of(topology);
     counter_set(&health->is_polled, true);
-    if (!topology->options.is_observer) {
-        henge_watchdog_progress(&topology->node->evidence.own);
-    }
+    heartbeat(topology, !topology->options.is_observer);
     counter_set(&health->unsynced_epoch,
                 topology->options.is_observer ? 0 : readiness->quiesced_epoch + 1);
     counter_set(&health->has_save_failed, readiness->has_save_failed);
@@ -82,5 +88,5 @@ void health_withdraw(struct henge_topology *topology) {
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         counter_set(all[i], 0);
     }
-    henge_watchdog_idle(&topology->node->evidence.own);
+    heartbeat(topology, false);
 }

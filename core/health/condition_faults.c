@@ -1,0 +1,161 @@
+/* core/health/condition_faults.c - see condition_faults.h. */
+#include "core/health/condition_faults.h"
+#include "core/health/condition_text.h"
+#include "core/health/fault_detector.h"
+#include <string.h>
+
+enum { ITEMS_SHOWN = 6 };
+
+/* NULL: the slot has no live member. */
+static const struct record *live_record(const struct henge_node *node, uint32_t slot) {
+    const struct member *member = membership_member(node->gossip->membership, slot);
+    return member->status < HENGE_DEAD ? member->record : NULL;
+}
+
+/* This node knows its own faults even if it cannot advertise them. */
+static struct fault_report report_at(const struct henge_node *node, uint32_t slot) {
+    const struct record *record = live_record(node, slot);
+    if (record == NULL) {
+        return (struct fault_report){0};
+    }
+    return slot == 0 ? node->faults.report : fault_report_of(record);
+}
+
+static uint32_t slots_of(const struct henge_node *node) {
+    return membership_slots(node->gossip->membership);
+}
+
+void fault_inputs_scan(struct henge_node *node) {
+    struct condition_inputs *inputs = &node->conditions.inputs;
+    if (node->gossip->topology == NULL || !inputs->has_unscanned_changes) {
+        return;
+    }
+    inputs->fault_flags = 0;
+    inputs->has_failing_links = false;
+    for (uint32_t slot = 0; slot < slots_of(node); slot++) {
+        const struct fault_report report = report_at(node, slot);
+        inputs->fault_flags |= report.flags;
+        inputs->has_failing_links |= report.peers_count > 0;
+    }
+}
+
+/* --- Lists --- */
+
+struct item_list {
+    uint32_t count;
+    char text[HENGE_CONDITION_TEXT_BYTES - 80];
+};
+
+/* Adds "FIRST SECOND THIRD". Returns false once the list is full. */
+static bool item_add(struct item_list *list, const char *first, const char *second,
+                     const char *third) {
+    static const char more[] = ", and more";
+    const size_t used = strlen(list->text);
+    const size_t capacity = sizeof(list->text) - sizeof(more) - used;
+    const int size = snprintf(list->text + used, capacity, "%s%s%s%s", used > 0 ? ", " : "", first,
+                              second, third);
+    if (list->count++ == ITEMS_SHOWN || (size_t)size >= capacity) {
+        memcpy(list->text + used, more, sizeof(more));
+        return false;
+    }
+    return true;
+}
+
+/* --- Members that make no progress --- */
+
+bool members_stalled_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return (node->conditions.inputs.fault_flags & FAULTS_NOT_SERVING) != 0;
+}
+
+/* In order of cause and effect: a hung disk stalls a thread, which keeps its view. */
+static const struct stall {
+    uint32_t flag;
+    const char *cause, *remedy;
+} stalls[] = {
+    {FAULT_DISK_HUNG, " has a disk that does not complete syncs", "repair the disk of"},
+    {FAULT_STALLED, " has an application thread that makes no progress",
+     "take a stack trace, then restart"},
+    {FAULT_VIEW_PINNED, " rejects requests because it keeps a view of an old epoch pinned",
+     "have the application release the view, or restart"},
+};
+
+void members_stalled_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    struct item_list list = {0};
+    bool has_capacity = true;
+    CONDITION_REMEDY(out, "wait: the member has just recovered");
+    for (uint32_t slot = 0; slot < slots_of(node) && has_capacity; slot++) {
+        const uint32_t flags = report_at(node, slot).flags & FAULTS_NOT_SERVING;
+        const struct stall *stall = stalls;
+        if (flags == 0) {
+            continue;
+        }
+        while ((flags & stall->flag) == 0) {
+            stall++;
+        }
+        const char *name = live_record(node, slot)->name;
+        if (list.count == 0) {
+            CONDITION_REMEDY(out,
+                             "%s %s; if others can take over, it is marked down until it recovers. "
+                             "If such pauses are normal, raise topology.stall_ms",
+                             stall->remedy, name);
+        }
+        has_capacity = item_add(&list, name, stall->cause, "");
+    }
+    CONDITION_CAUSE(out, "%s", list.count > 0 ? list.text : "a member made no progress");
+}
+
+/* --- Links --- */
+
+bool links_failing_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return node->conditions.inputs.has_failing_links;
+}
+
+static const char *peer_name(const struct henge_node *node, uint32_t peer_id) {
+    for (uint32_t slot = 0; slot < slots_of(node); slot++) {
+        const struct record *record = membership_member(node->gossip->membership, slot)->record;
+        if (record != NULL && fault_peer_id(record->name_hash) == peer_id) {
+            return record->name;
+        }
+    }
+    return "an unknown member";
+}
+
+void links_failing_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    struct item_list list = {0};
+    bool has_capacity = true;
+    for (uint32_t slot = 0; slot < slots_of(node) && has_capacity; slot++) {
+        const struct fault_report report = report_at(node, slot);
+        for (uint32_t i = 0; i < report.peers_count && has_capacity; i++) {
+            has_capacity = item_add(&list, live_record(node, slot)->name, " to ",
+                                    peer_name(node, report.peers[i]));
+        }
+    }
+    CONDITION_CAUSE(out, "requests between live members get no answer%s%s",
+                    list.count > 0 ? ": " : "", list.text);
+    CONDITION_REMEDY(out,
+                     "check the firewalls, routes and MTU between those hosts, for TCP as well "
+                     "as UDP; members that are marked down because of it return by themselves");
+}
+
+/* --- Slow disks --- */
+
+bool disks_slow_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return (node->conditions.inputs.fault_flags & FAULT_DISK_SLOW) != 0;
+}
+
+void disks_slow_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    struct item_list list = {0};
+    bool has_capacity = true;
+    for (uint32_t slot = 0; slot < slots_of(node) && has_capacity; slot++) {
+        if ((report_at(node, slot).flags & FAULT_DISK_SLOW) != 0) {
+            has_capacity = item_add(&list, live_record(node, slot)->name, "", "");
+        }
+    }
+    CONDITION_CAUSE(out, "disk syncs are slow%s%s, which delays writes",
+                    list.count > 0 ? " on " : "", list.text);
+    CONDITION_REMEDY(out, "check the disk and its load; to move the data off a disk that stays "
+                          "slow, run 'henge topology drain NAME'");
+}

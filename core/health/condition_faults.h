@@ -1,0 +1,21 @@
+/* core/health/condition_faults.h - the conditions about gray failures. They come from the members'
+ * fault reports (ring/fault_report.h), so every node raises them. condition_rules.c lists them.
+ * Gossip thread. */
+#ifndef CORE_HEALTH_CONDITION_FAULTS_H
+#define CORE_HEALTH_CONDITION_FAULTS_H
+
+#include "henge/conditions.h"
+
+/* O(members) if a member has changed. Call it before condition_inputs_scan. */
+void fault_inputs_scan(struct henge_node *node);
+
+bool members_stalled_holds(const struct henge_node *node, uint64_t now_ns);
+void members_stalled_describe(const struct henge_node *node, struct henge_condition_state *out);
+
+bool links_failing_holds(const struct henge_node *node, uint64_t now_ns);
+void links_failing_describe(const struct henge_node *node, struct henge_condition_state *out);
+
+bool disks_slow_holds(const struct henge_node *node, uint64_t now_ns);
+void disks_slow_describe(const struct henge_node *node, struct henge_condition_state *out);
+
+#endif
