@@ -245,7 +245,9 @@ static int checkpoint(struct store *store) {
     store->state.log_seed++;
     int error = mdb_cursor_put(disk->cursor, &state_key, &state, 0);
     if (error == 0) {
+        henge_watchdog_sync_begin(store->watchdog);
         error = mdb_txn_commit(disk->transaction);
+        henge_watchdog_sync_end(store->watchdog);
         disk->transaction = NULL;
     }
     if (error == 0) {
@@ -261,7 +263,7 @@ void disk_commit(struct store *store, bool waits) {
         return;
     }
     if (error == 0 && store->is_dirty && !store->needs_checkpoint) {
-        log_sync(disk->log);
+        log_sync(disk->log, store->watchdog);
         store->durable_batch = store->open_batch - 1;
         store->open_batch++;
         store->is_dirty = false;

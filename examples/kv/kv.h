@@ -65,7 +65,8 @@ struct store_state {
 
 struct store {
     struct store_state state;
-    struct disk *disk; /* NULL: the records are in `buckets` */
+    struct disk *disk;               /* NULL: the records are in `buckets` */
+    struct henge_watchdog *watchdog; /* times the syncs; NULL without a topology */
     /* On disk, changes become durable in numbered batches. In memory, these remain 0. */
     uint64_t open_batch, durable_batch;
     uint64_t changed_in[STORE_STRIPES]; /* by hash: the last batch that may have changed the key */
@@ -117,7 +118,8 @@ void disk_commit(struct store *store, bool waits);
 /* --- log.c: the write-ahead log of disk.c. An int result is 0 or an error number. --- */
 struct log *log_open(const char *path, int *wake_fd_out);   /* NULL: see errno */
 bool log_add(struct log *log, const struct record *record); /* false: the log is full */
-void log_sync(struct log *log); /* starts to write the added records; one sync at a time */
+/* Starts to write the added records, timed by the watchdog. One sync at a time. */
+void log_sync(struct log *log, struct henge_watchdog *watchdog);
 int log_finish(struct log *log, bool waits);     /* EINPROGRESS: the sync has not ended */
 int log_restart(struct log *log, uint64_t seed); /* empties the log */
 bool log_is_unused(const struct log *log);       /* the file has never held a record */

@@ -41,6 +41,7 @@ struct log {
     bool is_syncing;
     /* The thread owns these from `start` until `done`. */
     struct buffer syncing;
+    struct henge_watchdog *watchdog;
     int error;
     sem_t start, done;
 };
@@ -70,7 +71,9 @@ static void *write_batches(void *context) {
         while (sem_wait(&log->start) != 0) {
         }
         const size_t size = buffer_size(&log->syncing);
+        henge_watchdog_sync_begin(log->watchdog);
         log->error = write_at(log->fd, buffer_bytes(&log->syncing), size, log->end);
+        henge_watchdog_sync_end(log->watchdog);
         if (log->error == 0) {
             log->error = write_header(log->unsynced_fd, log->seed, log->end + size);
         }
@@ -109,7 +112,7 @@ bool log_add(struct log *log, const struct record *record) {
     return true;
 }
 
-void log_sync(struct log *log) {
+void log_sync(struct log *log, struct henge_watchdog *watchdog) {
     const struct buffer empty = log->syncing;
     struct batch *batch = (struct batch *)buffer_bytes(&log->open);
     batch->previous = log->previous;
@@ -117,6 +120,7 @@ void log_sync(struct log *log) {
     batch->checksum = checksum_of(batch);
     log->syncing = log->open;
     log->open = empty;
+    log->watchdog = watchdog;
     log->is_syncing = true;
     sem_post(&log->start);
 }

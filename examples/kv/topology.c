@@ -41,7 +41,8 @@ bool topology_open(struct cluster *cluster, const struct henge_config *config, c
                               HENGE_REASON_BYTES) != HENGE_OK) {
         return false;
     }
-    return follow_disk(cluster);
+    return henge_watchdog_create(cluster->node, &cluster->store.watchdog) == HENGE_OK &&
+           follow_disk(cluster);
 }
 
 struct henge_topology_status topology_status(struct cluster *cluster) {
