@@ -10,8 +10,19 @@
 enum {
     PART_BYTES = 1024 * 1024, /* reply size limit, exceeded only by the last record */
     PART_RECORDS = 8192,      /* records that one LIST examines */
-    SOURCE_MS = 5000          /* after this, try another source */
+    PATIENCE_MIN_MS = 5000,
+    PATIENCE_MAX_MS = 600000
 };
+
+/* How long to wait for a part before trying another source. All fetches share one link, and a part
+ * that is given up still uses it, so this follows the slowest recent request. */
+static uint32_t patience_ms = PATIENCE_MIN_MS;
+
+static void adapt_patience(uint64_t waited_ms) {
+    const uint64_t decayed_ms = patience_ms - (patience_ms - PATIENCE_MIN_MS) / 16;
+    const uint64_t wanted_ms = 3 * waited_ms > decayed_ms ? 3 * waited_ms : decayed_ms;
+    patience_ms = wanted_ms < PATIENCE_MAX_MS ? (uint32_t)wanted_ms : PATIENCE_MAX_MS;
+}
 
 /* Both requests start with this. A PULL continues with the records that a LIST returned. */
 struct part {
@@ -31,6 +42,7 @@ struct fetch {
     uint64_t listed;       /* the source has listed the hashes in (event.after, listed] */
     bool is_listed;        /* ... and that is the whole range */
     struct buffer lacking; /* listed records that have yet to be pulled */
+    uint64_t asked_ns;     /* when the request in flight was sent */
     uint64_t rollbacks;    /* store.rollbacks when the fetch began */
     uint64_t batch; /* of the store: what it has copied or compared is durable after this one */
     bool is_started, is_asking, is_over; /* is_over: arrived or cancelled */
@@ -149,8 +161,10 @@ static void ask(struct fetch *fetch);
 
 static void answered(struct call *call, const struct answer *answer, size_t size, bool in_doubt) {
     struct fetch *fetch = (struct fetch *)call;
-    (void)in_doubt;
     fetch->is_asking = false;
+    if (in_doubt) { /* it has been sent, so the time says something about the link */
+        adapt_patience((now_ns() - fetch->asked_ns) / 1000000);
+    }
     if (fetch->is_over) {
         return;
     }
@@ -186,8 +200,9 @@ static void ask(struct fetch *fetch) {
     buffer_append(&message, &part, sizeof(part));
     buffer_append(&message, buffer_bytes(&fetch->lacking), buffer_size(&fetch->lacking));
     fetch->is_asking = true;
+    fetch->asked_ns = now_ns();
     messages_ask(fetch->cluster, event->sources[fetch->source], buffer_bytes(&message),
-                 buffer_size(&message), SOURCE_MS, &fetch->call);
+                 buffer_size(&message), patience_ms, &fetch->call);
     buffer_free(&message);
 }
 

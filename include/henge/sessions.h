@@ -37,8 +37,9 @@
  *   henge_ring_owner_hash, however many changes occurred between polls.
  *
  * Sessions follow the ring even when it retains a member that is down, as it does during
- * ring.removal_delay_ms and with an installed ring; henge_view_is_up detects that case. Time in the
- * ring is sampled at polls, so an absence that starts and ends between two polls counts as an
+ * ring.removal_delay_ms, with an installed ring and under a managed topology; henge_view_is_up
+ * detects that case. To fail over under a managed topology, set `follows_primary`. Time in the ring
+ * is sampled at polls, so an absence that starts and ends between two polls counts as an
  * interruption only if the member has restarted.
  *
  * A DRAINING member keeps its keys, and therefore its sessions, until it leaves. If sessions can
@@ -50,6 +51,7 @@
 #include <henge/node.h>
 #include <henge/ring.h>
 #include <henge/status.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -74,6 +76,10 @@ struct henge_sessions_options {
     /* The ring that sessions follow: HENGE_RING_CURRENT (0) for the key's current owner, or
      * HENGE_RING_NEXT for its owner once all joins and drains have completed. */
     enum henge_ring_which ring;
+    /* Under a managed topology, a session's owner is its key's primary (henge_view_primary), or no
+     * member while there is none. A member that is marked down counts as failed, and calm_ms does
+     * not apply. No effect in gossip mode. Requires HENGE_RING_CURRENT. */
+    bool follows_primary;
 };
 
 /* What happened to the old owner. A leave is still reported as LEFT when the member is no longer

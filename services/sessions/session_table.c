@@ -1,5 +1,6 @@
 /* services/sessions/session_table.c - see session_table.h. */
 #include "services/sessions/session_table.h"
+#include "henge/primary.h"
 
 static bool is_open(const struct session *session) {
     return session->uses % 2 == 1;
@@ -122,7 +123,9 @@ static bool must_move(struct session_table *table, const struct session *session
         return false;
     }
     const uint64_t calm_ns = owners_calm_since(&table->owners, to);
-    if (calm_ns <= table->now_ns || cause_of(table, session) != HENGE_SESSION_REBALANCED) {
+    /* The coordinators damp flapping members, and a deposed primary cannot serve its sessions. */
+    if (calm_ns <= table->now_ns || table->primaries != NULL ||
+        cause_of(table, session) != HENGE_SESSION_REBALANCED) {
         return true;
     }
     table->again_ns = calm_ns < table->again_ns ? calm_ns : table->again_ns;
@@ -176,7 +179,11 @@ static bool sweep_batch(struct session_table *table, const struct henge_ring *ri
             hashes[count++] = session->hash;
         }
     }
-    if (count > 0) {
+    if (table->primaries != NULL) {
+        for (uint32_t i = 0; i < count; i++) {
+            owners[i] = (uint16_t)henge_view_primary(table->primaries, hashes[i], NULL);
+        }
+    } else if (count > 0) {
         henge_ring_owner_many(ring, hashes, count, owners);
     }
     for (uint32_t i = 0; i < count; i++) {

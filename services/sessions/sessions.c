@@ -2,10 +2,11 @@
  * views of a node as an application does. */
 #include "base/caller_struct.h"
 #include "core/api/members.h"
+#include "core/node/view_topology.h"
 #include "core/runtime/runtime_internal.h"
 #include "services/sessions/session_table.h"
 #include "henge/events.h"
-#include "henge/reader.h"
+#include "henge/primary.h"
 #include <string.h>
 
 enum { EVENTS_CAPACITY = 64, EVENTS_READ_MAX = 2 * EVENTS_CAPACITY };
@@ -26,9 +27,10 @@ struct henge_sessions {
     struct henge_reader *reader;
     struct henge_events *events;
     enum henge_ring_which which;
-    uint64_t view_number;      /* the view that the table has seen */
-    uint64_t ring_fingerprint; /* and its ring */
-    bool needs_sweep;          /* a session was opened at an owner that the table has not seen */
+    bool follows_primary;
+    uint64_t view_number; /* the view that the table has seen */
+    uint64_t placement;   /* and its placement_of */
+    bool needs_sweep;     /* a session was opened at an owner that the table has not seen */
     struct session_table table;
 };
 
@@ -53,11 +55,29 @@ static bool options_read(const struct henge_sessions_options *given,
     options->moves_per_second = or_default(options->moves_per_second, 1000);
     options->calm_ms = or_default(options->calm_ms, 30000);
     return options->sessions_max <= SESSIONS_MAX && options->moves_per_second <= 1000000 &&
-           options->calm_ms <= 600000 && (unsigned)options->ring <= HENGE_RING_NEXT;
+           options->calm_ms <= 600000 &&
+           (unsigned)options->ring <=
+               (options->follows_primary ? HENGE_RING_CURRENT : HENGE_RING_NEXT);
 }
 
 static uint32_t hash_of_name(const char *name) {
     return (uint32_t)henge_ring_hash(name, strlen(name));
+}
+
+static bool uses_primaries(const struct henge_sessions *sessions, const struct henge_view *view) {
+    return sessions->follows_primary && henge_view_epoch(view) != 0;
+}
+
+/* Changes whenever a key may have another owner. */
+static uint64_t placement_of(const struct henge_sessions *sessions, const struct henge_view *view) {
+    return uses_primaries(sessions, view)
+               ? henge_view_epoch(view)
+               : henge_ring_fingerprint(henge_view_ring(view, sessions->which));
+}
+
+static bool is_marked_down(const struct henge_view *view, uint32_t slot) {
+    const uint32_t index = view_topology_index(view->topology, slot);
+    return index != HENGE_NO_SLOT && view->topology->record.members[index].status == TOPOLOGY_DOWN;
 }
 
 /* This process serves its own sessions as long as it lives, whatever generation its node has. An
@@ -89,11 +109,14 @@ static void look_at(struct henge_sessions *sessions, const struct henge_view *vi
     const uint32_t count_before = owners->count;
     size_t unseen = henge_ring_members_count(ring);
     struct henge_member member;
-    bool has_changed =
-        sessions->needs_sweep || henge_ring_fingerprint(ring) != sessions->ring_fingerprint;
+    bool has_changed = sessions->needs_sweep || placement_of(sessions, view) != sessions->placement;
     owners_look(owners);
     for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
-        const struct owner_sight sight = sight_of(view, ring, &member);
+        struct owner_sight sight = sight_of(view, ring, &member);
+        if (uses_primaries(sessions, view) && sight.status != HENGE_LEFT &&
+            is_marked_down(view, member.slot)) {
+            sight.status = HENGE_DEAD;
+        }
         has_changed |= owners_see(owners, &sight, now_ns);
         unseen -= sight.is_in_ring;
     }
@@ -108,7 +131,7 @@ static void look_at(struct henge_sessions *sessions, const struct henge_view *vi
         session_table_sweep(&sessions->table);
     }
     sessions->needs_sweep = false;
-    sessions->ring_fingerprint = henge_ring_fingerprint(ring);
+    sessions->placement = placement_of(sessions, view);
 }
 
 static void sessions_free(struct henge_sessions *sessions) {
@@ -146,9 +169,11 @@ enum henge_status henge_sessions_create(struct henge_node *node,
     }
     sessions->reader = reader;
     sessions->which = options.ring;
+    sessions->follows_primary = options.follows_primary;
+    const uint32_t mask = EVENTS_MASK | (options.follows_primary ? 1u << HENGE_EPOCH_CHANGED : 0);
     memory_init(&sessions->memory, &first.allocator);
     status = session_table_init(&sessions->table, &sessions->memory, &options)
-                 ? henge_events_subscribe(node, EVENTS_MASK, EVENTS_CAPACITY, &sessions->events)
+                 ? henge_events_subscribe(node, mask, EVENTS_CAPACITY, &sessions->events)
                  : HENGE_NO_MEMORY;
     if (status != HENGE_OK) {
         sessions_free(sessions);
@@ -177,7 +202,9 @@ enum henge_status henge_sessions_open(struct henge_sessions *sessions, uint64_t 
     struct henge_member member;
     henge_reader_begin(sessions->reader, &view);
     const struct henge_ring *ring = henge_view_ring(view, sessions->which);
-    struct owner_sight owner = {.slot = henge_ring_owner_hash(ring, hash)};
+    struct owner_sight owner = {.slot = uses_primaries(sessions, view)
+                                            ? henge_view_primary(view, hash, NULL)
+                                            : henge_ring_owner_hash(ring, hash)};
     if (henge_members_by_slot(view, owner.slot, &member) == HENGE_OK) {
         owner = sight_of(view, ring, &member);
     } else if (owner.slot != HENGE_NO_SLOT) {
@@ -186,7 +213,7 @@ enum henge_status henge_sessions_open(struct henge_sessions *sessions, uint64_t 
     /* This view may be newer than the last poll's, and the change may be undone before the next
      * poll, which would then see no difference. */
     const struct owner *seen = owners_find(&sessions->table.owners, owner.slot);
-    sessions->needs_sweep |= henge_ring_fingerprint(ring) != sessions->ring_fingerprint ||
+    sessions->needs_sweep |= placement_of(sessions, view) != sessions->placement ||
                              (seen != NULL ? !process_equals(seen->process, owner.process)
                                            : owner.slot != HENGE_NO_SLOT);
     henge_reader_end(sessions->reader);
@@ -237,7 +264,9 @@ enum henge_status henge_sessions_poll(struct henge_sessions *sessions, uint64_t 
     }
     const bool awaits_ring = sessions->which == HENGE_RING_NEXT && henge_view_is_ring_pending(view);
     const uint64_t recheck_ns = now_ns + (awaits_ring ? RECHECK_PENDING_NS : RECHECK_NS);
+    sessions->table.primaries = uses_primaries(sessions, view) ? view : NULL;
     const uint64_t turn_ns = session_table_turn(&sessions->table, ring, now_ns);
+    sessions->table.primaries = NULL;
     *next_ns_out = turn_ns < recheck_ns ? turn_ns : recheck_ns;
     henge_reader_end(sessions->reader);
     return HENGE_OK;
