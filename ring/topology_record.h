@@ -35,7 +35,9 @@ struct topology_member {
     uint64_t status_epoch; /* when its status, is_empty or run last changed */
     uint64_t disk_epoch;   /* when disk_id was recorded */
     uint64_t missed_since; /* unless it is UP: the first epoch whose writes it may lack */
-    uint64_t down_ms;      /* wall-clock time at which it was marked DOWN */
+    /* See topology_member_synced. A coordinator of 0.2.0 overwrites it when the status changes,
+     * with 0 or with the time of a down mark, which nothing reads. */
+    uint64_t down_ms;
 };
 
 /* The owners of the hashes up to and including `until`, and above the previous fence, last changed
@@ -69,6 +71,22 @@ struct topology_record {
     struct topology_queued *queue;    /* oldest first */
     struct topology_history *history; /* oldest first */
 };
+
+/* Set in down_ms if the bits below it are the low bits of an epoch. No time has it. */
+#define TOPOLOGY_SYNCED_FLAG (UINT64_C(1) << 47)
+
+/* Returns an epoch that the member has reported as synced to its disk, or 0. */
+static inline uint64_t topology_member_synced(const struct topology_record *record,
+                                              const struct topology_member *member) {
+    const uint64_t age = (record->epoch - member->down_ms) & (TOPOLOGY_SYNCED_FLAG - 1);
+    return (member->down_ms & TOPOLOGY_SYNCED_FLAG) != 0 && age < record->epoch
+               ? record->epoch - age
+               : 0;
+}
+
+static inline void topology_member_set_synced(struct topology_member *member, uint64_t epoch) {
+    member->down_ms = TOPOLOGY_SYNCED_FLAG | (epoch & (TOPOLOGY_SYNCED_FLAG - 1));
+}
 
 /* Returns why the record is invalid, or NULL. A NULL string counts as empty, and an empty
  * token_name as the name. Decoded strings are never NULL. */

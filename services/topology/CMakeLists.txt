@@ -1,6 +1,6 @@
 # A member's side of a managed topology: henge/topology.h.
 henge_room(topology
     SOURCES
-        availability.c fetches.c health.c holdings.c journal.c member_file.c poll.c primaries.c readiness.c
-        status.c steering.c topology.c
+        availability.c fetches.c health.c holdings.c identity.c journal.c member_file.c placement.c
+        poll.c primaries.c readiness.c status.c steering.c topology.c
     LINK coordinator transfers runtime node io ring base)

@@ -241,7 +241,13 @@ static uint64_t missed_since(const struct henge_topology *topology, enum job_kin
         return 0;
     }
     /* The refill has brought everything from before the new disk was recorded. */
-    return self->is_empty ? self->disk_epoch : self->missed_since;
+    if (self->is_empty) {
+        return self->disk_epoch;
+    }
+    /* This repairs a rollback that the record had no evidence of. */
+    const uint64_t opened_epoch = topology->readiness.opened_epoch;
+    return opened_epoch != 0 && opened_epoch < self->missed_since ? opened_epoch
+                                                                  : self->missed_since;
 }
 
 static void fetch_plan(struct henge_topology *topology, struct fetch *fetch, enum job_kind kind,

@@ -97,7 +97,9 @@ bool holdings_step(struct henge_topology *topology) {
     }
     if (holdings_are_quiesced(topology)) {
         holdings->quiesced_ns = time_earlier(holdings->quiesced_ns, topology->now_ns);
+        /* Under a wrong salt, the ranges that it seems not to own would be the ones it has. */
         if (holdings->expiring.count == 0 &&
+            holdings->rings_epoch != topology->placement.assumed_epoch &&
             ranges_find_difference(&holdings->stored, &holdings->owned, 0, &surplus)) {
             if (!ranges_unite(&holdings->expiring, memory, &holdings->stored) ||
                 !ranges_subtract(&holdings->expiring, memory, &holdings->owned) ||

@@ -33,7 +33,9 @@ enum henge_status report_publish(struct henge_topology *topology) {
     report->may_propose = topology->steering.may_propose;
     report->store = topology->steering.health;
     report_limits(&topology->node->config, report->limits);
-    if (!readiness->has_save_failed || topology->now_ns - readiness->failed_ns < SAVE_PATIENCE_NS) {
+    if (!placement_is_wrong(&topology->placement) &&
+        (!readiness->has_save_failed ||
+         topology->now_ns - readiness->failed_ns < SAVE_PATIENCE_NS)) {
         topology_report_write(report, text);
     }
     if (strcmp(text, topology->report_text) == 0) {
@@ -98,6 +100,9 @@ static void drain_check(struct henge_topology *topology) {
 
 static bool member_step(struct henge_topology *topology) {
     const uint64_t run = topology->readiness.run;
+    if (!placement_step(topology)) {
+        return true;
+    }
     topology->report.cluster_id = topology->record->cluster_id;
     readiness_step(topology);
     if (topology->readiness.run != run) { /* the evidence was about another disk */
@@ -114,6 +119,7 @@ static bool member_step(struct henge_topology *topology) {
         return false;
     }
     report_jobs(topology);
+    identity_vouch(topology);
     drain_check(topology);
     journal_step(topology);
     return true;
@@ -140,6 +146,7 @@ static enum henge_status work(struct henge_topology *topology) {
         const uint64_t installed_version = topology->link.installed_version;
         (void)readiness_ask_node(topology);
         topology->peers_version += installed_version != topology->link.installed_version;
+        placement_describe(topology);
         if (topology->link.has_transfers) {
             wake_at(topology, topology->now_ns + TRANSFERS_NS);
         }

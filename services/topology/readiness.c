@@ -15,61 +15,9 @@
 
 #define SAVE_RETRY_NS (250 * NS_PER_MS)
 #define GRACE_RETRY_MAX_NS (20 * NS_PER_MS)
+/* How long gossip gets to deliver the current record to a member that has restarted. */
+#define VETTING_NS (2 * NS_PER_S)
 enum { CLUSTER_SAMPLE = 15 }; /* reports that decide whether data_dir is of this cluster */
-
-/* --- Identity --- */
-
-static void run_begin(struct henge_topology *topology) {
-    uint64_t *runs = topology->readiness.identity.runs;
-    memmove(runs + 1, runs, (MEMBER_RUNS_MAX - 1) * sizeof(*runs));
-    runs[0] = topology->readiness.run = random_id(topology);
-}
-
-static void disk_renew(struct henge_topology *topology) {
-    uint64_t disk_id = random_id(topology);
-    if (topology->node->config.data_dir[0] == '\0') {
-        disk_id |= VOLATILE_DISK_BITS;
-    } else if (disk_is_volatile(disk_id)) {
-        disk_id >>= 1;
-    }
-    topology->readiness.identity = (struct disk_identity){.disk_id = disk_id};
-}
-
-static bool knows_run(const struct disk_identity *identity, uint64_t run) {
-    bool is_known = run == identity->recorded_run;
-    for (uint32_t i = 0; i < MEMBER_RUNS_MAX; i++) {
-        is_known |= run == identity->runs[i];
-    }
-    return is_known;
-}
-
-void readiness_vet(struct henge_topology *topology) {
-    struct readiness *readiness = &topology->readiness;
-    const struct topology_member *self = topology->self;
-    if (self == NULL) {
-        return;
-    }
-    const bool is_former = self->former_disk_id == readiness->identity.disk_id;
-    if (MUTANT(NEW_DISK_UNNOTICED) && self->disk_id != 0) {
-        readiness->identity.disk_id = self->disk_id;
-    } else if ((has_recorded_disk(topology) || is_former) &&
-               !knows_run(&readiness->identity, is_former ? self->former_run : self->run)) {
-        log_write(log_of(topology), HENGE_LOG_WARN,
-                  "%s: epoch %" PRIu64 " names a run of this member that data_dir has no trace of, "
-                  "so the disk was probably restored from a backup. It counts as empty until its "
-                  "ranges have been fetched again",
-                  self->name, topology->record->epoch);
-        disk_renew(topology);
-        run_begin(topology);
-        readiness->is_identity_unsaved = true;
-    }
-    if (has_recorded_disk(topology)) {
-        readiness->identity.recorded_run = self->run;
-    }
-    if (self->run != readiness->run) {
-        readiness->previous_run = self->run;
-    }
-}
 
 /* --- Start --- */
 
@@ -92,32 +40,17 @@ static enum henge_status explain_file(enum henge_status status, const char *path
     return status;
 }
 
-/* Gossip may replace the saved record before the first poll, which must still notice a fork. */
-static enum henge_status remember_saved(struct henge_topology *topology,
-                                        const struct member_file *content) {
-    struct topology_record saved;
-    const enum henge_status status =
-        topology_record_decode(&topology->memory, content->record, content->record_bytes, &saved);
-    if (status == HENGE_OK) {
-        remember_record(topology, &saved);
-        topology_record_release(&topology->memory, &saved);
-    }
-    return status;
-}
-
 static enum henge_status adopt_saved(struct henge_topology *topology,
-                                     const struct member_file *content, const char *path,
+                                     const struct member_file *content,
+                                     const struct topology_record *saved, const char *path,
                                      char *reason) {
     struct readiness *readiness = &topology->readiness;
-    uint64_t cluster_id = 0;
-    enum henge_status status = topology_record_peek(content->record, content->record_bytes,
-                                                    &cluster_id, &readiness->synced_epoch);
-    if (status == HENGE_OK) {
-        status = remember_saved(topology, content);
-    }
-    if (status == HENGE_OK) {
-        status = node_topology_restore(topology->node, content->record, content->record_bytes);
-    }
+    const uint64_t cluster_id = saved->cluster_id;
+    readiness->synced_epoch = readiness->opened_epoch = readiness->vouched_epoch = saved->epoch;
+    /* Gossip may replace the saved record before the first poll, which must still notice a fork. */
+    remember_record(topology, saved);
+    const enum henge_status status =
+        node_topology_restore(topology->node, content->record, content->record_bytes);
     view_enter(topology);
     const uint64_t held_id = topology->record != NULL ? topology->record->cluster_id : cluster_id;
     view_leave(topology);
@@ -136,6 +69,50 @@ static enum henge_status adopt_saved(struct henge_topology *topology,
     return explain_file(status, path, reason);
 }
 
+/* The application's data may be on another volume than data_dir, and return after a start without
+ * it. `saved` is NULL in gossip mode. */
+static enum henge_status match_data(struct henge_topology *topology,
+                                    const struct topology_record *saved, const char *path,
+                                    char *reason) {
+    struct disk_identity *identity = &topology->readiness.identity;
+    const uint64_t disk_id = topology->options.disk_id;
+    const struct topology_member *self =
+        saved != NULL ? topology_record_find(saved, topology->node->config.name) : NULL;
+    if (disk_id == 0 || disk_id == identity->disk_id ||
+        identity_reclaim_disk(self, disk_id, identity)) {
+        return HENGE_OK;
+    }
+    (void)snprintf(reason, HENGE_REASON_BYTES,
+                   "%s %s. Restore the right files, or move the contents of data_dir "
+                   "aside to rejoin as an empty member",
+                   path,
+                   identity->disk_id != 0 ? "does not belong with the application's data"
+                                          : "is missing, so the data is of unknown origin");
+    return HENGE_CONFLICT;
+}
+
+/* `content` is all zero if there is no file. */
+static enum henge_status resume(struct henge_topology *topology, const struct member_file *content,
+                                const char *path, char *reason) {
+    struct topology_record record;
+    const struct topology_record *saved = content->record_bytes > 0 ? &record : NULL;
+    enum henge_status status = saved == NULL
+                                   ? HENGE_OK
+                                   : topology_record_decode(&topology->memory, content->record,
+                                                            content->record_bytes, &record);
+    if (status != HENGE_OK) {
+        return explain_file(status, path, reason);
+    }
+    topology->readiness.identity = content->identity;
+    status = match_data(topology, saved, path, reason);
+    status = status == HENGE_OK ? placement_open(topology, saved, reason) : status;
+    if (saved != NULL) {
+        status = status == HENGE_OK ? adopt_saved(topology, content, saved, path, reason) : status;
+        topology_record_release(&topology->memory, &record);
+    }
+    return status;
+}
+
 enum henge_status readiness_open(struct henge_topology *topology, char reason[HENGE_REASON_BYTES]) {
     struct readiness *readiness = &topology->readiness;
     const struct data_file file = member_file_of(&topology->node->config);
@@ -145,25 +122,13 @@ enum henge_status readiness_open(struct henge_topology *topology, char reason[HE
     (void)data_file_path(&file, path);
     enum henge_status status =
         explain_file(member_file_load(&topology->memory, &file, &content), path, reason);
-    if ((status == HENGE_OK || status == HENGE_NOT_FOUND) && topology->options.disk_id != 0 &&
-        topology->options.disk_id != content.identity.disk_id) {
-        (void)snprintf(reason, HENGE_REASON_BYTES,
-                       "%s %s. Restore the right files, or move the contents of data_dir "
-                       "aside to rejoin as an empty member",
-                       path,
-                       status == HENGE_OK ? "does not belong with the application's data"
-                                          : "is missing, so the data is of unknown origin");
-        status = HENGE_CONFLICT;
+    if (status == HENGE_OK || status == HENGE_NOT_FOUND) {
+        status = resume(topology, &content, path, reason);
     }
-    if (status == HENGE_OK && content.record_bytes > 0) {
-        status = adopt_saved(topology, &content, path, reason);
+    if (readiness->identity.disk_id == 0 || topology->options.is_empty) {
+        identity_renew_disk(topology);
     }
-    readiness->identity = content.identity;
-    if (status == HENGE_NOT_FOUND || (status == HENGE_OK && topology->options.is_empty)) {
-        disk_renew(topology);
-        status = HENGE_OK;
-    }
-    run_begin(topology);
+    identity_begin_run(topology);
     /* An epoch must never name a run that the disk could forget. */
     if (status == HENGE_OK && !member_file_save(&topology->memory, &file, &readiness->identity,
                                                 content.record, content.record_bytes)) {
@@ -300,11 +265,29 @@ enum henge_status henge_topology_confirm_refill(struct henge_topology *topology,
     return HENGE_OK;
 }
 
+/* The saved record names this disk even if it has since been swapped or rolled back. Only the
+ * current one can tell, which an epoch that names this run certainly is. The store may be down, so
+ * a complete disk does not wait long for that. An empty one has no vote to lose. */
+static bool is_vetted(struct henge_topology *topology) {
+    struct readiness *readiness = &topology->readiness;
+    if (readiness->run_epoch != 0 || MUTANT(VOTES_BEFORE_VETTING) || MUTANT(SWAPPED_DISK_VOTES)) {
+        return true;
+    }
+    if (readiness->trust_ns == 0) {
+        readiness->trust_ns = topology->now_ns + VETTING_NS;
+    }
+    if (topology->now_ns < readiness->trust_ns) {
+        wake_at(topology, readiness->trust_ns);
+        return false;
+    }
+    return !topology->self->is_empty;
+}
+
 static void publish(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
     refill_follow(topology);
     const bool is_ready = has_recorded_disk(topology) && readiness->is_in_own_cluster &&
-                          !readiness->has_old_records &&
+                          is_vetted(topology) && !readiness->has_old_records &&
                           readiness->quiesced_epoch >= topology->self->disk_epoch;
     readiness->ready_epoch = is_ready ? readiness->quiesced_epoch : 0;
     node_topology_set_ready_epoch(topology->node, readiness->ready_epoch);
@@ -314,11 +297,14 @@ static void publish(struct henge_topology *topology) {
 void readiness_step(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
     const uint64_t epoch = topology->record->epoch;
-    readiness_vet(topology);
+    identity_vet(topology);
     if (!has_recorded_disk(topology) || topology->self->run != readiness->run) {
         readiness->run_epoch = 0;
     } else if (readiness->run_epoch == 0) {
         readiness->run_epoch = epoch;
+    }
+    if (readiness->run_epoch != 0 && topology->self->status == TOPOLOGY_UP) {
+        readiness->opened_epoch = 0;
     }
     if (!topology->options.confirms_refill) {
         readiness->confirmed_refill_epoch = readiness->refill_epoch; /* as of the previous poll */

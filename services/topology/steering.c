@@ -37,6 +37,8 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
         .is_reduced = henge_member_is_reduced(&member),
         .has_feature = henge_member_version(&member, &version) == HENGE_OK &&
                        (version.features & HENGE_FEATURE_TOPOLOGY) != 0};
+    peer_out->has_transfers =
+        henge_view_epoch(context) == 0 && placement_marker_digest(&member, &peer_out->digest);
 }
 
 struct coordinator_cluster steering_cluster(const struct henge_topology *topology) {

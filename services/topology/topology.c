@@ -51,7 +51,6 @@ static enum henge_status options_read(const struct henge_topology_options *given
         }
     }
     options->store = NULL;
-    options->replicas = options->replicas != 0 ? options->replicas : 3;
     options->out_after_ms = options->out_after_ms != 0 ? options->out_after_ms : 600000;
     options->fetches_max = options->fetches_max != 0 ? options->fetches_max : 8;
     options->keep_ms = options->keep_ms != 0 ? options->keep_ms : 60000;
@@ -96,9 +95,11 @@ static enum henge_status member_open(struct henge_topology *topology, char *reas
     }
     if (status == HENGE_OK) {
         view_enter(topology);
-        if (topology->record != NULL) {
+        if (topology->record == NULL) {
+            placement_describe(topology);
+        } else if (placement_step(topology)) {
             topology->report.cluster_id = topology->record->cluster_id;
-            readiness_vet(topology);
+            identity_vet(topology);
         }
         view_leave(topology);
         status = report_publish(topology);

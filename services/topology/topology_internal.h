@@ -7,8 +7,10 @@
  * Each file calls only those listed before it:
  *
  *     member_file.c  NAME.topology in data_dir
- *     readiness.c    the disk's identity, syncing, and the grace period
  *     holdings.c     owned ranges, and DELETE
+ *     identity.c     the IDs of the disk and the run, and rollbacks
+ *     placement.c    the ring salt, and the data of gossip mode
+ *     readiness.c    syncing, the grace period, and when the node admits requests
  *     fetches.c      FETCH and CANCELLED, and arrivals
  *     primaries.c    GAINED and LOST
  *     steering.c     drives the coordinator, the store and the census
@@ -41,6 +43,10 @@ struct readiness {
     struct disk_identity identity;
     uint64_t run, previous_run; /* as in the report */
     uint64_t synced_epoch;
+    uint64_t opened_epoch;  /* what data_dir had at the start; 0 once this run has been up */
+    uint64_t vouched_epoch; /* the same, or the last that this process has reported as synced */
+    uint64_t considered_epoch, vouch_ns; /* for that report, and when the next one may follow */
+    uint64_t trust_ns; /* when the disk may vote although no epoch names this run; 0: not set */
     uint64_t awaited_epoch;          /* a synced epoch whose grace period is running */
     uint64_t quiesced_epoch;         /* synced, and no older view is held */
     uint64_t ready_epoch, run_epoch; /* as published to the node */
@@ -55,6 +61,17 @@ struct readiness {
     bool is_in_own_cluster; /* nothing suggests that data_dir belongs to another cluster */
     bool is_foreign;        /* the members that this node sees say that it does */
     struct log_pace save_log, foreign_log;
+};
+
+struct placement {
+    uint32_t marker_digest, saved_digest; /* of the data of gossip mode; 0: unknown */
+    /* A rings_epoch for which nothing proves that the keys were stored under this salt, or 0. */
+    uint64_t assumed_epoch;
+    uint64_t pin_ns;
+    bool is_pinned, is_checked;
+    bool has_other_salt;
+    uint32_t other_replicas; /* the number that the data has, if the record has another */
+    struct log_pace log;
 };
 
 struct holdings {
@@ -183,7 +200,7 @@ struct henge_topology {
     struct henge_node *node;
     struct henge_reader *reader;
     struct henge_events *events;
-    struct henge_topology_options options; /* with defaults, and without `store` */
+    struct henge_topology_options options; /* with defaults except `replicas`; no `store` */
     struct random random;
     int fd;          /* of a member with a store; otherwise -1, and that of `events` is used */
     bool is_claimed; /* this is the node's one topology */
@@ -204,6 +221,7 @@ struct henge_topology {
     uint64_t progress_ns;                    /* when the reported progress may change next */
     enum { DRAINED_NOT = 0, DRAINED_DUE, DRAINED_TOLD } drained;
 
+    struct placement placement;
     struct readiness readiness;
     struct holdings holdings;
     struct job jobs[JOB_COUNT];
@@ -296,13 +314,40 @@ static inline void log_problem(struct henge_topology *topology, struct log_pace 
     }
 }
 
+/* identity.c */
+void identity_begin_run(struct henge_topology *topology);
+void identity_renew_disk(struct henge_topology *topology);
+/* Resumes a disk that this member's roster entry, which may be NULL, still names. Returns false if
+ * it does not. */
+bool identity_reclaim_disk(const struct topology_member *self, uint64_t disk_id,
+                           struct disk_identity *identity_out);
+/* Checks the record against the disk's identity, before it is synced. */
+void identity_vet(struct henge_topology *topology);
+/* Puts the synced epoch in the report. Needs a record, and holdings that follow it. */
+void identity_vouch(struct henge_topology *topology);
+
+/* placement.c */
+/* `saved` is the record in data_dir, or NULL. As henge_topology_create. */
+enum henge_status placement_open(struct henge_topology *topology,
+                                 const struct topology_record *saved,
+                                 char reason[HENGE_REASON_BYTES]);
+/* Finds the digest of a member's transfers. Returns false if it has none. */
+bool placement_marker_digest(const struct henge_member *member, uint32_t *digest_out);
+/* In gossip mode: describes this member's data in the report. */
+void placement_describe(struct henge_topology *topology);
+/* Returns false if this member must not use the record. */
+bool placement_step(struct henge_topology *topology);
+
+static inline bool placement_is_wrong(const struct placement *placement) {
+    return placement->has_other_salt || placement->other_replicas != 0;
+}
+
 /* readiness.c */
 /* Loads the file, adopts its record and saves the new run. As henge_topology_create. */
 enum henge_status readiness_open(struct henge_topology *topology, char reason[HENGE_REASON_BYTES]);
 /* Asks the gossip thread, and updates topology->link. */
 enum henge_status readiness_ask_node(struct henge_topology *topology);
-/* Checks the record against the disk's identity. Both of these need a record. */
-void readiness_vet(struct henge_topology *topology);
+/* Needs a record. */
 void readiness_step(struct henge_topology *topology);
 
 /* holdings.c */

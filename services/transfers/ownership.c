@@ -5,6 +5,7 @@
  * phases. The first allocates and is idempotent, so it can be repeated when memory runs out; the
  * second cannot fail. */
 #include "base/hash.h"
+#include "ring/owned_digest.h"
 #include "services/transfers/transfers_internal.h"
 
 struct change {
@@ -34,9 +35,8 @@ static bool visit_members(struct henge_transfers *transfers, const struct henge_
     return true;
 }
 
-/* The terms of adjacent ranges cancel, so a digest does not depend on how the set is divided. */
 static uint64_t digest_of(struct range range) {
-    return hash64_pair(range.last + 1, range.last == UINT64_MAX) - hash64_pair(range.first, 0);
+    return owned_digest_term(range.first, range.last);
 }
 
 static bool note_move(struct henge_transfers *transfers, struct change *change,

@@ -26,9 +26,11 @@
  *
  * NAME.store-ID.rings holds two u32: how many rings the node has published for the store, and how
  * many of them the state file covers. */
+#include "services/transfers/state_file.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "core/storage/ring_tally.h"
+#include "ring/owned_digest.h"
 #include "services/transfers/transfers_internal.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -40,13 +42,18 @@ enum { PEER_OUT = 1 << 0, PEER_HAD_STORE = 1 << 1, PEER_OWED_ALL = 1 << 2, PEER_
 
 #define RETRY_NS (1 * NS_PER_S)
 
-static struct data_file file_of(const struct henge_transfers *transfers,
-                                char suffix[SUFFIX_BYTES]) {
-    const struct henge_config *config = &transfers->node->config;
+static struct data_file file_named(const struct henge_config *config, uint32_t role_id,
+                                   uint32_t name_id, char suffix[SUFFIX_BYTES]) {
     (void)snprintf(suffix, SUFFIX_BYTES, "store-%08" PRIx32,
-                   (uint32_t)hash64_pair(transfers->link->role_id, transfers->link->name_id));
+                   (uint32_t)hash64_pair(role_id, name_id));
     return (struct data_file){
         .directory = config->data_dir, .name = config->name, .suffix = suffix};
+}
+
+static struct data_file file_of(const struct henge_transfers *transfers,
+                                char suffix[SUFFIX_BYTES]) {
+    return file_named(&transfers->node->config, transfers->link->role_id, transfers->link->name_id,
+                      suffix);
 }
 
 /* --- Saving --- */
@@ -235,17 +242,40 @@ static enum henge_status adopt_rings(struct henge_transfers *transfers,
     return status;
 }
 
-static enum henge_status decode(struct henge_transfers *transfers, const uint8_t *bytes,
-                                size_t size, bool *is_current_out) {
-    if (size < CHECKSUM_BYTES) {
-        return HENGE_CORRUPT;
+/* The bytes of a file, and a reader that begins after its format. */
+struct content {
+    uint8_t *bytes;
+    size_t size;
+    struct bytes_reader reader;
+};
+
+/* Release the bytes even after a failure. HENGE_NOT_FOUND, HENGE_CORRUPT, HENGE_NO_MEMORY. */
+static enum henge_status content_read(struct memory *memory, const struct data_file *file,
+                                      struct content *content) {
+    char path[DATA_PATH_BYTES];
+    const size_t size = file->directory[0] == '\0' ? 0 : data_file_size(file);
+    *content = (struct content){.size = size};
+    FILE *in = size < CHECKSUM_BYTES ? NULL : fopen(data_file_path(file, path), "re");
+    if (in == NULL) {
+        return size == 0 ? HENGE_NOT_FOUND : HENGE_CORRUPT;
     }
-    struct bytes_reader reader = bytes_reader_of(bytes, size - CHECKSUM_BYTES);
-    struct bytes_reader checksum = bytes_reader_of(reader.end, CHECKSUM_BYTES);
-    if (bytes_get_u64(&checksum) != hash64(bytes, size - CHECKSUM_BYTES) ||
-        bytes_get_u32(&reader) != MAGIC || bytes_get_u32(&reader) != FORMAT) {
-        return HENGE_CORRUPT;
+    content->bytes = memory_alloc(memory, size, HENGE_MEMORY_CORE);
+    const bool is_read = content->bytes != NULL && fread(content->bytes, 1, size, in) == size;
+    (void)fclose(in);
+    if (!is_read) {
+        return content->bytes == NULL ? HENGE_NO_MEMORY : HENGE_CORRUPT;
     }
+    content->reader = bytes_reader_of(content->bytes, size - CHECKSUM_BYTES);
+    struct bytes_reader checksum = bytes_reader_of(content->reader.end, CHECKSUM_BYTES);
+    return bytes_get_u64(&checksum) == hash64(content->bytes, size - CHECKSUM_BYTES) &&
+                   bytes_get_u32(&content->reader) == MAGIC &&
+                   bytes_get_u32(&content->reader) == FORMAT
+               ? HENGE_OK
+               : HENGE_CORRUPT;
+}
+
+static enum henge_status decode(struct henge_transfers *transfers, struct bytes_reader reader,
+                                bool *is_current_out) {
     *is_current_out = bytes_get_u32(&reader) == transfers->replicas;
     /* A later run that did not write the file, as after a downgrade, may have stored anything.
      * Without a saved generation, such a run cannot be ruled out. */
@@ -263,21 +293,38 @@ static enum henge_status decode(struct henge_transfers *transfers, const uint8_t
 
 static enum henge_status load(struct henge_transfers *transfers, const struct data_file *file,
                               bool *is_current_out) {
-    char path[DATA_PATH_BYTES];
-    const size_t size = data_file_size(file);
-    FILE *in = size == 0 ? NULL : fopen(data_file_path(file, path), "re");
-    if (in == NULL) {
-        return size == 0 ? HENGE_NOT_FOUND : HENGE_CORRUPT;
-    }
-    uint8_t *bytes = memory_alloc(&transfers->memory, size, HENGE_MEMORY_CORE);
-    enum henge_status status = HENGE_NO_MEMORY;
-    if (bytes != NULL) {
-        status = fread(bytes, 1, size, in) == size ? decode(transfers, bytes, size, is_current_out)
-                                                   : HENGE_CORRUPT;
-    }
-    (void)fclose(in);
-    memory_release(&transfers->memory, bytes, size, HENGE_MEMORY_CORE);
+    struct content content;
+    enum henge_status status = content_read(&transfers->memory, file, &content);
+    status = status == HENGE_OK ? decode(transfers, content.reader, is_current_out) : status;
+    memory_release(&transfers->memory, content.bytes, content.size, HENGE_MEMORY_CORE);
     return status;
+}
+
+enum henge_status state_file_digest(struct memory *memory, const struct henge_config *config,
+                                    uint32_t *digest_out) {
+    char suffix[SUFFIX_BYTES];
+    const struct data_file file = file_named(config, 0, 0, suffix);
+    struct content content;
+    struct henge_ring *ring = NULL;
+    enum henge_status status = content_read(memory, &file, &content);
+    uint32_t replicas = 0;
+    if (status == HENGE_OK) {
+        replicas = bytes_get_u32(&content.reader);
+        (void)bytes_get_u64(&content.reader); /* the generation */
+        const size_t size = bytes_get_u32(&content.reader);
+        const uint8_t *bytes = bytes_get(&content.reader, size);
+        status = content.reader.failed || replicas > HENGE_ROUTE_OWNERS_MAX
+                     ? HENGE_CORRUPT
+                     : henge_ring_load(&memory->allocator, bytes, size, &ring);
+    }
+    const uint32_t slot = ring != NULL ? henge_ring_slot_of(ring, config->name) : HENGE_NO_SLOT;
+    *digest_out = 0;
+    if (slot != HENGE_NO_SLOT) {
+        owned_digests_compute(ring, replicas, slot, 1, digest_out);
+    }
+    henge_ring_destroy(ring);
+    memory_release(memory, content.bytes, content.size, HENGE_MEMORY_CORE);
+    return status == HENGE_NO_MEMORY ? status : HENGE_OK;
 }
 
 bool state_file_load(struct henge_transfers *transfers, bool is_empty) {

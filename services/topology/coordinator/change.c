@@ -165,6 +165,7 @@ static enum henge_status compose(struct coordinator *coordinator, struct draft *
     if (change->is_recovery) {
         draft->record.epoch += RECOVERY_JUMP + change->proposal % RECOVERY_JUMP;
     }
+    checkpoints_carry(draft, false);
     return requests_apply(draft, change->copy.batch, NULL);
 }
 

@@ -18,6 +18,7 @@ struct situation {
     uint64_t now_ns, wall_ms;
     uint64_t next_ns;                /* transitions lower it to when they will be due */
     char reason[HENGE_REASON_BYTES]; /* why a change was refused, or has to wait */
+    bool needs_operator;             /* waiting will not remove that reason */
     enum topology_limit exceeded;    /* the limit, if any, that has refused a change */
 };
 

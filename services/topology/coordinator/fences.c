@@ -47,12 +47,20 @@ static bool add_moves(struct spans *spans, const struct topology_record *record)
     return is_ok;
 }
 
-static bool has_new_disk(const struct topology_record *record, uint32_t index) {
-    return record->members[index].is_empty && record->members[index].disk_epoch == record->epoch;
+/* That includes a disk that has returned. The one that it displaces could come back too, with an
+ * epoch that names it, and its replies would count as those of a complete disk. */
+static bool has_new_disk(const struct topology_record *base, const struct topology_record *record,
+                         uint32_t index) {
+    const struct topology_member *member = &record->members[index];
+    if (member->disk_epoch != record->epoch) {
+        return false;
+    }
+    const struct topology_member *before = topology_record_find(base, member->name);
+    return member->is_empty || (before != NULL && before->is_empty && !MUTANT(SWAPPED_DISK_VOTES));
 }
 
-static bool add_new_disks(struct spans *spans, const struct topology_record *record,
-                          enum henge_ring_which which) {
+static bool add_new_disks(struct spans *spans, const struct topology_record *base,
+                          const struct topology_record *record, enum henge_ring_which which) {
     const struct survey *survey = spans->survey;
     struct henge_ring *ring =
         topology_record_ring(survey->memory, record, survey->cluster->salt, which);
@@ -65,7 +73,7 @@ static bool add_new_disks(struct spans *spans, const struct topology_record *rec
             has_hashes ? henge_ring_walk(ring, range.until, record->replicas, owners) : 0;
         bool is_affected = false;
         for (size_t k = 0; k < count; k++) {
-            is_affected |= has_new_disk(record, owners[k]);
+            is_affected |= has_new_disk(base, record, owners[k]);
         }
         is_ok = !is_affected || add_range(spans, range.after, range.until);
     }
@@ -84,9 +92,10 @@ static bool collect(struct spans *spans, const struct topology_record *base,
         }
     }
     for (uint32_t i = 0; i < record->members_count && !MUTANT(NEW_DISK_UNFENCED); i++) {
-        if (has_new_disk(record, i)) {
-            return add_new_disks(spans, record, HENGE_RING_CURRENT) &&
-                   (record->change_epoch == 0 || add_new_disks(spans, record, HENGE_RING_NEXT));
+        if (has_new_disk(base, record, i)) {
+            return add_new_disks(spans, base, record, HENGE_RING_CURRENT) &&
+                   (record->change_epoch == 0 ||
+                    add_new_disks(spans, base, record, HENGE_RING_NEXT));
         }
     }
     return true;

@@ -1,6 +1,7 @@
 /* services/topology/coordinator/init.c - the first epoch, which has the owners of the ring that the
  * cluster is using, so that a conversion moves no data. */
 #include "ring/member_list.h"
+#include "services/topology/coordinator/salt_tag.h"
 #include "services/topology/coordinator/transitions.h"
 #include <inttypes.h>
 
@@ -102,13 +103,15 @@ static enum henge_status check_nothing_moves(const struct draft *draft) {
         return HENGE_NO_MEMORY;
     }
     struct henge_ring_diff_sum sum = {0};
+    const bool is_same = henge_ring_diff(survey->cluster->ring, ring, draft->record.replicas, NULL,
+                                         0, &sum) == HENGE_OK &&
+                         sum.moves == 0;
     const enum henge_status status =
-        henge_ring_diff(survey->cluster->ring, ring, draft->record.replicas, NULL, 0, &sum);
+        is_same ? conversion_check(draft, ring)
+                : draft_refuse(draft, HENGE_REFUSED,
+                               "the ring does not match the members' settings yet; try again");
     ring_destroy(survey->memory, ring);
-    return status == HENGE_OK && sum.moves == 0
-               ? HENGE_OK
-               : draft_refuse(draft, HENGE_REFUSED,
-                              "the ring does not match the members' settings yet; try again");
+    return status;
 }
 
 enum henge_status init_compose(struct draft *draft, uint64_t cluster_id, uint32_t replicas) {
@@ -122,7 +125,7 @@ enum henge_status init_compose(struct draft *draft, uint64_t cluster_id, uint32_
                             "the installed ring's version %" PRIu64 " leaves no room for epochs",
                             cluster->installed_version);
     }
-    draft->record.cluster_id = cluster_id;
+    draft->record.cluster_id = salt_tag_apply(cluster_id, cluster->salt);
     draft->record.epoch = cluster->installed_version + 1;
     draft->record.replicas = (uint8_t)replicas;
     enum henge_status status = check_peers(draft);

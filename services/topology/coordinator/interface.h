@@ -27,10 +27,12 @@ struct coordinator_peer {
     uint16_t weight; /* as advertised; 0 if its role owns no keys */
     enum henge_member_status status;
     enum henge_ring_state ring_state;
-    bool is_confirmed; /* it is SUSPECT, and there is enough evidence to mark it down */
-    bool is_failing;   /* HENGE_FAILING */
-    bool is_reduced;   /* its health has lowered `weight` or `vnodes` */
-    bool has_feature;  /* HENGE_FEATURE_TOPOLOGY */
+    bool is_confirmed;  /* it is SUSPECT, and there is enough evidence to mark it down */
+    bool is_failing;    /* HENGE_FAILING */
+    bool is_reduced;    /* its health has lowered `weight` or `vnodes` */
+    bool has_transfers; /* in gossip mode only; `digest` is then that of their marker */
+    uint32_t digest;
+    bool has_feature; /* HENGE_FEATURE_TOPOLOGY */
 };
 
 /* The cluster as this node sees it. Pointers need only be valid during the call. */

@@ -51,7 +51,6 @@ static void set_status(struct draft *draft, struct topology_member *member,
     member->is_excluded &= status == TOPOLOGY_DOWN || member->next_weight == 0;
     member->status = (uint8_t)status;
     member->status_epoch = draft->record.epoch;
-    member->down_ms = status == TOPOLOGY_DOWN ? situation->wall_ms : 0;
 }
 
 static bool is_new_run(const struct topology_member *member, const struct peer *peer) {

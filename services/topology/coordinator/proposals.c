@@ -49,8 +49,8 @@ static void log_hint(struct coordinator *coordinator, const struct round *round)
     coordinator->logged_hint = hint;
     coordinator->hint_ns = situation->now_ns + HINT_PERIOD_NS;
     if (round->record == NULL) {
-        log_write(coordinator->log, HENGE_LOG_INFO, "topology: not initialized yet: %s",
-                  situation->reason);
+        log_write(coordinator->log, situation->needs_operator ? HENGE_LOG_WARN : HENGE_LOG_INFO,
+                  "topology: not initialized yet: %s", situation->reason);
     } else {
         log_write(coordinator->log, HENGE_LOG_WARN, "topology: %s", situation->reason);
     }
@@ -76,6 +76,7 @@ static bool compose(struct coordinator *coordinator, struct draft *draft) {
         policy_advance(&coordinator->policy, draft) != HENGE_OK) {
         return false;
     }
+    checkpoints_update(draft);
     return draft_has_notes(draft);
 }
 

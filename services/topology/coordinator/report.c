@@ -8,6 +8,7 @@
 
 enum { FLAG_HAS_STORE = 1, FLAG_MAY_PROPOSE = 2, FLAG_IS_MOVING = 4 };
 enum { EXCEEDED_SHIFT = 5, EXCEEDED_MASK = 7 }; /* of the flags */
+enum { REPLICAS_SHIFT = 12, REPLICAS_MASK = 15 };
 enum { DIGITS_MAX = 16, PROGRESS_MAX = 100 };
 
 const char *topology_limit_name(enum topology_limit limit) {
@@ -35,11 +36,25 @@ static void limits_read(const char *text, uint32_t limits_out[LIMIT_STORE]) {
     }
 }
 
+static void part_append(char mark, uint64_t value, char text[TOPOLOGY_REPORT_BYTES]) {
+    const size_t used = strlen(text);
+    if (value != 0 && (size_t)snprintf(text + used, TOPOLOGY_REPORT_BYTES - used, " %c%" PRIx64,
+                                       mark, value) >= TOPOLOGY_REPORT_BYTES - used) {
+        text[used] = '\0';
+    }
+}
+
+static uint64_t part_read(char mark, const char *text) {
+    const char *at = strchr(text, mark);
+    return at != NULL ? strtoull(at + 1, NULL, 16) : 0;
+}
+
 void topology_report_write(const struct topology_report *report,
                            char text_out[TOPOLOGY_REPORT_BYTES]) {
     const unsigned flags =
         (report->has_store ? FLAG_HAS_STORE : 0u) | (report->may_propose ? FLAG_MAY_PROPOSE : 0u) |
-        (report->is_moving ? FLAG_IS_MOVING : 0u) | (unsigned)report->exceeded << EXCEEDED_SHIFT;
+        (report->is_moving ? FLAG_IS_MOVING : 0u) | (unsigned)report->exceeded << EXCEEDED_SHIFT |
+        (unsigned)report->replicas << REPLICAS_SHIFT;
     char fork[DIGITS_MAX + 2] = "";
     if (report->fork_epoch != 0) {
         (void)snprintf(fork, sizeof(fork), " %" PRIx64, report->fork_epoch);
@@ -50,6 +65,8 @@ void topology_report_write(const struct topology_report *report,
                    report->cluster_id, report->disk_id, report->run, report->previous_run,
                    report->arrived_epoch, report->caught_up_epoch, (unsigned)report->progress,
                    flags, (unsigned)report->store, fork);
+    part_append('+', report->synced_epoch, text_out);
+    part_append('#', report->digest, text_out);
     limits_append(report->limits, text_out);
 }
 
@@ -87,6 +104,9 @@ bool topology_report_read(const char *text, struct topology_report *report_out) 
         return false;
     }
     (void)field_read(&text, &report.fork_epoch); /* optional */
+    report.synced_epoch = part_read('+', text);
+    report.digest = (uint32_t)part_read('#', text);
+    report.replicas = (uint8_t)(flags >> REPLICAS_SHIFT & REPLICAS_MASK);
     limits_read(text, report.limits);
     const uint64_t exceeded = flags >> EXCEEDED_SHIFT & EXCEEDED_MASK;
     report.exceeded = exceeded <= LIMIT_STORE ? (enum topology_limit)exceeded : LIMIT_STORE;

@@ -2,10 +2,12 @@
  *
  *     henge.topology = CLUSTER DISK RUN PREVIOUS_RUN ARRIVED CAUGHT_UP PROGRESS FLAGS STORE [FORK]
  *
- * A member that has lowered a memory limit appends " =BYTES,POINTS,MEMBERS", always last.
+ * Optional parts follow if they fit: " +SYNCED" or, in gossip mode, " #DIGEST". A member that has
+ * lowered a memory limit appends " =BYTES,POINTS,MEMBERS", always last.
  *
  * The fields are hexadecimal numbers, and a reader ignores any that follow. Every change of a
- * report is gossiped to all members, so it must not change with every epoch. Any thread. */
+ * report is gossiped to all members, so a member paces those that come with every epoch. Any
+ * thread. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_REPORT_H
 #define SERVICES_TOPOLOGY_COORDINATOR_REPORT_H
 
@@ -13,6 +15,9 @@
 
 #define TOPOLOGY_REPORT_KEY "henge.topology"
 enum { TOPOLOGY_REPORT_BYTES = 128 };
+/* All members together report a synced epoch at most a hundred times per second. Beyond a small
+ * roster, only those do that share a range with an owner that is down. */
+enum { REPORT_PACE_MS_PER_MEMBER = 10, REPORT_SMALL_ROSTER = 64 };
 
 /* These bits are all set in the disk ID of a member without a data_dir, and in no other. Such a
  * "disk" ends with its process, so it cannot return. */
@@ -42,6 +47,9 @@ struct topology_report {
     uint64_t arrived_epoch;   /* the change_epoch for which its pending ranges have arrived */
     uint64_t caught_up_epoch; /* the status_epoch for which it has caught up or refilled */
     uint64_t fork_epoch;      /* the last epoch of which it has seen two versions, or 0 */
+    uint64_t synced_epoch;    /* one that this run has synced to a complete disk, or 0 */
+    uint32_t digest;          /* in gossip mode without transfers: state_file_digest */
+    uint8_t replicas;         /* in gossip mode: the application's option, or 0 */
     uint8_t progress;         /* of its fetches, 0..100 */
     bool is_moving;           /* in gossip mode: its struct henge_transfers still moves data */
     bool has_store;

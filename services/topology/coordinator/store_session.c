@@ -2,6 +2,8 @@
 #include "services/topology/coordinator/store_session.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/mutant.h"
+#include "services/topology/coordinator/salt_tag.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -267,6 +269,12 @@ void store_session_judge(struct store_session *session, const struct survey *sur
                  "the stored record belongs to another cluster (ID %016" PRIx64
                  "); give each cluster its own key in topology.store, and check data_dir",
                  stored->cluster_id);
+    } else if (session->content == CONTENT_RECORD &&
+               salt_tag_contradicts(stored->cluster_id, survey->cluster->salt) &&
+               !MUTANT(SALT_UNCHECKED)) {
+        distrust(session, HENGE_STORE_FOREIGN,
+                 "the stored record was made with another ring_salt; use the cluster's key file, "
+                 "or a new one from `henge keygen --like OLD`");
     } else if (session->content == CONTENT_RECORD && stored->epoch < session->request_floor) {
         distrust(session, HENGE_STORE_BEHIND,
                  "the store is at epoch %" PRIu64 ", but the cluster is at epoch %" PRIu64

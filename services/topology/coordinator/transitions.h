@@ -18,6 +18,18 @@ struct batch {
 /* Makes the first epoch from the current ring. The draft has no base. */
 enum henge_status init_compose(struct draft *draft, uint64_t cluster_id, uint32_t replicas);
 
+/* --- conversion.c --- */
+
+/* Refuses a first epoch, whose current ring this is, that does not match the owners' data. */
+enum henge_status conversion_check(const struct draft *draft, const struct henge_ring *ring);
+
+/* --- checkpoints.c: the epochs that members have synced. The draft has a base. --- */
+
+/* Adds the members' notes to an epoch that is made anyway, or all of them to a checkpoint. */
+void checkpoints_carry(struct draft *draft, bool is_checkpoint);
+/* The same, but makes a draft without changes a checkpoint if one is due. Call it last. */
+void checkpoints_update(struct draft *draft);
+
 /* --- liveness.c: down, catching up and up. Moves no ranges. --- */
 
 void liveness_update(struct draft *draft);

@@ -102,6 +102,9 @@ static void observe(struct watch *watch, const struct topology_member *member,
     if (is_recorded && peer_is_alive(peer)) {
         watch->alive_ns = now_ns;
     }
+    if (is_recorded && peer->report.synced_epoch > watch->synced_epoch) {
+        watch->synced_epoch = peer->report.synced_epoch;
+    }
     watch->missing_ns =
         is_recorded || is_down ? TIME_NEVER : time_earlier(watch->missing_ns, now_ns);
     watch->failing_ns = peer != NULL && peer->gossip.is_failing

@@ -19,11 +19,12 @@ struct watch {
     uint64_t flap_ns;    /* when `flaps` last changed */
     uint64_t return_ns;  /* when it last ceased to be DOWN */
     uint64_t setback_ns; /* when `setbacks` last grew */
-    uint8_t setbacks;    /* recent down marks while it was gaining ranges */
-    uint8_t status;      /* enum topology_status */
-    uint8_t flaps;       /* recent down marks */
-    bool is_gainer;      /* it gains ranges in the change of `gainers_epoch` */
-    bool has_answered;   /* the current census */
+    uint64_t synced_epoch; /* the latest that a recorded run has reported, or 0 */
+    uint8_t setbacks;      /* recent down marks while it was gaining ranges */
+    uint8_t status;        /* enum topology_status */
+    uint8_t flaps;         /* recent down marks */
+    bool is_gainer;        /* it gains ranges in the change of `gainers_epoch` */
+    bool has_answered;     /* the current census */
 };
 
 /* A cached result of quorums.c. */

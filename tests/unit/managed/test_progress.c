@@ -24,6 +24,7 @@ static void expect_available(struct fleet *fleet) {
 }
 
 static void expect_quiet(struct fleet *fleet, uint32_t ms) {
+    fleet_run(fleet, 500); /* for the checkpoint that follows a down mark */
     const uint64_t epoch = fleet_status(fleet, 0).epoch;
     fleet_run(fleet, ms);
     cr_assert_eq(fleet_status(fleet, 0).epoch, epoch, "%s", fleet_log_tail(fleet));

@@ -1,0 +1,25 @@
+/* ring/owned_digest.h - a hash of the set of ranges that a member owns. Any thread.
+ *
+ * Members advertise it for the ranges whose data they have (services/transfers/marker.h), so it is
+ * part of the wire protocol. It depends on the ring and on the number of replicas. */
+#ifndef RING_OWNED_DIGEST_H
+#define RING_OWNED_DIGEST_H
+
+#include "base/hash.h"
+#include "henge/ring.h"
+
+/* The term of the hashes from `first` to `last`, inclusive. The terms of adjacent ranges cancel, so
+ * their sum does not depend on how a set is divided. */
+static inline uint64_t owned_digest_term(uint64_t first, uint64_t last) {
+    return hash64_pair(last + 1, last == UINT64_MAX) - hash64_pair(first, 0);
+}
+
+/* Computes the digests of `count` slots, starting at `first_slot`. None is 0. O(virtual nodes). */
+void owned_digests_compute(const struct henge_ring *ring, uint32_t replicas, uint32_t first_slot,
+                           uint32_t count, uint32_t *digests_out);
+/* Returns `expected` if that number of replicas gives the slot this digest. Otherwise it returns
+ * the lowest number that does, or 0 if the digest is of another ring. */
+uint32_t owned_digest_replicas(const struct henge_ring *ring, uint32_t slot, uint32_t digest,
+                               uint32_t expected);
+
+#endif

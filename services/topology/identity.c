@@ -1,0 +1,149 @@
+/* services/topology/identity.c - identifies this member's disk and process, and detects a disk that
+ * has been rolled back, as by a backup or a snapshot.
+ *
+ * The record says two things that were on the disk before any coordinator heard of them: the
+ * member's run, and an epoch that it had synced. A disk that lacks either has lost writes, so it
+ * takes a new ID, with which it is recorded as empty. */
+#include "services/topology/topology_internal.h"
+#include <inttypes.h>
+
+/* Consecutive runs share these bits until one of them learns that an epoch names it. */
+#define SERIES_MASK (UINT64_C(0xffffffff) << 32)
+
+void identity_begin_run(struct henge_topology *topology) {
+    struct disk_identity *identity = &topology->readiness.identity;
+    uint64_t *runs = identity->runs;
+    uint64_t run = random_id(topology);
+    if (runs[0] != 0 && runs[0] != identity->recorded_run) {
+        run = (runs[0] & SERIES_MASK) | (run & ~SERIES_MASK) | 1;
+    }
+    memmove(runs + 1, runs, (MEMBER_RUNS_MAX - 1) * sizeof(*runs));
+    runs[0] = topology->readiness.run = run;
+}
+
+void identity_renew_disk(struct henge_topology *topology) {
+    uint64_t disk_id = random_id(topology);
+    if (topology->node->config.data_dir[0] == '\0') {
+        disk_id |= VOLATILE_DISK_BITS;
+    } else if (disk_is_volatile(disk_id)) {
+        disk_id >>= 1;
+    }
+    topology->readiness.identity = (struct disk_identity){.disk_id = disk_id};
+}
+
+bool identity_reclaim_disk(const struct topology_member *self, uint64_t disk_id,
+                           struct disk_identity *identity_out) {
+    if (self == NULL || (disk_id != self->disk_id && disk_id != self->former_disk_id)) {
+        return false;
+    }
+    *identity_out = (struct disk_identity){
+        .disk_id = disk_id,
+        .recorded_run = disk_id == self->disk_id ? self->run : self->former_run};
+    return true;
+}
+
+static bool knows_run(const struct disk_identity *identity, uint64_t run) {
+    bool is_known = run == identity->recorded_run;
+    for (uint32_t i = 0; i < MEMBER_RUNS_MAX; i++) {
+        is_known |= run == identity->runs[i];
+    }
+    /* A crash loop has filled the list, and an epoch may name any run that it has displaced. */
+    const uint64_t oldest = identity->runs[MEMBER_RUNS_MAX - 1];
+    const bool is_displaced = oldest != 0 && ((oldest ^ identity->runs[0]) & SERIES_MASK) == 0 &&
+                              ((oldest ^ run) & SERIES_MASK) == 0;
+    return is_known || (is_displaced && !MUTANT(CRASH_LOOP_DISCARDS_DISK));
+}
+
+/* Returns what the record says that the disk should have and does not, or NULL. */
+static const char *missing_evidence(const struct henge_topology *topology) {
+    const struct readiness *readiness = &topology->readiness;
+    const struct topology_member *self = topology->self;
+    const bool is_former = self->former_disk_id == readiness->identity.disk_id;
+    const uint64_t synced_epoch = topology_member_synced(topology->record, self);
+    if (!has_recorded_disk(topology) && !is_former) {
+        return NULL;
+    }
+    if (!knows_run(&readiness->identity, is_former ? self->former_run : self->run)) {
+        return "a run of this member";
+    }
+    /* An epoch from before disk_epoch was synced by the previous disk. */
+    const bool is_own = is_former || synced_epoch >= self->disk_epoch;
+    return is_own && synced_epoch > readiness->vouched_epoch && !MUTANT(ROLLBACK_UNNOTICED)
+               ? "an epoch that this member had synced"
+               : NULL;
+}
+
+void identity_vet(struct henge_topology *topology) {
+    struct readiness *readiness = &topology->readiness;
+    const struct topology_member *self = topology->self;
+    if (self == NULL) {
+        return;
+    }
+    const char *missing = missing_evidence(topology);
+    if (MUTANT(NEW_DISK_UNNOTICED) && self->disk_id != 0) {
+        readiness->identity.disk_id = self->disk_id;
+    } else if (missing != NULL) {
+        log_write(log_of(topology), HENGE_LOG_WARN,
+                  "%s: data_dir has no trace of %s, which epoch %" PRIu64 " names, so the disk was "
+                  "probably restored from a backup or a snapshot. It counts as empty until its "
+                  "ranges have been fetched again",
+                  self->name, missing, topology->record->epoch);
+        identity_renew_disk(topology);
+        identity_begin_run(topology);
+        readiness->is_identity_unsaved = true;
+    }
+    if (has_recorded_disk(topology)) {
+        readiness->identity.recorded_run = self->run;
+    }
+    if (self->run != readiness->run) {
+        readiness->previous_run = self->run;
+    }
+}
+
+static bool shares_range_with_down_owner(const struct henge_topology *topology) {
+    const struct henge_ring *ring = henge_view_ring(topology->view, HENGE_RING_CURRENT);
+    const struct ranges *owned = &topology->holdings.current;
+    for (uint32_t i = 0; i < owned->count; i++) {
+        struct range piece = owned->all[i];
+        do {
+            uint16_t owners[HENGE_ROUTE_OWNERS_MAX];
+            piece.last = owned->all[i].last;
+            ring_cut(ring, &piece);
+            for (size_t k = henge_ring_walk(ring, piece.first, topology->record->replicas, owners);
+                 k-- > 0;) {
+                const uint32_t index = view_topology_index(topology->view->topology, owners[k]);
+                if (topology->record->members[index].status == TOPOLOGY_DOWN) {
+                    return true;
+                }
+            }
+            piece.first = piece.last + 1;
+        } while (piece.last != owned->all[i].last);
+    }
+    return false;
+}
+
+void identity_vouch(struct henge_topology *topology) {
+    struct readiness *readiness = &topology->readiness;
+    const uint32_t members = topology->record->members_count;
+    /* Only an epoch that names this run is certain to have all notes about the earlier ones. */
+    if (readiness->run_epoch == 0 || readiness->synced_epoch < readiness->run_epoch ||
+        topology->self->is_empty || topology->options.has_no_data ||
+        disk_is_volatile(readiness->identity.disk_id)) {
+        topology->report.synced_epoch = readiness->considered_epoch = 0;
+        return;
+    }
+    if (readiness->considered_epoch == readiness->synced_epoch) {
+        return;
+    }
+    if (topology->now_ns < readiness->vouch_ns) {
+        wake_at(topology, readiness->vouch_ns);
+        return;
+    }
+    readiness->considered_epoch = readiness->synced_epoch;
+    /* Every member receives every report, so a large roster reports only what is urgent. */
+    if (members <= REPORT_SMALL_ROSTER || shares_range_with_down_owner(topology)) {
+        topology->report.synced_epoch = readiness->vouched_epoch = readiness->synced_epoch;
+        readiness->vouch_ns =
+            topology->now_ns + (uint64_t)members * REPORT_PACE_MS_PER_MEMBER * NS_PER_MS;
+    }
+}

@@ -1,0 +1,222 @@
+/* services/topology/placement.c - keeps a member from using a record under which its keys are not
+ * where it has stored them. Quorums would confirm that they are absent, and DELETE would remove them.
+ *
+ * The record has every input of ownership except the ring salt, and the coordinator checks the
+ * first epoch against the members' data (coordinator/conversion.c). That leaves two cases:
+ *
+ * - The salt has changed. The cluster's ID shows that (coordinator/salt_tag.h). If 0.2.0 chose the
+ *   ID, NAME.salt has a hash of the first salt with which this release was recorded as a member.
+ * - A coordinator of 0.2.0 has converted the cluster with the wrong number of replicas. */
+#include "ring/owned_digest.h"
+#include "services/topology/coordinator/salt_tag.h"
+#include "services/topology/topology_internal.h"
+#include "services/transfers/marker.h"
+#include "services/transfers/state_file.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { PIN_BYTES = 64, PIN_FIELD_BYTES = 17, FENCES_MIN = 8 };
+#define PIN_RETRY_NS (10 * NS_PER_S)
+
+static const uint8_t NO_SALT[16];
+
+/* --- NAME.salt: the cluster's ID, a hash of the salt, and assumed_epoch, in hexadecimal --- */
+
+struct pin {
+    uint64_t cluster_id, salt_hash, assumed_epoch;
+};
+
+static struct data_file pin_file(const struct henge_topology *topology) {
+    struct data_file file = member_file_of(&topology->node->config);
+    file.suffix = "salt";
+    return file;
+}
+
+static uint64_t salt_hash(uint64_t cluster_id, const uint8_t salt[16]) {
+    return hash64_pair(cluster_id, ring_rules_hash(salt, RING_ALGORITHM));
+}
+
+/* A file that is missing or malformed yields zeros. */
+static struct pin pin_read(const struct henge_topology *topology) {
+    const struct data_file file = pin_file(topology);
+    char text[PIN_BYTES];
+    char *end = text;
+    struct pin pin = {0};
+    if (data_file_read(&file, text, sizeof(text)) == HENGE_OK) {
+        pin.cluster_id = strtoull(end, &end, 16);
+        pin.salt_hash = strtoull(end, &end, 16);
+        pin.assumed_epoch = strtoull(end, &end, 16);
+    }
+    return end == text + (size_t)3 * PIN_FIELD_BYTES - 1 ? pin : (struct pin){0};
+}
+
+/* An epoch that names this run shows that a majority has the same salt. */
+static void pin_write(struct henge_topology *topology) {
+    struct placement *placement = &topology->placement;
+    const struct data_file file = pin_file(topology);
+    const uint64_t cluster_id = topology->record->cluster_id;
+    char text[PIN_BYTES];
+    if (placement->is_pinned || topology->readiness.run_epoch == 0 || file.directory[0] == '\0' ||
+        salt_tag_exists(cluster_id) || topology->now_ns < placement->pin_ns) {
+        return;
+    }
+    const int size =
+        snprintf(text, sizeof(text), "%016" PRIx64 " %016" PRIx64 " %016" PRIx64 "\n", cluster_id,
+                 salt_hash(cluster_id, topology->node->config.ring_salt), placement->assumed_epoch);
+    placement->is_pinned = data_file_write(&file, text, (size_t)size) == HENGE_OK;
+    placement->pin_ns = topology->now_ns + PIN_RETRY_NS;
+}
+
+/* --- The salt --- */
+
+/* The fences of the latest ring change end at tokens of the rings, and tokens are salted. */
+static enum henge_status fences_check(struct henge_topology *topology,
+                                      const struct topology_record *record) {
+    bool is_recent = false;
+    for (uint32_t i = 0; i < record->fences_count; i++) {
+        is_recent |= record->fences[i].epoch >= record->rings_epoch;
+    }
+    if (!is_recent || record->fences_count < FENCES_MIN) {
+        return HENGE_OK;
+    }
+    struct henge_ring *ring = topology_record_ring(
+        &topology->memory, record, topology->node->config.ring_salt, HENGE_RING_CURRENT);
+    if (ring == NULL) {
+        return HENGE_NO_MEMORY;
+    }
+    bool has_token = false;
+    for (uint32_t i = 0; i + 1 < record->fences_count && !has_token; i++) {
+        const uint64_t until = record->fences[i].until;
+        struct henge_ring_range range;
+        has_token =
+            henge_ring_range_at(ring, henge_ring_range_of(ring, until), &range) == HENGE_OK &&
+            range.until == until;
+    }
+    ring_destroy(&topology->memory, ring);
+    return has_token ? HENGE_OK : HENGE_CONFLICT;
+}
+
+static void salt_explain(bool was_unsalted, char reason[HENGE_REASON_BYTES]) {
+    (void)snprintf(reason, HENGE_REASON_BYTES,
+                   "ring_salt differs from the topology's, which would give all keys other owners. "
+                   "%s",
+                   was_unsalted
+                       ? "The cluster has none: set ring_salt in the key file to 32 zeros"
+                       : "Use the old key file, or a new one from 'henge keygen --like OLD'");
+}
+
+static enum henge_status pin_check(struct henge_topology *topology,
+                                   const struct topology_record *saved, char *reason) {
+    struct placement *placement = &topology->placement;
+    const struct pin pin = pin_read(topology);
+    placement->is_pinned = pin.cluster_id == saved->cluster_id;
+    placement->assumed_epoch = placement->is_pinned ? pin.assumed_epoch : saved->rings_epoch;
+    if (!placement->is_pinned) {
+        const enum henge_status status = fences_check(topology, saved);
+        if (status == HENGE_CONFLICT) {
+            salt_explain(false, reason);
+        }
+        return status;
+    }
+    if (pin.salt_hash == salt_hash(pin.cluster_id, topology->node->config.ring_salt)) {
+        return HENGE_OK;
+    }
+    salt_explain(pin.salt_hash == salt_hash(pin.cluster_id, NO_SALT), reason);
+    if (pin.assumed_epoch == saved->rings_epoch) {
+        const size_t used = strlen(reason);
+        (void)snprintf(reason + used, HENGE_REASON_BYTES - used,
+                       ". If this is the salt from before the upgrade, remove %s.salt",
+                       topology->node->config.name);
+    }
+    return HENGE_CONFLICT;
+}
+
+enum henge_status placement_open(struct henge_topology *topology,
+                                 const struct topology_record *saved,
+                                 char reason[HENGE_REASON_BYTES]) {
+    const struct henge_config *config = &topology->node->config;
+    if (saved == NULL) {
+        return state_file_digest(&topology->memory, config, &topology->placement.saved_digest);
+    }
+    if (MUTANT(SALT_UNCHECKED)) {
+        return HENGE_OK;
+    }
+    if (salt_tag_contradicts(saved->cluster_id, config->ring_salt)) {
+        salt_explain(!salt_tag_contradicts(saved->cluster_id, NO_SALT), reason);
+        return HENGE_CONFLICT;
+    }
+    return salt_tag_exists(saved->cluster_id) ? HENGE_OK : pin_check(topology, saved, reason);
+}
+
+/* --- Conversion --- */
+
+bool placement_marker_digest(const struct henge_member *member, uint32_t *digest_out) {
+    const char *role = member->role != NULL ? member->role : "";
+    struct markers markers;
+    markers_read(member, 0, &markers);
+    if (markers.count == 0) {
+        markers_read(member, (uint32_t)(hash64_text(role) ^ hash64_text("")), &markers);
+    }
+    const struct marker *unnamed = markers_find(&markers, 0);
+    *digest_out = markers.count == 0 ? 0 : (unnamed != NULL ? unnamed : markers.all)->digest;
+    return markers.count > 0;
+}
+
+void placement_describe(struct henge_topology *topology) {
+    struct placement *placement = &topology->placement;
+    struct henge_member self;
+    if (henge_members_by_slot(topology->view, henge_view_self(topology->view), &self) != HENGE_OK ||
+        !placement_marker_digest(&self, &placement->marker_digest)) {
+        placement->marker_digest = 0;
+    }
+    if (!topology->options.has_no_data) {
+        topology->report.digest = topology->link.has_transfers ? 0 : placement->saved_digest;
+        topology->report.replicas = (uint8_t)topology->options.replicas;
+    }
+}
+
+/* Returns how many replicas this member's data had in gossip mode, if the record has another number
+ * for the same ring. Otherwise 0. */
+static uint32_t other_replicas(const struct henge_topology *topology) {
+    const struct placement *placement = &topology->placement;
+    const struct topology_record *record = topology->record;
+    const uint32_t digest =
+        placement->marker_digest != 0 ? placement->marker_digest : placement->saved_digest;
+    if (digest == 0 || topology->readiness.synced_epoch != 0 || !has_recorded_disk(topology) ||
+        topology->self->is_empty || topology->self->weight == 0 || topology->options.has_no_data) {
+        return 0;
+    }
+    const uint32_t replicas =
+        owned_digest_replicas(henge_view_ring(topology->view, HENGE_RING_CURRENT),
+                              henge_view_self(topology->view), digest, record->replicas);
+    return replicas != record->replicas ? replicas : 0;
+}
+
+bool placement_step(struct henge_topology *topology) {
+    struct placement *placement = &topology->placement;
+    const struct topology_record *record = topology->record;
+    char text[HENGE_REASON_BYTES];
+    topology->report.digest = topology->report.replicas = 0;
+    if (!placement->is_checked) {
+        placement->is_checked = true;
+        placement->has_other_salt =
+            salt_tag_contradicts(record->cluster_id, topology->node->config.ring_salt) &&
+            !MUTANT(SALT_UNCHECKED);
+        placement->other_replicas = placement->has_other_salt ? 0 : other_replicas(topology);
+    }
+    if (placement->has_other_salt) {
+        salt_explain(!salt_tag_contradicts(record->cluster_id, NO_SALT), text);
+    } else if (placement->other_replicas != 0) {
+        (void)snprintf(text, sizeof(text),
+                       "the cluster was converted with %u replicas, but the data has %u, so this "
+                       "member serves and deletes nothing. Stop all members, delete the record "
+                       "from the topology store, and convert again with topology.replicas = %u",
+                       record->replicas, placement->other_replicas, placement->other_replicas);
+    } else {
+        pin_write(topology);
+        return true;
+    }
+    log_problem(topology, &placement->log, HENGE_LOG_ERROR, text);
+    return false;
+}
