@@ -16,6 +16,7 @@
  *     steering.c     drives the coordinator, the store and the census
  *     availability.c compares the record with gossip
  *     status.c       status, roster and history
+ *     assessment.c   the facts behind the next step, which advice.c chooses
  *     journal.c      logs epochs, and what blocks progress
  *     health.c       inputs of the node's metrics and conditions
  *     poll.c         henge_topology_poll and the report
@@ -34,6 +35,7 @@
 #include "core/runtime/registry.h"
 #include "core/runtime/subscriptions.h"
 #include "henge/health.h"
+#include "services/topology/advice.h"
 #include "services/topology/coordinator/interface.h"
 #include "services/topology/member_file.h"
 #include "services/transfers/ranges.h"
@@ -195,6 +197,13 @@ struct journal {
     struct log_pace change_log, fetch_log, reader_log, report_log;
 };
 
+struct advice {
+    char text[ADVICE_BYTES];
+    uint64_t epoch;         /* on which it is based */
+    bool is_change_stalled; /* likewise */
+    uint64_t logged_hash;
+};
+
 struct henge_topology {
     struct memory memory;
     struct henge_node *node;
@@ -231,6 +240,7 @@ struct henge_topology {
     struct primaries primaries;
     struct steering steering;
     struct survey survey;
+    struct advice advice;
     struct journal journal;
     uint64_t health_ns; /* when health.c samples the members' reports next */
     uint64_t availability_ns, availability_version; /* the same, and the last peers_version */
@@ -418,6 +428,14 @@ static inline bool presence_is_unrecorded(enum henge_presence presence,
 /* Surveys the entered view. If memory runs out, the previous survey remains. */
 void survey_refresh(struct henge_topology *topology);
 void survey_clear(struct survey *survey, struct memory *memory);
+
+/* assessment.c; these need a record. */
+/* Updates topology->advice.text. `remedy_out` is the same for a condition, or "" if it is optional. */
+bool assessment_advise(struct henge_topology *topology, enum henge_store_health store,
+                       char remedy_out[HENGE_CONDITION_TEXT_BYTES]);
+/* What the HENGE_CHANGE_LOST among the changes put at risk. */
+bool assessment_loss(struct henge_topology *topology, const struct henge_change *changes,
+                     size_t count, struct loss *loss_out);
 
 /* journal.c */
 /* Needs a record. */

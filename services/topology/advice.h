@@ -1,0 +1,53 @@
+/* services/topology/advice.h - chooses the operator's next step for a managed topology.
+ *
+ * The conditions, the log, the CLI and the web page all show this one text. It is the safest step
+ * that works in the current state, so a step that can discard writes is only ever a last resort,
+ * offered where nothing else would restore the keys. Commands are in single quotes, and can be
+ * typed as shown on any henged that has the store. A pure function; any thread. */
+#ifndef SERVICES_TOPOLOGY_ADVICE_H
+#define SERVICES_TOPOLOGY_ADVICE_H
+
+#include "henge/conditions.h"
+#include "henge/topology.h"
+#include "ring/topology_record.h"
+
+enum { ADVICE_BYTES = 2048 };
+
+/* What is known about a member of the roster. All but the last apply to members of a ring. */
+enum member_mark {
+    MEMBER_GONE = 1 << 0,        /* unreachable, and not declared lost */
+    MEMBER_SUSPECT = 1 << 1,     /* suspected, and not marked down yet */
+    MEMBER_LOST = 1 << 2,        /* declared lost, and down */
+    MEMBER_EMPTY = 1 << 3,       /* has lost its disk */
+    MEMBER_UNMOUNTED = 1 << 4,   /* runs empty, but its former disk would count again */
+    MEMBER_NEEDED = 1 << 5,      /* a range cannot be read or copied without its data */
+    MEMBER_IMPAIRED = 1 << 6,    /* runs, but is failing, silent or marked down */
+    MEMBER_FETCHING = 1 << 7,    /* catching up, refilling or gaining ranges */
+    MEMBER_JOINING = 1 << 8,     /* only in the next ring */
+    MEMBER_LEAVING = 1 << 9,     /* not in the next ring, or its removal is queued */
+    MEMBER_UNSTARTED = 1 << 10,  /* a replacement that has never run */
+    MEMBER_MISPLACED = 1 << 11,  /* advertises another zone than the recorded one */
+    MEMBER_UNRECORDED = 1 << 12, /* has restarted, and no epoch says so */
+    MEMBER_REMOVED = 1 << 13     /* runs, but was drained or taken out on request */
+};
+
+/* What declaring members lost would put at risk, as fractions of all keys. */
+struct loss {
+    double latest_writes; /* a majority of the owners is missing */
+    double all_data;      /* every owner is missing; included in the above */
+};
+
+struct advice_facts {
+    const struct topology_record *record;
+    const uint16_t *marks; /* enum member_mark, by roster index */
+    enum henge_store_health store;
+    bool lacks_quorum, next_lacks_quorum; /* some range of the current ring, and of the next */
+    bool is_change_stalled;               /* the condition change_stalled */
+    struct loss loss;                     /* if every MEMBER_NEEDED were declared lost */
+};
+
+/* Writes the next step, or "" if there is none. If the names of the members do not fit, the text
+ * counts them instead. Returns false if the step is optional, because nothing is wrong. */
+bool advice_write(const struct advice_facts *facts, char *text_out, size_t text_bytes);
+
+#endif
