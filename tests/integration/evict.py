@@ -69,12 +69,8 @@ def without_majority(work):
     waited = henge(work, "n1", "wait", "--stable", "-t", "3")
     assert waited.returncode == 1 and "[no_majority]" in waited.stderr, waited
 
-    for refusal in "n\n", "\n", "\x04":
-        code, output = on_terminal(work, refusal, "evict", "n2")
-        assert code == 1 and WARNING in output and "was not evicted" in output, output
-    await_health(work, "n1", 4, ["no_majority", "members_down"])
-    code, output = on_terminal(work, "y\n", "evict", "n2")
-    assert code == 0 and "[y/N]" in output, output
+    code, output = on_terminal(work, "\x04", "evict", "n2")  # a script must not be asked
+    assert code == 0 and WARNING in output and "[y/N]" not in output, output
     code, output = on_terminal(work, "", "evict", "--yes", "n3")
     assert code == 0 and WARNING in output and "[y/N]" not in output, output
     script = henge(work, "n1", "evict", "n4")

@@ -8,23 +8,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct evict_options {
-    const char *name;
-    bool is_confirmed;
-};
-
 static error_t evict_parse(int key, char *argument, // NOLINT(readability-non-const-parameter)
                            struct argp_state *state) {
-    struct evict_options *options = state->input;
+    const char **name = state->input;
     switch (key) {
     case 'y':
-        options->is_confirmed = true;
         return 0;
     case ARGP_KEY_ARG:
-        if (options->name != NULL) {
+        if (*name != NULL) {
             argp_error(state, "unexpected argument \"%s\": evict one member at a time", argument);
         }
-        options->name = argument;
+        *name = argument;
         return 0;
     case ARGP_KEY_NO_ARGS:
         argp_error(state, "missing member: henge evict NAME");
@@ -34,8 +28,9 @@ static error_t evict_parse(int key, char *argument, // NOLINT(readability-non-co
     }
 }
 
-/* Warns if the node lacks a majority. False: the user has declined, or the daemon failed. */
-static bool may_evict(const struct evict_options *options) {
+/* Warns if the node lacks a majority, but does not ask: a script that has a terminal would wait for
+ * the answer forever. Returns false if the daemon does not reply. */
+static bool warn_of_minority(const char *name) {
     json_t *info = command_ask(command_request("info"), COMMAND_ASK_MS);
     if (info == NULL) {
         return false;
@@ -47,21 +42,16 @@ static bool may_evict(const struct evict_options *options) {
         (void)command_fail("warning: %s cannot reach a majority of the cluster. If the network is "
                            "partitioned, %s may be healthy, and this eviction will remove it when "
                            "the partition heals.",
-                           json_text(info, "name", "this node"), options->name);
+                           json_text(info, "name", "this node"), name);
     }
     json_decref(conditions);
     json_decref(info);
-    if (is_minority && !options->is_confirmed &&
-        !command_confirm("Evict %s anyway?", options->name)) {
-        (void)command_fail("canceled: %s was not evicted", options->name);
-        return false;
-    }
     return true;
 }
 
 int verb_evict(int argc, char **argv) {
     static const struct argp_option list[] = {
-        {"yes", 'y', NULL, 0, "Do not ask for confirmation", 0}, {0}};
+        {"yes", 'y', NULL, 0, "Has no effect: the command never asks for confirmation", 0}, {0}};
     static const struct argp argp = {
         .options = list,
         .parser = evict_parse,
@@ -70,23 +60,23 @@ int verb_evict(int argc, char **argv) {
             "Removes another member, dead or alive, from the cluster.\v"
             "If the member is alive, its daemon keeps running outside the cluster until "
             "'henge join' is run there, or rejoins automatically if rejoin_after_eviction is "
-            "set. If this node cannot reach a majority, the command prints a warning, and "
-            "asks for confirmation when run on a terminal. Under a managed topology, the member keeps its ranges: use 'henge topology out' or 'henge topology replace'.",
+            "set. If this node cannot reach a majority, the command prints a warning. "
+            "Under a managed topology, the member keeps its ranges: use 'henge topology out' or 'henge topology replace'.",
         .children = common_options_child};
-    struct evict_options options = {0};
-    command_parse(&argp, argc, argv, &options);
-    json_t *name = json_string(options.name);
+    const char *member = NULL;
+    command_parse(&argp, argc, argv, (void *)&member);
+    json_t *name = json_string(member);
     if (name == NULL) {
         (void)command_fail("the name is not valid UTF-8");
         return COMMAND_USAGE;
     }
-    if (!may_evict(&options)) {
+    if (!warn_of_minority(member)) {
         json_decref(name);
         return COMMAND_FAILURE;
     }
     char done[128];
     json_t *request = command_request("evict");
     json_put(request, "name", name);
-    snprintf(done, sizeof(done), "has evicted %.63s", options.name);
+    snprintf(done, sizeof(done), "has evicted %.63s", member);
     return command_ask_for_change(request, done);
 }
