@@ -174,6 +174,12 @@ Test(commands, of_henged_report_what_is_wrong) {
     "for i in $(seq 600); do $HENGE_BIN/henge -s $D/n.sock info >$D/info 2>&1 && break;"           \
     " sleep 0.1; done; "
 
+Test(commands, henged_runs_with_96_file_descriptors) {
+    const int code =
+        run("ulimit -n 96; $HENGE_BIN/" PLAIN "2>&1 & P=$!; " UNTIL_IT_ANSWERS "kill $P; wait $P");
+    cr_assert_eq(code, 0, "%d: %s", code, output);
+}
+
 Test(commands, report_too_few_file_descriptors) {
     int code = run("ulimit -n 12; timeout 100 $HENGE_BIN/" PLAIN "2>&1");
     cr_assert_eq(code, 1, "%d: %s", code, output);

@@ -25,8 +25,14 @@ struct control_server {
     struct control_handler handler;
     uint64_t next_client;     /* a number is never used twice */
     uint64_t accept_again_ms; /* after a failed accept, such as out of descriptors */
+    size_t clients_max;       /* less than CONTROL_CLIENTS_MAX under a low limit on open files */
     struct control_connection clients[CONTROL_CLIENTS_MAX];
 };
+
+static size_t clients_that_fit(void) {
+    const long spare = sysconf(_SC_OPEN_MAX) - CONTROL_SPARED_DESCRIPTORS;
+    return spare > 0 && spare < CONTROL_CLIENTS_MAX ? (size_t)spare : CONTROL_CLIENTS_MAX;
+}
 
 /* When several daemons start at once, only the holder of this lock file may replace a stale socket.
  * The holder deletes the file when it is done; so after locking it, check that the path still names
@@ -134,6 +140,7 @@ struct control_server *control_server_open(const char *path, const struct contro
     memcpy(server->path, address.sun_path, sizeof(server->path));
     server->handler = *handler;
     server->next_client = 1;
+    server->clients_max = clients_that_fit();
     server->listener = listener_open(&address, reason);
     if (server->listener < 0) {
         free(server);
@@ -160,7 +167,7 @@ void control_server_close(struct control_server *server) {
 }
 
 static struct control_connection *unused_connection(struct control_server *server) {
-    for (size_t i = 0; i < CONTROL_CLIENTS_MAX; i++) {
+    for (size_t i = 0; i < server->clients_max; i++) {
         if (server->clients[i].fd < 0) {
             return &server->clients[i];
         }

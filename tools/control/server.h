@@ -25,6 +25,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* The clients leave this many descriptors to the node's sockets, its timers and a few streams. */
+enum { CONTROL_SPARED_DESCRIPTORS = 32 };
 enum { CONTROL_POLL_MAX = CONTROL_CLIENTS_MAX + 1 /* the listener too */ };
 
 /* The number of no client: an answer to it is dropped. */

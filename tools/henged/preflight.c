@@ -13,8 +13,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* In addition to the control clients: the node's sockets, its timers and a few streams. */
-enum { DESCRIPTORS_MIN = CONTROL_POLL_MAX + 31 };
+/* Below DESCRIPTORS_WANTED, the control server accepts fewer clients. */
+enum {
+    DESCRIPTORS_MIN = 64 + CONTROL_SPARED_DESCRIPTORS,
+    DESCRIPTORS_WANTED = CONTROL_CLIENTS_MAX + CONTROL_SPARED_DESCRIPTORS
+};
 
 bool preflight_owns_control_dir(const struct henged_options *options) {
     return options->is_control_default && strncmp(options->control, "/tmp/", 5) == 0;
@@ -47,7 +50,7 @@ static bool control_check(const struct henged_options *options, struct reason *r
 
 bool preflight_run(const struct henged_options *options) {
     struct reason reason;
-    bool is_ok = service_raise_fd_limit(DESCRIPTORS_MIN);
+    bool is_ok = service_raise_fd_limit(DESCRIPTORS_MIN, DESCRIPTORS_WANTED);
     if (!control_check(options, &reason)) {
         henged_log(HENGE_LOG_ERROR, "control: %s", reason.text);
         is_ok = false;

@@ -17,17 +17,17 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-bool service_raise_fd_limit(unsigned needed) {
+bool service_raise_fd_limit(unsigned needed, unsigned wanted) {
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
         henged_log(HENGE_LOG_ERROR, "getrlimit: %s", strerror(errno));
         return false;
     }
-    if (limit.rlim_cur >= needed) {
+    if (limit.rlim_cur >= wanted) {
         return true;
     }
     if (limit.rlim_max >= needed) {
-        limit.rlim_cur = needed;
+        limit.rlim_cur = limit.rlim_max < wanted ? limit.rlim_max : wanted;
         if (setrlimit(RLIMIT_NOFILE, &limit) == 0) {
             return true;
         }

@@ -11,10 +11,10 @@
 
 #include <stdbool.h>
 
-/* Raises the soft limit on open files to `needed`. False after an error in the log if the hard
- * limit is lower: otherwise poll(2) and accept(2) would fail later, with a message that names no
- * cause. */
-bool service_raise_fd_limit(unsigned needed);
+/* Raises the soft limit on open files towards `wanted`. False after an error in the log if the hard
+ * limit is below `needed`: otherwise poll(2) and accept(2) would fail later, with a message that
+ * names no cause. */
+bool service_raise_fd_limit(unsigned needed, unsigned wanted);
 
 /* Blocks the signals; call it before any thread starts. Returns a descriptor that is readable while
  * a signal waits, or -1 after an error in the log. */
