@@ -77,8 +77,13 @@ static void warn_of_malformed_seeds(const struct henge_runtime *runtime,
                                     const struct henge_config *config) {
     for (size_t i = 0; i < config->seeds_count; i++) {
         struct host_port seed;
-        const char *error = host_port_parse(config->seeds[i], &seed);
-        if (seed.is_malformed_ipv4) {
+        char address[HENGE_ADDRESS_TEXT_BYTES];
+        const char *error = host_port_parse_seed(config->seeds[i], &seed);
+        if (seed.is_malformed_ipv4 && error == NULL) {
+            log_write(&runtime->log, HENGE_LOG_WARN,
+                      "%s: seed %s is read as %s; write four decimal numbers without leading zeros",
+                      config->name, config->seeds[i], henge_address_format(&seed.address, address));
+        } else if (seed.is_malformed_ipv4) {
             log_write(&runtime->log, HENGE_LOG_WARN, "%s: seed %s is ignored: %s", config->name,
                       config->seeds[i], error);
         }

@@ -95,6 +95,17 @@ const char *host_port_parse(const char *text, struct host_port *out) {
                           : check_host_name(out);
 }
 
+const char *host_port_parse_seed(const char *text, struct host_port *out) {
+    struct sockaddr_in v4 = {.sin_family = AF_INET};
+    const char *error = host_port_parse(text, out);
+    if (!out->is_malformed_ipv4 || !out->has_port || inet_aton(out->host, &v4.sin_addr) == 0) {
+        return error;
+    }
+    out->is_numeric =
+        host_port_from_sockaddr((const struct sockaddr *)&v4, out->port, &out->address);
+    return NULL;
+}
+
 void host_port_format(const struct host_port *parsed, char text_out[HENGE_ENDPOINT_BYTES]) {
     if (snprintf(text_out, HENGE_ENDPOINT_BYTES, "%s:%u", parsed->host, parsed->port) >=
         HENGE_ENDPOINT_BYTES) {

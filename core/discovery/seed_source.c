@@ -64,12 +64,17 @@ static void item_problem(struct output *out, unsigned line, const char *item, co
 
 static void item_resolve(struct output *out, unsigned line, const char *item) {
     struct host_port parsed;
-    const char *error = host_port_parse(item, &parsed);
+    const char *error = host_port_parse_seed(item, &parsed);
     if (parsed.is_malformed_ipv4) {
-        item_problem(out, line, item, error);
+        item_problem(
+            out, line, item,
+            error != NULL
+                ? error
+                : "this short, octal or hexadecimal IPv4 address is used, but may be a typo");
     } else if (error != NULL) {
         item_problem(out, line, item, "srv:, file: and exec: can be used only in `join`");
-    } else if (out->count < out->capacity) {
+    }
+    if (error == NULL && out->count < out->capacity) {
         const size_t found = host_port_resolve(&parsed, out->addresses + out->count,
                                                out->capacity - out->count, &error);
         out->count += found;
@@ -265,7 +270,7 @@ static void program_resolve(const char *path, struct output *out) {
 
 static void host_resolve(const char *seed, struct output *out) {
     struct host_port parsed;
-    const char *error = host_port_parse(seed, &parsed);
+    const char *error = host_port_parse_seed(seed, &parsed);
     if (error != NULL) {
         seed_query_problem(out->query, "%s", error);
         return;

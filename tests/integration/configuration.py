@@ -21,8 +21,8 @@ BIN = Path(os.environ["HENGE_BIN"]).resolve()
 DEADLINE_S = 120
 DOMAIN = "default.svc.cluster.test"
 SRV, A = 33, 1
-MALFORMED_IPV4 = ["127.0.0.01", "0177.0.0.1", "127.1", "2130706433", "0x7f.0.0.1", "0x7f000001",
-                  "127.0.0.256", "127.0.0.09", "127.0.0.1.1"]
+UNUSUAL_IPV4 = ["127.0.0.01", "0177.0.0.1", "127.1", "2130706433", "0x7f.0.0.1", "0x7f000001"]
+INVALID_IPV4 = ["127.0.0.256", "127.0.0.09", "127.0.0.1.1"]
 queries = []
 
 
@@ -139,7 +139,7 @@ class Addresses(Case):
                 self.assertEqual(self.info(f"n{number}")["address"], address)
 
     def test_malformed_ipv4_is_rejected(self):
-        for host in MALFORMED_IPV4:
+        for host in UNUSUAL_IPV4 + INVALID_IPV4:
             for flag in ("--bind", "--advertise", "--http"):
                 with self.subTest(f"{flag} {host}"):
                     done = self.run_henged("--validate", flag, f"{host}:7000")
@@ -168,7 +168,7 @@ class Seeds(Case):
 
     def test_a_malformed_ipv4_seed_causes_a_warning_and_is_not_contacted(self):
         self.start("seed")
-        seeds = [f"{host}:7946" for host in MALFORMED_IPV4]
+        seeds = [f"{host}:7946" for host in INVALID_IPV4]
         (self.dir / "seeds").write_text("\n".join(seeds))
         flags = ["--bind", "127.0.0.1:0", "--join", ",".join([*seeds, f"file:{self.dir}/seeds"])]
         validated = self.run_henged("--validate", *flags)
@@ -181,6 +181,18 @@ class Seeds(Case):
         self.wait_for_log("n", f'line 1: "{seeds[0]}": not a valid IPv4')
         self.assertEqual(self.henge("n", "join", *seeds, "--timeout", "1s").returncode, 1)
         self.assertNotIn("member n ", (self.dir / "seed.log").read_text())
+
+    def test_an_unusual_ipv4_seed_causes_a_warning_and_is_used(self):
+        self.start("seed")
+        (self.dir / "seeds").write_text("127.1:7946\n")
+        seeds = [f"{host}:7946" for host in UNUSUAL_IPV4]
+        for number, seed in enumerate([*seeds, f"file:{self.dir}/seeds"]):
+            self.start(f"n{number}", "--bind", "127.0.0.1:0", "--join", seed)
+            self.expect_members(f"n{number}", number + 2)
+            self.wait_for_log(f"n{number}", f"seed {seed} is read as 127.0.0.1:7946"
+                              if seed in seeds else "may be a typo")
+        self.start("late", "--bind", "127.0.0.1:0")
+        self.assertEqual(self.henge("late", "join", "127.1:7946", "--timeout", "1m").returncode, 0)
 
     def test_a_large_srv_answer_is_sampled(self):
         self.start("seed")
