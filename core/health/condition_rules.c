@@ -5,6 +5,7 @@
 #include "core/health/down_members.h"
 #include "core/health/condition_network.h"
 #include "core/health/condition_topology.h"
+#include "core/health/condition_transfers.h"
 #include "core/node/view_topology.h"
 #include "core/runtime/runtime_internal.h"
 #include "membership/state/record_marks.h"
@@ -501,6 +502,8 @@ const struct condition_rule condition_rules[CONDITION_COUNT] = {
         .is_present = zone_mismatch_holds, .describe = zone_mismatch_describe},
     [CONDITION_CHANGE_STALLED] = {"change_stalled", WARNING, .hold_ms = STALLED_HOLD_MS,
         .is_present = change_stalled_holds, .describe = change_stalled_describe},
+    [CONDITION_HANDOFF_STALLED] = {"handoff_stalled", WARNING,
+        .is_present = handoff_stalled_holds, .describe = handoff_stalled_describe},
     [CONDITION_MEMBERS_FAILING] = {"members_failing", WARNING,
         .is_present = has_failing_members, .describe = describe_failing_members},
     [CONDITION_MEMBERS_DEGRADED] = {"members_degraded", WARNING,

@@ -242,20 +242,32 @@ void gossip_role_outcomes(struct henge_node *node, uint64_t now_ns) {
     }
 }
 
+static enum henge_status put_pair(const struct control *control, struct record_fields *fields,
+                                  const char **problem_out, uint64_t now_ns) {
+    const enum henge_status status = own_record_set_pair(fields, control->key, control->value);
+    *problem_out = status == HENGE_OK ? record_fields_check(fields) : NULL;
+    if (status != HENGE_OK || *problem_out != NULL) {
+        return status != HENGE_OK ? status : HENGE_INVALID;
+    }
+    return membership_set_payload(control->node->gossip->membership, fields, now_ns);
+}
+
 static enum henge_status set_pair(const struct control *control, uint64_t now_ns) {
     struct henge_node *node = control->node;
     struct record_fields fields;
+    const char *problem;
     membership_own_fields(node->gossip->membership, &fields);
-    enum henge_status status = own_record_set_pair(&fields, control->key, control->value);
-    if (status != HENGE_OK) {
-        return status;
+    enum henge_status status = put_pair(control, &fields, &problem, now_ns);
+    /* The application's metadata takes precedence over the markers of its stores. */
+    if (status == HENGE_FULL || problem != NULL) {
+        membership_own_fields(node->gossip->membership, &fields);
+        store_links_unlist(node, &fields);
+        status = put_pair(control, &fields, &problem, now_ns);
     }
-    const char *problem = record_fields_check(&fields);
     if (problem != NULL) {
         log_write(&node->runtime->log, HENGE_LOG_WARN, "%s: %s", node->config.name, problem);
-        return HENGE_INVALID;
     }
-    return membership_set_payload(node->gossip->membership, &fields, now_ns);
+    return status;
 }
 
 static enum henge_status evict_member(const struct control *control, uint64_t now_ns) {

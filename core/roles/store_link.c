@@ -159,24 +159,26 @@ bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t
         return false;
     }
     const uint32_t instance = bytes_get_u32(&reader);
-    struct store_link *link = node->store_links;
-    while (link != NULL && link->instance != instance) {
-        link = link->next;
-    }
     /* Instances start at 1 in every process, so only the generation identifies the receiver. */
-    if (link == NULL || link->datagrams.count == STORE_NOTES_MAX || source->stream != 0 ||
+    if (reader.failed || source->stream != 0 ||
         source->destination_generation !=
             member_generation(membership_member(node->gossip->membership, 0))) {
         return true;
     }
-    struct store_note *note =
-        store_note_create(&node->runtime->memory, STORE_DATAGRAM, message + MESSAGE_HEAD_BYTES,
-                          size - MESSAGE_HEAD_BYTES);
-    if (note != NULL) {
-        note->member = head.source_name_hash;
-        note->generation = head.source_generation;
-        store_notes_append(&link->datagrams, note);
-        wake(link);
+    for (struct store_link *link = node->store_links; link != NULL; link = link->next) {
+        if ((instance != link->instance && instance != STORE_ANY_INSTANCE) ||
+            link->datagrams.count == STORE_NOTES_MAX) {
+            continue;
+        }
+        struct store_note *note =
+            store_note_create(&node->runtime->memory, STORE_DATAGRAM, message + MESSAGE_HEAD_BYTES,
+                              size - MESSAGE_HEAD_BYTES);
+        if (note != NULL) {
+            note->member = head.source_name_hash;
+            note->generation = head.source_generation;
+            store_notes_append(&link->datagrams, note);
+            wake(link);
+        }
     }
     return true;
 }
@@ -195,23 +197,82 @@ static uint64_t common_arrived(const struct henge_node *node) {
     return first->arrived;
 }
 
-/* Changes both pairs in one update of the record. A NULL marker is removed. */
-static enum henge_status announce(struct henge_node *node, const struct store_link *link,
-                                  const char *marker, uint64_t now_ns) {
+static void write_key(const struct store_link *link, char key_out[KEY_BYTES]) {
+    (void)snprintf(key_out, KEY_BYTES, STORE_MARKER_PREFIX "%02" PRIu32, link->index);
+}
+
+/* Fails if the record has no space for the markers. */
+static enum henge_status publish_with_markers(struct henge_node *node, const char *arrived,
+                                              uint64_t now_ns) {
     struct record_fields fields;
-    char key[KEY_BYTES];
-    char arrived[ARRIVED_BYTES];
-    (void)snprintf(key, sizeof(key), STORE_MARKER_PREFIX "%02" PRIu32, link->index);
-    (void)snprintf(arrived, sizeof(arrived), "%016" PRIx64, common_arrived(node));
+    char keys[STORE_LINKS_MAX][KEY_BYTES];
     membership_own_fields(node->gossip->membership, &fields);
-    enum henge_status status = own_record_set_pair(&fields, key, marker);
-    if (status == HENGE_OK) {
-        status = own_record_set_pair(&fields, STORE_ARRIVED_KEY, arrived);
+    enum henge_status status = own_record_set_pair(&fields, STORE_ARRIVED_KEY, arrived);
+    for (const struct store_link *link = node->store_links; link != NULL && status == HENGE_OK;
+         link = link->next) {
+        write_key(link, keys[link->index]);
+        status = own_record_set_pair(&fields, keys[link->index],
+                                     link->marker[0] != '\0' ? link->marker : NULL);
+        status = status == HENGE_NOT_FOUND ? HENGE_OK : status;
     }
-    if (status == HENGE_OK) {
-        status = membership_set_payload(node->gossip->membership, &fields, now_ns);
+    return status == HENGE_OK ? membership_set_payload(node->gossip->membership, &fields, now_ns)
+                              : status;
+}
+
+void store_links_unlist(struct henge_node *node, struct record_fields *fields) {
+    uint16_t kept = 0;
+    for (uint16_t i = 0; i < fields->metadata_count; i++) {
+        if (strncmp(fields->metadata[i].key, STORE_MARKER_PREFIX, strlen(STORE_MARKER_PREFIX)) !=
+            0) {
+            fields->metadata[kept++] = fields->metadata[i];
+        }
+    }
+    fields->metadata_count = kept;
+    for (struct store_link *link = node->store_links; link != NULL; link = link->next) {
+        wake(link); /* it now gets the markers from STORE_TAKE */
+    }
+}
+
+/* The new payload version makes the other stores ask for the markers. */
+static enum henge_status publish_without_markers(struct henge_node *node, const char *arrived,
+                                                 uint64_t now_ns) {
+    struct record_fields fields;
+    membership_own_fields(node->gossip->membership, &fields);
+    store_links_unlist(node, &fields);
+    const enum henge_status status = own_record_set_pair(&fields, STORE_ARRIVED_KEY, arrived);
+    return status == HENGE_OK ? membership_set_payload(node->gossip->membership, &fields, now_ns)
+                              : status;
+}
+
+/* Changes both pairs in one update of the record. An empty marker is removed. */
+static enum henge_status announce(struct henge_node *node, struct store_link *link,
+                                  const char *marker, uint64_t now_ns) {
+    char arrived[ARRIVED_BYTES];
+    char before[STORE_MARKER_BYTES];
+    (void)snprintf(arrived, sizeof(arrived), "%016" PRIx64, common_arrived(node));
+    memcpy(before, link->marker, sizeof(before));
+    (void)snprintf(link->marker, sizeof(link->marker), "%s", marker);
+    enum henge_status status = publish_with_markers(node, arrived, now_ns);
+    if (status == HENGE_FULL || status == HENGE_INVALID) {
+        status = publish_without_markers(node, arrived, now_ns);
+    }
+    if (status != HENGE_OK) {
+        memcpy(link->marker, before, sizeof(before));
     }
     return status;
+}
+
+static void copy_unlisted(const struct henge_node *node, struct store_unlisted *unlisted_out) {
+    const struct record *record = membership_member(node->gossip->membership, 0)->record;
+    char key[KEY_BYTES];
+    unlisted_out->payload_version = record->payload_version;
+    unlisted_out->count = 0;
+    for (const struct store_link *link = node->store_links; link != NULL; link = link->next) {
+        write_key(link, key);
+        if (link->marker[0] != '\0' && record_metadata_get(record, key) == NULL) {
+            memcpy(unlisted_out->markers[unlisted_out->count++], link->marker, STORE_MARKER_BYTES);
+        }
+    }
 }
 
 /* A node stays JOINING until the last of its stores has its data, but never goes back to it. */
@@ -224,6 +285,17 @@ static void await_data(const struct henge_node *node) {
         awaits_data |= link->awaits_data;
     }
     membership_await_data(membership, awaits_data && is_joining);
+}
+
+/* The condition handoff_stalled describes one of the stalled stores. */
+static void report_stall(struct henge_node *node) {
+    struct condition_inputs *inputs = &node->conditions.inputs;
+    const struct store_link *link = node->store_links;
+    while (link != NULL && link->stalled[0] == '\0') {
+        link = link->next;
+    }
+    (void)snprintf(inputs->stalled_owners, sizeof(inputs->stalled_owners), "%s",
+                   link != NULL ? link->stalled : "");
 }
 
 /* --- Calls --- */
@@ -376,16 +448,17 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         return attach(node, call);
     case STORE_TAKE:
         take(call->link, call);
+        copy_unlisted(node, call->unlisted);
         return HENGE_OK;
     case STORE_GIVE:
         give(loop, node, call);
         return HENGE_OK;
     case STORE_DETACH:
         if (call->marker == NULL) {
-            (void)announce(node, call->link, NULL,
-                           now_ns); /* at worst a stale marker stays behind */
+            (void)announce(node, call->link, "", now_ns); /* at worst a stale marker stays behind */
         }
         detach(node, call->link);
+        report_stall(node);
         if (node->store_links != NULL) {
             await_data(node);
         }
@@ -401,6 +474,10 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
     case STORE_AWAIT_DATA:
         call->link->awaits_data = call->awaits_data;
         await_data(node);
+        break;
+    case STORE_STALLED:
+        (void)snprintf(call->link->stalled, sizeof(call->link->stalled), "%s", call->stalled);
+        report_stall(node);
         break;
     }
     role_loop_touch(loop, node->id);

@@ -16,13 +16,16 @@ enum {
     STORE_LINKS_MAX = 32,   /* per node */
     STORE_RINGS_MAX = 16,   /* ring changes that may wait for a poll */
     STORE_NOTES_MAX = 1024, /* deaths that may wait for a poll, and as many datagrams */
-    STORE_MARKER_BYTES = 48
+    STORE_MARKER_BYTES = 48,
+    STORE_ANY_INSTANCE = 0, /* a datagram with this receiver goes to every store of the node */
+    STORE_NAMES_BYTES = HENGE_NAME_BYTES + 24
 };
 
 #define STORE_MARKER_PREFIX "henge.store."
 #define STORE_DEFAULT_NAME "transfers"
 #define STORE_ARRIVED_KEY "henge.arrived"
 
+struct record_fields;
 struct role_loop;
 
 enum store_note_kind { STORE_DATAGRAM = 0, STORE_MEMBER_DOWN, STORE_MEMBER_EVICTED };
@@ -55,6 +58,13 @@ struct store_rings {
     bool follows_gap;                 /* rings before these were dropped: the queue was full */
 };
 
+/* The markers of a node whose record has no space for them (services/transfers/marker.h). */
+struct store_unlisted {
+    uint32_t payload_version; /* of the record to which they belong */
+    uint32_t count;           /* 0: they are in the record */
+    char markers[STORE_LINKS_MAX][STORE_MARKER_BYTES];
+};
+
 struct store_link {
     /* Set by STORE_ATTACH. */
     uint32_t instance; /* never repeats on this node */
@@ -80,8 +90,10 @@ struct store_link {
     bool has_lost_changes;
     uint64_t *absent; /* name hashes of the missing members that the store waits for */
     uint32_t absent_count;
+    char marker[STORE_MARKER_BYTES]; /* empty: there is none */
     uint64_t arrived;
     bool awaits_data;
+    char stalled[STORE_NAMES_BYTES]; /* see STORE_STALLED */
 };
 
 enum store_operation {
@@ -90,7 +102,8 @@ enum store_operation {
     STORE_TAKE,
     STORE_GIVE,
     STORE_ANNOUNCE,
-    STORE_AWAIT_DATA
+    STORE_AWAIT_DATA,
+    STORE_STALLED
 };
 
 /* The argument of CONTROL_STORE. */
@@ -107,6 +120,7 @@ struct store_call {
     uint32_t rings_count;
     struct store_notes changes, datagrams;
     bool has_lost_changes;
+    struct store_unlisted *unlisted;
 
     /* GIVE */
     uint32_t rings_released;      /* the oldest ones */
@@ -122,6 +136,8 @@ struct store_call {
     uint64_t arrived;   /* the fingerprint of a ring for which the store has all data, or 0 */
 
     bool awaits_data; /* AWAIT_DATA */
+
+    const char *stalled; /* STALLED: the owners whose handoffs are stalled, or "" */
 };
 
 /* Any thread. The largest body of a datagram. */
@@ -134,6 +150,8 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
 bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t size,
                          const struct packet_source *source);
 void store_links_published(struct henge_node *node);
+/* Removes all markers from the fields, which gives their space to the application's metadata. */
+void store_links_unlist(struct henge_node *node, struct record_fields *fields);
 /* A hook of gossip_node: `context` is the node. */
 void store_links_member_changed(void *context, const struct member_change *change);
 /* Evicts a member that the table no longer lists. Returns whether any store was waiting for it. */

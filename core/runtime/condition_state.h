@@ -40,6 +40,7 @@ enum condition_id {
     CONDITION_MEMBERS_DOWN,
     CONDITION_ZONE_MISMATCH,
     CONDITION_CHANGE_STALLED,
+    CONDITION_HANDOFF_STALLED,
     CONDITION_MEMBERS_FAILING,
     CONDITION_MEMBERS_DEGRADED,
     CONDITION_MEMBERS_SLOW,
@@ -73,6 +74,7 @@ struct condition_inputs {
     uint32_t zone_load_percent; /* see zone_balance.h */
     bool is_zone_load_stale;
     uint64_t zone_load_due_ns;
+    char stalled_owners[HENGE_NAME_BYTES + 24]; /* whose handoffs from this node are stalled */
 };
 
 /* A value, and when it last changed. */

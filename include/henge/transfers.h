@@ -123,8 +123,8 @@ struct henge_transfer_event {
 };
 
 /* Creates the transfers for one store; `options` may be NULL. No range is complete at first, since
- * the store has missed the writes made while it was down. Uses one reader, one subscription and two
- * metadata pairs of the node.
+ * the store has missed the writes made while it was down. Uses one reader, one subscription and the
+ * metadata pair henge.arrived (31 bytes), and a second pair while there is space for it.
  *
  * HENGE_INVALID: an option is out of range. HENGE_FULL: the node has 32 stores, or no capacity for
  * another reader, subscription or metadata pair. HENGE_STOPPED, HENGE_NO_MEMORY.

@@ -10,6 +10,7 @@
 #define OFFER_FIRST_NS (250 * NS_PER_MS)
 #define OFFER_LAST_NS (4 * NS_PER_S)
 #define OFFERS_FORGOTTEN_NS (30 * NS_PER_S)
+#define REQUEST_LAST_NS (8 * NS_PER_S)
 #define MISSING_NS (1 * NS_PER_S)
 
 enum { OUTGOING_MAX = 256, OFFERED_MAX = 256, MISSING_MAX = 24 };
@@ -77,6 +78,78 @@ static void message_add_range(struct message *message, struct range range) {
     struct store_entry entry;
     entry.range = range;
     message_add(message, &entry);
+}
+
+/* --- Unlisted markers (marker.h) --- */
+
+/* A node that has destroyed its stores never answers, hence the backoff. */
+static uint64_t request_markers(struct henge_transfers *transfers, struct store_peer *peer) {
+    struct message message;
+    if (peer->request_ns <= transfers->now_ns) {
+        message_start(&message, transfers, peer, STORE_GET_MARKERS);
+        message.header.to = STORE_ANY_INSTANCE;
+        message.header.serial = transfers->link->role_id;
+        message_add_range(&message, (struct range){0, 0});
+        message_flush(&message);
+        peer->request_wait_ns =
+            time_earlier(peer->request_wait_ns * 3 / 2 + ASK_AGAIN_NS / 2, REQUEST_LAST_NS);
+        peer->request_ns = transfers->now_ns + peer->request_wait_ns;
+    }
+    return peer->request_ns;
+}
+
+static void send_markers(struct henge_transfers *transfers, const struct store_note *request,
+                         const struct store_header *header) {
+    const struct store_peer asker = {
+        .id = request->member, .generation = request->generation, .marker.instance = header->from};
+    struct markers markers;
+    struct message message;
+    if (header->serial != transfers->link->role_id) {
+        return;
+    }
+    markers_read_unlisted(&transfers->unlisted, transfers->link->role_id, &markers);
+    message_start(&message, transfers, &asker, STORE_MARKERS);
+    message.header.serial = transfers->unlisted.payload_version;
+    message.header.round = markers.count;
+    for (uint32_t i = 0; i < markers.count; i++) {
+        const struct marker *marker = &markers.all[i];
+        message_add_range(&message,
+                          (struct range){(uint64_t)marker->instance << 32 | marker->name_id,
+                                         (uint64_t)marker->is_clear << 32 | marker->digest});
+    }
+    message_flush(&message);
+}
+
+static void take_markers(struct henge_transfers *transfers, struct store_peer *peer,
+                         const struct store_header *header, struct bytes_reader *reader) {
+    struct store_entry entry;
+    if (header->count != header->round || header->count > STORE_LINKS_MAX) {
+        return;
+    }
+    if (peer->requested == NULL) {
+        peer->requested =
+            memory_alloc_zeroed(&transfers->memory, sizeof(*peer->requested), HENGE_MEMORY_CORE);
+    }
+    struct requested_markers *requested = peer->requested;
+    if (requested == NULL || (requested->generation == peer->generation &&
+                              requested->payload_version >= header->serial)) {
+        return;
+    }
+    requested->generation = peer->generation;
+    requested->payload_version = (uint32_t)header->serial;
+    requested->markers.count = 0;
+    while (requested->markers.count < header->count &&
+           store_entry_get(reader, header->kind, &entry) && entry.range.first >> 32 != 0) {
+        requested->markers.all[requested->markers.count++] =
+            (struct marker){.role_id = transfers->link->role_id,
+                            .name_id = (uint32_t)entry.range.first,
+                            .instance = (uint32_t)(entry.range.first >> 32),
+                            .digest = (uint32_t)entry.range.last,
+                            .is_clear = entry.range.last >> 32 != 0};
+    }
+    /* The next scan reads the member again. */
+    peer->payload_version = UINT32_MAX;
+    transfers->view_number = 0;
 }
 
 /* --- Receiving --- */
@@ -148,6 +221,7 @@ static void take_receipt(struct henge_transfers *transfers, struct store_peer *p
                          struct range range) {
     if (ranges_overlap(&peer->debt, range)) {
         (void)ranges_remove(&peer->debt, &transfers->memory, range);
+        transfers->serves_all |= !ranges_overlap(&transfers->owned, range);
         save_soon(transfers);
         if (peer->offer_from != 0) { /* the last offer did not hold everything */
             peer->offer_ns = time_earlier(peer->offer_ns, transfers->now_ns + OFFER_FIRST_NS);
@@ -189,9 +263,22 @@ void exchange_receive(struct henge_transfers *transfers, const struct store_note
     struct store_header header;
     struct store_entry entry;
     struct message reply;
-    if (peer == NULL || peer == transfers->self || !peer_is_paired(peer) ||
-        peer->generation != note->generation || !store_message_check(&reader, &header) ||
-        header.from != peer->marker.instance) {
+    if (!store_message_check(&reader, &header)) {
+        return;
+    }
+    if (header.kind == STORE_GET_MARKERS) {
+        send_markers(transfers, note, &header);
+        return;
+    }
+    if (header.to == STORE_ANY_INSTANCE || peer == NULL || peer == transfers->self ||
+        peer->generation != note->generation) {
+        return;
+    }
+    if (header.kind == STORE_MARKERS) {
+        take_markers(transfers, peer, &header, &reader);
+        return;
+    }
+    if (!peer_is_paired(peer) || header.from != peer->marker.instance) {
         return;
     }
     if (header.kind == STORE_OFFER || header.kind == STORE_ANSWER) {
@@ -340,11 +427,17 @@ uint64_t exchange_step(struct henge_transfers *transfers) {
     uint64_t next_ns = TIME_NEVER;
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         struct store_peer *peer = transfers->peers.all[i];
-        if (peer == transfers->self || !peer_is_paired(peer)) {
+        if (peer == transfers->self || !peer->is_up) {
             continue;
         }
         if (transfers->outgoing.count >= OUTGOING_MAX) {
             return now_ns;
+        }
+        if (peer->lacks_markers) {
+            next_ns = time_earlier(next_ns, request_markers(transfers, peer));
+        }
+        if (!peer_is_paired(peer)) {
+            continue;
         }
         if (peer->unreported.count > 0) {
             send_receipts(transfers, peer);

@@ -30,18 +30,33 @@ static bool marker_read(const char *text, struct marker *marker_out) {
     return marker_out->instance != 0;
 }
 
-void markers_read(const struct henge_member *member, uint32_t role_id,
+static void markers_add(struct markers *markers, const char *text, uint32_t role_id) {
+    struct marker *marker = &markers->all[markers->count];
+    markers->count += marker_read(text, marker) && marker->role_id == role_id;
+}
+
+bool markers_read(const struct henge_member *member, uint32_t role_id,
                   struct markers *markers_out) {
     const char *key;
     const char *value;
+    bool has_any = false;
     markers_out->count = 0;
     for (uint32_t i = 0; markers_out->count < STORE_LINKS_MAX &&
                          henge_member_metadata(member, i, &key, &value) == HENGE_OK;
          i++) {
-        struct marker *marker = &markers_out->all[markers_out->count];
-        markers_out->count +=
-            strncmp(key, STORE_MARKER_PREFIX, sizeof(STORE_MARKER_PREFIX) - 1) == 0 &&
-            marker_read(value, marker) && marker->role_id == role_id;
+        if (strncmp(key, STORE_MARKER_PREFIX, sizeof(STORE_MARKER_PREFIX) - 1) == 0) {
+            markers_add(markers_out, value, role_id);
+            has_any = true;
+        }
+    }
+    return has_any;
+}
+
+void markers_read_unlisted(const struct store_unlisted *unlisted, uint32_t role_id,
+                           struct markers *markers_out) {
+    markers_out->count = 0;
+    for (uint32_t i = 0; i < unlisted->count; i++) {
+        markers_add(markers_out, unlisted->markers[i], role_id);
     }
 }
 

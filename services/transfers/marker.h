@@ -8,7 +8,11 @@
  * is 1 if it has handed off everything.
  *
  * Markers pace joins and drains. They are never evidence for a DELETE, because a digest recurs when
- * a ring changes back. */
+ * a ring changes back.
+ *
+ * If the application's metadata leaves no space for them, a node's markers are *unlisted*: its
+ * record has only henge.arrived. Every change of a marker still raises the record's payload
+ * version, and the other stores then request the markers (STORE_GET_MARKERS in store_wire.h). */
 #ifndef SERVICES_TRANSFERS_MARKER_H
 #define SERVICES_TRANSFERS_MARKER_H
 
@@ -27,7 +31,10 @@ struct markers {
 };
 
 void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]);
-void markers_read(const struct henge_member *member, uint32_t role_id, struct markers *markers_out);
+/* Returns whether the record has a marker for any role. */
+bool markers_read(const struct henge_member *member, uint32_t role_id, struct markers *markers_out);
+void markers_read_unlisted(const struct store_unlisted *unlisted, uint32_t role_id,
+                           struct markers *markers_out);
 /* NULL: the member has no store of this name. */
 const struct marker *markers_find(const struct markers *markers, uint32_t name_id);
 /* Applications written for earlier releases may name their stores differently on every node. Those

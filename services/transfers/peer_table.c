@@ -114,5 +114,6 @@ void peer_table_remove(struct peer_table *peers, uint32_t index) {
         peer_table_prune_holders(peers);
     }
     ranges_clear(&peer->debt, peers->memory);
+    memory_release(peers->memory, peer->requested, sizeof(*peer->requested), HENGE_MEMORY_CORE);
     memory_release(peers->memory, peer, sizeof(*peer), HENGE_MEMORY_CORE);
 }

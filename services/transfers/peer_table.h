@@ -8,6 +8,13 @@
 #include "services/transfers/marker.h"
 #include "services/transfers/ranges.h"
 
+/* The last answer of a member whose markers are unlisted (marker.h). */
+struct requested_markers {
+    uint64_t generation;
+    uint32_t payload_version;
+    struct markers markers;
+};
+
 struct store_peer {
     uint64_t id; /* hash of the name */
     char name[HENGE_NAME_BYTES];
@@ -28,6 +35,11 @@ struct store_peer {
     bool had_store; /* in any generation */
     bool is_out;    /* evicted, or gone after a handoff: it holds nothing */
     bool is_behind; /* it is in the next ring and does not have all its data for it */
+
+    /* If its markers are unlisted. */
+    struct requested_markers *requested;  /* NULL: it has never answered */
+    bool lacks_markers;                   /* those of its current record have not been received */
+    uint64_t request_ns, request_wait_ns; /* when to ask for them, and the backoff after that */
 
     /* From the rings, by enum henge_ring_which. A digest identifies the set of owned ranges. */
     bool is_in_ring[2];

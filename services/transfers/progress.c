@@ -83,12 +83,15 @@ static void react(struct henge_transfers *transfers) {
 /* Changes come before datagrams, so that a receipt never cancels a debt that arose after it. */
 static enum henge_status take_input(struct henge_transfers *transfers, uint32_t *released_out) {
     struct memory *memory = &transfers->node->runtime->memory;
-    struct store_call input = {.operation = STORE_TAKE};
+    struct store_call input = {.operation = STORE_TAKE, .unlisted = &transfers->unlisted};
     if (atomic_load_explicit(&transfers->link->has_input, memory_order_relaxed) ||
         transfers->must_retake) {
         const enum henge_status status = store_call(transfers, &input);
         if (status != HENGE_OK) {
             return status;
+        }
+        if (transfers->unlisted.count > 0) {
+            transfers->view_number = 0; /* the node's stores may have changed */
         }
     }
     bool has_memory = take_rings(transfers, &input, released_out);

@@ -1,8 +1,10 @@
 /* services/transfers/report.c - logs which members block a join, a drain, a fill or a delete. Each
- * kind of wait is logged after a grace period and then once a minute. */
+ * kind of wait is logged after a grace period and then once a minute. Stalled handoffs are
+ * reported as a health condition instead. */
 #include "base/log.h"
 #include "services/transfers/transfers_internal.h"
 #include <stdio.h>
+#include <string.h>
 
 #define REPEAT_NS (60 * NS_PER_S)
 #define GRACE_NS (10 * NS_PER_S)
@@ -133,7 +135,45 @@ static void report_majority(struct henge_transfers *transfers) {
     }
 }
 
+/* The peer has no fills left, and has yet to fetch a range that is not complete here. */
+static bool is_unserved(const struct henge_transfers *transfers, const struct store_peer *peer) {
+    struct range range;
+    return peer_is_paired(peer) && !peer->is_behind && !peer->is_suspect &&
+           ranges_find_difference(&peer->debt, &transfers->had, 0, &range);
+}
+
+/* Release 0.1.0 told sources to serve only where henge_transfers_has. A storage engine that still
+ * does so cannot hand off what it no longer owns. henge cannot make up for that: to report such a
+ * range as complete would permit stale reads, and to delete it unread could lose writes. */
+static void report_handoffs(struct henge_transfers *transfers) {
+    char names[STORE_NAMES_BYTES] = "";
+    const struct store_peer *first = NULL;
+    uint32_t count = 0;
+    const bool may_be_stalled = !transfers->serves_all && transfers->is_quiesced;
+    for (uint32_t i = 0; may_be_stalled && i < transfers->peers.count; i++) {
+        if (is_unserved(transfers, transfers->peers.all[i]) && count++ == 0) {
+            first = transfers->peers.all[i];
+        }
+    }
+    if (count == 0 || transfers->unserved_ns == 0) {
+        transfers->unserved_ns = count == 0 ? 0 : transfers->now_ns;
+    }
+    if (count > 0 &&
+        transfers->now_ns - transfers->unserved_ns >= transfers->settle_ns + REPEAT_NS) {
+        if (count == 1) {
+            (void)snprintf(names, sizeof(names), "%s", first->name);
+        } else {
+            (void)snprintf(names, sizeof(names), "%s and %u more", first->name, count - 1);
+        }
+    }
+    struct store_call call = {.operation = STORE_STALLED, .stalled = names};
+    if (strcmp(names, transfers->stalled_owners) != 0 && store_call(transfers, &call) == HENGE_OK) {
+        memcpy(transfers->stalled_owners, names, sizeof(names));
+    }
+}
+
 void report_step(struct henge_transfers *transfers) {
+    report_handoffs(transfers);
     report_majority(transfers);
     report_state(transfers);
     report_fills(transfers);

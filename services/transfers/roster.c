@@ -135,6 +135,33 @@ static bool is_expected_in_ring(const struct henge_transfers *transfers,
            (transfers->role[0] == '\0' || strcmp(member->role, transfers->role) == 0);
 }
 
+/* Reads a member's markers. Returns false if they are unlisted, and those of its current record
+ * have not been received. Earlier ones then still identify its stores, but claim no progress. */
+static bool read_markers(const struct henge_transfers *transfers, const struct henge_member *member,
+                         struct markers *markers_out) {
+    const struct record *record = member->record;
+    if (markers_read(member, transfers->link->role_id, markers_out) ||
+        henge_member_metadata_get(member, STORE_ARRIVED_KEY) == NULL) {
+        return true;
+    }
+    if (member->is_self) {
+        markers_read_unlisted(&transfers->unlisted, transfers->link->role_id, markers_out);
+        return true;
+    }
+    const struct store_peer *peer = peer_table_find(&transfers->peers, record->name_hash);
+    if (peer == NULL || peer->requested == NULL ||
+        peer->requested->generation != member->generation) {
+        return false;
+    }
+    const bool is_current = peer->requested->payload_version >= record->payload_version;
+    *markers_out = peer->requested->markers;
+    for (uint32_t i = 0; !is_current && i < markers_out->count; i++) {
+        markers_out->all[i].digest = 0;
+        markers_out->all[i].is_clear = false;
+    }
+    return is_current;
+}
+
 /* A name that two members use is no name of a node's own. From then on, stores pair only by name,
  * so that one is never mistaken for another that has not been created yet. */
 static bool find_shared_names(struct henge_transfers *transfers, const struct henge_view *view) {
@@ -144,7 +171,7 @@ static bool find_shared_names(struct henge_transfers *transfers, const struct he
     bool has_memory = true;
     for (size_t i = 0;
          !transfers->has_shared_names && henge_members_at(view, i, &member) == HENGE_OK; i++) {
-        markers_read(&member, transfers->link->role_id, &markers);
+        (void)read_markers(transfers, &member, &markers);
         for (uint32_t k = 0; k < markers.count; k++) {
             transfers->has_shared_names |= map_find(&names, markers.all[k].name_id) != NULL;
             has_memory &= map_set(&names, markers.all[k].name_id, 0);
@@ -177,7 +204,7 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
             peer->scan = transfers->scans;
             continue;
         }
-        markers_read(&member, link->role_id, &markers);
+        const bool is_current = read_markers(transfers, &member, &markers);
         const struct marker *marker = transfers->has_shared_names
                                           ? markers_find(&markers, link->name_id)
                                           : markers_pair_by_order(own, link->name_id, &markers);
@@ -194,6 +221,9 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
             peer->arrived = arrived == NULL ? 0 : strtoull(arrived, NULL, 16);
             peer->payload_version = record->payload_version;
             take_member(transfers, peer, &member, marker);
+            peer->lacks_markers = !is_current && peer->is_up && !peer->is_legacy;
+            peer->had_store |= peer->lacks_markers;
+            peer->request_ns = peer->request_wait_ns = 0;
         }
     }
     transfers->is_pending = lacks_member && henge_view_is_ring_pending(view);
@@ -225,7 +255,8 @@ static void judge(struct henge_transfers *transfers, struct store_peer *peer) {
 /* Returns whether there is a reason to remember the peer. */
 static bool is_needed(const struct store_peer *peer) {
     return peer_is_in_a_ring(peer) || peer->is_out ||
-           (peer->is_up && (peer->marker.instance != 0 || peer->is_legacy)) ||
+           (peer->is_up &&
+            (peer->marker.instance != 0 || peer->is_legacy || peer->lacks_markers)) ||
            (peer->holds.count > 0 && peer->generation != 0);
 }
 
@@ -276,7 +307,7 @@ bool roster_scan(struct henge_transfers *transfers, const struct henge_view *vie
     }
     transfers->scans++;
     take_self(transfers, view, &self);
-    markers_read(&self, transfers->link->role_id, &own);
+    (void)read_markers(transfers, &self, &own);
     if (!find_shared_names(transfers, view)) {
         return false;
     }

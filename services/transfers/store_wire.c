@@ -68,7 +68,7 @@ bool store_message_check(struct bytes_reader *reader, struct store_header *heade
     struct bytes_reader entries = *reader;
     struct store_entry entry;
     bool is_valid =
-        !reader->failed && header_out->kind >= STORE_OFFER && header_out->kind <= STORE_OUT;
+        !reader->failed && header_out->kind >= STORE_OFFER && header_out->kind <= STORE_MARKERS;
     for (uint32_t i = 0; is_valid && i < header_out->count; i++) {
         is_valid = store_entry_get(&entries, header_out->kind, &entry);
     }

@@ -11,6 +11,7 @@
  *     u64  the asking store's round
  *     u16  entries; each starts with u64 first hash, u64 last hash (kinds 1 to 4)
  *          or u64 name hash, u64 generation (kinds 5 and 6)
+ *          or u32 name, u32 instance, u32 digest, u32 clear (kind 8)
  *
  *     1 OFFER    Fetch these ranges from the sender. Repeated with backoff until confirmed.
  *     2 RECEIPT  These ranges were fetched after the offer with this serial number; any other is
@@ -21,7 +22,11 @@
  *                length, name.
  *     5 MISSING  The sender is waiting for these members; sent every second to a random store. A
  *                drained member names itself to confirm that its handoff is known.
- *     6 OUT      The reply: these members were evicted or have handed off. */
+ *     6 OUT      The reply: these members were evicted or have handed off.
+ *     7 GET_MARKERS  Requests a node's unlisted markers. The receiver's instance is 0, the serial
+ *                is the id of a role, and the only entry is zero.
+ *     8 MARKERS  The reply, from a store of that role. The serial is the payload version of the
+ *                sender's record, and the round is the number of markers. */
 #ifndef SERVICES_TRANSFERS_STORE_WIRE_H
 #define SERVICES_TRANSFERS_STORE_WIRE_H
 
@@ -35,7 +40,9 @@ enum store_message_kind {
     STORE_ASK,       /* what do you have of these ranges? */
     STORE_ANSWER,
     STORE_MISSING, /* I am waiting for these members; have they been evicted? */
-    STORE_OUT      /* these have */
+    STORE_OUT,     /* these have */
+    STORE_GET_MARKERS,
+    STORE_MARKERS
 };
 
 enum {

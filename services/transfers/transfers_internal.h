@@ -24,7 +24,7 @@
  *     exchange.c     messages to and from other stores
  *     complete.c     publishes the complete ranges to other threads
  *     state_file.c   what survives a restart
- *     report.c       logs what blocks progress
+ *     report.c       reports what blocks progress
  *     progress.c     henge_transfers_poll: markers, joins, drains and deletes
  *     transfers.c    the other public functions
  *
@@ -119,7 +119,8 @@ struct henge_transfers {
     struct store_peer *self;
     uint64_t view_number; /* of the last scan; 0: scan again */
     uint64_t scans;
-    uint64_t own_stores; /* hash of this node's stores, on which the pairing depends */
+    uint64_t own_stores;            /* hash of this node's stores, on which the pairing depends */
+    struct store_unlisted unlisted; /* this node's markers, as of the last STORE_TAKE */
     uint32_t absences;
     bool has_shared_names; /* two members have had stores of the same name */
     bool is_pending;       /* a member with a weight is not in the rings yet */
@@ -173,6 +174,9 @@ struct henge_transfers {
 
     /* report.c */
     uint64_t state_ns, blocked_ns, surplus_ns, minority_ns; /* when each is logged next */
+    uint64_t unserved_ns; /* since when handoffs of incomplete ranges have been due; 0: none is */
+    bool serves_all;      /* an owner has fetched a range that this member does not own */
+    char stalled_owners[STORE_NAMES_BYTES]; /* as reported to the node */
 
     /* progress.c */
     bool is_open;           /* henge_transfers_create has succeeded */

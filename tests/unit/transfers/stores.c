@@ -94,19 +94,25 @@ void stores_stop(int host) {
     host_stop(host);
 }
 
-static bool lists_only_host_0(const struct model_store *store,
-                              const struct henge_transfer_event *event) {
+/* Returns whether the fetch has a single source, and that source does not serve it. */
+static bool is_rejected(const struct model_store *store, const struct henge_transfer_event *event) {
     struct henge_reader *reader;
     const struct henge_view *view;
     struct henge_member member;
     const long host = (store - stores[0]) / STORES_PER_HOST;
+    if (event->type != HENGE_TRANSFER_FETCH || event->sources_count != 1) {
+        return false;
+    }
     cr_assert_eq(henge_reader_create(hosts[host].node, "sources", &reader), HENGE_OK);
     henge_reader_begin(reader, &view);
-    const bool is_listed =
-        henge_members_find(view, "h0", &member) == HENGE_OK && event->sources[0] == member.slot;
+    cr_assert_eq(henge_members_by_slot(view, event->sources[0], &member), HENGE_OK);
+    const long number = strtol(member.name + 1, NULL, 10);
     henge_reader_end(reader);
     henge_reader_destroy(reader);
-    return event->sources_count == 1 && is_listed;
+    const struct model_store *source = &stores[number][0];
+    return (store->avoids_host_0 && number == 0) ||
+           (source->serves_only_complete && source->transfers != NULL &&
+            !henge_transfers_has(source->transfers, event->after, event->until));
 }
 
 /* Polls only when the header says so, and tolerates a lack of memory. */
@@ -126,8 +132,7 @@ static void run_store(struct model_store *store) {
         if (event.sources_down > store->sources_down_max) {
             store->sources_down_max = event.sources_down;
         }
-        const bool is_stuck =
-            store->is_stuck || (store->avoids_host_0 && lists_only_host_0(store, &event));
+        const bool is_stuck = store->is_stuck || is_rejected(store, &event);
         for (int tries = 0; event.type == HENGE_TRANSFER_FETCH && !is_stuck &&
                             henge_transfers_arrived(store->transfers, event.id) != HENGE_OK;
              tries++) {
