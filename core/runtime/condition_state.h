@@ -6,6 +6,7 @@
 
 #include "base/map.h"
 #include "core/node/counters.h"
+#include "henge/conditions.h"
 #include "membership/membership.h"
 
 /* Within a severity, conditions are reported in this order: causes before their symptoms. */
@@ -95,6 +96,13 @@ enum outage_cause {
     OUTAGE_NO_FAILOVER = 1 << 8 /* there is a quorum, but no usable primary */
 };
 
+/* condition_advice.h */
+struct advice_mailbox {
+    counter posted[HENGE_CONDITION_TEXT_BYTES / sizeof(uint64_t)], checksum;
+    uint64_t taken_checksum;
+    char taken[HENGE_CONDITION_TEXT_BYTES];
+};
+
 /* condition_topology.h. All zero in gossip mode. Any thread may read the counters. */
 struct topology_health {
     /* Written by the thread that polls the node's struct henge_topology. */
@@ -108,6 +116,7 @@ struct topology_health {
     counter unavailable_ppm, outage_causes; /* keys without a usable primary or quorum, and why */
     counter unrecorded;                     /* members whose failure or restart is in no epoch */
     counter misplaced, first_misplaced;     /* members in another zone; a roster index */
+    struct advice_mailbox advice;
 
     /* Written by the gossip thread, from its newest record. */
     counter members, down, catching_up, changes, is_held;
