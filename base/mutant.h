@@ -52,6 +52,7 @@ enum mutant {
     MUTANT_CHANGE_ENDS_UNFENCED,
     MUTANT_SWITCHES_BEFORE_ARRIVAL,
     MUTANT_CENSUS_SKIPPED,
+    MUTANT_FAULTS_IGNORED,
     MUTANT_NO_CHECKPOINTS,
     MUTANT_CONVERSION_UNCHECKED,
     /* A member's rules under a managed topology (services/topology). */

@@ -26,6 +26,7 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
         .region = member.region,
         .role = member.role,
         .report = henge_member_metadata_get(&member, TOPOLOGY_REPORT_KEY),
+        .faults = henge_member_metadata_get(&member, FAULT_REPORT_KEY),
         .choices = member.choices,
         .choices_bytes = (uint8_t)member.choices_bytes,
         .vnodes = (uint16_t)member.vnodes,

@@ -5,13 +5,12 @@
  * A wrong down mark is safe and moves no data, so it follows the first firm evidence. */
 #include "base/clock.h"
 #include "base/mutant.h"
+#include "services/topology/coordinator/aside.h"
 #include "services/topology/coordinator/transitions.h"
 #include <string.h>
 
 /* How long gossip may lack a member's recorded run, as it does after a cold start. */
 #define MISSING_NS (3 * NS_PER_S)
-/* How long a member must be failing. Meanwhile, others with the same problem report it too. */
-#define FAILING_NS (2 * NS_PER_S)
 /* How long before the last sign of life a member may have begun to miss writes. This covers the
  * probe interval, primaries with a lagging view, and the skew between proposers' clocks. */
 enum { MISSED_MARGIN_MS = 5000, UNOBSERVED_MARGIN_MS = 30000 };
@@ -27,7 +26,10 @@ static uint64_t missed_since(const struct draft *draft, const struct watch *watc
     uint64_t margin_ms = UNOBSERVED_MARGIN_MS;
     if (watch != NULL && watch->alive_ns != TIME_NEVER) {
         time_ms = situation->wall_ms;
-        margin_ms = MISSED_MARGIN_MS + (situation->now_ns - watch->alive_ns) / NS_PER_MS;
+        /* A gray failure begins well before it is reported. */
+        const uint64_t since_ns = time_earlier(watch->alive_ns, watch->blamed_ns);
+        margin_ms = (watch->blamed_ns != TIME_NEVER ? UNOBSERVED_MARGIN_MS : MISSED_MARGIN_MS) +
+                    (situation->now_ns - since_ns) / NS_PER_MS;
     }
     for (uint32_t i = base->history_count; i-- > 0;) {
         if (base->history[i].time_ms + margin_ms <= time_ms) {
@@ -120,26 +122,6 @@ static bool has_failed(const struct draft *draft, const struct topology_member *
     return watch->missing_ns != TIME_NEVER && draft_is_due(draft, watch->missing_ns + MISSING_NS);
 }
 
-/* A member that reports HENGE_FAILING hands over its primary role, but only if the other owners of
- * each of its ranges are certain to include a healthy majority. It still votes while it is down. */
-static bool should_stand_aside(const struct draft *draft, const struct topology_member *member) {
-    const struct topology_record *record = &draft->record;
-    uint32_t owners = 0, impaired = 1;
-    for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct topology_member *other = &record->members[i];
-        owners += other->weight != 0;
-        if (other != member && other->weight != 0) {
-            const struct peer *peer = survey_find(draft->situation->survey, other->name);
-            impaired += other->status != TOPOLOGY_UP || !peer_is_live(peer) ||
-                        !peer_is_recorded(peer, other) || peer->gossip.is_failing;
-        }
-        if (2 * impaired >= record->replicas) {
-            return false;
-        }
-    }
-    return 2 * impaired < owners;
-}
-
 static void update_member(struct draft *draft, struct topology_member *member) {
     /* A lost member that is being taken out must not become a primary or a source again. */
     if (member->is_lost && member->is_excluded && member->status == TOPOLOGY_DOWN &&
@@ -150,13 +132,11 @@ static void update_member(struct draft *draft, struct topology_member *member) {
     const struct watch *watch = watches_find(draft->situation->watches, member->name);
     const bool follows = peer_follows(peer, draft->base);
     const bool is_present = follows && peer_is_recorded(peer, member);
-    /* A member that asks to be drained must not be down, or its request would be ignored. */
-    const bool is_failing =
-        is_present && peer->gossip.is_failing && peer->gossip.ring_state != HENGE_RING_DRAINING;
+    const char *aside = is_present ? aside_reason(draft, member, peer, watch) : NULL;
     if (follows && is_new_run(member, peer)) {
         record_run(draft, member, peer);
     } else if (member->status == TOPOLOGY_DOWN) {
-        if (is_present && !(is_failing && should_stand_aside(draft, member))) {
+        if (is_present && aside == NULL) {
             set_status(draft, member, TOPOLOGY_CATCHING_UP);
             member->is_lost &= member->is_empty;
             draft_note(draft, "returned", member->name);
@@ -164,10 +144,9 @@ static void update_member(struct draft *draft, struct topology_member *member) {
     } else if (has_failed(draft, member, peer, watch)) {
         set_status(draft, member, TOPOLOGY_DOWN);
         draft_note(draft, "down", member->name);
-    } else if (is_failing && draft_is_due(draft, watch->failing_ns + FAILING_NS) &&
-               draft_is_due(draft, watch_reversal_ns(watch)) && should_stand_aside(draft, member)) {
+    } else if (aside != NULL) {
         set_status(draft, member, TOPOLOGY_DOWN);
-        draft_note(draft, "failing", member->name);
+        draft_note(draft, aside, member->name);
     } else if (member->status == TOPOLOGY_CATCHING_UP && is_present &&
                peer->report.caught_up_epoch == member->status_epoch &&
                (member->is_empty || draft_is_due(draft, watch_promotion_ns(watch)))) {

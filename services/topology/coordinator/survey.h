@@ -3,11 +3,25 @@
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_SURVEY_H
 #define SERVICES_TOPOLOGY_COORDINATOR_SURVEY_H
 
+#include "ring/fault_report.h"
 #include "services/topology/coordinator/interface.h"
+
+/* What the fault reports hold against a live member, in order of severity: see blame.h. */
+enum blame {
+    BLAME_NONE = 0,
+    BLAME_PINNED,   /* it rejects requests for some keys */
+    BLAME_ONE_LINK, /* it does not answer one member */
+    BLAME_LINKS,
+    BLAME_ISOLATED, /* it gets no answer from any member */
+    BLAME_HUNG
+};
 
 struct peer {
     struct coordinator_peer gossip;
     struct topology_report report; /* all zero if it has none */
+    struct fault_report faults;
+    uint32_t links_out, links_in; /* failing links that it reports, and that others report to it */
+    enum blame blame;
 };
 
 struct survey {
@@ -15,6 +29,8 @@ struct survey {
     const struct coordinator_cluster *cluster;
     struct peer *peers; /* in name order */
     size_t count;
+    uint32_t live_owners, unusable_owners; /* the latter are isolated or hung */
+    bool has_older_coordinator;            /* one that can act and ignores fault reports */
 };
 
 /* False: no memory. */

@@ -18,6 +18,11 @@ enum { REVERSAL_DOUBLINGS_MAX = 3 };
 #define PROBATION_NS (5 * NS_PER_S)
 #define SETBACK_MEMORY_NS (900 * NS_PER_S)
 enum { SETBACKS_MAX = 7 };
+/* How long a member that was set aside must be healthy. This doubles with each relapse, up to 64 s.
+ * Relapses are forgotten after RELAPSE_MEMORY_NS of health. */
+#define BACKOFF_NS (2 * NS_PER_S)
+#define RELAPSE_MEMORY_NS (300 * NS_PER_S)
+enum { RELAPSES_MAX = 6 };
 /* After a longer gap between updates, this member was paused and has observed nothing. */
 #define PAUSE_NS (10 * NS_PER_S)
 
@@ -61,6 +66,7 @@ static bool follow_roster(struct watches *watches, struct memory *memory,
                                      .missing_ns = TIME_NEVER,
                                      .down_ns = TIME_NEVER,
                                      .failing_ns = TIME_NEVER,
+                                     .blamed_ns = TIME_NEVER,
                                      .return_ns = TIME_NEVER,
                                      .status_ns = now_ns,
                                      .status = record->members[i].status};
@@ -81,9 +87,26 @@ static void count_setbacks(struct watch *watch, const struct topology_member *me
     }
 }
 
+static void observe_blame(struct watch *watch, const struct topology_member *member,
+                          const struct peer *peer, uint64_t now_ns) {
+    const bool was_blamed = watch->blamed_ns != TIME_NEVER;
+    if (was_blamed && member->status == TOPOLOGY_DOWN && watch->status != TOPOLOGY_DOWN) {
+        watch->relapses = watch->relapses < RELAPSES_MAX ? watch->relapses + 1 : RELAPSES_MAX;
+    }
+    if (peer != NULL && peer->blame != BLAME_NONE) {
+        watch->blamed_ns = time_earlier(watch->blamed_ns, now_ns);
+    } else if (was_blamed) {
+        watch->blamed_ns = TIME_NEVER;
+        watch->cleared_ns = now_ns;
+    } else if (now_ns - watch->cleared_ns >= RELAPSE_MEMORY_NS) {
+        watch->relapses = 0;
+    }
+}
+
 static void observe(struct watch *watch, const struct topology_member *member,
                     const struct peer *peer, uint64_t now_ns) {
     const bool is_down = member->status == TOPOLOGY_DOWN;
+    observe_blame(watch, member, peer, now_ns);
     for (; watch->flaps > 0 && now_ns - watch->flap_ns >= FLAP_DECAY_NS; watch->flaps--) {
         watch->flap_ns += FLAP_DECAY_NS;
     }
@@ -140,6 +163,10 @@ uint64_t watch_promotion_ns(const struct watch *watch) {
     return watch->flaps <= FLAPS_FREE
                ? 0
                : watch->status_ns + (NS_PER_S << (watch->flaps - FLAPS_FREE - 1));
+}
+
+uint64_t watch_backoff_ns(const struct watch *watch) {
+    return watch->relapses == 0 ? 0 : watch->cleared_ns + (BACKOFF_NS << (watch->relapses - 1));
 }
 
 uint64_t watch_reversal_ns(const struct watch *watch) {

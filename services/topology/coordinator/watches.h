@@ -16,6 +16,8 @@ struct watch {
     uint64_t status_ns;  /* since when it has had `status` */
     uint64_t down_ns;    /* since when it has been DOWN and gone, while this member could propose */
     uint64_t failing_ns; /* since when it has reported HENGE_FAILING */
+    uint64_t blamed_ns;  /* since when the fault reports have pointed to it */
+    uint64_t cleared_ns; /* when they last ceased to, or 0 */
     uint64_t flap_ns;    /* when `flaps` last changed */
     uint64_t return_ns;  /* when it last ceased to be DOWN */
     uint64_t setback_ns; /* when `setbacks` last grew */
@@ -23,6 +25,7 @@ struct watch {
     uint8_t setbacks;      /* recent down marks while it was gaining ranges */
     uint8_t status;        /* enum topology_status */
     uint8_t flaps;         /* recent down marks */
+    uint8_t relapses;      /* recent down marks for a reported fault */
     bool is_gainer;        /* it gains ranges in the change of `gainers_epoch` */
     bool has_answered;     /* the current census */
 };
@@ -58,6 +61,8 @@ void watches_release(struct watches *watches, struct memory *memory);
 struct watch *watches_find(const struct watches *watches, const char *name);
 /* When a member that is catching up may become UP: later if it has been flapping. */
 uint64_t watch_promotion_ns(const struct watch *watch);
+/* When a member that was set aside for a reported fault, and has recovered, may return. */
+uint64_t watch_backoff_ns(const struct watch *watch);
 /* When a member that has returned may be marked down again on evidence from before its return. */
 uint64_t watch_reversal_ns(const struct watch *watch);
 /* When a change may depend on a member again that has failed during an earlier one. */

@@ -1,0 +1,121 @@
+/* services/topology/coordinator/aside.c - see aside.h. */
+#include "services/topology/coordinator/aside.h"
+#include "base/clock.h"
+#include "base/mutant.h"
+
+/* How long a member must be failing. Meanwhile, others with the same problem report it too. */
+#define FAILING_NS (2 * NS_PER_S)
+/* The same for a reported fault. A single link takes longer, because it may turn out to be the
+ * first of several that have the other end in common. */
+#define BLAMED_NS NS_PER_S
+#define ONE_LINK_NS (2500 * NS_PER_MS)
+enum { REPLICAS_MIN = 3 }; /* with fewer, every quorum needs the faulty member */
+
+static bool can_vote(const struct topology_member *member, const struct peer *peer) {
+    return peer_is_live(peer) && peer_is_recorded(peer, member) && !member->is_empty &&
+           peer->blame < BLAME_ISOLATED;
+}
+
+/* For a member that may be serving most of its keys: the other owners of each of its ranges are
+ * certain to include a healthy majority, with no worse status than `worst`. */
+static bool are_others_healthy(const struct draft *draft, const struct topology_member *member,
+                               enum topology_status worst) {
+    const struct topology_record *record = &draft->record;
+    uint32_t owners = 0, impaired = 1;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *other = &record->members[i];
+        owners += other->weight != 0;
+        if (other != member && other->weight != 0) {
+            const struct peer *peer = survey_find(draft->situation->survey, other->name);
+            impaired += other->status > worst || !can_vote(other, peer) ||
+                        peer->gossip.is_failing || peer->blame != BLAME_NONE;
+        }
+        if (2 * impaired >= record->replicas) {
+            return false;
+        }
+    }
+    return 2 * impaired < owners;
+}
+
+/* For a member that serves nothing, and so has nothing to lose: some range can gain. If most
+ * members are in that state, the cause is shared, and a failover would only add load. */
+static bool can_others_serve(const struct draft *draft) {
+    const struct topology_record *record = &draft->record;
+    const struct survey *survey = draft->situation->survey;
+    uint32_t voters = 0;
+    if (2 * survey->unusable_owners > survey->live_owners) {
+        return false;
+    }
+    for (uint32_t i = 0; i < record->members_count && 2 * voters <= record->replicas; i++) {
+        const struct topology_member *other = &record->members[i];
+        voters += other->weight != 0 && can_vote(other, survey_find(survey, other->name));
+    }
+    return 2 * voters > record->replicas;
+}
+
+/* For a member that still votes: no range with a quorum is left without a primary. That would take
+ * a range whose owners are all down, although a majority of them can vote. */
+static bool leaves_primaries(const struct draft *draft, const struct topology_member *member) {
+    const struct topology_record *record = &draft->record;
+    uint32_t down = 1, voters = 1;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *other = &record->members[i];
+        if (other != member && other->weight != 0) {
+            const bool votes = can_vote(other, survey_find(draft->situation->survey, other->name));
+            down += !votes || other->status == TOPOLOGY_DOWN;
+            voters += votes && other->status == TOPOLOGY_DOWN;
+        }
+        if (down >= record->replicas && 2 * voters > record->replicas) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_harmless(const struct draft *draft, const struct topology_member *member,
+                        enum blame blame) {
+    if (blame >= BLAME_ISOLATED) {
+        return can_others_serve(draft);
+    }
+    /* A member that is catching up may be waiting for the one with the pinned view. */
+    return blame == BLAME_PINNED ? are_others_healthy(draft, member, TOPOLOGY_CATCHING_UP)
+                                 : can_others_serve(draft) && leaves_primaries(draft, member);
+}
+
+static const char *fault_reason(const struct draft *draft, const struct topology_member *member,
+                                const struct peer *peer, const struct watch *watch) {
+    /* A coordinator that ignores fault reports would bring the member back immediately. */
+    if (draft->situation->survey->has_older_coordinator || draft->record.replicas < REPLICAS_MIN ||
+        !member_is_in_a_ring(member) || MUTANT(FAULTS_IGNORED)) {
+        return NULL;
+    }
+    if (peer->blame == BLAME_NONE) {
+        return member->status == TOPOLOGY_DOWN && !draft_is_due(draft, watch_backoff_ns(watch)) &&
+                       is_harmless(draft, member, BLAME_NONE)
+                   ? "backoff"
+                   : NULL;
+    }
+    const uint64_t wait_ns = peer->blame == BLAME_ONE_LINK ? ONE_LINK_NS : BLAMED_NS;
+    if ((member->status != TOPOLOGY_DOWN && (!draft_is_due(draft, watch->blamed_ns + wait_ns) ||
+                                             !draft_is_due(draft, watch_reversal_ns(watch)))) ||
+        !is_harmless(draft, member, peer->blame)) {
+        return NULL;
+    }
+    if (peer->blame == BLAME_HUNG) {
+        return (peer->faults.flags & FAULT_DISK_HUNG) != 0 ? "disk hung" : "stalled";
+    }
+    return peer->blame == BLAME_PINNED ? "view pinned" : "unreachable";
+}
+
+const char *aside_reason(const struct draft *draft, const struct topology_member *member,
+                         const struct peer *peer, const struct watch *watch) {
+    /* A member that asks to be drained must not be down, or its request would be ignored. */
+    const bool must_stay = peer->gossip.ring_state == HENGE_RING_DRAINING;
+    if (peer->gossip.is_failing && !must_stay &&
+        (member->status == TOPOLOGY_DOWN || (draft_is_due(draft, watch->failing_ns + FAILING_NS) &&
+                                             draft_is_due(draft, watch_reversal_ns(watch)))) &&
+        are_others_healthy(draft, member, TOPOLOGY_UP)) {
+        return "failing";
+    }
+    return fault_reason(draft, member, peer, watch);
+}

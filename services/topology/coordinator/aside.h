@@ -1,0 +1,16 @@
+/* services/topology/coordinator/aside.h - when a live member should hand over its primaries.
+ *
+ * A member that is set aside is marked down, so its keys fail over and no data moves. It still
+ * votes, as far as it can. The same rules apply for as long as it is down, so it returns early if
+ * further failures make it needed. */
+#ifndef SERVICES_TOPOLOGY_COORDINATOR_ASIDE_H
+#define SERVICES_TOPOLOGY_COORDINATOR_ASIDE_H
+
+#include "services/topology/coordinator/draft.h"
+
+/* `peer` is alive, with the member's recorded run. Returns why the member should be down now, for
+ * the history, or NULL. */
+const char *aside_reason(const struct draft *draft, const struct topology_member *member,
+                         const struct peer *peer, const struct watch *watch);
+
+#endif

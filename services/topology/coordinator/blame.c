@@ -1,0 +1,87 @@
+/* services/topology/coordinator/blame.c - see blame.h. */
+#include "services/topology/coordinator/blame.h"
+#include "base/hash.h"
+#include "base/map.h"
+
+/* A member that hangs fails on all links, which says nothing about the other ends. */
+static bool has_links(const struct peer *peer) {
+    return peer_is_live(peer) && (peer->faults.flags & FAULTS_HUNG) == 0;
+}
+
+static uint32_t degree_of(const struct peer *peer) {
+    return peer->links_out > peer->links_in ? peer->links_out : peer->links_in;
+}
+
+static void raise_blame(struct peer *peer, enum blame blame) {
+    peer->blame = blame > peer->blame ? blame : peer->blame;
+}
+
+static void count_link(struct peer *from, struct peer *to) {
+    from->links_out++;
+    to->links_in++;
+}
+
+static void blame_link(struct peer *from, struct peer *to) {
+    const bool is_credible = (from->faults.flags & (FAULT_NO_CONTACT | FAULT_MANY_LINKS)) == 0;
+    if (degree_of(from) > degree_of(to)) {
+        const bool is_isolated =
+            from->links_out > 1 && (from->faults.flags & FAULT_NO_CONTACT) != 0;
+        raise_blame(from, is_isolated ? BLAME_ISOLATED : BLAME_LINKS);
+    } else if (degree_of(from) < degree_of(to)) {
+        raise_blame(to, BLAME_LINKS);
+    } else if (is_credible) {
+        raise_blame(to, BLAME_ONE_LINK);
+    }
+}
+
+static void visit_links(const struct survey *survey, const struct map *by_id,
+                        void (*visit)(struct peer *from, struct peer *to)) {
+    for (struct peer *from = survey->peers; from < survey->peers + survey->count; from++) {
+        for (uint32_t i = 0; i < from->faults.peers_count && has_links(from); i++) {
+            const uint32_t *index = map_find(by_id, from->faults.peers[i]);
+            if (index != NULL && &survey->peers[*index] != from) {
+                visit(from, &survey->peers[*index]);
+            }
+        }
+    }
+}
+
+static bool blame_links(const struct survey *survey) {
+    struct map by_id = map_of(survey->memory, HENGE_MEMORY_RING);
+    bool has_memory = true;
+    for (uint32_t i = 0; i < survey->count && has_memory; i++) {
+        const struct peer *peer = &survey->peers[i];
+        has_memory =
+            !has_links(peer) || map_set(&by_id, fault_peer_id(hash64_text(peer->gossip.name)), i);
+    }
+    if (has_memory) {
+        visit_links(survey, &by_id, count_link);
+        visit_links(survey, &by_id, blame_link);
+    }
+    map_deinit(&by_id);
+    return has_memory;
+}
+
+bool blame_assign(struct survey *survey) {
+    struct peer *const end = survey->peers + survey->count;
+    bool has_failing_links = false;
+    for (struct peer *peer = survey->peers; peer < end; peer++) {
+        peer->faults = fault_report_read(peer_is_live(peer) ? peer->gossip.faults : NULL);
+        peer->blame = (peer->faults.flags & FAULTS_HUNG) != 0         ? BLAME_HUNG
+                      : (peer->faults.flags & FAULT_VIEW_PINNED) != 0 ? BLAME_PINNED
+                                                                      : BLAME_NONE;
+        has_failing_links |= peer->faults.peers_count > 0;
+    }
+    if (has_failing_links && !blame_links(survey)) {
+        return false;
+    }
+    for (const struct peer *peer = survey->peers; peer < end; peer++) {
+        const bool is_owner =
+            peer_is_live(peer) && peer_has_report(peer) && peer->gossip.weight != 0;
+        survey->live_owners += is_owner;
+        survey->unusable_owners += is_owner && peer->blame >= BLAME_ISOLATED;
+        survey->has_older_coordinator |=
+            peer_is_live(peer) && peer->report.may_propose && peer->report.ignores_faults;
+    }
+    return true;
+}

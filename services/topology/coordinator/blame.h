@@ -1,0 +1,16 @@
+/* services/topology/coordinator/blame.h - decides which members the fault reports point to.
+ *
+ * A member is the authority on its own threads and disk. A failing link has two ends, and either
+ * may be the cause, so it is blamed on the end that has more failing links. If they have equally
+ * many, it is blamed on the member that does not answer, provided that the reporter gets answers
+ * from others. A faulty member therefore cannot pass the blame to a healthy one. */
+#ifndef SERVICES_TOPOLOGY_COORDINATOR_BLAME_H
+#define SERVICES_TOPOLOGY_COORDINATOR_BLAME_H
+
+#include "services/topology/coordinator/survey.h"
+
+/* Sets `blame` in the survey's peers, and the survey's counts. O(members + reported links). False:
+ * no memory. */
+bool blame_assign(struct survey *survey);
+
+#endif
