@@ -76,7 +76,7 @@ struct inbox *inbox_open(struct inboxes *inboxes) {
             continue;
         }
         if (inbox->all != NULL) {
-            inbox->owner_id += INBOXES_MAX;
+            inbox->owner_id += INBOX_OWNER_STRIDE;
         } else {
             const bool has_flag = inboxes->wake_flag != NULL;
             inbox->wake_descriptor = has_flag ? -1 : eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);

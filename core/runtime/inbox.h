@@ -19,7 +19,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { INBOXES_MAX = 64, GREETING_BYTES_MAX = 128 };
+enum { INBOXES_MAX = 192, INBOX_OWNER_STRIDE = 256, GREETING_BYTES_MAX = 128 };
 
 /* A connection whose greeting has been received, and nothing else. */
 struct inbox_connection {
@@ -49,7 +49,7 @@ struct inbox {
     uint64_t last_given;         /* io thread: the number of its last connection */
     /* Members may have gone. Set by the gossip thread, reset by the owner. */
     _Atomic uint32_t has_news;
-    /* Identifies the owner among the node's messengers: index + INBOXES_MAX * earlier owners. */
+    /* Identifies the owner among the node's messengers: index + the stride * earlier owners. */
     uint16_t owner_id;
     struct inboxes *all; /* NULL: the inbox was never open, and its memory never written */
     int wake_descriptor; /* an eventfd; -1 with `threads = 0` */

@@ -67,7 +67,7 @@ extern "C" {
 
 struct henge_messenger; /* opaque */
 
-enum { HENGE_MESSENGERS_MAX = 64 }; /* per node */
+enum { HENGE_MESSENGERS_MAX = 192 }; /* per node */
 
 enum { HENGE_SERVICE_DAEMON = 65535 }; /* the service used by `henge --on` */
 

@@ -118,11 +118,12 @@ static bool attempt_begin(struct henge_messenger *messenger, struct connection *
     connection->is_reading = connection->is_writing = connection->cannot_write = false;
     const uint32_t stream =
         stream_connect(messenger->transport, messenger->endpoint, &connection->address);
-    return stream_adopt(messenger, connection, stream, &messenger->by_member, connection->slot);
+    return stream_adopt(messenger, connection, stream, &messenger->by_member,
+                        connection_key(connection));
 }
 
 struct connection *connection_open(struct henge_messenger *messenger,
-                                   const struct henge_member *member) {
+                                   const struct henge_member *member, uint16_t service) {
     struct connection *connection = make(messenger);
     if (connection == NULL) {
         return NULL;
@@ -132,6 +133,7 @@ struct connection *connection_open(struct henge_messenger *messenger,
     connection->address = member->address;
     connection->run = seal_run_towards(&messenger->run, &member->address);
     connection->slot = member->slot;
+    connection->service = service;
     if (!attempt_begin(messenger, connection)) {
         connection_closed(messenger, connection);
         return NULL;
@@ -223,7 +225,7 @@ uint64_t connections_retry_deadline(const struct henge_messenger *messenger) {
 static void receive_greeting(struct henge_messenger *messenger, struct connection *connection) {
     const enum handshake_result result = handshake_receive(messenger, connection);
     if (result == HANDSHAKE_FAILED) {
-        uint32_t *inbox = map_find(&messenger->inbox_of_member, connection->slot);
+        uint32_t *inbox = map_find(&messenger->inbox_of_member, connection_key(connection));
         if (inbox != NULL) { /* That messenger may be full, so do not insist on it. */
             *inbox = GREETING_ANY_INBOX;
         }
@@ -298,6 +300,7 @@ static struct connection *take_over(struct henge_messenger *messenger,
         return NULL;
     }
     connection->is_server = true;
+    connection->service = messenger->settings.service;
     connection->serial = ++messenger->last_serial;
     const uint32_t stream = accepted->descriptor >= 0
                                 ? stream_attach(messenger->transport, messenger->endpoint,
@@ -380,11 +383,11 @@ void connection_received(struct henge_messenger *messenger, struct connection *c
 /* Closing. */
 
 static void unindex(struct henge_messenger *messenger, const struct connection *connection) {
-    const uint32_t *stream = map_find(&messenger->by_member, connection->slot);
+    const uint32_t *stream = map_find(&messenger->by_member, connection_key(connection));
     if (connection->is_server) {
         (void)map_remove(&messenger->by_serial, connection->serial);
     } else if (stream != NULL && *stream == connection->stream) {
-        (void)map_remove(&messenger->by_member, connection->slot);
+        (void)map_remove(&messenger->by_member, connection_key(connection));
     }
     if (messenger->last_target == connection) {
         messenger->last_target = NULL;
@@ -402,7 +405,7 @@ static void forget(struct henge_messenger *messenger, struct connection *connect
     }
     unindex(messenger, connection);
     if (!connection->is_server && connection->blocks_begun > 0 && connection->inbox != 0) {
-        (void)map_set(&messenger->inbox_of_member, connection->slot, connection->inbox);
+        (void)map_set(&messenger->inbox_of_member, connection_key(connection), connection->inbox);
     }
     requests_end_all(messenger, connection, status);
     connection->throttled_by = NULL;

@@ -9,9 +9,9 @@ enum { FRAME_HEAD_BYTES = 2 };
 static uint8_t inbox_field(const struct henge_messenger *messenger,
                            const struct connection *connection) {
     if (connection->is_server) {
-        return (uint8_t)(messenger->inbox->owner_id % INBOXES_MAX + 1);
+        return (uint8_t)(messenger->inbox->owner_id % INBOX_OWNER_STRIDE + 1);
     }
-    const uint32_t *previous = map_find(&messenger->inbox_of_member, connection->slot);
+    const uint32_t *previous = map_find(&messenger->inbox_of_member, connection_key(connection));
     return previous != NULL ? (uint8_t)*previous : 0;
 }
 
@@ -22,7 +22,7 @@ static uint8_t features_of(const struct henge_messenger *messenger) {
 /* Writes u16 bytes and a sealed packet. */
 void handshake_begin(struct henge_messenger *messenger, struct connection *connection) {
     const struct seal_keyring *keyring = messenger_keyring(messenger);
-    struct greeting greeting = {.service = (uint16_t)messenger->settings.service,
+    struct greeting greeting = {.service = connection->service,
                                 .features = features_of(messenger),
                                 .inbox = inbox_field(messenger, connection),
                                 .messenger_id = messenger->inbox->owner_id,
@@ -54,7 +54,7 @@ bool handshake_finish(struct henge_messenger *messenger, struct connection *conn
     connection->features = greeting->features;
     connection->inbox = greeting->inbox;
     connection->messenger_id = greeting->messenger_id;
-    if (key == NULL || greeting->service != messenger->settings.service ||
+    if (key == NULL || greeting->service != connection->service ||
         !seal_session_begin(&connection->session, &messenger->aead, &connection->offer,
                             greeting->public_key, connection->is_server, is_plain)) {
         return false;

@@ -14,7 +14,7 @@ static struct messenger_settings settings_of(const struct henge_messenger_option
                                           .requests_max = options->requests_max,
                                           .message_bytes_max = options->message_bytes_max,
                                           .queue_bytes_max = options->queue_bytes_max,
-                                          .service = options->service,
+                                          .service = (uint16_t)options->service,
                                           .early_flush_bytes = options->early_flush_bytes,
                                           .is_client = options->is_client};
     settings.connections_max = settings.connections_max > 0 ? settings.connections_max : 16384;
@@ -27,7 +27,7 @@ static struct messenger_settings settings_of(const struct henge_messenger_option
 
 static bool are_valid(const struct messenger_settings *settings) {
     return settings->connections_max <= CONNECTIONS_MAX && settings->requests_max <= REQUESTS_MAX &&
-           settings->message_bytes_max <= MESSAGE_BYTES_MAX && settings->service <= UINT16_MAX;
+           settings->message_bytes_max <= MESSAGE_BYTES_MAX;
 }
 
 /* The node's table of inboxes: the first messenger makes it. */
@@ -175,7 +175,7 @@ static enum henge_status messenger_create(struct henge_node *node,
                                           struct henge_messenger **messenger_out) {
     struct memory *memory = &node->runtime->memory;
     struct messenger_settings settings = settings_of(options);
-    if (!are_valid(&settings)) {
+    if (!are_valid(&settings) || options->service > UINT16_MAX) {
         return HENGE_INVALID;
     }
     if (!runtime_has_loop(node->runtime) && !transport_has_sockets(node->runtime->transport)) {
@@ -213,7 +213,7 @@ static enum henge_status messenger_create(struct henge_node *node,
         return status;
     }
     if (!settings.is_client) {
-        inbox_serve(messenger->inbox, (uint16_t)settings.service, settings.connections_max);
+        inbox_serve(messenger->inbox, settings.service, settings.connections_max);
     }
     *messenger_out = messenger;
     return HENGE_OK;

@@ -112,6 +112,7 @@ struct connection {
     uint32_t serial; /* of a server: the high half of the ids of its requests */
     enum connection_state state;
     bool is_server;
+    uint16_t service; /* of the server */
 
     /* The other member. */
     char name[HENGE_NAME_BYTES];
@@ -215,7 +216,7 @@ struct messenger_settings {
     uint32_t requests_max;
     uint64_t message_bytes_max;
     uint64_t queue_bytes_max;
-    uint64_t service;
+    uint16_t service;
     uint64_t early_flush_bytes;
     bool is_client;
 };
@@ -244,12 +245,12 @@ struct henge_messenger {
     uint32_t connections_room;
     struct list_link live; /* the connections that are not CLOSING */
     uint32_t live_count;
-    struct map by_member;           /* slot of a member -> stream that was opened to it */
+    struct map by_member;           /* target_key -> stream that was opened to it */
     struct connection *last_target; /* the last that was found in by_member, or NULL */
     struct map by_serial;           /* serial of a server -> its stream */
     struct connection *last_source; /* the last that was found in by_serial, or NULL */
     uint32_t last_serial;
-    struct map inbox_of_member; /* slot of a member -> `inbox` for the next greeting to it */
+    struct map inbox_of_member; /* target_key -> `inbox` for the next greeting to it */
     struct list_link retrying, sending, receiving, roomy;
     /* Clients with input but no requests. It cannot contain events, so polling processes it: an
      * application that only sends need not take events. */
@@ -293,7 +294,14 @@ static inline const struct seal_keyring *messenger_keyring(struct henge_messenge
 /* connection.c */
 /* Connects to a member. NULL: connections_max are open, or there is no memory. */
 struct connection *connection_open(struct henge_messenger *messenger,
-                                   const struct henge_member *member);
+                                   const struct henge_member *member, uint16_t service);
+/* Identifies a client's connection in by_member and inbox_of_member. */
+static inline uint64_t target_key(uint32_t slot, uint16_t service) {
+    return (uint64_t)service << 32 | slot;
+}
+static inline uint64_t connection_key(const struct connection *connection) {
+    return target_key(connection->slot, connection->service);
+}
 /* Another member has connected. Takes the descriptor. */
 void connection_accept(struct henge_messenger *messenger, const struct inbox_connection *accepted,
                        const struct henge_view *view);
@@ -455,7 +463,7 @@ void message_send_on(struct henge_messenger *messenger, struct connection *sourc
 /* sending.c */
 /* The connection to a member; opens one if there is none. Inside a read-side critical section. */
 enum henge_status connection_to(struct henge_messenger *messenger, const struct henge_view *view,
-                                uint32_t slot, uint64_t generation,
+                                uint32_t slot, uint64_t generation, uint16_t service,
                                 struct connection **connection_out);
 /* Backpressure: true from when the queue reaches its limit until connection_has_room. */
 static inline bool connection_is_full(const struct henge_messenger *messenger,

@@ -19,7 +19,8 @@ static enum henge_status connection_to_name(struct henge_messenger *messenger, c
     messenger_look(messenger, view);
     enum henge_status status = HENGE_STALE;
     if (henge_members_find(view, name, &member) == HENGE_OK) {
-        status = connection_to(messenger, view, member.slot, 0, connection_out);
+        status = connection_to(messenger, view, member.slot, 0, messenger->settings.service,
+                               connection_out);
     }
     henge_reader_end(messenger->reader);
     return status;

@@ -1,6 +1,7 @@
 /* services/messenger/sending.c - the public calls that send: who is meant, and which connection
  * goes there. */
 #include "base/clock.h"
+#include "services/messenger/extensions.h"
 #include "services/messenger/messenger_internal.h"
 #include "core/runtime/registry.h"
 #include <string.h>
@@ -13,10 +14,10 @@ enum {
 };
 
 enum henge_status connection_to(struct henge_messenger *messenger, const struct henge_view *view,
-                                uint32_t slot, uint64_t generation,
+                                uint32_t slot, uint64_t generation, uint16_t service,
                                 struct connection **connection_out) {
     struct henge_member member;
-    const uint32_t *stream = map_find(&messenger->by_member, slot);
+    const uint32_t *stream = map_find(&messenger->by_member, target_key(slot, service));
     struct connection *connection = stream != NULL ? connection_find(messenger, *stream) : NULL;
     messenger->last_target = connection;
     if (connection == NULL) {
@@ -28,7 +29,7 @@ enum henge_status connection_to(struct henge_messenger *messenger, const struct 
             !networks_contain(&messenger->node->networks, &member.address)) {
             return HENGE_GONE;
         }
-        connection = connection_open(messenger, &member);
+        connection = connection_open(messenger, &member, service);
     } else if (generation != 0 && generation != connection->generation) {
         return HENGE_NOT_FOUND;
     }
@@ -51,15 +52,17 @@ static uint32_t owner_of(const struct henge_view *view, uint64_t hash, uint32_t 
 
 /* Most messages go where the last one went. A view's number is there before the view is. */
 static bool is_for_last_target(const struct henge_messenger *messenger,
-                               const struct henge_message *message) {
+                               const struct henge_message *message, uint16_t service) {
     const struct connection *last = messenger->last_target;
     return last != NULL && message->target == HENGE_TO_MEMBER && message->slot == last->slot &&
+           service == last->service &&
            (message->generation == 0 || message->generation == last->generation) &&
            counter_get(&messenger->reader->gossip->counters.view_number) == messenger->view_number;
 }
 
 NOW_AND_THEN static enum henge_status connection_look_up(struct henge_messenger *messenger,
                                                          const struct henge_message *message,
+                                                         uint16_t service,
                                                          struct connection **connection_out) {
     const struct henge_view *view;
     uint32_t slot = message->slot;
@@ -71,20 +74,21 @@ NOW_AND_THEN static enum henge_status connection_look_up(struct henge_messenger 
         generation = 0;
     }
     const enum henge_status status =
-        slot != HENGE_NO_SLOT ? connection_to(messenger, view, slot, generation, connection_out)
-                              : HENGE_NOT_FOUND;
+        slot != HENGE_NO_SLOT
+            ? connection_to(messenger, view, slot, generation, service, connection_out)
+            : HENGE_NOT_FOUND;
     henge_reader_end(messenger->reader);
     return status;
 }
 
 static enum henge_status connection_for(struct henge_messenger *messenger,
-                                        const struct henge_message *message,
+                                        const struct henge_message *message, uint16_t service,
                                         struct connection **connection_out) {
     if (messenger->forks != registry_forks()) {
         return HENGE_STOPPED;
     }
-    if (!is_for_last_target(messenger, message)) {
-        return connection_look_up(messenger, message, connection_out);
+    if (!is_for_last_target(messenger, message, service)) {
+        return connection_look_up(messenger, message, service, connection_out);
     }
     *connection_out = messenger->last_target;
     return HENGE_OK;
@@ -138,7 +142,8 @@ henge_send_with_header(struct henge_messenger *messenger, const struct henge_mes
         !is_valid_header(messenger, header, header_bytes, message->payload_bytes)) {
         return HENGE_INVALID;
     }
-    const enum henge_status status = connection_for(messenger, message, &connection);
+    const enum henge_status status =
+        connection_for(messenger, message, messenger->settings.service, &connection);
     if (status != HENGE_OK) {
         return status;
     }
@@ -159,7 +164,7 @@ henge_send_with_header(struct henge_messenger *messenger, const struct henge_mes
 FOR_EACH_MESSAGE enum henge_status henge_send(struct henge_messenger *messenger,
                                               const struct henge_message *message) {
     if (messenger->forks == registry_forks() && is_valid(messenger, message) &&
-        is_for_last_target(messenger, message) &&
+        is_for_last_target(messenger, message, messenger->settings.service) &&
         !connection_is_full(messenger, messenger->last_target)) {
         const struct messenger_header head = {.kind = MESSAGE_PLAIN,
                                               .payload_bytes = message->payload_bytes};
@@ -196,7 +201,7 @@ static void head_start_give(struct henge_messenger *messenger, struct connection
     }
 }
 
-static enum henge_status request_send(struct henge_messenger *messenger,
+static enum henge_status request_send(struct henge_messenger *messenger, uint16_t service,
                                       const struct henge_message *message, const void *header,
                                       size_t header_bytes, uint64_t *id_out) {
     struct connection *connection = NULL;
@@ -207,7 +212,7 @@ static enum henge_status request_send(struct henge_messenger *messenger,
     if (messenger->last_id >= messenger->wrap_check_id && messenger->forks == registry_forks()) {
         requests_check_wrap(messenger);
     }
-    enum henge_status status = connection_for(messenger, message, &connection);
+    enum henge_status status = connection_for(messenger, message, service, &connection);
     if (status != HENGE_OK) {
         return status;
     }
@@ -239,13 +244,25 @@ static enum henge_status request_send(struct henge_messenger *messenger,
 FOR_EACH_MESSAGE enum henge_status henge_request(struct henge_messenger *messenger,
                                                  const struct henge_message *message,
                                                  uint64_t *id_out) {
-    return request_send(messenger, message, NULL, 0, id_out);
+    return request_send(messenger, messenger->settings.service, message, NULL, 0, id_out);
 }
 
 FOR_EACH_MESSAGE enum henge_status
 henge_request_with_header(struct henge_messenger *messenger, const struct henge_message *message,
                           const void *header, size_t header_bytes, uint64_t *id_out) {
-    return request_send(messenger, message, header, header_bytes, id_out);
+    return request_send(messenger, messenger->settings.service, message, header, header_bytes,
+                        id_out);
+}
+
+FOR_EACH_MESSAGE enum henge_status
+messenger_request_to_service(struct henge_messenger *messenger, uint16_t service,
+                             const struct henge_message *message, const void *header,
+                             size_t header_bytes, uint64_t *id_out) {
+    return request_send(messenger, service, message, header, header_bytes, id_out);
+}
+
+void messenger_wake(struct henge_messenger *messenger) {
+    inbox_tell(messenger->inbox);
 }
 
 enum henge_status henge_cancel(struct henge_messenger *messenger, uint64_t id) {

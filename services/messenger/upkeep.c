@@ -29,7 +29,7 @@ void connection_ponged(struct henge_messenger *messenger, struct connection *con
     connection->ping_block = 0;
     if (is_acknowledged && is_idle(connection)) {
         connection_close(messenger, connection, HENGE_GONE);
-        (void)map_remove(&messenger->inbox_of_member, connection->slot);
+        (void)map_remove(&messenger->inbox_of_member, connection_key(connection));
     }
 }
 

@@ -1,0 +1,18 @@
+/* services/messenger/extensions.h - what the replica layer needs beyond henge/messenger.h. */
+#ifndef SERVICES_MESSENGER_EXTENSIONS_H
+#define SERVICES_MESSENGER_EXTENSIONS_H
+
+#include "henge/messenger.h"
+
+/* Like henge_request_with_header for HENGE_TO_MEMBER, but to the member's messenger of any service.
+ * Each service has a separate connection. */
+enum henge_status messenger_request_to_service(struct henge_messenger *messenger, uint16_t service,
+                                               const struct henge_message *message,
+                                               const void *header, size_t header_bytes,
+                                               uint64_t *id_out);
+
+/* Makes the descriptor readable. Whatever the caller has stored before is visible after the next
+ * henge_messenger_poll. Any thread, and async-signal-safe, unless the runtime has `threads = 0`. */
+void messenger_wake(struct henge_messenger *messenger);
+
+#endif
