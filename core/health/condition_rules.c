@@ -1,6 +1,7 @@
 /* core/health/condition_rules.c - see condition_rules.h. */
 #include "core/health/condition_rules.h"
 #include "core/health/condition_faults.h"
+#include "core/health/condition_advice.h"
 #include "core/health/condition_inputs.h"
 #include "core/health/down_members.h"
 #include "core/health/condition_network.h"
@@ -160,8 +161,10 @@ static void describe_no_majority(const struct henge_node *node, struct henge_con
                     "down, or the network is partitioned%s",
                     known - inputs_of(node)->counters.alive, known, node->config.name,
                     node->gossip->topology == NULL ? " and other nodes own the same keys" : "");
-    CONDITION_REMEDY(out, "run 'henge status' on an unreachable member's host, then repair the "
-                          "network or restart the members that are down");
+    if (!advice_for_dead_members(node, out)) {
+        CONDITION_REMEDY(out, "run 'henge status' on an unreachable member's host, then repair the "
+                              "network or restart the members that are down");
+    }
 }
 
 static bool is_isolated(const struct henge_node *node, uint64_t now_ns) {
@@ -278,13 +281,8 @@ static void describe_down_owners(const struct henge_node *node, struct henge_con
             name_list_add(&names, member->name);
         }
     }
-    const char *name = names.count == 1 ? names.text : "NAME";
     CONDITION_CAUSE(out, "%u %s down in epoch %" PRIu64 ", so some keys have fewer replicas: %s",
                     names.count, members_are(names.count), record->epoch, name_list_finish(&names));
-    CONDITION_REMEDY(out,
-                     "restart %s, which moves no ranges; for a permanent loss, run 'henge topology "
-                     "out %.63s' or 'henge topology replace %.63s NEW'",
-                     names.count == 1 ? "it" : "them", name, name);
 }
 
 /* Whether a dead member may still have ranges, because no epoch has marked it down yet. */
@@ -317,17 +315,18 @@ static void describe_down_members(const struct henge_node *node,
     } else {
         CONDITION_CAUSE(out, "%u members are dead: %s", names.count, name_list_finish(&names));
     }
+    if (advice_for_dead_members(node, out)) {
+        return;
+    }
     /* Evictions ordered by a minority remove healthy members when the partition heals. Open
      * suspicions may be the start of such a partition. */
     if (lacks_majority(node, 0) || is_isolated(node, 0) || has_suspects(node, 0)) {
         CONDITION_REMEDY(out, "check whether the network is partitioned: a member that this node "
                               "cannot reach may still be running");
-    } else if (down_owners_count(node) > 0) {
-        return;
-    } else if (is_any_owner_dead(node)) {
+    } else if (down_owners_count(node) > 0 || is_any_owner_dead(node)) {
         CONDITION_REMEDY(
             out,
-            "restart the dead members, which moves no ranges; if 'henge topology show' does not list them as down shortly, check the store");
+            "restart the members that are down, which moves no ranges; 'henge topology show' has the next step");
     } else if (names.count == 1) {
         CONDITION_REMEDY(out, "restart it, or run 'henge evict %s' if it will not return",
                          names.text);
@@ -363,8 +362,10 @@ static void describe_self_reported(const struct name_list *names, const char *he
                     names->count == 1 ? "member reports that it is"
                                       : "members report that they are",
                     health, names->text, keys);
-    CONDITION_REMEDY(out, "see 'henge explain NAME'; after the repair, run 'henge set-health "
-                          "healthy' on that member");
+    CONDITION_REMEDY(out,
+                     "see 'henge explain %.*s'; after the repair, run 'henge set-health "
+                     "healthy' on that member",
+                     (int)strcspn(names->text, ","), names->text);
 }
 
 static bool has_failing_members(const struct henge_node *node, uint64_t now_ns) {

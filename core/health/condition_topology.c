@@ -1,5 +1,6 @@
 /* core/health/condition_topology.c - see condition_topology.h. */
 #include "core/health/condition_topology.h"
+#include "core/health/condition_advice.h"
 #include "core/health/condition_text.h"
 #include "core/node/view_topology.h"
 #include "core/runtime/runtime_internal.h"
@@ -51,6 +52,9 @@ void topology_inputs_sample(struct henge_node *node, uint64_t now_ns) {
         return;
     }
     const struct topology_record *record = &node->gossip->topology->record;
+    if (advice_take(&health->advice)) {
+        node->conditions.report.conditions.is_current = false;
+    }
     const uint64_t unsynced_epoch = counter_get(&health->unsynced_epoch);
     unchanged_sample(&health->unsynced, unsynced_epoch, unsynced_epoch > health->epoch, now_ns);
     unchanged_sample(&health->progress, counter_get(&health->progress_percent),
@@ -217,33 +221,26 @@ bool keys_unavailable_holds(const struct henge_node *node, uint64_t now_ns) {
 void keys_unavailable_describe(const struct henge_node *node, struct henge_condition_state *out) {
     const uint64_t causes = counter_get(&health_of(node)->outage_causes);
     const char *cause = "the topology has not recorded that their owners have failed or restarted";
-    const char *remedy =
-        "repair the topology store or the coordinators, and restart no other member until 'henge wait --settled' succeeds";
     const char *state = "have no usable primary or quorum";
     if (causes == OUTAGE_FAILING) {
         state = "are at risk";
         cause = "their primary or quorum depends on members that report that they are failing, "
                 "although those may still be serving";
-        remedy = "repair the failing members, and restart any that have stopped";
     } else if ((causes & OUTAGE_NO_SOURCES) != 0) {
         cause = "too many of their owners have started with an empty disk";
-        remedy =
-            "restart those members with their original data_dir; if the disks are gone for good, run 'henge topology lost --empty', which discards the writes that no other member has";
     } else if ((causes & OUTAGE_NO_FAILOVER) == 0 && (causes & OUTAGE_GONE) != 0) {
         cause = "too many of their owners are down";
-        remedy =
-            "restart them or repair the network; if they are gone for good, run 'henge topology lost NAME...' (without a majority, 'henge topology recover --lost NAME'), then 'henge topology replace' or 'out'";
     } else if ((causes & OUTAGE_SILENT) != 0) {
         cause = "their owners cannot write to data_dir, or take no part in the topology";
-        remedy = "check the owners' logs, and free space on their disks or repair them";
     } else if ((causes & (OUTAGE_EMPTY | OUTAGE_OTHER_DISK | OUTAGE_NO_FAILOVER)) == OUTAGE_EMPTY) {
         cause = "their owners are still refilling empty disks";
-        remedy = "wait for the transfers";
     }
     const bool is_upper_bound = causes != OUTAGE_FAILING && (causes & OUTAGE_FAILING) != 0;
     CONDITION_CAUSE(out, "%s%.3g%% of the keys %s, because %s", is_upper_bound ? "up to " : "",
                     (double)counter_get(&health_of(node)->unavailable_ppm) / 1e4, state, cause);
-    CONDITION_REMEDY(out, "%s; 'henge topology show' lists the members", remedy);
+    if (!advice_as_remedy(node, out)) {
+        CONDITION_REMEDY(out, "'henge topology show' lists the members that are not serving");
+    }
 }
 
 bool zone_mismatch_holds(const struct henge_node *node, uint64_t now_ns) {
@@ -263,9 +260,16 @@ void zone_mismatch_describe(const struct henge_node *node, struct henge_conditio
         is_known ? record->members[index].name : "a member",
         is_known ? record->members[index].zone : "?",
         count > 1 ? ", and other members are not in theirs" : "");
-    CONDITION_REMEDY(
-        out,
-        "restart it in the recorded zone; to change its zone, run 'henge topology drain NAME' ('abort' for a new member) and then 'henge topology in NAME'");
+    const char *name = is_known ? record->members[index].name : "NAME";
+    if (is_known && record->members[index].weight == 0) {
+        CONDITION_REMEDY(out, "restart %s in the recorded zone, or run 'henge topology abort'",
+                         name);
+    } else {
+        CONDITION_REMEDY(
+            out,
+            "restart %s in the recorded zone; to change its zone, run 'henge topology drain %s' and then 'henge topology in %s'",
+            name, name, name);
+    }
 }
 
 /* --- Changes --- */
@@ -284,6 +288,7 @@ void change_stalled_describe(const struct henge_node *node, struct henge_conditi
         counter_get(&health->is_blocked) != 0
             ? "is waiting for a member that is down, failing, not started yet or in the wrong zone"
             : "has made no progress for ten minutes");
-    CONDITION_REMEDY(out, "'henge topology show' lists the members; start or repair those that "
-                          "gain ranges, or run 'henge topology abort'");
+    if (!advice_as_remedy(node, out)) {
+        CONDITION_REMEDY(out, "'henge topology show' lists the members that it is waiting for");
+    }
 }

@@ -234,6 +234,10 @@ struct henge_topology_plan {
     uint64_t ranges;    /* that get a new owner */
     double copies;      /* data to transfer, as a multiple of one full copy of all keys */
     uint32_t receivers; /* members that fetch */
+    uint32_t unused;
+    /* With HENGE_CHANGE_LOST, as fractions of all keys: those that lose a majority of their owners,
+     * and with it perhaps their latest writes, and those among them that lose all owners. */
+    double may_lose_writes, loses_all_data;
 };
 
 /* Checks changes against this node's epoch without making them, and needs no store. Fails as their
@@ -266,8 +270,8 @@ struct henge_topology_status {
     uint32_t waiting_for;  /* members that keep it from switching */
     bool is_held;
     bool is_ready; /* this member has synced the epoch, and the epoch knows this process */
-    /* All members are up, have caught up and are HENGE_PRESENCE_RECORDED, and no change is
-     * pending. */
+    /* All members are up, have caught up and are HENGE_PRESENCE_RECORDED, no change is pending, and
+     * the store is HENGE_STORE_OK. It is then safe to stop one member. */
     bool is_settled;
     enum henge_store_health store;
     const char *store_reason; /* "" if there is no problem, or only another member knows it */
@@ -275,6 +279,8 @@ struct henge_topology_status {
     uint64_t disk_id;         /* identifies this member's data_dir; 0 for an observer */
     uint64_t refill_epoch;    /* in which this disk was recorded as empty; 0 once it is refilled */
     uint32_t unrecorded;      /* members whose failure or restart the epoch does not reflect */
+    /* The safest next step that works in this state, for people; "" if there is none. */
+    const char *advice;
 };
 
 enum henge_roster_status { HENGE_ROSTER_UP = 0, HENGE_ROSTER_CATCHING_UP, HENGE_ROSTER_DOWN };

@@ -2,6 +2,7 @@
  *
  * The record is frozen without a store or a majority, so it alone cannot tell whether keys can be
  * served. The result is this node's opinion, and feeds only the status and the conditions. */
+#include "services/topology/affected_ranges.h"
 #include "services/topology/topology_internal.h"
 
 enum { PARTS_PER_MILLION = 1000000 };
@@ -83,35 +84,34 @@ static uint32_t outage_of(const struct topology_record *record, const uint8_t *i
     return certain != 0 ? certain : OUTAGE_FAILING;
 }
 
-/* A member's ranges lie directly before its virtual nodes, so a backward walk needs to look up
- * owners only from an impaired member's virtual node to the first unaffected range. */
+struct outage {
+    const struct topology_record *record;
+    const uint8_t *impairments;
+    bool needs_primary;
+    uint32_t causes;
+    double share;
+};
+
+static bool is_impaired(const void *context, uint32_t index) {
+    return ((const struct outage *)context)->impairments[index] != 0;
+}
+
+static void outage_add(void *context, const struct affected_range *range) {
+    struct outage *outage = context;
+    const uint32_t causes = outage_of(outage->record, outage->impairments, range->owners,
+                                      range->owners_count, outage->needs_primary);
+    outage->causes |= causes;
+    outage->share += causes != 0 ? range->share : 0;
+}
+
 static double ring_outage(const struct henge_topology *topology, enum henge_ring_which which,
                           const uint8_t *impairments, uint32_t *causes) {
-    const struct view_topology *managed = topology->view->topology;
-    const struct henge_ring *ring = henge_view_ring(topology->view, which);
-    const size_t points = henge_ring_points_count(ring);
-    struct henge_ring_range range;
-    double share = 0;
-    bool is_affected = true;
-    for (size_t i = points; i-- > 0 && henge_ring_range_at(ring, i, &range) == HENGE_OK;) {
-        is_affected |= impairments[view_topology_index(managed, range.slot)] != 0;
-        if (!is_affected || (i > 0 && range.after == range.until)) {
-            continue;
-        }
-        uint16_t owners[HENGE_ROUTE_OWNERS_MAX];
-        const uint32_t count =
-            (uint32_t)henge_ring_walk(ring, range.until, managed->record.replicas, owners);
-        is_affected = false;
-        for (uint32_t j = 0; j < count; j++) {
-            owners[j] = (uint16_t)view_topology_index(managed, owners[j]);
-            is_affected |= impairments[owners[j]] != 0;
-        }
-        const uint32_t outage =
-            outage_of(&managed->record, impairments, owners, count, which == HENGE_RING_CURRENT);
-        *causes |= outage;
-        share += outage != 0 ? ((double)(range.until - range.after - 1) + 1) / 0x1p64 : 0;
-    }
-    return share;
+    struct outage outage = {.record = topology->record,
+                            .impairments = impairments,
+                            .needs_primary = which == HENGE_RING_CURRENT};
+    affected_ranges_visit(topology->view, which, is_impaired, outage_add, &outage);
+    *causes |= outage.causes;
+    return outage.share;
 }
 
 bool availability_measure(struct henge_topology *topology, struct availability *result_out) {

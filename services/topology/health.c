@@ -1,5 +1,6 @@
 /* services/topology/health.c - passes what only this thread knows to the node's metrics and
  * conditions: see struct topology_health. */
+#include "core/health/condition_advice.h"
 #include "services/topology/topology_internal.h"
 
 #define SAMPLE_NS (500 * NS_PER_MS)
@@ -33,15 +34,24 @@ static void change_sample(struct henge_topology *topology) {
 
 static void availability_sample(struct henge_topology *topology, uint64_t peers_version) {
     struct availability availability;
+    struct topology_health *health = health_of(topology);
+    char remedy[HENGE_CONDITION_TEXT_BYTES];
+    const bool is_stalled = henge_condition_is_active(topology->node, "change_stalled");
+    if (is_stalled != topology->advice.is_change_stalled) {
+        topology->advice.is_change_stalled = is_stalled;
+        topology->availability_version = 0;
+    }
     if (topology->record == NULL || topology->now_ns < topology->availability_ns ||
         topology->availability_version == peers_version ||
-        !availability_measure(topology, &availability)) {
+        !availability_measure(topology, &availability) ||
+        !assessment_advise(topology, (enum henge_store_health)counter_get(&health->store),
+                           remedy)) {
         return;
     }
     topology->availability_version = peers_version;
     topology->availability_ns =
         topology->now_ns + topology->record->members_count * AVAILABILITY_NS_PER_MEMBER;
-    struct topology_health *health = health_of(topology);
+    advice_post(&health->advice, remedy);
     counter_set(&health->outage_causes, availability.causes);
     counter_set(&health->unavailable_ppm, availability.unavailable_ppm);
     counter_set(&health->unrecorded, availability.unrecorded);
@@ -66,6 +76,15 @@ void health_publish(struct henge_topology *topology) {
                 topology->options.is_observer ? 0 : readiness->quiesced_epoch + 1);
     counter_set(&health->has_save_failed, readiness->has_save_failed);
     counter_set(&health->is_foreign, readiness->is_foreign);
+    /* Advice that an epoch has made obsolete is worse than none. */
+    if (topology->record != NULL && topology->record->epoch != topology->advice.epoch) {
+        topology->advice.epoch = topology->record->epoch;
+        topology->advice.text[0] = '\0';
+        topology->availability_version = 0;
+        if (topology->record->members_count <= WATCHED_ROSTER_MAX) {
+            topology->health_ns = topology->availability_ns = 0;
+        }
+    }
     if (topology->now_ns < topology->health_ns) {
         return; /* a later poll, within a second, samples the rest */
     }
@@ -88,5 +107,6 @@ void health_withdraw(struct henge_topology *topology) {
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         counter_set(all[i], 0);
     }
+    advice_post(&health->advice, "");
     heartbeat(topology, false);
 }

@@ -1,4 +1,5 @@
 /* services/topology/journal.c - logs new epochs, and whatever blocks progress. */
+#include "base/hash.h"
 #include "services/topology/topology_internal.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -6,6 +7,7 @@
 #define STALL_NS (60 * NS_PER_S)
 #define READER_STALL_NS (5 * NS_PER_S)
 #define SURVEY_NS (5 * NS_PER_S)
+#define SEE_ADVICE "'henge topology show' has the next step"
 /* In a larger cluster, other members' failures are logged at INFO only by the coordinators. */
 enum { SMALL_ROSTER = 64, NAMES_MAX = 3 };
 
@@ -44,10 +46,9 @@ static void log_change_stall(struct henge_topology *topology) {
         }
     }
     (void)snprintf(text, sizeof(text),
-                   "the topology change of epoch %" PRIu64 " has stalled, waiting for %s%s. "
-                   "See their logs, or run `henge topology abort`, `out` or `replace`",
+                   "the topology change of epoch %" PRIu64 " has stalled, waiting for %s%s; %s",
                    survey->status.change_epoch, names,
-                   survey->status.waiting_for > NAMES_MAX ? " and others" : "");
+                   survey->status.waiting_for > NAMES_MAX ? " and others" : "", SEE_ADVICE);
     log_problem(topology, &topology->journal.change_log, HENGE_LOG_WARN, text);
 }
 
@@ -86,8 +87,7 @@ static void log_fetch_stall(struct henge_topology *topology, const struct fetch 
     }
     (void)snprintf(
         text, sizeof(text),
-        "no fetch has arrived for over a minute. One of them needs %u of: %.240s. Restart "
-        "the sources that are down, or declare those that are gone for good as lost",
+        "no fetch has arrived for over a minute. One of them needs %u of: %.240s; " SEE_ADVICE,
         fetch->event.sources_needed, names);
     log_problem(topology, &topology->journal.fetch_log, HENGE_LOG_WARN, text);
 }
@@ -111,8 +111,7 @@ static void watch_fetches(struct henge_topology *topology) {
     if (open == NULL && lacks_sources) {
         log_problem(topology, &journal->fetch_log, HENGE_LOG_WARN,
                     "some ranges cannot be fetched, because too many of their owners have lost "
-                    "their disks. Unless those owners can refill, declare them lost, which gives "
-                    "up the writes that no other member has");
+                    "their disks; " SEE_ADVICE);
     } else if (open != NULL && topology->now_ns - journal->fetch_ns >= STALL_NS) {
         log_fetch_stall(topology, open);
     } else if (mark == 0) {
@@ -132,6 +131,20 @@ static void watch_readers(struct henge_topology *topology) {
     }
 }
 
+/* A condition is logged only when it is raised, but the way out of an outage has several steps. */
+static void watch_advice(struct henge_topology *topology) {
+    struct advice *advice = &topology->advice;
+    if (advice->text[0] == '\0' || !henge_condition_is_active(topology->node, "keys_unavailable")) {
+        return;
+    }
+    const uint64_t hash = hash64_text(advice->text);
+    if (hash != advice->logged_hash) {
+        advice->logged_hash = hash;
+        log_write(log_of(topology), HENGE_LOG_WARN, "%s: keys are unavailable; next step: %s",
+                  topology->node->config.name, advice->text);
+    }
+}
+
 void journal_step(struct henge_topology *topology) {
     if (topology->record->epoch != topology->journal.epoch) {
         log_epochs(topology);
@@ -139,4 +152,5 @@ void journal_step(struct henge_topology *topology) {
     watch_change(topology);
     watch_fetches(topology);
     watch_readers(topology);
+    watch_advice(topology);
 }

@@ -143,6 +143,8 @@ void survey_refresh(struct henge_topology *topology) {
     (void)snprintf(survey->coordinator, sizeof(survey->coordinator), "%s",
                    coordinator != NULL ? coordinator : "");
     survey->status.store = coordinator != NULL ? report.store : HENGE_STORE_UNKNOWN;
+    /* Without the store nothing fails over, so it is not safe to stop a member. */
+    survey->status.is_settled &= survey->status.store == HENGE_STORE_OK;
 }
 
 /* Refreshes at most once between two polls, which keeps the strings valid. */
@@ -164,6 +166,7 @@ void henge_topology_status(struct henge_topology *topology,
     struct henge_topology_status status = survey->status;
     status.is_ready = readiness->run_epoch != 0 && readiness->ready_epoch >= status.epoch;
     status.coordinator = survey->coordinator;
+    status.advice = topology->advice.text;
     status.disk_id = readiness->identity.disk_id;
     status.refill_epoch = readiness->refill_epoch;
     status.store_reason = steering->health == status.store ? steering->store_reason : "";

@@ -58,6 +58,7 @@ target_compile_definitions(test_kv_chaos PRIVATE KV_PROGRAM="$<TARGET_FILE:examp
     KV_LOSING_PROGRAM="$<TARGET_FILE:kv_losing>")
 add_dependencies(test_kv_chaos example_kv kv_losing)
 add_subdirectory(durability)
+add_subdirectory(runbook)
 add_subdirectory(kv)
 add_subdirectory(failures)
 

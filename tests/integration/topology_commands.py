@@ -111,7 +111,7 @@ class TopologyTest(ClusterTest):
         self.kill("n3")
         for name in ["n1", "watcher", "late"]:
             self.until("n3 is down", lambda: self.show(name)["down_members"] == ["n3"])
-            self.condition(name, "members_down", "henge topology out n3")
+            self.condition(name, "members_down", "henge topology replace n3")
             self.assertEqual(self.json(name, "ring", "--ranges")["ranges"], before)
             self.assertRegex(self.henge(name, "status"), r"epoch \d+; 3 members, 1 down \(n3\)")
             self.assertIn(f'henge_topology_members_down{{node="{name}"}} 1\n',

@@ -268,10 +268,10 @@ static void roster_explain(const struct subject *subject, int64_t epoch, FILE *o
             epoch, json_text(entry, "status", "?"), json_number(entry, "status_epoch", 0),
             json_number(entry, "weight", 0), notes[0] != '\0' ? "; " : "", notes);
     if (is_text(entry, "status", "DOWN")) {
-        fprintf(out,
-                "It keeps its ranges, and other owners act as their primaries. If it will not\n"
-                "return, run 'henge topology out %s' or 'henge topology replace %s NEW'.\n",
-                name, name);
+        fputs(
+            "It keeps its ranges, and other owners act as their primaries. 'henge topology show'\n"
+            "has the next step.\n",
+            out);
     }
     if (is_text(entry, "status", "DOWN") && is_text(subject->member, "status", "ALIVE")) {
         fputs(

@@ -9,50 +9,52 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum {
-    WIDTH = 80, /* a small terminal: 80 x 24, with the prompt in the last line */
-    LINES = 23,
-    SUMMARY_LINES = 4,
-    ZONES_SHOWN = 6,
-    NAMES_SHOWN = 3,
-    LABEL_WIDTH = 11
-};
+enum { WIDTH = 80, ZONES_SHOWN = 6, NAMES_SHOWN = 3, LABEL_WIDTH = 11 };
 
-/* Prints a text behind a label in lines of at most WIDTH columns. Returns the number of lines; with
- * `out` NULL it only counts them. */
+/* A quoted command counts as one word, so that it can be copied from one line. */
+static size_t word_length(const char *text) {
+    const char *quote =
+        strncmp(text, "'henge ", strlen("'henge ")) == 0 ? strchr(text + 1, '\'') : NULL;
+    const size_t skipped = quote != NULL ? (size_t)(quote - text) : 0;
+    return skipped + strcspn(text + skipped, " ");
+}
+
+/* Prints a text behind a label in lines of at most WIDTH columns, unless a word is longer.
+ * Returns the number of lines. */
 static size_t wrapped_print(const char *text, FILE *out) {
     size_t lines = 1;
     size_t column = LABEL_WIDTH;
     while (*text != '\0') {
-        const size_t word = strcspn(text, " ");
+        const size_t word = word_length(text);
         const bool is_first = column == LABEL_WIDTH;
         if (!is_first && column + 1 + word > WIDTH) {
             lines++;
             column = LABEL_WIDTH;
-            if (out != NULL) {
-                fprintf(out, "\n%*s", LABEL_WIDTH, "");
-            }
+            fprintf(out, "\n%*s", LABEL_WIDTH, "");
         } else if (!is_first) {
             column++;
-            if (out != NULL) {
-                fputc(' ', out);
-            }
+            fputc(' ', out);
         }
-        if (out != NULL) {
-            fwrite(text, 1, word, out);
-        }
+        fwrite(text, 1, word, out);
         column += word;
         text += word;
         text += strspn(text, " ");
     }
-    if (out != NULL) {
-        fputc('\n', out);
-    }
+    fputc('\n', out);
     return lines;
 }
 
 static void label_print(const char *label, FILE *out) {
     fprintf(out, "%-*s", LABEL_WIDTH, label);
+}
+
+size_t show_topology_advice(const json_t *topology, FILE *out) {
+    const char *advice = json_text(topology, "advice", "");
+    if (advice[0] == '\0') {
+        return 0;
+    }
+    label_print("next step", out);
+    return wrapped_print(advice, out);
 }
 
 static void self_print(const json_t *self, FILE *out) {
@@ -93,18 +95,18 @@ static void ring_print(const json_t *ring, FILE *out) {
             json_flag(ring, "is_pending") ? ", changing" : "");
 }
 
-/* Primaries can be balanced while replicas are not. Returns the number of lines. */
-static size_t replicas_print(const json_t *ring, FILE *out) {
+/* Primaries can be balanced while replicas are not. */
+static void replicas_print(const json_t *ring, FILE *out) {
     const char *note = json_text(ring, "replica_note", "");
     char text[512];
     if (json_number(ring, "replicas", 0) < 2) {
-        return 0;
+        return;
     }
     snprintf(text, sizeof(text), "max load %.2fx (%s) with %" PRId64 " replicas per key%s%s",
              json_fraction(ring, "replica_balance", 0), json_text(ring, "replica_fullest", "?"),
              json_number(ring, "replicas", 0), note[0] != '\0' ? ": " : "", note);
     label_print("replicas", out);
-    return wrapped_print(text, out);
+    (void)wrapped_print(text, out);
 }
 
 /* "health, key-rotation unavailable until you upgrade n1, n2, n3 and 4 more": names the members
@@ -132,15 +134,15 @@ static void waiting_text(const json_t *waiting, char *text, size_t bytes) {
     fclose(out);
 }
 
-/* Only while the members differ. Returns the number of lines. */
-static size_t versions_print(const json_t *document, FILE *out) {
+/* Only while the members differ. */
+static void versions_print(const json_t *document, FILE *out) {
     json_t *versions = json_object_get(document, "versions");
     const json_t *waiting = json_object_get(document, "features_waiting");
     const char *version, *separator = "mixed: ";
     json_t *count;
     char text[512];
     if (json_object_size(versions) < 2 && json_object_size(waiting) == 0) {
-        return 0;
+        return;
     }
     label_print("versions", out);
     json_object_foreach(versions, version, count) {
@@ -150,11 +152,11 @@ static size_t versions_print(const json_t *document, FILE *out) {
     }
     fputc('\n', out);
     if (json_object_size(waiting) == 0) {
-        return 1;
+        return;
     }
     waiting_text(waiting, text, sizeof(text));
     label_print("", out);
-    return 1 + wrapped_print(text, out);
+    (void)wrapped_print(text, out);
 }
 
 /* Zones with trouble come first where not all have room. */
@@ -162,14 +164,13 @@ static bool is_troubled(const json_t *zone) {
     return json_number(zone, "dead", 0) + json_number(zone, "suspect", 0) > 0;
 }
 
-/* Returns the number of lines. */
-static size_t zones_print(const json_t *zones, FILE *out) {
+static void zones_print(const json_t *zones, FILE *out) {
     static const char *const headings[] = {"ZONE",  ">ALIVE",   ">SUSPECT", ">DEAD",
                                            ">LEFT", ">SHARE %", NULL};
     const size_t count = json_array_size(zones);
     size_t room = ZONES_SHOWN;
     if (count < 2) {
-        return 0;
+        return;
     }
     struct table *table = table_create(headings);
     for (int turn = 0; turn < 2; turn++) {
@@ -188,38 +189,34 @@ static size_t zones_print(const json_t *zones, FILE *out) {
         }
     }
     fputc('\n', out);
-    const size_t lines = 1 + table_finish(table, out);
+    (void)table_finish(table, out);
     if (count > ZONES_SHOWN) {
         fprintf(out, "and %zu more zones: henge status --json\n", count - ZONES_SHOWN);
-        return lines + 1;
     }
-    return lines;
 }
 
-/* As many as have room, and one at least. */
-static void findings_print(const json_t *findings, size_t room, FILE *out) {
-    const size_t count = json_array_size(findings);
-    size_t lines = 2; /* the blank one, and the last one if there are more */
-    for (size_t i = 0; i < count; i++) {
+/* Prints all of them, even if the screen scrolls, since any one may be what blocks the others. A
+ * remedy that is the topology's next step is printed once, at the end. */
+static void findings_print(const json_t *document, FILE *out) {
+    const json_t *findings = json_object_get(document, "findings");
+    const json_t *topology = json_object_get(document, "topology");
+    const char *advice = json_text(topology, "advice", "");
+    fputs(json_array_size(findings) > 0 || advice[0] != '\0' ? "\n" : "", out);
+    for (size_t i = 0; i < json_array_size(findings); i++) {
         const json_t *finding = json_array_get(findings, i);
         const char *name = json_text(finding, "condition", "");
+        const char *remedy = json_text(finding, "remedy", "");
         char text[1024];
         snprintf(text, sizeof(text), "%s%s%s%s", json_text(finding, "text", "?"),
                  name[0] != '\0' ? " [" : "", name, name[0] != '\0' ? "]" : "");
-        const char *remedy = json_text(finding, "remedy", "");
-        lines += wrapped_print(text, NULL) + (remedy[0] != '\0' ? wrapped_print(remedy, NULL) : 0);
-        if (i > 0 && lines > room) {
-            fprintf(out, "and %zu more: henge status --json\n", count - i);
-            return;
-        }
-        fputs(i == 0 ? "\n" : "", out);
         word_print(json_text(finding, "level", "?"), LABEL_WIDTH, out);
         (void)wrapped_print(text, out);
-        if (remedy[0] != '\0') {
+        if (remedy[0] != '\0' && strcmp(remedy, advice) != 0) {
             label_print("", out);
             (void)wrapped_print(remedy, out);
         }
     }
+    (void)show_topology_advice(topology, out);
 }
 
 void show_summary(const json_t *document, FILE *out) {
@@ -233,11 +230,11 @@ void show_summary(const json_t *document, FILE *out) {
 
 void show_status(const json_t *document, FILE *out) {
     show_summary(document, out);
-    size_t lines = SUMMARY_LINES + replicas_print(json_object_get(document, "ring"), out);
-    lines += show_topology_summary(json_object_get(document, "topology"), out);
-    lines += versions_print(document, out);
-    lines += zones_print(json_object_get(document, "zones"), out);
-    findings_print(json_object_get(document, "findings"), lines < LINES ? LINES - lines : 0, out);
+    replicas_print(json_object_get(document, "ring"), out);
+    (void)show_topology_summary(json_object_get(document, "topology"), out);
+    versions_print(document, out);
+    zones_print(json_object_get(document, "zones"), out);
+    findings_print(document, out);
 }
 
 json_t *health_ask(bool with_ring, unsigned timeout_ms) {

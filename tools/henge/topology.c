@@ -114,7 +114,7 @@ static const struct change {
     {"lost", NAMES,
      "Declares that members or their disks are gone for good, so that transfers stop waiting for "
      "them, and takes out those that are down. This is needed only if a range has lost a majority "
-     "of its owners. Acknowledged writes that no other member has are lost. Stop the members "
+     "of its owners. Acknowledged writes that no other member has are lost; --dry-run shows how many keys are at risk. Stop the members "
      "first: if they are only partitioned, a key can have two primaries. Asks for confirmation "
      "on a terminal."},
     {"recover", NOTHING,
@@ -210,12 +210,28 @@ static error_t change_parse(int key, char *argument, struct argp_state *state) {
     }
 }
 
+/* A plan that fails does not stop the change, since only the store can decide. */
+static void loss_warn(const struct change_input *input) {
+    json_t *request = json_copy(input->request);
+    json_put_text(request, "verb", "topology plan");
+    json_t *reply = command_ask(request, COMMAND_ASK_MS);
+    const json_t *plan = json_object_get(reply, "plan");
+    if (json_object_get(plan, "may_lose_writes") != NULL) {
+        fputs("henge: this ", stderr);
+        show_topology_loss(plan, stderr);
+    }
+    json_decref(reply);
+}
+
 /* Nothing can tell a member that is gone from one that is partitioned, except the operator. */
 static bool may_declare_lost(const struct change_input *input) {
     fputs("henge: warning: members that are declared lost must have been stopped for good, or have "
           "lost their disks. If they are only partitioned, they keep acknowledging writes, which "
           "will be lost.\n",
           stderr);
+    if (!input->is_confirmed && isatty(STDIN_FILENO)) {
+        loss_warn(input);
+    }
     return input->is_confirmed || command_confirm("Declare them lost?");
 }
 
@@ -263,6 +279,7 @@ static int topology_change(int argc, char **argv) {
     }
     json_put_text(reply, "request", input.text);
     json_put_bool(reply, "dry_run", input.is_dry_run);
+    json_put_bool(reply, "declares_lost", input.declares_lost);
     const int code = command_show(reply, show_topology_change);
     json_decref(reply);
     return code;

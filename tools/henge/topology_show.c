@@ -187,10 +187,11 @@ static void roster_print(const json_t *members, size_t rows_max, FILE *out) {
 void show_topology_screen(const json_t *document, size_t lines, FILE *out) {
     const char *reason = json_text(document, "store_reason", "");
     /* Also the reason, the cluster, a blank line, the headings, "and more" and the cursor. */
-    const size_t used = show_topology_summary(document, out) + 6;
+    size_t used = show_topology_summary(document, out) + 6;
     if (reason[0] != '\0') {
         fprintf(out, "           %s\n", reason);
     }
+    used += show_topology_advice(document, out);
     if (json_flag(document, "is_managed")) {
         const int64_t replicas = json_number(document, "replicas", 0);
         fprintf(out, "cluster    %s, %" PRId64 " replica%s per key\n",
@@ -222,6 +223,23 @@ void show_topology_history(const json_t *document, FILE *out) {
     (void)table_finish(table, out);
 }
 
+void show_topology_loss(const json_t *plan, FILE *out) {
+    const double latest_writes = json_fraction(plan, "may_lose_writes", -1);
+    const double all_data = json_fraction(plan, "loses_all_data", 0);
+    if (latest_writes < 0) {
+        return; /* there is no plan, or the daemon is older */
+    }
+    if (latest_writes <= 0) {
+        fputs("discards no acknowledged write: no range loses a majority of its owners\n", out);
+        return;
+    }
+    fprintf(out, "may discard the latest writes to %.3g%% of the keys", 100 * latest_writes);
+    if (all_data > 0) {
+        fprintf(out, ", and all data of %.3g%%", 100 * all_data);
+    }
+    fputc('\n', out);
+}
+
 void show_topology_change(const json_t *document, FILE *out) {
     const json_t *plan = json_object_get(document, "plan");
     const int64_t ranges = json_number(plan, "ranges", 0);
@@ -229,7 +247,9 @@ void show_topology_change(const json_t *document, FILE *out) {
     const bool is_dry_run = json_flag(document, "dry_run");
     fprintf(out, "%s %" PRId64 ": %s\n", is_dry_run ? "dry run at epoch" : "recorded in epoch",
             json_number(document, "epoch", 0), json_text(document, "request", "?"));
-    if (ranges > 0) {
+    if (json_flag(document, "declares_lost")) {
+        show_topology_loss(plan, out); /* the coordinator moves their ranges in a later epoch */
+    } else if (ranges > 0) {
         fprintf(out, "%s %" PRId64 " range%s to %" PRId64 " member%s: %.1f%% of the data set\n",
                 is_dry_run ? "would move" : "moves", ranges, plural(ranges), receivers,
                 plural(receivers), json_fraction(plan, "copies", 0) * 100);

@@ -60,11 +60,9 @@ static const char *topology_activity(const json_t *info) {
     const json_t *topology = json_object_get(info, "topology");
     if (json_is_object(json_object_get(topology, "change")) ||
         json_number(topology, "queued", 0) > 0) {
-        return "a topology change is in progress; see 'henge topology show'";
+        return "a topology change is in progress";
     }
-    return json_number(topology, "catching_up", 0) > 0
-               ? "members are catching up; see 'henge topology show'"
-               : NULL;
+    return json_number(topology, "catching_up", 0) > 0 ? "members are catching up" : NULL;
 }
 
 /* Why the topology is not settled, or NULL if it is. */
@@ -74,13 +72,19 @@ static const char *topology_unsettled(const json_t *info) {
         return "the cluster has no managed topology; see 'henge topology init'";
     }
     if (json_number(topology, "down", 0) > 0) {
-        return "members are down; see 'henge topology show'";
+        return "members are down";
     }
     if (topology_activity(info) != NULL) {
         return topology_activity(info);
     }
+    if (json_number(topology, "unrecorded", 0) > 0) {
+        return "members have failed or restarted, and no epoch records it";
+    }
+    if (strcmp(json_text(topology, "store", "ok"), "ok") != 0) {
+        return "the topology store is unavailable, so the topology is frozen";
+    }
     if (!json_flag(topology, "is_settled")) {
-        return "members have failed or restarted, and no epoch records it; see 'henge topology show'";
+        return "members are suspected or are not serving";
     }
     const bool is_draining = strcmp(json_text(info, "ring_state", ""), "draining") == 0;
     return is_draining && json_number(json_object_get(topology, "self"), "weight", 0) > 0
@@ -173,6 +177,13 @@ static int waited(const json_t *info, uint64_t ms) {
     return code;
 }
 
+static int timed_out(const json_t *info, long timeout_s, const char *what) {
+    const json_t *topology = json_object_get(info, "topology");
+    const char *advice = json_flag(topology, "is_settled") ? "" : json_text(topology, "advice", "");
+    return command_fail("timed out after %ld s: %s%s%s", timeout_s, what,
+                        advice[0] != '\0' ? "; next step: " : "", advice);
+}
+
 int verb_wait(int argc, char **argv) {
     static const struct argp_option list[] = {
         {"alive", 'a', "N", 0, "At least N members are alive", 0},
@@ -182,7 +193,8 @@ int verb_wait(int argc, char **argv) {
          0},
         {"s", OPTION_STABLE, NULL, OPTION_HIDDEN, NULL, 0}, /* a released abbreviation */
         {"settled", OPTION_SETTLED, NULL, 0,
-         "Like --stable, and all members of the managed topology are up", 0},
+         "Like --stable, and all members of the managed topology are up and its store is available",
+         0},
         {"timeout", 't', "SECONDS", 0, "Exit with 1 after this long (default 60)", 0},
         {0}};
     static const struct argp argp = {
@@ -205,8 +217,7 @@ int verb_wait(int argc, char **argv) {
         const bool is_late = now_ms - begin_ms >= (uint64_t)options.timeout_s * 1000;
         if (what[0] == '\0' || is_late) {
             const int code = what[0] == '\0' ? waited(info, now_ms - begin_ms)
-                                             : command_fail("timed out after %ld s: %s",
-                                                            options.timeout_s, what);
+                                             : timed_out(info, options.timeout_s, what);
             json_decref(info);
             return code;
         }

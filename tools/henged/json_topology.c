@@ -50,6 +50,7 @@ json_t *json_topology_summary(struct henge_topology *topology) {
     json_put_text(document, "store", henge_store_health_text(status.store));
     json_put_text(document, "store_reason", status.store_reason);
     json_put_text(document, "coordinator", status.coordinator);
+    json_put_text(document, "advice", status.advice);
     return document;
 }
 

@@ -7,7 +7,7 @@
 
 /* {"is_managed","epoch","cluster_id","replicas","members_count","down","catching_up","empty",
  *  "down_members","change","queued","is_held","is_ready","is_settled","store","store_reason",
- *  "coordinator","unrecorded"}
+ *  "coordinator","unrecorded","advice"}
  *
  * "down_members" has the first ten names.
  * "change" is null or {"epoch","progress","waiting_for"}. */

@@ -146,9 +146,10 @@ static json_t *plan_reply(struct own_topology *own, const struct change_list *li
     if (status != HENGE_OK) {
         return failure(status, reason);
     }
-    return json_pack("{sI s{sI sI sf sI}}", "epoch", (json_int_t)plan.epoch, "plan", "epoch",
+    return json_pack("{sI s{sI sI sf sI sf sf}}", "epoch", (json_int_t)plan.epoch, "plan", "epoch",
                      (json_int_t)plan.epoch, "ranges", (json_int_t)plan.ranges, "copies",
-                     plan.copies, "receivers", (json_int_t)plan.receivers);
+                     plan.copies, "receivers", (json_int_t)plan.receivers, "may_lose_writes",
+                     plan.may_lose_writes, "loses_all_data", plan.loses_all_data);
 }
 
 json_t *own_topology_plan(struct own_topology *own, const json_t *request) {

@@ -62,7 +62,7 @@ static struct fleet *fleet_unmounted(struct volume volumes[3]) {
         unmount(fleet, i, &volumes[i]);
     }
     start_all(fleet);
-    FLEET_AWAIT(fleet, has_condition(fleet, "keys_unavailable", "lost --empty"));
+    FLEET_AWAIT(fleet, has_condition(fleet, "keys_unavailable", "lost m0 m1 m2"));
     fleet_run(fleet, 10000);
     cr_assert(fleet_status(fleet, 0).empty == 3 && fleet_write(fleet, 1) == 0);
     return fleet;

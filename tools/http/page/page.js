@@ -272,6 +272,7 @@ function topologyDraw(topology) {
     topology.is_held && 'Held: no member is taken out automatically.',
     topology.queued > 0 && `${plural(topology.queued, 'change')} queued.`,
     change && `The change of epoch ${change.epoch} is ${Math.floor(100 * change.progress)}% done, and waits for ${plural(change.waiting_for, 'member')}.`];
+  if (topology.advice) notes.push(`Next step: ${topology.advice}.`);
   $('topology-change').textContent = notes.filter(Boolean).join(' ');
   if (change) $('topology-change').append(Object.assign(element('progress'), { value: change.progress }));
 }

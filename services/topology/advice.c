@@ -1,0 +1,390 @@
+/* services/topology/advice.c - see advice.h.
+ *
+ * Each advise_* function handles one kind of trouble, and returns whether it applied. They are tried
+ * in order, and each may assume that the earlier ones did not apply:
+ *
+ *     the store --> a majority --> the data --> the change --> down owners --> waiting
+ */
+#include "services/topology/advice.h"
+#include <stdarg.h>
+#include <stdio.h>
+
+struct writer {
+    const struct advice_facts *facts;
+    char *text;
+    size_t used, capacity;
+    bool is_full;
+    bool omits_names;
+};
+
+/* The members that have every mark of `all` and no mark of `none`. */
+struct group {
+    uint16_t all, none;
+};
+
+static const struct group gone = {.all = MEMBER_GONE};
+
+static bool is_in(const struct writer *writer, struct group group, uint32_t index) {
+    return (writer->facts->marks[index] & (group.all | group.none)) == group.all;
+}
+
+static uint32_t count_of(const struct writer *writer, struct group group) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < writer->facts->record->members_count; i++) {
+        count += is_in(writer, group, i);
+    }
+    return count;
+}
+
+/* NULL if the group is empty. */
+static const struct topology_member *first_of(const struct writer *writer, struct group group) {
+    for (uint32_t i = 0; i < writer->facts->record->members_count; i++) {
+        if (is_in(writer, group, i)) {
+            return &writer->facts->record->members[i];
+        }
+    }
+    return NULL;
+}
+
+/* How many more members may leave. The coordinator refuses a change that would make it negative. */
+static int64_t spare_owners(const struct writer *writer) {
+    const struct topology_record *record = writer->facts->record;
+    int64_t owners = 0, staying = 0;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        owners += record->members[i].weight != 0;
+        staying +=
+            record->members[i].next_weight != 0 && (writer->facts->marks[i] & MEMBER_LEAVING) == 0;
+    }
+    return staying - (owners < record->replicas ? owners : record->replicas);
+}
+
+/* --- Phrases --- */
+
+__attribute__((format(printf, 2, 3))) static void say(struct writer *writer, const char *format,
+                                                      ...) {
+    const size_t room = writer->capacity - writer->used;
+    va_list arguments;
+    va_start(arguments, format);
+    const int bytes = vsnprintf(writer->text + writer->used, room, format, arguments);
+    va_end(arguments);
+    writer->is_full |= bytes < 0 || (size_t)bytes >= room;
+    writer->used = writer->is_full ? writer->capacity - 1 : writer->used + (size_t)bytes;
+}
+
+static void say_each(struct writer *writer, struct group group, const char *separator) {
+    for (uint32_t i = 0, count = 0; i < writer->facts->record->members_count; i++) {
+        if (is_in(writer, group, i)) {
+            say(writer, "%s%s", count++ > 0 ? separator : "",
+                writer->facts->record->members[i].name);
+        }
+    }
+}
+
+/* "restart n1, n2" */
+static void say_names(struct writer *writer, const char *verb, struct group group) {
+    const uint32_t count = count_of(writer, group);
+    say(writer, "%s ", verb);
+    if (writer->omits_names) {
+        say(writer, "%u member%s", count, count == 1 ? "" : "s");
+    } else {
+        say_each(writer, group, ", ");
+    }
+}
+
+/* "run 'henge topology recover --lost n1 --lost n2'", where `prefix` is " --lost ". */
+static void say_command(struct writer *writer, const char *command, const char *prefix,
+                        struct group group) {
+    say(writer, "run 'henge topology %s%s", command, prefix);
+    if (writer->omits_names) {
+        say(writer, "NAME...");
+    } else {
+        say_each(writer, group, prefix);
+    }
+    say(writer, "'");
+}
+
+static const char *by_number(const struct writer *writer, struct group group, const char *singular,
+                             const char *plural) {
+    return count_of(writer, group) == 1 ? singular : plural;
+}
+
+static void say_if_gone(struct writer *writer, struct group group) {
+    say(writer, "; if %s gone for good, ", by_number(writer, group, "it is", "they are"));
+}
+
+static void say_loss(struct writer *writer) {
+    const struct loss *loss = &writer->facts->loss;
+    if (loss->latest_writes > 0) {
+        say(writer, ", which may discard the latest writes to %.3g%% of the keys",
+            100 * loss->latest_writes);
+    }
+    if (loss->all_data > 0) {
+        say(writer, " and all data of %.3g%%", 100 * loss->all_data);
+    }
+}
+
+/* Members that are only partitioned would keep acknowledging writes, hence "stop". */
+static void say_last_resort(struct writer *writer, const char *command, const char *prefix,
+                            struct group lost) {
+    say(writer, "; only if %s gone for good, stop %s and ",
+        by_number(writer, lost, "it is", "they are"), by_number(writer, lost, "it", "them"));
+    say_command(writer, command, prefix, lost);
+    say_loss(writer);
+}
+
+static void say_start(struct writer *writer, const char *verb, const char *name, const char *zone) {
+    say(writer, "%s %s", verb, name);
+    if (zone[0] != '\0') {
+        say(writer, " in zone %s", zone);
+    }
+}
+
+static void say_add(struct writer *writer, int64_t count) {
+    say(writer, "start %lld new member%s", (long long)count, count == 1 ? "" : "s");
+}
+
+/* --- Nothing can be recorded --- */
+
+static bool advise_store(struct writer *writer) {
+    const enum henge_store_health store = writer->facts->store;
+    const bool are_any_gone = count_of(writer, gone) > 0;
+    if (store == HENGE_STORE_OK) {
+        return false;
+    }
+    if (store == HENGE_STORE_BEHIND && are_any_gone) {
+        say_names(writer, "restart", gone);
+        say(writer, ", because recovering the store needs every member");
+        say_last_resort(writer, "recover", " --lost ", gone);
+    } else if (store == HENGE_STORE_BEHIND) {
+        say(writer, "check that every coordinator has the right topology.store, then run 'henge "
+                    "topology recover'");
+    } else if (store == HENGE_STORE_CORRUPT) { /* the store is then behind */
+        say(writer,
+            "check topology.store and the coordinators' version; if the stored record is damaged, delete it");
+    } else if (store == HENGE_STORE_UNKNOWN) {
+        if (are_any_gone) {
+            say_names(writer, "restart", gone);
+            say(writer, ", or ");
+        }
+        say(writer, "start a member whose topology.store is a URL, because no coordinator is "
+                    "reachable");
+    } else {
+        say(writer, "repair the topology store");
+        if (are_any_gone) {
+            say_names(writer, " and restart", gone);
+        }
+        say(writer, "; until then nothing fails over, so stop no running member");
+    }
+    return true;
+}
+
+/* Exactly half is enough for some owners, but not for an operator's henged, which owns nothing. */
+static bool advise_majority(struct writer *writer) {
+    const struct advice_facts *facts = writer->facts;
+    uint32_t electors = 0, present = 0, suspects = 0;
+    for (uint32_t i = 0; i < facts->record->members_count; i++) {
+        if (facts->record->members[i].weight != 0 && (facts->marks[i] & MEMBER_LOST) == 0) {
+            electors++;
+            present += (facts->marks[i] & (MEMBER_GONE | MEMBER_SUSPECT)) == 0;
+            suspects += (facts->marks[i] & MEMBER_SUSPECT) != 0;
+        }
+    }
+    if (2 * present > electors || electors == 0) {
+        return false;
+    }
+    if (suspects > 0) {
+        say_names(writer, "check the hosts and the network of",
+                  (struct group){.all = MEMBER_SUSPECT});
+        say(writer, ", without which there is no majority");
+        return true;
+    }
+    say_names(writer, "restart", gone);
+    say(writer, " or repair the network, to restore a majority");
+    say_last_resort(writer, "recover", " --lost ", gone);
+    return true;
+}
+
+/* --- Keys are unavailable --- */
+
+static bool advise_data(struct writer *writer) {
+    const struct group needed = {.all = MEMBER_NEEDED};
+    const struct group stopped = {.all = MEMBER_NEEDED | MEMBER_GONE};
+    const struct group unmounted = {.all = MEMBER_NEEDED | MEMBER_UNMOUNTED};
+    const uint32_t stopped_count = count_of(writer, stopped);
+    const uint32_t unmounted_count = count_of(writer, unmounted);
+    if (count_of(writer, needed) == 0) {
+        return false;
+    }
+    if (stopped_count > 0) {
+        say_names(writer, "restart", stopped);
+        say(writer, " with %s data or repair the network",
+            by_number(writer, stopped, "its", "their"));
+    }
+    if (stopped_count == count_of(writer, needed)) {
+        say_last_resort(writer, "lost", " ", needed);
+        return true;
+    }
+    if (unmounted_count > 0) {
+        say_names(writer, stopped_count > 0 ? ", and restart" : "restart", unmounted);
+        say(writer, " with %s original data_dir", by_number(writer, unmounted, "its", "their"));
+    }
+    if (stopped_count + unmounted_count > 0) {
+        say(writer, "; only if that data is gone for good, %s",
+            stopped_count > 0 ? "stop those that are down and " : "");
+    } else {
+        say(writer, "the lost disks cannot return, so ");
+    }
+    say_command(writer, "lost", " ", needed);
+    say_loss(writer);
+    return true;
+}
+
+/* Quorums are joint during a change, so its next ring alone can make keys unavailable. */
+static bool advise_abort(struct writer *writer) {
+    if (!writer->facts->next_lacks_quorum || writer->facts->lacks_quorum) {
+        return false;
+    }
+    say(writer, "run 'henge topology abort', which restores a quorum for every key and loses no "
+                "writes");
+    return true;
+}
+
+/* --- Members are missing --- */
+
+static bool advise_joiners(struct writer *writer) {
+    const struct group stopped = {.all = MEMBER_JOINING | MEMBER_GONE};
+    const struct topology_member *unstarted =
+        first_of(writer, (struct group){.all = MEMBER_JOINING | MEMBER_UNSTARTED});
+    const struct topology_member *misplaced =
+        first_of(writer, (struct group){.all = MEMBER_JOINING | MEMBER_MISPLACED});
+    if (unstarted != NULL) {
+        say_start(writer, "start", unstarted->name, unstarted->zone);
+    } else if (misplaced != NULL) {
+        say(writer, "restart %s in zone \"%s\"", misplaced->name, misplaced->zone);
+    } else if (count_of(writer, stopped) > 0) {
+        say_names(writer, "restart", stopped);
+    } else {
+        return false;
+    }
+    say(writer, ", for which the change is waiting; otherwise run 'henge topology abort'");
+    return true;
+}
+
+static bool advise_down_owners(struct writer *writer) {
+    const struct group down = {.all = MEMBER_GONE, .none = MEMBER_LEAVING};
+    const struct group draining = {.all = MEMBER_LEAVING, .none = MEMBER_GONE | MEMBER_LOST};
+    const struct group lost = {.all = MEMBER_LOST, .none = MEMBER_LEAVING};
+    const uint32_t count = count_of(writer, down);
+    if (count == 0) {
+        return false;
+    }
+    /* Lost members can only be taken out in the same change, or one of the two would stall. */
+    const int64_t shortfall = count + count_of(writer, lost) - spare_owners(writer);
+    say_names(writer, "restart", down);
+    say(writer, ", with an empty data_dir if %s disk was lost or restored from a backup",
+        by_number(writer, down, "its", "a"));
+    say_if_gone(writer, down);
+    if (shortfall <= 0) {
+        say_command(writer, "out", " ", down);
+    } else if (count_of(writer, draining) > 0) {
+        say(writer, "run 'henge topology abort' to keep enough members");
+    } else {
+        const struct topology_member *first = first_of(writer, down);
+        say(writer, "run 'henge topology replace %s NEW' and then ", first->name);
+        say_start(writer, "start", "NEW", first->zone);
+    }
+    return true;
+}
+
+/* The coordinator takes lost members out by itself, unless that was aborted or too few remain. */
+static bool advise_lost_owners(struct writer *writer) {
+    const struct group lost = {.all = MEMBER_LOST, .none = MEMBER_LEAVING};
+    const struct topology_member *first = first_of(writer, lost);
+    if (first == NULL) {
+        return false;
+    }
+    const int64_t shortfall = count_of(writer, lost) - spare_owners(writer);
+    if (shortfall > 0) {
+        say_add(writer, shortfall);
+        say_names(writer, ", so that enough remain to take out the lost", lost);
+        return true;
+    }
+    if (!first->is_excluded) {
+        say_command(writer, "out", " ", lost);
+    }
+    return !first->is_excluded;
+}
+
+static bool advise_impaired(struct writer *writer) {
+    const struct group impaired = {.all = MEMBER_IMPAIRED};
+    const struct topology_member *first = first_of(writer, impaired);
+    if (first == NULL) {
+        return false;
+    }
+    say_names(writer, "repair", impaired);
+    say(writer,
+        ", which %s running but may not be serving; see the log there and 'henge explain %s'",
+        by_number(writer, impaired, "is", "are"), first->name);
+    if (count_of(writer, (struct group){.all = MEMBER_IMPAIRED | MEMBER_JOINING}) > 0) {
+        say(writer, "; otherwise run 'henge topology abort'");
+    }
+    return true;
+}
+
+/* --- henge is at work, or has finished --- */
+
+static bool advise_waiting(struct writer *writer) {
+    const struct advice_facts *facts = writer->facts;
+    const struct group fetching = {.all = MEMBER_FETCHING};
+    const struct group unrecorded = {.all = MEMBER_UNRECORDED};
+    if (count_of(writer, fetching) > 0 && facts->is_change_stalled) {
+        say_names(writer, "check the log, the disk and the network of", fetching);
+        say(writer, ", whose fetches have stalled; otherwise run 'henge topology abort'");
+    } else if (count_of(writer, fetching) > 0) {
+        say_names(writer, "wait for", fetching);
+        say(writer, " to fetch %s ranges", by_number(writer, fetching, "its", "their"));
+    } else if (count_of(writer, unrecorded) > 0) {
+        say_names(writer, "wait for the coordinator to record the restart of", unrecorded);
+    } else if (facts->record->change_epoch != 0 || facts->record->queue_count > 0 ||
+               count_of(writer, (struct group){.all = MEMBER_LOST}) > 0) {
+        say(writer, "wait for the topology change to finish");
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static void advise_leftovers(struct writer *writer) {
+    const struct group removed = {.all = MEMBER_REMOVED};
+    if (writer->facts->record->is_held) {
+        say(writer, "run 'henge topology release' once the maintenance is over");
+    } else if (count_of(writer, removed) > 0) {
+        say_names(writer, "stop", removed);
+        say(writer, ", which %s no ranges; otherwise ", by_number(writer, removed, "owns", "own"));
+        say_command(writer, "in", " ", removed);
+    }
+}
+
+static bool advise(struct writer *writer) {
+    writer->text[0] = '\0';
+    if (advise_store(writer) || advise_majority(writer) || advise_data(writer) ||
+        advise_abort(writer) || advise_joiners(writer) || advise_down_owners(writer) ||
+        advise_lost_owners(writer) || advise_impaired(writer) || advise_waiting(writer)) {
+        return true;
+    }
+    advise_leftovers(writer);
+    return false;
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): it is written through the writer. */
+bool advice_write(const struct advice_facts *facts, char *text_out, size_t text_bytes) {
+    struct writer writer = {.facts = facts, .text = text_out, .capacity = text_bytes};
+    const bool is_needed = advise(&writer);
+    if (writer.is_full) {
+        writer = (struct writer){
+            .facts = facts, .text = text_out, .capacity = text_bytes, .omits_names = true};
+        (void)advise(&writer);
+        say(&writer, " ('henge topology show' lists the members)");
+    }
+    return is_needed;
+}

@@ -1,0 +1,188 @@
+/* services/topology/assessment.c - gathers the facts from which advice.c chooses the next step, and
+ * measures what declaring members lost would discard. */
+#include "services/topology/affected_ranges.h"
+#include "services/topology/topology_internal.h"
+
+enum { MISSING = MEMBER_GONE | MEMBER_LOST | MEMBER_EMPTY };
+
+/* --- Members --- */
+
+static uint32_t marks_of_running(const struct topology_member *member,
+                                 const struct presence *presence) {
+    const bool is_unrecorded =
+        presence->kind == HENGE_PRESENCE_RESTARTED || presence->kind == HENGE_PRESENCE_OTHER_DISK;
+    const bool is_impaired = presence->is_failing || presence->kind == HENGE_PRESENCE_SILENT ||
+                             (member->status == TOPOLOGY_DOWN && !is_unrecorded);
+    return (presence->kind == HENGE_PRESENCE_SUSPECT ? MEMBER_SUSPECT : 0) |
+           (is_unrecorded ? MEMBER_UNRECORDED : 0) | (is_impaired ? MEMBER_IMPAIRED : 0) |
+           (presence->is_in_other_zone ? MEMBER_MISPLACED : 0) |
+           (member->is_empty && member->former_disk_id != 0 ? MEMBER_UNMOUNTED : 0) |
+           (member->status == TOPOLOGY_CATCHING_UP ? MEMBER_FETCHING : 0);
+}
+
+static uint16_t marks_of(const struct henge_topology *topology, uint32_t index) {
+    const struct topology_member *member = &topology->record->members[index];
+    const struct presence presence = presence_of(topology, index);
+    const bool is_down = member->status == TOPOLOGY_DOWN;
+    const bool is_gone = presence.kind == HENGE_PRESENCE_GONE ||
+                         (is_down && presence.kind == HENGE_PRESENCE_SUSPECT);
+    if (member->weight == 0 && member->next_weight == 0) {
+        return member->is_excluded && !is_gone && !is_down ? MEMBER_REMOVED : 0;
+    }
+    uint32_t marks = (member->is_empty ? MEMBER_EMPTY : 0) |
+                     (member->weight == 0 ? MEMBER_JOINING : 0) |
+                     (member->next_weight == 0 ? MEMBER_LEAVING : 0);
+    if (member->is_lost && is_down) {
+        return (uint16_t)(marks | MEMBER_LOST);
+    }
+    if (is_gone) {
+        return (uint16_t)(marks | MEMBER_GONE | (member->run == 0 ? MEMBER_UNSTARTED : 0));
+    }
+    /* A large roster is surveyed only by the coordinators. */
+    const struct survey *survey = &topology->survey;
+    if (survey->record.epoch == topology->record->epoch && survey->members[index].is_fetching) {
+        marks |= MEMBER_FETCHING;
+    }
+    return (uint16_t)(marks | marks_of_running(member, &presence));
+}
+
+static void mark_queued_removals(const struct topology_record *record, uint16_t *marks) {
+    for (uint32_t i = 0; i < record->queue_count; i++) {
+        const struct topology_queued *change = &record->queue[i];
+        const struct topology_member *member = topology_record_find(record, change->name);
+        if (member != NULL && member->weight != 0 &&
+            (change->kind == HENGE_CHANGE_OUT || change->kind == HENGE_CHANGE_DRAIN ||
+             change->kind == HENGE_CHANGE_REPLACE)) {
+            marks[member - record->members] |= MEMBER_LEAVING;
+        }
+    }
+}
+
+/* --- Ranges --- */
+
+struct tally {
+    const struct topology_record *record;
+    uint16_t *marks;
+    bool is_next_ring;
+    bool only_with_gone; /* count only the loss in ranges that have a MEMBER_GONE */
+    bool lacks_quorum;
+    struct loss loss;
+};
+
+static bool is_missing(const void *context, uint32_t index) {
+    return (((const struct tally *)context)->marks[index] & MISSING) != 0;
+}
+
+/* Mirrors sources_of in fetches.c: a copy needs enough sources to overlap every write quorum, or,
+ * once an owner has been declared lost, all that are left. */
+static void tally_range(void *context, const struct affected_range *range) {
+    struct tally *tally = context;
+    uint32_t present = 0, sources = 0, all_marks = 0;
+    bool has_lost = false;
+    for (uint32_t i = 0; i < range->owners_count; i++) {
+        const uint32_t marks = tally->marks[range->owners[i]];
+        const bool is_lost = tally->record->members[range->owners[i]].is_lost;
+        present += (marks & MISSING) == 0;
+        sources += (marks & MEMBER_EMPTY) == 0 && !is_lost;
+        all_marks |= marks;
+        has_lost |= is_lost;
+    }
+    const uint32_t quorum = range->owners_count / 2 + 1;
+    const uint32_t overlap = range->owners_count - quorum + 1;
+    tally->lacks_quorum |= present < quorum;
+    if (tally->is_next_ring || present >= (has_lost && sources < overlap ? sources : overlap) ||
+        (tally->only_with_gone && (all_marks & MEMBER_GONE) == 0)) {
+        return;
+    }
+    tally->loss.latest_writes += range->share;
+    tally->loss.all_data += present == 0 ? range->share : 0;
+    for (uint32_t i = 0; i < range->owners_count; i++) {
+        const uint32_t index = range->owners[i];
+        if (is_missing(tally, index) && !tally->record->members[index].is_lost) {
+            tally->marks[index] |= MEMBER_NEEDED;
+        }
+    }
+}
+
+static void tally_ring(const struct henge_topology *topology, struct tally *tally) {
+    for (uint32_t i = 0; i < tally->record->members_count; i++) {
+        if (is_missing(tally, i)) {
+            affected_ranges_visit(topology->view,
+                                  tally->is_next_ring ? HENGE_RING_NEXT : HENGE_RING_CURRENT,
+                                  is_missing, tally_range, tally);
+            return;
+        }
+    }
+}
+
+static uint16_t *marks_create(struct henge_topology *topology) {
+    return memory_alloc_array(&topology->memory, topology->record->members_count, sizeof(uint16_t),
+                              HENGE_MEMORY_CORE);
+}
+
+static void marks_release(struct henge_topology *topology, uint16_t *marks) {
+    memory_release(&topology->memory, marks, topology->record->members_count * sizeof(*marks),
+                   HENGE_MEMORY_CORE);
+}
+
+bool assessment_advise(struct henge_topology *topology, enum henge_store_health store,
+                       char remedy_out[HENGE_CONDITION_TEXT_BYTES]) {
+    const struct topology_record *record = topology->record;
+    uint16_t *marks = marks_create(topology);
+    if (marks == NULL) {
+        return false;
+    }
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        marks[i] = marks_of(topology, i);
+    }
+    mark_queued_removals(record, marks);
+    struct tally current = {.record = record, .marks = marks};
+    struct tally next = {.record = record, .marks = marks, .is_next_ring = true};
+    tally_ring(topology, &current);
+    if (record->change_epoch != 0) {
+        tally_ring(topology, &next);
+    }
+    const struct advice_facts facts = {.record = record,
+                                       .marks = marks,
+                                       .store = store,
+                                       .lacks_quorum = current.lacks_quorum,
+                                       .next_lacks_quorum = next.lacks_quorum,
+                                       .is_change_stalled = topology->advice.is_change_stalled,
+                                       .loss = current.loss};
+    remedy_out[0] = '\0';
+    if (advice_write(&facts, topology->advice.text, sizeof(topology->advice.text))) {
+        (void)advice_write(&facts, remedy_out, HENGE_CONDITION_TEXT_BYTES);
+    }
+    marks_release(topology, marks);
+    return true;
+}
+
+bool assessment_loss(struct henge_topology *topology, const struct henge_change *changes,
+                     size_t count, struct loss *loss_out) {
+    const struct topology_record *record = topology->record;
+    uint16_t *marks = marks_create(topology);
+    if (marks == NULL) {
+        return false;
+    }
+    bool names_empty = false;
+    for (size_t i = 0; i < count; i++) {
+        if (changes[i].kind == HENGE_CHANGE_LOST) {
+            const struct topology_member *member = topology_record_find(record, changes[i].name);
+            names_empty |= strcmp(changes[i].name, HENGE_EMPTY_MEMBERS) == 0;
+            if (member != NULL && !member->is_lost) {
+                marks[member - record->members] = MEMBER_GONE;
+            }
+        }
+    }
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        marks[i] |=
+            (uint16_t)((member->is_lost ? MEMBER_LOST : 0) | (member->is_empty ? MEMBER_EMPTY : 0) |
+                       (member->is_empty && names_empty ? MEMBER_GONE : 0));
+    }
+    struct tally tally = {.record = record, .marks = marks, .only_with_gone = true};
+    tally_ring(topology, &tally);
+    *loss_out = tally.loss;
+    marks_release(topology, marks);
+    return true;
+}

@@ -1,0 +1,267 @@
+#!/usr/bin/env python3
+"""Walks through the runbook in docs/topology.md by doing only what `henge status` advises.
+
+    run.py PROGRAM [SCENARIO...]     PROGRAM is examples/kv; by default, all scenarios in parallel
+
+Each scenario causes the situation of one row, on durable processes under writes. Where the row
+begins with a planned action, the scenario types that command. An Operator does the rest. The
+cluster must end healthy and settled, with every acknowledged write, after exactly the steps that
+the scenario lists, so that advice which works but is less safe fails too.
+"""
+import multiprocessing
+import os
+import re
+import shutil
+import signal
+import sys
+import tempfile
+import threading
+import time
+
+sys.dont_write_bytecode = True
+sys.path.append(os.path.join(os.path.dirname(sys.path[0]), "kv"))
+from kv_cluster import Client, Cluster, until  # noqa: E402
+from site_operator import Operator  # noqa: E402
+
+MANUAL = os.path.join(sys.path[0], "../../../docs/topology.md")
+SCENARIOS = {}
+
+
+def row(situation, size, **settings):
+    def register(function):
+        SCENARIOS[function.__name__] = (situation, function, size, settings)
+    return register
+
+
+class Writer(threading.Thread):
+    """Writes a new key each time, so that no later write hides a lost one. Errors are expected."""
+
+    def __init__(self, member):
+        super().__init__(daemon=True)
+        self.member, self.acknowledged = member, {}
+        self.stopping, self.pause = threading.Event(), threading.Lock()
+        self.start()
+
+    def run(self):
+        client, number = None, 0
+        while not self.stopping.wait(0.1):
+            number += 1
+            with self.pause:
+                try:
+                    client = client or Client(self.member.port)
+                    if client("set", f"load{number}", number) == "OK":
+                        self.acknowledged[f"load{number}"] = str(number)
+                except (OSError, AssertionError):  # the member is being restarted
+                    client = None
+
+    def await_progress(self):
+        wanted = len(self.acknowledged) + 5
+        until(lambda: len(self.acknowledged) < wanted and "no write succeeds")
+
+
+class Site(Operator):
+    """What happens to the cluster. kv-2 is alone in its zone, so it has a replica of every key."""
+
+    def __init__(self, cluster):
+        super().__init__(cluster)
+        self.store = f"{cluster.directory}/topology"
+        self.survivor = cluster.members[2]
+        self.values = {f"key{number}": str(number) for number in range(200)}
+        self.survivor.ask.write(self.values)
+        cluster.start_daemon()
+        self.await_status(lambda topology: topology["is_settled"])
+        self.writer = Writer(self.survivor)
+        self.writer.await_progress()
+
+    def await_status(self, predicate):
+        def problem():
+            time.sleep(0.25)
+            topology = self.status()["topology"]
+            return not (topology and predicate(topology)) and f"unexpected status: {topology}"
+        until(problem)
+
+    def stop_members(self, *names, number=signal.SIGKILL):
+        for name in names:
+            self.member(name).stop(number)
+        self.await_status(lambda topology: topology["down"] + topology["unrecorded"] == len(names))
+
+    def destroy(self, *names):
+        """Writes that only the destroyed members had would be lost by design, so there are none."""
+        with self.writer.pause:
+            count = len(self.values) + len(self.writer.acknowledged)
+            until(lambda: self.survivor.ask("dbsize") < count and "kv-2 lacks writes")
+            for name in names:
+                self.member(name).stop()
+                shutil.rmtree(self.member(name).directory)
+        self.destroyed.update(names)
+        self.await_status(lambda topology: topology["down"] + topology["unrecorded"] == len(names))
+
+    def expect(self, *steps):
+        self.follow()
+        assert sorted(self.steps) == sorted(steps), f"took {self.steps} instead of {list(steps)}"
+        self.steps.clear()
+
+    def history(self):
+        return self.cluster.henge("topology", "history").stdout
+
+    def finish(self):
+        self.writer.await_progress()
+        self.writer.stopping.set()
+        self.writer.join()
+        self.cluster.settle()
+        for member in self.cluster.running():
+            member.ask.check(self.values | self.writer.acknowledged)
+
+
+@row("Reboot or rolling restart", 3)
+def rolling_restart(site):
+    for name in ("kv-0", "kv-1", "kv-2"):
+        site.stop_members(name, number=signal.SIGINT)
+        site.expect(f"start {name}")
+
+
+@row("Maintenance longer than `topology.out_after_s`", 4, TOPOLOGY_OUT_AFTER_S=2)
+def maintenance(site):
+    site.cluster.change("hold")
+    site.stop_members("kv-0", number=signal.SIGINT)
+    time.sleep(4)
+    site.expect("start kv-0", "topology release")
+    assert "out: " not in site.history()
+
+
+@row("Adding a member", 3)
+def addition(site):
+    site.new_member("zone-0").start()
+    site.await_status(lambda topology: topology["members_count"] == 4)
+    site.expect()
+    site.cluster.change("drain", "kv-3")
+    site.expect("topology in kv-3")
+
+
+@row("Removing a running member", 4)
+def removal(site):
+    site.unwanted.add("kv-3")
+    site.cluster.change("drain", "kv-3")
+    site.expect("stop kv-3")
+
+
+@row("A member has failed permanently", 4)
+def failure(site):
+    site.destroy("kv-0")
+    site.expect("topology out kv-0", "evict kv-0")
+    site.destroy("kv-1")  # now there is no member to spare
+    site.expect("topology replace kv-1 kv-4", "evict kv-1")
+
+
+@row("A disk was lost or restored from a backup", 3)
+def bad_disk(site):
+    member = site.member("kv-0")
+    site.stop_members("kv-0")
+    backup = shutil.copytree(member.directory, f"{site.cluster.directory}/backup")
+    site.expect("start kv-0")
+    site.writer.await_progress()
+    site.stop_members("kv-0")
+    member.restore(backup)
+    site.bad_disks.add("kv-0")
+    site.expect("refill kv-0")
+
+
+@row("Members started without their volumes", 3)
+def missing_volumes(site):
+    members = site.cluster.members[:2]
+    for member in members:
+        member.stop()
+        site.volumes[member.name] = member.move_aside("volume")
+    for member in members:
+        member.start()
+    site.await_status(lambda topology: topology["empty"] == 2)
+    site.expect("remount kv-0", "remount kv-1")
+
+
+@row("A range has lost most of its owners", 5)
+def lost_owners(site):
+    site.destroy("kv-0", "kv-1")
+    plan = site.cluster.henge("topology", "lost", "kv-0", "kv-1", "--dry-run").stdout
+    assert re.search(r"may discard the latest writes to [\d.]+% of the keys", plan), plan
+    site.expect("topology lost kv-0 kv-1", "evict kv-0", "evict kv-1")
+
+
+@row("Most members have failed permanently", 5)
+def lost_majority(site):
+    site.destroy("kv-0", "kv-1", "kv-3")
+    site.expect("topology recover --lost kv-0 --lost kv-1 --lost kv-3", "add kv-5",
+                "evict kv-0", "evict kv-1", "evict kv-3")
+
+
+@row("A change has stalled", 4)
+def stalled_change(site):
+    site.cluster.change("replace", "kv-3", "kv-9")
+    site.destroyed.add("kv-9")  # the machine never arrives
+    site.expect("topology abort")
+    site.stop_members("kv-0")
+    site.unwanted.add("kv-3")
+    site.cluster.change("drain", "kv-3")  # its ranges go to kv-0
+    site.expect("start kv-0", "stop kv-3")
+
+
+@row("The store was wiped or restored", 3)
+def wiped_store(site):
+    os.remove(site.store)
+    site.await_status(lambda topology: topology["store"] == "behind" and not topology["is_settled"])
+    site.expect("topology recover")
+    with open(site.store, "w") as file:
+        file.write("damaged")
+    site.await_status(lambda topology: topology["store"] == "corrupt")
+    site.is_record_damaged = True
+    site.expect("delete the record", "topology recover")
+
+
+@row("The store was wiped or restored", 4)
+def restored_store(site):
+    backup = shutil.copy(site.store, f"{site.store}.backup")
+    site.destroy("kv-0")
+    site.await_status(lambda topology: topology["down"] == 1)
+    os.replace(backup, site.store)
+    site.await_status(lambda topology: topology["store"] == "behind")
+    site.expect("topology recover --lost kv-0", "evict kv-0")
+
+
+def check_coverage():
+    with open(MANUAL) as file:
+        table = re.search(r"^\| Situation .*\n.*\n((?:\|.*\n)+)", file.read(), re.MULTILINE)[1]
+    rows = {line.split("|")[1].strip() for line in table.splitlines()}
+    covered = {situation for situation, *_ in SCENARIOS.values()}
+    assert rows == covered, f"the runbook and the scenarios differ in {rows ^ covered}"
+
+
+def play(program, name):
+    _, function, size, settings = SCENARIOS[name]
+    # Through the environment, these also reach henged. The label keeps the clusters apart.
+    settings = settings | {"LABEL": name, "VNODES": 16, "THREADS": 1}
+    os.environ.update({f"HENGE_{key}": str(value) for key, value in settings.items()})
+    os.environ["KV_TIMEOUT_MS"] = "5000"
+    with tempfile.TemporaryDirectory(prefix="henge-runbook.") as directory, \
+            Cluster(program, directory, size) as cluster:
+        site = Site(cluster)
+        function(site)
+        site.finish()
+    print(f"{name}: settled, with all {len(site.writer.acknowledged)} writes", flush=True)
+
+
+def main():
+    if len(sys.argv) < 2 or not set(sys.argv[2:]) <= set(SCENARIOS):
+        sys.exit(__doc__ + "\nScenarios: " + " ".join(SCENARIOS))
+    check_coverage()
+    processes = [multiprocessing.Process(target=play, name=name,
+                                         args=(os.path.abspath(sys.argv[1]), name))
+                 for name in sys.argv[2:] or SCENARIOS]
+    for process in processes:
+        process.start()
+    for process in processes:
+        process.join()
+    failed = [process.name for process in processes if process.exitcode != 0]
+    sys.exit(f"failed: {' '.join(failed)}" if failed else 0)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,140 @@
+/* tests/unit/managed/test_advice.c - the next step that the status and the conditions give.
+ * tests/integration/runbook carries the steps out on real processes. */
+#include "services/topology/advice.h"
+#include "tests/unit/managed/fleet.h"
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <string.h>
+
+TestSuite(managed_advice, .timeout = 240);
+
+static bool advises(struct fleet *fleet, const char *text) {
+    return strstr(fleet_status(fleet, 0).advice, text) != NULL;
+}
+
+/* Returns the remedy of a condition of member 0, or "" if it is not active. */
+static const char *remedy_of(struct fleet *fleet, const char *name) {
+    static struct henge_condition_state all[HENGE_CONDITIONS_MAX];
+    size_t count = 0;
+    all[0].size_bytes = sizeof(all[0]);
+    cr_assert_eq(henge_conditions_get(fleet->members[0].node, all, HENGE_CONDITIONS_MAX, &count),
+                 HENGE_OK);
+    while (count > 0 && strcmp(all[count - 1].name, name) != 0) {
+        count--;
+    }
+    return count > 0 ? all[count - 1].remedy : "";
+}
+
+static struct henge_topology_plan plan_lost(struct fleet *fleet, size_t count) {
+    static const char *const names[] = {"m4", "m3", "m2"};
+    struct henge_change changes[4] = {
+        {.size_bytes = sizeof(changes[0]), .kind = HENGE_CHANGE_RECOVER}};
+    struct henge_topology_plan plan = {.size_bytes = sizeof(plan)};
+    for (size_t i = 0; i < count; i++) {
+        changes[i + 1] = (struct henge_change){
+            .size_bytes = sizeof(changes[0]), .kind = HENGE_CHANGE_LOST, .name = names[i]};
+    }
+    cr_assert_eq(
+        henge_topology_plan(fleet->members[0].topology, changes, count + 1, &plan, NULL, 0),
+        HENGE_OK);
+    return plan;
+}
+
+Test(managed_advice, a_store_outage_is_not_settled) {
+    struct fleet *fleet = fleet_settled(3);
+    FLEET_AWAIT(fleet, fleet_status(fleet, 0).advice[0] == '\0');
+    fleet->is_store_down = true;
+    FLEET_AWAIT(fleet, advises(fleet, "repair the topology store"));
+    for (uint32_t i = 0; i < 3; i++) {
+        cr_expect(!fleet_status(fleet, i).is_settled);
+    }
+    fleet_kill(fleet, 2);
+    FLEET_AWAIT(fleet, strstr(remedy_of(fleet, "keys_unavailable"), "store and restart m2"));
+    cr_expect_null(strstr(remedy_of(fleet, "members_down"), "henge"), "no command works now");
+    fleet_destroy(fleet);
+}
+
+Test(managed_advice, data_is_given_up_only_when_nothing_else_works) {
+    struct fleet *fleet = fleet_settled(5);
+    fleet_kill(fleet, 4);
+    FLEET_AWAIT(fleet, strstr(remedy_of(fleet, "members_down"), "'henge topology out m4'"));
+    cr_expect(!advises(fleet, "topology lost") && plan_lost(fleet, 1).may_lose_writes == 0);
+
+    fleet_kill(fleet, 3);
+    FLEET_AWAIT(fleet, strstr(remedy_of(fleet, "keys_unavailable"), "'henge topology lost m3 m4'"));
+    cr_expect_null(strstr(remedy_of(fleet, "members_down"), "topology out"), "it would stall");
+    struct henge_stats stats = {.size_bytes = sizeof(stats)};
+    cr_assert_eq(henge_stats_get(fleet->members[0].node, &stats), HENGE_OK);
+    struct henge_topology_plan plan = plan_lost(fleet, 2);
+    cr_expect_float_eq(plan.may_lose_writes, (double)stats.topology_unavailable_ppm / 1e6, 1e-5);
+    cr_expect(plan.may_lose_writes > 0 && plan.loses_all_data == 0);
+
+    fleet_kill(fleet, 2);
+    FLEET_AWAIT(fleet, strstr(remedy_of(fleet, "no_majority"),
+                              "'henge topology recover --lost m2 --lost m3 --lost m4'"));
+    plan = plan_lost(fleet, 3);
+    char loss[128];
+    snprintf(loss, sizeof(loss), "latest writes to %.3g%% of the keys and all data of %.3g%%",
+             100 * plan.may_lose_writes, 100 * plan.loses_all_data);
+    cr_expect(advises(fleet, loss), "%s", fleet_status(fleet, 0).advice);
+    fleet_destroy(fleet);
+}
+
+Test(managed_advice, a_step_that_is_done_is_not_repeated) {
+    struct fleet *fleet = fleet_settled(4);
+    fleet_kill(fleet, 3);
+    FLEET_AWAIT(fleet, advises(fleet, "'henge topology out m3'"));
+    fleet->members[1].fetches_left = 0;
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_OUT, "m3", NULL), HENGE_OK);
+    FLEET_AWAIT(fleet, strstr(remedy_of(fleet, "members_down"), "wait for m1 to fetch"));
+    fleet->members[1].fetches_left = UINT32_MAX;
+    FLEET_AWAIT(fleet, strstr(remedy_of(fleet, "members_down"), "run 'henge evict m3'"));
+    fleet_kill(fleet, 2);
+    FLEET_AWAIT(fleet, advises(fleet, "'henge topology replace m2 NEW'"));
+    cr_expect(!advises(fleet, "topology out"), "too few members would remain");
+    fleet_destroy(fleet);
+}
+
+/* --- States that the coordinator leaves by itself, or that need a large roster --- */
+
+enum { ROSTER = 40 };
+static struct topology_member members[ROSTER];
+static uint16_t marks[ROSTER];
+static struct topology_record record;
+
+static struct advice_facts facts_of(uint32_t count, const char *prefix) {
+    static char names[ROSTER][HENGE_NAME_BYTES];
+    for (uint32_t i = 0; i < count; i++) {
+        snprintf(names[i], sizeof(names[i]), "%s%u", prefix, i);
+        members[i] =
+            (struct topology_member){.name = names[i], .zone = "", .weight = 1, .next_weight = 1};
+    }
+    record = (struct topology_record){.replicas = 3, .members = members, .members_count = count};
+    return (struct advice_facts){.record = &record, .marks = marks, .store = HENGE_STORE_OK};
+}
+
+Test(managed_advice, a_change_that_costs_keys_their_quorum_is_aborted) {
+    char text[HENGE_CONDITION_TEXT_BYTES];
+    struct advice_facts facts = facts_of(5, "n");
+    members[4].weight = 0;
+    marks[3] = MEMBER_GONE;
+    marks[4] = MEMBER_GONE | MEMBER_JOINING;
+    facts.next_lacks_quorum = true;
+    cr_expect(advice_write(&facts, text, sizeof(text)));
+    cr_expect(strstr(text, "run 'henge topology abort'") == text && !strstr(text, "lost"), "%s",
+              text);
+}
+
+Test(managed_advice, a_command_is_never_cut_short) {
+    char text[ADVICE_BYTES];
+    const struct advice_facts facts = facts_of(ROSTER, "storage-eu-west-1a-");
+    for (uint32_t i = ROSTER / 2; i < ROSTER; i++) {
+        marks[i] = MEMBER_GONE;
+    }
+    cr_expect(advice_write(&facts, text, sizeof(text)));
+    cr_expect(strstr(text, "--lost storage-eu-west-1a-39'"), "%s", text);
+    cr_expect(advice_write(&facts, text, HENGE_CONDITION_TEXT_BYTES));
+    cr_expect(strstr(text, "restart 20 members") && strstr(text, "--lost NAME...'") &&
+                  strstr(text, "lists the members)"),
+              "%s", text);
+}
