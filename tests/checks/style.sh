@@ -32,6 +32,11 @@ refused() {
 }
 
 expect 0 "clean" tools/dev/checks/style
+# The layouts of clang-format 14 and 19 both pass.
+printf '#define ROW(name)%82s\\\n    { #name, name }\nint planted = (int) ~(1);\n' '' >ring/planted.c
+printf '#define COLUMN(name) {#name, name}\nint other = (int)~(1);\n' >>ring/planted.c
+expect 0 "clean" tools/dev/checks/style
+rm ring/planted.c
 repeated() { # LINE COUNT
     awk -v line="$1" -v count="$2" 'BEGIN { for (i = 0; i < count; i++) print line }'
 }

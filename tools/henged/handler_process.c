@@ -120,8 +120,8 @@ static bool output_read(struct child *child, int wait_ms) {
     if (poll(&output, 1, wait_ms) <= 0) {
         return false;
     }
-    size_t used = strlen(kept);
-    memcpy(chunk, kept, used + 1);
+    size_t used = strnlen(kept, HANDLER_OUTPUT_BYTES - 1);
+    memcpy(chunk, kept, used);
     const ssize_t got = read(child->output_fd, chunk + used, sizeof(chunk) - used);
     if (got <= 0) {
         close(child->output_fd);

@@ -311,8 +311,9 @@ def reboot(program, directory):
         cluster.settle()
         counts, gained = member.counts(), member.ask("dbsize") - keys
         moved = [growth(each, before[each]) for each in others]
+        totals = {key: sum(m[key] for m in moved) for key in COUNTERS}
         print(f"{member.name} was down for {seconds} s, had {keys} keys and missed {gained}:",
-              f"{counts}; the others: { {key: sum(m[key] for m in moved) for key in COUNTERS} }")
+              f"{counts}; the others: {totals}")
         assert 0 < counts["keys_copied"] == gained <= len(missed) and counts["fetches_missed"] > 0
         for each in moved + [counts | {"keys_copied": 0}]:
             assert each["fetches_full"] == each["keys_copied"] == each["ranges_deleted"] == 0, each

@@ -47,7 +47,7 @@ Test(liar, a_million_announced_members_leave_the_memory_flat) {
         struct bytes_writer writer = lie_begin(MESSAGE_GOSSIP);
         bytes_put_u16(&writer, IN_ONE);
         for (const uint32_t end = i + IN_ONE; i < end; i++) {
-            char name[16];
+            char name[24];
             uint8_t encoded[RECORD_ENCODED_BYTES_MAX];
             snprintf(name, sizeof(name), "flood-%u", i);
             const struct record_fields fields = fields_named(name);

@@ -6,11 +6,10 @@ import (
 	"errors"
 	"time"
 
-	pb "go.etcd.io/etcd/etcdserver/etcdserverpb"
 	"google.golang.org/grpc"
 )
 
-type etcdConnection struct{ pb.KVClient }
+type etcdConnection struct{ kvClient }
 
 func dialGRPC(address string) *grpc.ClientConn {
 	conn, err := grpc.Dial(address, grpc.WithInsecure(), grpc.WithBlock(),
@@ -24,7 +23,7 @@ func etcdLeader(addresses []string) string {
 	for attempt := 0; attempt < 300; attempt++ {
 		address := addresses[attempt%len(addresses)]
 		conn := dialGRPC(address)
-		status, err := pb.NewMaintenanceClient(conn).Status(context.Background(), &pb.StatusRequest{})
+		status, err := newMaintenanceClient(conn).Status(context.Background(), &statusRequest{})
 		conn.Close()
 		if err == nil && status.Leader == status.Header.MemberId {
 			return address
@@ -36,10 +35,10 @@ func etcdLeader(addresses []string) string {
 }
 
 func dialEtcd(address string) connection {
-	return etcdConnection{pb.NewKVClient(dialGRPC(address))}
+	return etcdConnection{newKVClient(dialGRPC(address))}
 }
 
 func (c etcdConnection) put(key, value []byte) error {
-	_, err := c.Put(context.Background(), &pb.PutRequest{Key: key, Value: value})
+	_, err := c.Put(context.Background(), &putRequest{Key: key, Value: value})
 	return err
 }
