@@ -93,6 +93,11 @@ static void check_service(bool is_write) {
     }
 }
 
+void managed_check_service(void) {
+    check_service(false);
+    check_service(true);
+}
+
 bool managed_converge(void) {
     const uint64_t start_ms = world.now_ms;
     for (is_overdue = false; failures == 0 && !is_converged();) {
@@ -103,8 +108,7 @@ bool managed_converge(void) {
         }
     }
     trace(NULL, "SETTLED in epoch %" PRIu64, epochs_latest());
-    check_service(false);
-    check_service(true);
+    managed_check_service();
     epochs_check_tokens();
     return failures == 0;
 }

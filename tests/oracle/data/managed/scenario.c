@@ -5,6 +5,7 @@
 #include "tests/oracle/data/managed/epochs.h"
 #include "tests/oracle/data/managed/faults.h"
 #include "tests/oracle/data/managed/history.h"
+#include "tests/oracle/data/managed/joiners.h"
 #include "tests/oracle/data/managed/liveness.h"
 #include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/managed/store.h"
@@ -224,8 +225,8 @@ void managed_scenario_run(void) {
     if (chance(12)) {
         form_foreign_cluster();
     }
-    if (form_cluster() && run_round(kinds, 12)) {
-        (void)survives_maintenance();
+    if (form_cluster() && run_round(kinds, 12) && survives_maintenance() && chance(20)) {
+        (void)managed_survives_dead_joiners();
     }
     member_stop_all();
     store_reset();
