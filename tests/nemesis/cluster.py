@@ -113,16 +113,8 @@ class Kv(Process):
         if self.process:
             return
         cluster = self.cluster
-        settings = {
-            "NAME": self.name, "BIND": self.host + ":7946", "INSECURE": "yes",
-            "PRESET": cluster.preset,
-            "DATA_DIR": os.path.abspath(self.name), "TOPOLOGY_INIT_MEMBERS": cluster.size,
-            "TOPOLOGY_STORE": "etcd://" + ",".join(etcd.host + ":2379" for etcd in cluster.etcds),
-            "JOIN": ",".join(other.host + ":7946" for other in cluster.members
-                             if other is not self)}
         self.spawn([cluster.program, str(CLIENT_PORT), str(cluster.size)],
-                   {"HENGE_" + key: str(value) for key, value in settings.items()}
-                   | {"KV_TIMEOUT_MS": "1000"})
+                   cluster.environment(self) | {"KV_TIMEOUT_MS": "1000"})
 
     def wipe(self):
         self.kill()
@@ -141,17 +133,67 @@ class Kv(Process):
         return dict(field.split(":", 1) for field in text.split() if ":" in field)
 
 
+class Operator(Process):
+    """A henged of weight 0, which runs only while it is needed for a request."""
+
+    def __init__(self, cluster):
+        super().__init__("operator", "10.0.0.239")
+        self.cluster = cluster
+
+    def request(self, *words):
+        control = os.path.abspath("operator/control")
+        tools = self.cluster.tools
+        self.spawn([tools + "/henged", "--weight", "0", "--control", control],
+                   self.cluster.environment(self))
+        until(lambda: subprocess.run([tools + "/henge", "-s", control, "topology", *words],
+                                     capture_output=True).returncode
+              and f"henge topology {words[0]} fails")
+        self.process.terminate()
+        self.process.wait()
+        self.process = None
+
+
 class Cluster:
-    def __init__(self, program, size, preset):
+    def __init__(self, program, tools, size, preset):
         self.program, self.size, self.preset, self.created = program, size, preset, size
         self.etcds = [Etcd(name, host) for name, host in Etcd.HOSTS.items()]
         self.members = [Kv(number + 1, self) for number in range(size)]
         self.leaving = []
         self.epoch = 0
+        self.tools, self.operator = tools, Operator(self)
+
+    def environment(self, process):
+        settings = {
+            "NAME": process.name, "BIND": process.host + ":7946", "INSECURE": "yes",
+            "PRESET": self.preset,
+            "DATA_DIR": os.path.abspath(process.name), "TOPOLOGY_INIT_MEMBERS": self.size,
+            "TOPOLOGY_STORE": "etcd://" + ",".join(etcd.host + ":2379" for etcd in self.etcds),
+            "JOIN": ",".join(other.host + ":7946" for other in self.members
+                             if other is not process)}
+        return {"HENGE_" + key: str(value) for key, value in settings.items()}
+
+    def create(self):
+        self.created += 1
+        return Kv(self.created, self)
+
+    def await_availability(self):
+        """Waits until keys all over the ring take writes. Clients use none of these keys."""
+        def problem(key):
+            try:
+                connection = Connection(self.members[0].host, 5)
+                try:
+                    kind, text = connection.ask(f"set {key} 1")
+                finally:
+                    connection.close()
+            except OSError as error:
+                kind, text = "-", error
+            return kind != "+" and f"{key} is unavailable: {text}"
+
+        for number in range(64):
+            until(lambda: problem(f"available-{number}"))
 
     def join(self):
-        self.created += 1
-        member = Kv(self.created, self)
+        member = self.create()
         self.members.append(member)
         member.start()
 

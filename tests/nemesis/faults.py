@@ -3,6 +3,7 @@ import itertools
 import signal
 import time
 
+from cluster import until
 from namespaces import drop, heal
 
 
@@ -96,6 +97,33 @@ def resize(cluster, dice):
     yield "concurrent joins and drains"
 
 
+def dead_joiners(cluster, dice):
+    """New members crash before their first fetch, and never return. No key may need them."""
+    is_held = dice.random() < 0.5
+    if is_held:
+        cluster.operator.request("hold")
+    joiners = [cluster.create() for _ in range(dice.choice([2, 3]))]
+    for etcd in cluster.etcds:  # so that the join begins only once it cannot finish
+        etcd.kill()
+    for joiner in joiners:
+        joiner.start()
+    until(lambda: any(joiner.info().get("epoch", "0") == "0" for joiner in joiners)
+          and "the joiners have not received the topology")
+    drop(*(f'iifname "{joiner.name}" ip protocol tcp' for joiner in joiners))
+    epoch = max(int(process.info().get("epoch", 0)) for process in cluster.members + joiners)
+    for etcd in cluster.etcds:
+        etcd.start()
+    until(lambda: int(cluster.members[0].info().get("epoch", 0)) <= epoch
+          and "the join has not begun")
+    for joiner in joiners:
+        joiner.kill()
+    heal()
+    cluster.await_availability()
+    if is_held:
+        cluster.operator.request("release")
+    yield "under a hold" if is_held else "without a hold"
+
+
 def store_failure(cluster, dice):
     is_outage = dice.random() < 0.5
     leaders = [etcd for etcd in cluster.etcds if not is_outage and etcd.is_leader()]
@@ -108,6 +136,7 @@ def store_failure(cluster, dice):
 
 # An episode has one main fault and up to two others. A wipe or a resize is always the first fault
 # in a settled cluster, so that at most one replica of a range is lost at a time.
-MAIN = [partition, partition, firewall, kill, pause, wipe, cold_start, resize, store_failure]
-NEED_SETTLED_CLUSTER = [wipe, resize, cold_start]
+MAIN = [partition, partition, firewall, kill, pause, wipe, cold_start, resize, store_failure,
+        dead_joiners]
+NEED_SETTLED_CLUSTER = [wipe, resize, cold_start, dead_joiners]
 OTHERS = [partition, kill, pause, store_failure]

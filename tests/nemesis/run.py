@@ -26,6 +26,8 @@ from namespaces import create_bridge, isolated, require_namespaces  # noqa: E402
 def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=os.path.abspath, help="the kv binary")
+    parser.add_argument("--tools", type=os.path.abspath,
+                        help="the directory of henge and henged (../tools, seen from kv)")
     parser.add_argument("--members", type=int, default=5)
     parser.add_argument("--preset", choices=["lan", "local"], default="lan",
                         help="local detects failures sooner, and suspects members more often")
@@ -37,7 +39,9 @@ def parse_arguments():
                         help="a directory for history.jsonl and the logs")
     parser.add_argument("--expect-violation", action="store_true",
                         help="stop at the first violation, and fail if there is none")
-    return parser.parse_args()
+    options = parser.parse_args()
+    options.tools = options.tools or os.path.join(os.path.dirname(options.program), "..", "tools")
+    return options
 
 
 def episode(cluster, dice, main, counts):
@@ -80,7 +84,7 @@ def read_everything(cluster, workload):
 
 
 def run(options, workload):
-    cluster = Cluster(options.program, options.members, options.preset)
+    cluster = Cluster(options.program, options.tools, options.members, options.preset)
     cluster.settle()
     clients = [Client(number, options.seed, cluster, workload)
                for number in range(HOT_KEYS * options.members)]
