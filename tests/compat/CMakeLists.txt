@@ -7,6 +7,12 @@ if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     henge_integration_test(compat_messengers SCRIPT messengers.sh ARGUMENTS ${PROJECT_BINARY_DIR}
         TIMEOUT 900)
 
+    if(TARGET example_kv)
+        henge_integration_test(compat_topology SCRIPT topology.py ARGUMENTS ${PROJECT_BINARY_DIR}
+            TIMEOUT 900)
+        henge_waits(10 compat_topology)
+    endif()
+
     add_executable(test_compat test_compat.c test_compat_broadcast.c test_compat_reach.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c)
     target_link_libraries(test_compat PRIVATE daemons henge_static PkgConfig::CRITERION Threads::Threads)

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# tests/compat/programs.sh BUILD: programs, scripts and config files of the released version work with
+# tests/compat/programs.sh BUILD: programs, scripts and config files of the released versions work with
 # this one unchanged.
 #
 #   library   exports the same symbols, and public types have the same layout in memory
 #   programs  compiled against the released headers run with this libhenge.so, and their sources
-#             compile against these headers. The programs are examples/embed.c, henge and henged.
-#   commands  accept every command and flag of the released version
+#             compile against these headers. The programs are examples/embed.c, henge and henged of
+#             the first release, and old_limits.c for the later ones.
+#   commands  accept every command and flag of the released versions
 #   config    a file with all settings gives the same values
 #
 # Leaves henge and henged of the released sources, linked to this libhenge.so, in BUILD/compat/linked.
@@ -15,6 +16,8 @@ top=$(cd "$(dirname "$0")/../.." && pwd)
 build=$(cd "$1" && pwd)
 released=$("$top/tests/compat/released" "$build")
 old=$released/source old_build=$released/build
+second=$("$top/tests/compat/released" "$build" fd04e62)
+third=$("$top/tests/compat/released" "$build" e68fd72)
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 export LC_ALL=C
@@ -33,17 +36,17 @@ missing() {
 }
 
 # --- library ---
-exported() { nm -D --defined-only "$1/libhenge.so" | awk '{ print $NF }'; }
-exported "$old_build" >"$scratch/exported.old"
-exported "$build" >"$scratch/exported.new"
-missing "no longer exported" "$scratch/exported.old" "$scratch/exported.new"
+exported() { nm -D --defined-only "$1" | awk '{ print $NF }'; }
+for library in {"$released","$second","$third"}/build/libhenge.so "$third/build/libhenge-stores.so"; do
+    missing "no longer exported" <(exported "$library") <(exported "$build/${library##*/}")
+done
 
 # types INCLUDE-DIRECTORY: prints "henge_address.port 16", "henge_address 20", "HENGE_OK 0" and so on from
 # the debug information. Leaves out what may grow: the number of values of an enum, and the size of structs
-# that have a size_bytes.
+# that have a size_bytes. Unused fields may be put to use.
 types() {
-    echo '#include <henge/henge.h>' |
-        cc -std=c11 -g -fno-eliminate-unused-debug-types -I "$1" -x c -c -o "$scratch/types.o" -
+    printf '#include "%s"\n' "$1"/henge/*.h |
+        cc -std=c11 -D_GNU_SOURCE -g -fno-eliminate-unused-debug-types -I "$1" -x c -c -o "$scratch/types.o" -
     objdump --dwarf=info "$scratch/types.o" | awk '
         function close_type() {
             if (type ~ /^henge_/ && size != "" && !grows) print type, size
@@ -53,7 +56,7 @@ types() {
         function close_item() {
             if (tag == "structure") type = name
             if (tag == "member" && type ~ /^henge_/) {
-                print type "." name, place
+                if (name !~ /^unused/) print type "." name, place
                 if (name == "size_bytes") grows = 1
             }
             if (tag == "enumerator" && name ~ /^HENGE_/ && name !~ /_COUNT$|^HENGE_EVENTS_ALL$/)
@@ -74,12 +77,14 @@ types() {
         /DW_AT_const_value/ { value = $NF }
         END { close_item(); close_type() }'
 }
-types "$old/include" >"$scratch/types.old"
 types "$top/include" >"$scratch/types.new"
-if ! grep -qx 'henge_address.port 16' "$scratch/types.old"; then
-    fail "the debug information is not understood"
-fi
-missing "a public type or value has changed, was" "$scratch/types.old" "$scratch/types.new"
+for release in "$released" "$second" "$third"; do
+    types "$release/source/include" >"$scratch/types.old"
+    if ! grep -qx 'henge_address.port 16' "$scratch/types.old"; then
+        fail "the debug information is not understood"
+    fi
+    missing "a public type or value of ${release##*/} has changed, was" "$scratch/types.old" "$scratch/types.new"
+done
 
 # --- programs ---
 tools() { printf "$old/tools/%s.c " "$@"; }
@@ -119,6 +124,17 @@ for program in "$linked" "$scratch"; do
     "$program/henged" --version >"$scratch/version" || fail "$program/henged does not start"
 done
 
+# limits RELEASE BUFFER-BYTES METADATA-BYTES: what the release's headers promised.
+limits() {
+    compile "$scratch/limits" "$1/source/include" "$1/build" "$top/tests/compat/old_limits.c"
+    LD_LIBRARY_PATH=$1/build "$scratch/limits" "$2" "$3" >"$scratch/metrics.old" ||
+        fail "${1##*/} does not have the limits $2 and $3"
+    "$scratch/limits" "$2" "$3" >"$scratch/metrics.new" || fail "a limit of ${1##*/} is tighter"
+    missing "$2 bytes no longer hold a metric of ${1##*/}" "$scratch/metrics.old" "$scratch/metrics.new"
+}
+limits "$second" $((32 * 1024)) 993
+limits "$third" $((36 * 1024)) 961
+
 # --- commands ---
 # flags COMMAND...: one per line, out of its --usage.
 flags() { "$@" --usage | grep -oE -- '--[a-z][a-z-]*(\[?=[A-Z]+\]?)?|-[a-zA-Z] [A-Z]+' || true; }
@@ -132,9 +148,18 @@ for verb in "" members info lookup ring "ring plan" events join leave set-meta s
     [ -s "$scratch/flags.old" ] || fail "henge $verb --usage is not understood"
     missing "henge $verb lacks" "$scratch/flags.old" "$scratch/flags.new"
 done
-flags "$old_build/tools/henged" >"$scratch/flags.old"
-flags "$build/tools/henged" >"$scratch/flags.new"
-missing "henged lacks" "$scratch/flags.old" "$scratch/flags.new"
+# From 0.2.0 on, the commands are listed in a generated manual.
+documented() {
+    awk '/^##/ { verb = $2 == "henge" ? $3 " " $4 : "" }
+        verb != "" && /^###/ { print verb }
+        verb != "" && /^\| `-/ && match($0, /--[a-z-]+/) { print verb, substr($0, RSTART, RLENGTH) }' \
+        "$1/docs/reference/commands.md"
+}
+documented "$third/source" | grep -x 'topology recover --lost' >/dev/null || fail "the manual is not understood"
+missing "henge lacks" <(documented "$third/source") <(documented "$top")
+for release in "$released" "$second" "$third"; do
+    missing "henged lacks" <(flags "$release/build/tools/henged") <(flags "$build/tools/henged")
+done
 
 # --- config ---
 "$old_build/tools/henge" keygen >"$scratch/key"
@@ -154,9 +179,15 @@ chmod 600 "$scratch/key"
     fail "a config file of the released version is refused: $(cat "$scratch/new.conf")"
 grep -E '^[a-z_.]+ = ' "$scratch/old.conf" >"$scratch/old.values"
 missing "the value of a config file is lost" "$scratch/old.values" "$scratch/new.conf"
+for release in "$second" "$third"; do
+    "$release/build/tools/henged" --config "$scratch/old.conf" --print-config >"$scratch/later.conf" ||
+        fail "henged of ${release##*/} prints no config"
+    missing "a setting of ${release##*/} is lost" <(grep -E '^[a-z_.]+ = ' "$scratch/later.conf") \
+        <("$build/tools/henged" --config "$scratch/later.conf" --print-config)
+done
 
 if [ "$failures" -ne 0 ]; then
-    echo "$failures things of the released version do not work as they did"
+    echo "$failures things of the released versions do not work as they did"
     exit 1
 fi
 echo "passed"

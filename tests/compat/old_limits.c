@@ -1,0 +1,39 @@
+/* old_limits BUFFER-BYTES METADATA-BYTES - a program that uses a release's limits in full. It
+ * creates a transfers object next to that much metadata, and prints the Prometheus series that fit
+ * in the buffer, without their values. See programs.sh. */
+#include <henge/henge.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+int main(int argc, char **argv) {
+    static char text[64 * 1024];
+    struct henge_config config;
+    struct henge_node *node;
+    struct henge_transfers *transfers;
+    size_t bytes;
+    if (argc != 3) {
+        return 2;
+    }
+    henge_config_init(&config, HENGE_PRESET_LAN);
+    memset(config.name, 'n', HENGE_NAME_BYTES - 1); /* it is a label of every series */
+    snprintf(config.bind, sizeof(config.bind), "127.0.0.1:0");
+    config.insecure = true;
+    memset(text, 'x', strtoul(argv[2], NULL, 10) - 3); /* a pair costs its key and two bytes */
+    enum henge_status status = henge_open(&config, NULL, 1000, &node, NULL, 0);
+    status = status == HENGE_OK ? henge_node_set_metadata(node, "a", text) : status;
+    status = status == HENGE_OK ? henge_transfers_create(node, NULL, &transfers) : status;
+    if (status == HENGE_OK) {
+        status = henge_stats_prometheus(node, text, strtoul(argv[1], NULL, 10), &bytes);
+    }
+    if (status != HENGE_OK) {
+        fprintf(stderr, "old_limits: %s\n", henge_status_text(status));
+        return 1;
+    }
+    for (const char *line = text; *line != '\0'; line = strchr(line, '\n') + 1) {
+        if (*line != '#') {
+            printf("%.*s\n", (int)strcspn(line, " "), line);
+        }
+    }
+    return 0;
+}
