@@ -6,6 +6,7 @@
  *   polling.c      poll, wait; the callbacks of the transport
  *   receiving.c    the next event: what a message from another member means
  *   redirects.c    resends returned messages, and throttles the connections that return them
+ *   links.c        reports and probes members that do not answer
  *   sending.c      the public calls that send: who is meant, and which connection goes there
  *   upkeep.c       closes connections that are idle, broken, or whose member is gone
  *   hints.c        tells the failure detector about members that may have failed
@@ -255,11 +256,14 @@ struct henge_messenger {
     /* Clients with input but no requests. It cannot contain events, so polling processes it: an
      * application that only sends need not take events. */
     struct list_link unattended;
-    bool is_managed;      /* the view of view_number has an epoch */
-    bool is_reconnecting; /* see polling.c */
-    uint64_t tick_ns;     /* of upkeep.c; meaningful while there are live connections */
-    uint64_t hints_ns;    /* the next tick of hints.c; 0: none */
-    uint64_t input_bytes; /* of the receive buffers above INPUT_BYTES_MIN */
+    bool is_managed;         /* the view of view_number has an epoch */
+    bool is_reconnecting;    /* see polling.c */
+    uint64_t tick_ns;        /* of upkeep.c; meaningful while there are live connections */
+    uint64_t hints_ns;       /* the next tick of hints.c; 0: none */
+    uint64_t links_ns;       /* the next tick of links.c */
+    uint64_t probing_ns;     /* until when it probes, after a failure; 0: it does not */
+    uint16_t probed_service; /* of the connection that failed last */
+    uint64_t input_bytes;    /* of the receive buffers above INPUT_BYTES_MIN */
 
     /* Full-size blocks. As many stay as a full queue needs: new pages for each block cost more than
      * its copy. */
@@ -363,10 +367,38 @@ void hints_connection_failed(struct henge_messenger *messenger,
                              const struct connection *connection);
 void hints_tick(struct henge_messenger *messenger, uint64_t now_ns);
 
+/* links.c */
+#define LINKS_PROBING_NS (10 * NS_PER_S)
+void links_tick(struct henge_messenger *messenger, uint64_t now_ns);
+
+static inline bool links_are_watched(const struct henge_messenger *messenger) {
+    const struct evidence *evidence = &messenger->node->evidence;
+    return messenger->is_managed && messenger->settings.service != HENGE_SERVICE_DAEMON &&
+           evidence->stall_ns != 0 && evidence_is_watched(evidence);
+}
+
+static inline void link_answered(struct henge_messenger *messenger,
+                                 const struct connection *connection) {
+    if (messenger->is_managed && !connection->is_server) {
+        evidence_answered(&messenger->node->evidence, connection->slot);
+    }
+}
+
+static inline void link_failed(struct henge_messenger *messenger,
+                               const struct connection *connection) {
+    if (links_are_watched(messenger) && !connection->is_server) {
+        evidence_failed(&messenger->node->evidence, connection->slot);
+        messenger->probing_ns = runtime_now_ns(messenger->node->runtime) + LINKS_PROBING_NS;
+        messenger->probed_service = connection->service;
+    }
+}
+
 /* upkeep.c */
 #define UPKEEP_TICK_NS NS_PER_S
 /* Closes connections that are idle or broken, if a tick is due. */
 void connections_tick(struct henge_messenger *messenger, uint64_t now_ns);
+/* Pings the server of an open connection, unless a ping is outstanding or it is too old. */
+void connection_ping(struct henge_messenger *messenger, struct connection *connection);
 /* The server has answered a ping. */
 void connection_ponged(struct henge_messenger *messenger, struct connection *connection);
 /* Compares the connections with a view that was not seen before. Inside a section. */

@@ -26,6 +26,7 @@ static void on_connected(void *context, uint32_t stream, int error) {
     struct connection *connection = connection_find(messenger, stream);
     if (connection != NULL && error != 0) {
         hints_connection_failed(messenger, connection);
+        link_failed(messenger, connection);
         connection_closed(messenger, connection);
     } else if (connection != NULL) {
         connection_connected(messenger, connection);
@@ -37,6 +38,7 @@ static void on_read(void *context, uint32_t stream, int32_t bytes) {
     struct henge_messenger *messenger = context;
     struct connection *connection = connection_find(messenger, stream);
     if (connection != NULL && bytes > 0) {
+        link_answered(messenger, connection);
         connection_received(messenger, connection, (uint32_t)bytes);
     } else if (connection != NULL) {
         hints_connection_failed(messenger, connection);
@@ -132,6 +134,9 @@ static uint64_t deadline(const struct henge_messenger *messenger) {
     if (messenger->hints_ns != 0) {
         deadline_ns = time_earlier(deadline_ns, messenger->hints_ns);
     }
+    if (messenger->probing_ns != 0) {
+        deadline_ns = time_earlier(deadline_ns, messenger->links_ns);
+    }
     return messenger->live_count > 0 ? time_earlier(deadline_ns, messenger->tick_ns) : deadline_ns;
 }
 
@@ -142,6 +147,7 @@ static void turn(struct henge_messenger *messenger, uint64_t now_ns, uint64_t un
     receive_unattended(messenger);
     connections_retry(messenger, now_ns);
     connections_tick(messenger, now_ns);
+    links_tick(messenger, now_ns);
     while (!list_is_empty(&messenger->sending)) {
         struct connection *connection =
             LIST_ITEM(messenger->sending.next, struct connection, sending);

@@ -190,6 +190,7 @@ void requests_end_all(struct henge_messenger *messenger, struct connection *conn
 static void time_out(struct henge_messenger *messenger, struct request *request) {
     const bool in_doubt = has_left(request);
     request->connection->has_timed_out = true;
+    link_failed(messenger, request->connection);
     if (in_doubt) {
         request_abandon(messenger, request);
     } else {

@@ -33,15 +33,21 @@ void connection_ponged(struct henge_messenger *messenger, struct connection *con
     }
 }
 
-/* A server without FEATURE_PING cannot acknowledge anything, so its connection stays open. */
-static void close_idle(struct henge_messenger *messenger, struct connection *connection) {
+void connection_ping(struct henge_messenger *messenger, struct connection *connection) {
     const struct messenger_header ping = {.kind = MESSAGE_PING};
-    if (connection->blocks_begun == 0) {
-        connection_close(messenger, connection, HENGE_GONE);
-    } else if ((connection->features & FEATURE_PING) != 0 && connection->ping_block == 0 &&
-               outbox_add(messenger, connection, &ping, NULL, NULL) == HENGE_OK) {
+    if ((connection->features & FEATURE_PING) != 0 && connection->ping_block == 0 &&
+        outbox_add(messenger, connection, &ping, NULL, NULL) == HENGE_OK) {
         connection->ping_block = connection->blocks_made;
         outbox_write(messenger, connection); /* Later messages go into another block. */
+    }
+}
+
+/* A server without FEATURE_PING cannot acknowledge anything, so its connection stays open. */
+static void close_idle(struct henge_messenger *messenger, struct connection *connection) {
+    if (connection->blocks_begun == 0) {
+        connection_close(messenger, connection, HENGE_GONE);
+    } else {
+        connection_ping(messenger, connection);
     }
 }
 

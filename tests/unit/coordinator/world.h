@@ -6,6 +6,7 @@
 #define TESTS_UNIT_COORDINATOR_WORLD_H
 
 #include "base/random.h"
+#include "ring/fault_report.h"
 #include "services/topology/coordinator/interface.h"
 #include <criterion/criterion.h>
 
@@ -36,6 +37,7 @@ struct node {
     bool is_unaware; /* its failure detector has not noticed any failure yet */
     bool is_slow;    /* finishes no fetch for a change */
     bool is_suspect, is_confirmed;
+    char faults[FAULT_REPORT_BYTES];
     char sees_dead; /* a member that it considers dead, even if it is reachable; or 0 */
     enum henge_status store_error; /* the result of its every store operation, unless HENGE_OK */
 

@@ -1,0 +1,133 @@
+/* tests/unit/coordinator/test_gray.c - which members the coordinators set aside, given the members'
+ * fault reports. */
+#include "base/hash.h"
+#include "tests/unit/coordinator/world.h"
+#include <string.h>
+
+enum { LONG_MS = 10000 };
+
+TestSuite(gray, .fini = world_end);
+
+/* `peers` has the letters of the members that do not answer. */
+static void report(char letter, uint32_t flags, const char *peers) {
+    struct fault_report faults = {.flags = flags};
+    for (; *peers != '\0'; peers++) {
+        faults.peers[faults.peers_count++] = fault_peer_id(hash64_text(node_of(*peers)->name));
+    }
+    fault_report_write(&faults, node_of(letter)->faults);
+}
+
+static void expect_down(const char *letters) {
+    char down[NODES_MAX + 1] = "";
+    world_run(LONG_MS);
+    for (uint32_t i = 0; i < latest()->members_count; i++) {
+        if (latest()->members[i].status == TOPOLOGY_DOWN) {
+            down[strlen(down)] = latest()->members[i].name[0];
+        }
+    }
+    cr_assert_str_eq(down, letters);
+    const uint64_t epoch = latest()->epoch;
+    world_run(LONG_MS);
+    cr_assert_eq(latest()->epoch, epoch, "the decision is not stable");
+}
+
+Test(gray, a_report_survives_its_encoding_and_bad_text_is_ignored) {
+    world_begin(1, 1);
+    struct fault_report full = {.flags = UINT32_MAX, .peers_count = FAULT_PEERS_MAX};
+    char text[FAULT_REPORT_BYTES];
+    for (uint32_t i = 0; i < FAULT_PEERS_MAX; i++) {
+        full.peers[i] = UINT32_MAX - i;
+    }
+    fault_report_write(&full, text);
+    const struct fault_report read = fault_report_read(text);
+    cr_expect(memcmp(&read, &full, sizeof(full)) == 0);
+    cr_expect_eq(fault_report_read("123456789").flags, 0);
+    cr_expect_eq(fault_report_read("1x").flags, 0);
+    cr_expect_eq(fault_report_read("0 a a b =later").peers_count, 2);
+    cr_expect_eq(fault_report_read("0 1 2 3 4 5 6 7 8 9 a").peers_count, FAULT_PEERS_MAX);
+}
+
+Test(gray, others_take_over_from_coordinators_that_hang) {
+    world_begin_managed(7, 1);
+    for (char letter = 'a'; letter <= 'c'; letter++) {
+        node_of(letter)->is_stalled = true;
+        report(letter, FAULT_STALLED, "");
+    }
+    expect_down("abc");
+}
+
+Test(gray, a_hung_member_is_set_aside_although_another_is_dead) {
+    world_begin_managed(5, 1);
+    node_kill('e');
+    report('b', FAULT_DISK_HUNG, "acd");
+    world_run(LONG_MS);
+    cr_expect(entry('b')->status == TOPOLOGY_DOWN && entry('a')->status == TOPOLOGY_UP);
+}
+
+Test(gray, a_member_that_reports_everyone_is_the_one_set_aside) {
+    world_begin_managed(5, 1);
+    report('a', 0, "bcde");
+    expect_down("a");
+}
+
+Test(gray, a_single_report_counts_only_if_the_reporter_reaches_others) {
+    world_begin_managed(5, 1);
+    report('b', FAULT_NO_CONTACT, "c");
+    expect_down("");
+    report('b', FAULT_MANY_LINKS, "c");
+    expect_down("");
+    report('b', 0, "c");
+    expect_down("c");
+    report('c', 0, "b");
+    expect_down("bc");
+}
+
+Test(gray, no_range_is_left_without_a_primary) {
+    world_begin_managed(3, 1);
+    report('a', 0, "b");
+    report('b', 0, "a");
+    expect_down("ab");
+    report('c', FAULT_STALLED, "");
+    world_run(LONG_MS);
+    cr_expect(entry('a')->status != TOPOLOGY_DOWN || entry('b')->status != TOPOLOGY_DOWN);
+}
+
+Test(gray, nothing_fails_over_while_most_members_stall) {
+    world_begin_managed(7, 1);
+    for (char letter = 'd'; letter <= 'g'; letter++) {
+        report(letter, FAULT_STALLED, "");
+    }
+    expect_down("");
+}
+
+Test(gray, a_slow_disk_is_not_set_aside_and_a_pinned_view_only_among_healthy_members) {
+    world_begin_managed(5, 1);
+    report('b', FAULT_DISK_SLOW, "");
+    report('c', FAULT_VIEW_PINNED, "");
+    expect_down("c");
+    node_kill('e');
+    world_run(LONG_MS);
+    cr_expect_neq(entry('c')->status, TOPOLOGY_DOWN);
+}
+
+Test(gray, each_relapse_doubles_the_wait_for_a_return) {
+    world_begin_managed(5, 1);
+    for (uint64_t wait_ms = 2000; wait_ms <= 16000; wait_ms *= 2) {
+        report('b', FAULT_STALLED, "");
+        expect_down("b");
+        report('b', 0, "");
+        world_run(wait_ms - 500);
+        cr_assert_eq(entry('b')->status, TOPOLOGY_DOWN);
+        world_run(1500);
+        cr_assert_neq(entry('b')->status, TOPOLOGY_DOWN);
+    }
+}
+
+Test(gray, nothing_is_set_aside_while_an_older_coordinator_would_undo_it) {
+    world_begin_managed(5, 1);
+    node_of('c')->report.ignores_faults = true;
+    report('e', FAULT_STALLED, "");
+    expect_down("");
+    node_of('c')->report.ignores_faults = false;
+    expect_down("e");
+}
