@@ -55,11 +55,22 @@ static gcry_cipher_hd_t handle_open(enum aead_cipher cipher) {
     return error == 0 ? handle : NULL;
 }
 
-/* The first key triggers the cipher's self-test, which must not race with other threads. */
+/* Encrypts and decrypts a record, because in FIPS mode libgcrypt accepts an AES-GCM key but refuses
+ * to encrypt with the caller's nonce. The first key also triggers the cipher's own self-test, which
+ * must not race with other threads. */
 static bool passes_self_test(enum aead_cipher cipher) {
-    static const uint8_t key[AEAD_KEY_BYTES];
+    static const uint8_t key[AEAD_KEY_BYTES], header[4], plaintext[16] = {1};
+    uint8_t text[sizeof(plaintext) + AEAD_TAG_BYTES];
+    const struct aead_record record = {.header = header,
+                                       .header_bytes = sizeof(header),
+                                       .text = text,
+                                       .text_bytes = sizeof(plaintext)};
+    const struct aead_piece piece = {.data = plaintext, .bytes = sizeof(plaintext)};
     gcry_cipher_hd_t handle = handle_open(cipher);
-    const bool passes = handle != NULL && libgcrypt_set_key(handle, key);
+    const bool passes = handle != NULL && libgcrypt_set_key(handle, key) &&
+                        libgcrypt_encrypt(handle, &record, &piece, 1) &&
+                        libgcrypt_decrypt(handle, &record) &&
+                        memcmp(text, plaintext, sizeof(plaintext)) == 0;
     gcry.cipher_close(handle);
     return passes;
 }

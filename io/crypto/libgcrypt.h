@@ -8,8 +8,9 @@
 
 #include "io/crypto/aead_record.h"
 
-/* Returns NULL if henge was built without libgcrypt, the library cannot be loaded, memory is short,
- * or the cipher is AES-GCM and would run without CPU support (slowly, and not in constant time). */
+/* Returns NULL if henge was built without libgcrypt, the library cannot be loaded or refuses the
+ * cipher (as in FIPS mode), memory is short, or the cipher is AES-GCM and would run without CPU
+ * support (slowly, and not in constant time). */
 struct gcry_cipher_handle *libgcrypt_open(enum aead_cipher cipher);
 /* The following take a handle from libgcrypt_open, and do not allocate. */
 void libgcrypt_close(struct gcry_cipher_handle *handle);

@@ -2,6 +2,7 @@
 #include "io/crypto/seal.h"
 #include "io/crypto/seal_session.h"
 #include <criterion/criterion.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { TEXT_BYTES = 8 };
@@ -123,6 +124,24 @@ Test(seal_session, every_cipher_and_implementation_rejects_every_flipped_bit) {
         cr_expect_not(is_read_by(&server, record));
         aead_deinit(&aead);
     }
+}
+
+Test(seal_session, records_are_readable_when_libgcrypt_is_in_fips_mode) {
+    cr_assert_eq(setenv("LIBGCRYPT_FORCE_FIPS_MODE", "1", 1), 0);
+    connect_both(false);
+    aead_init(&aead, true);
+    for (int cipher = 0; cipher < (aead.has_aes_gcm ? AEAD_CIPHERS : 1); cipher++) {
+        uint8_t text[sizeof(head) + AEAD_TAG_BYTES];
+        const struct aead_record record = {.cipher = (enum aead_cipher)cipher,
+                                           .key = key,
+                                           .header = head,
+                                           .text = text,
+                                           .text_bytes = sizeof(head)};
+        aead_encrypt(&aead, &record, &(struct aead_piece){head, sizeof(head)}, 1);
+        cr_expect(aead_decrypt(&aead, &record), "cipher %d", cipher);
+        cr_expect_arr_eq(text, head, sizeof(head));
+    }
+    aead_deinit(&aead);
 }
 
 #ifdef HENGE_GCRYPT
