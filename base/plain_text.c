@@ -14,8 +14,26 @@ static bool is_utf16(const char *bytes, size_t size) {
             (bytes[0] == '\0') == (bytes[2] == '\0') && (bytes[1] == '\0') == (bytes[3] == '\0'));
 }
 
+/* Windows PowerShell redirects output as UTF-16. Returns false, and changes nothing, unless all of
+ * the text is ASCII, which can be converted in place. */
+static bool narrow_utf16(char *bytes, size_t *size) {
+    const size_t first = (uint8_t)bytes[0] >= 0xfe ? 2 : 0;
+    const size_t low = bytes[0] == '\xfe' || bytes[0] == '\0' ? 1 : 0;
+    for (size_t at = first; at < *size; at += 2) {
+        if (at + 1 == *size || bytes[at + 1 - low] != '\0' || (uint8_t)bytes[at + low] > 0x7f) {
+            return false;
+        }
+    }
+    *size = (*size - first) / 2;
+    for (size_t i = 0; i < *size; i++) {
+        bytes[i] = bytes[first + 2 * i + low];
+    }
+    bytes[*size] = '\0';
+    return true;
+}
+
 const char *plain_text_make(char *bytes, size_t *size) {
-    if (is_utf16(bytes, *size)) {
+    if (is_utf16(bytes, *size) && !narrow_utf16(bytes, size)) {
         return "is UTF-16: save it as UTF-8";
     }
     if (memchr(bytes, '\0', *size) != NULL) {

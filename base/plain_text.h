@@ -7,8 +7,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Removes a byte-order mark and converts line ends (CR LF and CR) to '\n', in place. Updates *size
- * and sets bytes[*size] to NUL, so there must be room for it.
+/* Removes a byte-order mark, converts ASCII text from UTF-16, and converts line ends (CR LF and CR)
+ * to '\n', in place. Updates *size and sets bytes[*size] to NUL, so there must be room for it.
  *
  * Returns NULL, or an error that completes a sentence: "is UTF-16: save it as UTF-8". */
 const char *plain_text_make(char *bytes, size_t *size);

@@ -63,15 +63,26 @@ Test(config_files, encodings_line_ends_and_quotes_do_not_matter) {
     }
 }
 
+Test(config_files, ascii_in_utf16_is_read) {
+    static const char little[] = "\xff\xfez\0o\0n\0e\0=\0x\0\r\0\n\0";
+    static const char big[] = "\xfe\xff\0z\0o\0n\0e\0=\0y";
+    for (size_t mark = 0; mark <= 2; mark += 2) {
+        cr_assert_eq(load(little + mark, sizeof(little) - 1 - mark), HENGE_OK, "%s", reason);
+        cr_expect_str_eq(config.zone, "x");
+        cr_assert_eq(load(big + mark, sizeof(big) - 1 - mark), HENGE_OK, "%s", reason);
+        cr_expect_str_eq(config.zone, "y");
+    }
+}
+
 Test(config_files, a_file_in_another_format_is_refused_with_the_cause) {
     static const struct {
         const char *bytes;
         size_t size;
         const char *reason;
     } cases[] = {
-        {"\xff\xfez\0=\0a\0\n\0", 10, "is UTF-16: save it as UTF-8"},
-        {"\xfe\xff\0z\0=\0a", 8, "is UTF-16: save it as UTF-8"},
-        {"z\0=\0a\0", 6, "is UTF-16: save it as UTF-8"},
+        {"\xff\xfez\0=\0\xe9\0\n\0", 10, "is UTF-16: save it as UTF-8"},
+        {"\xfe\xff\0z\0=\x04z", 8, "is UTF-16: save it as UTF-8"},
+        {"z\0=\0a", 5, "is UTF-16: save it as UTF-8"},
         {"zone=a\0b", 8, "is not a text file"},
         {"{\n\"zone\": \"a\"\n}\n", 16, "line 1: expected key = value, one per line, not JSON"},
         {"[node]\nzone=a\n", 14, "line 1: [sections] are not supported; remove this line"},
