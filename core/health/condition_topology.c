@@ -179,8 +179,31 @@ void store_unusable_describe(const struct henge_node *node, struct henge_conditi
         remedy = "correct topology.store: each cluster needs a dedicated key or file";
         break;
     case HENGE_STORE_BEHIND:
-        cause = "is behind the members: it was wiped or restored from a backup";
-        remedy = "check topology.store, then run 'henge topology recover'";
+        cause = "is behind the members: it was wiped, deleted or restored from a backup";
+        remedy = "check topology.store, and create its ConfigMap again if that was deleted; then "
+                 "run 'henge topology recover'";
+        break;
+    case HENGE_STORE_FULL:
+        cause = "is full: a quota or a size limit prevents writes";
+        remedy = "free some space or raise the limit that a coordinator's log names; for etcd's "
+                 "quota, compact and defragment it, then run 'etcdctl alarm disarm'";
+        break;
+    case HENGE_STORE_MISSING:
+        cause = "does not exist, and the coordinators cannot create it";
+        remedy = "check the namespace and name in topology.store, or create an empty ConfigMap "
+                 "with 'kubectl create configmap NAME'";
+        break;
+    case HENGE_STORE_UNSUPPORTED:
+        cause = "responds, but not with etcd's JSON gateway or the Kubernetes API";
+        remedy = "check the port in topology.store; for etcd, set enable-grpc-gateway: true, and "
+                 "with client-cert-auth give its server certificate the clientAuth usage";
+        break;
+    case HENGE_STORE_MISCONFIGURED:
+        cause = "cannot be used, because the coordinators' credential files are invalid";
+        remedy =
+            "check topology.key_file, cert_file, ca_file and password_file: the key must match "
+            "an unexpired certificate. A coordinator's log names the file, which can be "
+            "replaced without a restart";
         break;
     default: /* it has recovered since the condition was evaluated */
         break;

@@ -169,7 +169,8 @@
     X(FLAG, topology_is_held, counter_get(&topology->is_held), \
       "1 if no member is taken out automatically.") \
     X(GAUGE, topology_store_health, counter_get(&topology->store), \
-      "0 unknown, 1 ok, 2 unreachable, 3 denied, 4 corrupt, 5 foreign, 6 behind.") \
+      "0 unknown, 1 ok, 2 unreachable, 3 denied, 4 corrupt, 5 foreign, 6 behind, 7 full, " \
+      "8 missing, 9 unsupported, 10 misconfigured.") \
     X(GAUGE, topology_members_unrecorded, counter_get(&topology->unrecorded), \
       "Members whose failure or restart no epoch records.") \
     X(GAUGE, topology_unavailable_ppm, counter_get(&topology->unavailable_ppm), \

@@ -256,7 +256,12 @@ enum henge_store_health {
     HENGE_STORE_DENIED,  /* the credentials were rejected */
     HENGE_STORE_CORRUPT, /* the record is damaged, oversized or in a newer format */
     HENGE_STORE_FOREIGN, /* the record belongs to another cluster */
-    HENGE_STORE_BEHIND   /* wiped, restored, or an epoch was reused: see HENGE_CHANGE_RECOVER */
+    HENGE_STORE_BEHIND,  /* wiped, restored or forked: see HENGE_CHANGE_RECOVER */
+    /* Members of 0.2.0 report the following as HENGE_STORE_UNREACHABLE. */
+    HENGE_STORE_FULL,         /* a quota or a size limit prevents writes */
+    HENGE_STORE_MISSING,      /* its ConfigMap does not exist and cannot be created */
+    HENGE_STORE_UNSUPPORTED,  /* the server lacks the API, such as etcd's JSON gateway */
+    HENGE_STORE_MISCONFIGURED /* the coordinators' credential files are unusable */
 };
 
 struct henge_topology_status {

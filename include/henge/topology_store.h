@@ -38,12 +38,14 @@ struct henge_store_request {
 
 struct henge_store_result {
     /* HENGE_OK         The record was read or replaced.
-     * HENGE_NOT_FOUND  A read found no record.
+     * HENGE_NOT_FOUND  A read found no record, or a swap found no place for it and changed nothing.
      * HENGE_STALE      A swap found another revision, and changed nothing.
      * HENGE_REFUSED    The credentials were rejected, and nothing was changed.
-     * HENGE_FULL       The record is too large, and nothing was changed.
+     * HENGE_FULL       The store is full or the record is too large, and nothing was changed.
      * HENGE_CORRUPT    The store holds something that is not a record.
-     * After any other status, such as HENGE_TIMEOUT, a swap may have succeeded or still succeed. */
+     * After any other status, such as HENGE_TIMEOUT, a swap may have succeeded or still succeed.
+     * Two of those tell the operator where to look: HENGE_INVALID means that this member's
+     * credential files are unusable, and HENGE_UNSUPPORTED that the server lacks the store's API. */
     enum henge_status status;
     char revision[HENGE_REVISION_BYTES]; /* HENGE_OK: of the record that was read or written */
     const void *record; /* what a read found, or NULL if omitted; valid until the next `begin` */
@@ -76,7 +78,7 @@ henge_file_store_open(const char *path, struct henge_topology_store *store_out, 
 /* The rest is in libhenge-stores (pkg-config henge-stores), which loads libcurl when a network
  * store is opened. */
 
-/* Paths of files, each of which may be NULL or empty. They are read again for each connection or
+/* Paths of files, each of which may be NULL or empty. They are read again for each operation or
  * login, so credentials can be rotated. */
 struct henge_store_credentials {
     size_t size_bytes;
@@ -101,6 +103,12 @@ struct henge_store_credentials {
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_store_open(const char *url, const struct henge_store_credentials *credentials,
                  struct henge_topology_store *store_out, char *reason_out, size_t reason_bytes);
+
+/* Checks the topology.* settings without connecting. Unlike henge_store_open, which leaves time for
+ * the files to be repaired, it also returns HENGE_INVALID for TLS files that cannot work at present,
+ * such as an expired certificate or a key that does not match it. Any thread. [may block] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_store_validate(const struct henge_config *config, char *reason_out, size_t reason_bytes);
 
 struct henge_topology_options; /* henge/topology.h */
 

@@ -24,6 +24,16 @@ static bool fail_system(struct store_call *call, const char *action, const char 
     return false;
 }
 
+/* For a failure that has left the record unchanged. */
+static bool fail_before_rename(struct store_call *call, const char *action, const char *path) {
+    if (errno != ENOSPC && errno != EDQUOT) {
+        return fail_system(call, action, path);
+    }
+    store_call_fail(call, HENGE_FULL, "cannot %s %s: %s; free some space", action, path,
+                    strerror(errno));
+    return false;
+}
+
 /* Reads at most one byte more than the largest envelope. */
 static bool read_file(const struct file_store *store, struct store_call *call, int fd) {
     const off_t limit = ENVELOPE_HEADER_BYTES + HENGE_TOPOLOGY_RECORD_BYTES_MAX;
@@ -122,12 +132,12 @@ static bool write_record(struct file_store *store, struct store_call *call, int 
     (void)unlink(temporary); /* left by a writer that crashed */
     const int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0660);
     if (fd < 0) {
-        return fail_system(call, "create", temporary);
+        return fail_before_rename(call, "create", temporary);
     }
     if (!file_close_after(fd, file_write_all(fd, call->envelope, call->envelope_bytes) &&
                                   fsync(fd) == 0)) {
         (void)file_discard(temporary);
-        return fail_system(call, "write", temporary);
+        return fail_before_rename(call, "write", temporary);
     }
     /* If the lock file was deleted while this process stalled, others may have written since. */
     if (!is_linked_at(lock_fd, store->lock_path)) {

@@ -156,8 +156,9 @@ static bool advise_store(struct writer *writer) {
         say(writer, ", because recovering the store needs every member");
         say_last_resort(writer, "recover", " --lost ", gone);
     } else if (store == HENGE_STORE_BEHIND) {
-        say(writer, "check that every coordinator has the right topology.store, then run 'henge "
-                    "topology recover'");
+        say(writer,
+            "check that every coordinator has the right topology.store, and that a ConfigMap "
+            "named there exists, then run 'henge topology recover'");
     } else if (store == HENGE_STORE_CORRUPT) { /* the store is then behind */
         say(writer,
             "check topology.store and the coordinators' version; if the stored record is damaged, delete it");

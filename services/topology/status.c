@@ -7,8 +7,9 @@
 #include <stdio.h>
 
 const char *henge_store_health_text(enum henge_store_health health) {
-    static const char *const texts[] = {"unknown", "ok",      "unreachable", "denied",
-                                        "corrupt", "foreign", "behind"};
+    static const char *const texts[] = {"unknown", "ok",          "unreachable",  "denied",
+                                        "corrupt", "foreign",     "behind",       "full",
+                                        "missing", "unsupported", "misconfigured"};
     return (unsigned)health < sizeof(texts) / sizeof(texts[0]) ? texts[health] : "unknown";
 }
 

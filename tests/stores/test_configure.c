@@ -41,6 +41,14 @@ Test(configure, opens_the_store) {
     cr_expect(rmdir(directory) == 0);
 }
 
+Test(configure, validation_needs_no_store) {
+    cr_assert(configure("none", 30) == HENGE_OK);
+    cr_expect(henge_store_validate(&config, NULL, 0) == HENGE_OK);
+    cr_assert(configure("unknown://store", 30) == HENGE_INVALID);
+    cr_expect(henge_store_validate(&config, NULL, 0) == HENGE_INVALID);
+    cr_expect(henge_store_validate(NULL, NULL, 0) == HENGE_INVALID);
+}
+
 Test(configure, changes_nothing_on_failure) {
     cr_expect(configure("unknown://store", 30) == HENGE_INVALID);
     cr_expect(reason[0] != '\0' && options.store == NULL && options.replicas == 0);

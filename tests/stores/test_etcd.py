@@ -85,7 +85,6 @@ def secure(driver, directory):
         check_conformance(lambda: driver.open(etcd.url("tls"), **good))
         for wrong, words in (({"ca": other.ca}, "ca_file"), ({"ca": ""}, "ca_file"),
                              ({"cert": "", "key": ""}, "cert_file"),
-                             ({"key": other.key}, "key_file"),
                              ({"cert": other.cert, "key": other.key}, "cert_file")):
             expect(driver.open(etcd.url("tls"), **{**good, **wrong}).read(), "REFUSED", words)
 

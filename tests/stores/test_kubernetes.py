@@ -141,14 +141,16 @@ def check_store(api, driver, directory):
     assert api.must("GET", MAP)["metadata"]["labels"] == {"owner": "operator"}
 
     expect(driver.open(f"{base}/other", **good).swap("", b"x"), "REFUSED", "Role")
-    for wrong, words in ((f"{SECRET}-expired", "401"), (api.token("nobody"), "403"), ("", "line")):
+    for wrong, words in ((f"{SECRET}-expired", "401"), (api.token("nobody"), "403")):
         write_file(good["password"], wrong)
         expect(store.swap(revision, b"rejected"), "REFUSED", words)
+    write_file(good["password"], "")
+    expect(store.swap(revision, b"never sent"), "INVALID", "password_file is empty")
     write_file(good["password"], api.token("henge") + "\n")
     assert store.read()[:3] == ("OK", revision, b"kept")
     api.must("DELETE", MAP)
-    expect(store.read(revision), "NOT_FOUND")
-    expect(store.swap("", b"x"), "REFUSED", "must exist")
+    expect(store.read(revision), "NOT_FOUND", "default/henge-topology does not exist")
+    expect(store.swap("", b"x"), "NOT_FOUND", "create configmap henge-topology --namespace default")
 
     admin = {"ca": api.tls.ca, "password": write_file(f"{directory}/admin", ADMIN)}
     check_conformance(lambda: driver.open(f"{base}/created", **admin))
@@ -156,7 +158,19 @@ def check_store(api, driver, directory):
                 "data": {"setting": "value"}})
     expect(driver.open(f"{base}/foreign", **admin).swap("", b"x"), "CORRUPT", "default/foreign")
     expect(driver.open(f"kubernetes://{api.address}/absent/name", **admin).swap("", b"x"),
-           "SYSTEM", '"absent" not found')
+           "NOT_FOUND", "neither does its namespace")
+    api.create({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "none"},
+                "spec": {"hard": {"configmaps": "0"}}})
+    quota = api.must("GET", f"{CORE}/resourcequotas/none")
+    quota["status"] = {"hard": {"configmaps": "0"}, "used": {"configmaps": "0"}}
+    api.must("PUT", f"{CORE}/resourcequotas/none/status", quota)
+    limited = driver.open(f"{base}/limited", **admin)
+
+    def is_limited():  # admission lags behind the quota
+        api.call("DELETE", f"{CORE}/configmaps/limited")
+        return limited.swap("", b"x").status == "FULL"
+
+    wait_until(is_limited, "the quota to be reported")
     api.process.kill()
     api.process.wait()
     expect(store.read(timeout_ms=300), "TIMEOUT")

@@ -38,21 +38,33 @@ def free_port():
 
 
 class Certificates:
-    """A CA, and one certificate that serves both clients and servers at 127.0.0.1.
+    """A CA, and one certificate that serves both clients and servers at 127.0.0.1
+    or store.test.
 
     It has no common name, because etcd's gateway rejects one when authentication is enabled."""
 
     def __init__(self, directory, name="test"):
-        self.ca, ca_key, self.cert, self.key = (
+        self.ca, self.ca_key, self.cert, self.key = (
             f"{directory}/{name}-{part}.pem" for part in ("ca", "ca-key", "cert", "key"))
-        request = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
-                   "ec_paramgen_curve:P-256", "-nodes", "-days", "2"]
-        for arguments in (
-                ["-subj", f"/CN={name} CA", "-out", self.ca, "-keyout", ca_key],
-                ["-subj", "/O=henge", "-out", self.cert, "-keyout", self.key, "-CA", self.ca,
-                 "-CAkey", ca_key, "-addext", "subjectAltName=IP:127.0.0.1",
-                 "-addext", "basicConstraints=CA:FALSE"]):
-            subprocess.run(request + arguments, check=True, capture_output=True)
+        for key in (self.ca_key, self.key):
+            self.openssl("genpkey", "-algorithm", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+                         "-out", key)
+        # Python 3.13 rejects a CA without a key usage.
+        self.openssl("req", "-x509", "-days", "2", "-subj", f"/CN={name} CA", "-key", self.ca_key,
+                     "-addext", "keyUsage=keyCertSign", "-out", self.ca)
+        self.issue(self.cert, "extendedKeyUsage=serverAuth,clientAuth")
+
+    def issue(self, path, extension):
+        """Writes another certificate for the same key, and returns its path."""
+        self.openssl("req", "-x509", "-days", "2", "-subj", "/O=henge", "-key", self.key,
+                     "-CA", self.ca, "-CAkey", self.ca_key, "-addext", extension,
+                     "-addext", "subjectAltName=IP:127.0.0.1,DNS:store.test",
+                     "-addext", "basicConstraints=CA:FALSE", "-out", path)
+        return path
+
+    @staticmethod
+    def openssl(*arguments):
+        subprocess.run(["openssl", *arguments], check=True, capture_output=True)
 
 
 class Member:
@@ -68,11 +80,11 @@ class Member:
         command = ["etcd", "--name", self.name, "--data-dir", self.path, "--initial-cluster", peers,
                    "--listen-client-urls", self.client_url,
                    "--advertise-client-urls", self.client_url, "--listen-peer-urls", self.peer_url,
-                   "--initial-advertise-peer-urls", self.peer_url, "--bcrypt-cost", "4",
-                   *self.cluster.options]
+                   "--initial-advertise-peer-urls", self.peer_url, "--bcrypt-cost", "4"]
         if tls := self.cluster.tls:
             command += ["--cert-file", tls.cert, "--key-file", tls.key, "--client-cert-auth",
                         "--trusted-ca-file", tls.ca]
+        command += self.cluster.options
         with open(self.path + ".log", "ab") as log:
             self.process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *command],
                                             stdout=log, stderr=log, env=self.cluster.environment)

@@ -83,7 +83,12 @@ size_t show_topology_summary(const json_t *topology, FILE *out) {
     const size_t lines = 2 + change_print(topology, out);
     fprintf(out, "store      %s; %s%s\n", json_text(topology, "store", "?"),
             coordinator[0] != '\0' ? "coordinator " : "no coordinator", coordinator);
-    return lines;
+    const char *reason = json_text(topology, "store_reason", "");
+    if (reason[0] == '\0') {
+        return lines;
+    }
+    fprintf(out, "           %s\n", reason);
+    return lines + 1;
 }
 
 /* What the change in progress means for the member, or NULL. */
@@ -185,12 +190,8 @@ static void roster_print(const json_t *members, size_t rows_max, FILE *out) {
 }
 
 void show_topology_screen(const json_t *document, size_t lines, FILE *out) {
-    const char *reason = json_text(document, "store_reason", "");
-    /* Also the reason, the cluster, a blank line, the headings, "and more" and the cursor. */
+    /* Also the cluster, a blank line, the headings, "and more", the cursor and a spare line. */
     size_t used = show_topology_summary(document, out) + 6;
-    if (reason[0] != '\0') {
-        fprintf(out, "           %s\n", reason);
-    }
     used += show_topology_advice(document, out);
     if (json_flag(document, "is_managed")) {
         const int64_t replicas = json_number(document, "replicas", 0);

@@ -64,11 +64,15 @@ static int runtime_open(struct daemon *daemon) {
     return HENGED_GO_ON;
 }
 
-/* The store is checked first, so that a bad URL leaves data_dir untouched. */
+/* The store is checked first, so that a bad URL leaves data_dir untouched. Unusable TLS files fail
+ * only the validation: a member works without its store, and the files can be repaired in place. */
 static int prepare(struct daemon *daemon) {
     char reason[HENGE_REASON_BYTES] = "";
-    const enum henge_status status =
-        own_topology_validate(&daemon->options->config, reason, sizeof(reason));
+    const struct henge_config *config = &daemon->options->config;
+    enum henge_status status = own_topology_validate(config, reason, sizeof(reason));
+    if (status == HENGE_OK && daemon->options->validate) {
+        status = henge_store_validate(config, reason, sizeof(reason));
+    }
     return status == HENGE_OK ? runtime_open(daemon)
                               : failed("cannot open topology.store", status, reason);
 }

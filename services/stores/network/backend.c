@@ -17,25 +17,74 @@ static void pause_before_retry(const struct store_call *call) {
     }
 }
 
+/* Unlike most failures, these are not worth retrying within a call. */
+static bool has_bad_credentials(const struct store_call *call) {
+    const enum henge_status status = call->result.status;
+    return status == HENGE_REFUSED || status == HENGE_INVALID;
+}
+
+/* An attempt that the deadline cuts short does not replace the error in an earlier response. */
+static enum attempt try_endpoint(struct network_store *store, struct store_call *call) {
+    const struct henge_store_result earlier = call->result;
+    const enum attempt outcome = store->url.scheme->protocol->attempt(store, call);
+    if (call->result.status == HENGE_TIMEOUT && earlier.status != HENGE_TIMEOUT &&
+        store_call_remaining_ms(call) == 0) {
+        call->result = earlier;
+    }
+    return outcome;
+}
+
 /* Tries each endpoint at most once. Returns whether the call's result is final. */
 static bool try_endpoints(struct network_store *store, struct store_call *call) {
     size_t refusals = 0;
     for (size_t i = 0; i < store->url.endpoints_count; i++) {
-        if (store_call_remaining_ms(call) == 0 || store->attempt(store, call) == ATTEMPT_DONE) {
+        if (store_call_remaining_ms(call) == 0) {
             return true;
         }
-        refusals += call->result.status == HENGE_REFUSED ? 1 : 0;
+        if (store_now_ms() >= store->retry_ms[store->endpoint]) {
+            if (try_endpoint(store, call) == ATTEMPT_DONE) {
+                return true;
+            }
+            refusals += has_bad_credentials(call) ? 1 : 0;
+        }
         store->endpoint = (store->endpoint + 1) % store->url.endpoints_count;
     }
     return refusals == store->url.endpoints_count;
 }
 
+/* Sets the result for a call that sends no request. */
+static void fail_unsent(const struct network_store *store, struct store_call *call) {
+    if (store_now_ms() < store->retry_ms[store->endpoint]) {
+        store_call_fail(call, HENGE_TIMEOUT,
+                        "%s is overloaded and has asked its clients to back off",
+                        store->url.endpoints[store->endpoint]);
+    } else {
+        store_call_fail(call, HENGE_TIMEOUT, "the timeout expired before a request could be sent");
+    }
+}
+
+/* A server cannot tell why a client presents no valid certificate, but the files can. */
+static void blame_tls_files(struct network_store *store, struct store_call *call) {
+    char reason[HENGE_REASON_BYTES];
+    if (!tls_paths_check(&store->tls, reason)) {
+        store_call_fail(call, HENGE_INVALID, "%s", reason);
+    }
+    http_client_forget_tls_files(store->client);
+}
+
 static void run(void *state, struct store_call *call) {
     struct network_store *store = state;
     store->writes_in_doubt = 0;
-    store_call_fail(call, HENGE_TIMEOUT, "the timeout expired before a request could be sent");
+    if (!http_client_refresh(store)) {
+        store_call_fail(call, HENGE_NO_MEMORY, "out of memory");
+        return;
+    }
+    fail_unsent(store, call);
     while (!try_endpoints(store, call)) {
         pause_before_retry(call);
+    }
+    if (call->result.status == HENGE_REFUSED) {
+        blame_tls_files(store, call);
     }
     /* What a retry found proves nothing about an earlier write, which may even have caused it. */
     if (store->writes_in_doubt > 0 && call->result.status != HENGE_OK) {
@@ -61,17 +110,17 @@ static const char *take_credentials(struct network_store *store,
     if (credentials == NULL) {
         return NULL;
     }
-    if (!copy_path(store->ca_file, credentials->ca_file) ||
-        !copy_path(store->cert_file, credentials->cert_file) ||
-        !copy_path(store->key_file, credentials->key_file) ||
+    if (!copy_path(store->tls.of[TLS_CA], credentials->ca_file) ||
+        !copy_path(store->tls.of[TLS_CERT], credentials->cert_file) ||
+        !copy_path(store->tls.of[TLS_KEY], credentials->key_file) ||
         !copy_path(store->password_file, credentials->password_file)) {
         return "the path of a credentials file is too long";
     }
-    if (store->key_file[0] != '\0' && store->cert_file[0] == '\0') {
+    if (store->tls.of[TLS_KEY][0] != '\0' && store->tls.of[TLS_CERT][0] == '\0') {
         return "the store's key_file is set, but its cert_file is not";
     }
     if (!store->url.scheme->uses_tls &&
-        (store->ca_file[0] != '\0' || store->cert_file[0] != '\0')) {
+        (store->tls.of[TLS_CA][0] != '\0' || store->tls.of[TLS_CERT][0] != '\0')) {
         return "the store has a ca_file or cert_file, but its URL does not use TLS; use etcds://";
     }
     return NULL;
@@ -82,9 +131,9 @@ static enum henge_status check_files(const struct network_store *store, char *re
                                      size_t reason_bytes) {
     const struct {
         const char *name, *path, *shown;
-    } files[] = {{"ca_file ", store->ca_file, store->ca_file},
-                 {"cert_file ", store->cert_file, store->cert_file},
-                 {"key_file", store->key_file, ""}};
+    } files[] = {{"ca_file ", store->tls.of[TLS_CA], store->tls.of[TLS_CA]},
+                 {"cert_file ", store->tls.of[TLS_CERT], store->tls.of[TLS_CERT]},
+                 {"key_file", store->tls.of[TLS_KEY], ""}};
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         if (files[i].path[0] != '\0' && faccessat(AT_FDCWD, files[i].path, R_OK, AT_EACCESS) != 0) {
             return store_explain(HENGE_INVALID, reason_out, reason_bytes,
@@ -92,24 +141,20 @@ static enum henge_status check_files(const struct network_store *store, char *re
                                  strerror(errno));
         }
     }
-    if (store->password_file[0] == '\0') {
-        return HENGE_OK;
-    }
-    char line[STORE_SECRET_BYTES];
-    const char *problem = credential_file_read(store->password_file, line);
-    if (problem == NULL && !store->url.scheme->is_kubernetes && strchr(line, ':') == NULL) {
-        problem = "it must contain USER:PASSWORD";
-    }
-    explicit_bzero(line, sizeof(line));
-    return problem == NULL ? HENGE_OK
-                           : store_explain(HENGE_INVALID, reason_out, reason_bytes,
-                                           "cannot read the store's password_file: %s", problem);
+    char secret[STORE_SECRET_BYTES];
+    char reason[HENGE_REASON_BYTES];
+    const bool is_read =
+        store->password_file[0] == '\0' ||
+        store->url.scheme->protocol->read_secret(store->password_file, secret, reason);
+    explicit_bzero(secret, sizeof(secret));
+    return is_read ? HENGE_OK
+                   : store_explain(HENGE_INVALID, reason_out, reason_bytes, "%s", reason);
 }
 
 enum henge_status network_store_open(const struct store_scheme *scheme, const char *url,
                                      const struct henge_store_credentials *credentials,
-                                     struct henge_topology_store *store_out, char *reason_out,
-                                     size_t reason_bytes) {
+                                     bool is_strict, struct henge_topology_store *store_out,
+                                     char *reason_out, size_t reason_bytes) {
     struct network_store *store = calloc(1, sizeof(*store));
     if (store == NULL) {
         return store_explain(HENGE_NO_MEMORY, reason_out, reason_bytes, "out of memory");
@@ -119,13 +164,17 @@ enum henge_status network_store_open(const struct store_scheme *scheme, const ch
         problem = take_credentials(store, credentials);
     }
     if (problem == NULL) {
-        problem = scheme->is_kubernetes ? kubernetes_prepare(store) : etcd_prepare(store);
+        problem = scheme->protocol->prepare(store);
     }
     enum henge_status status =
         problem != NULL ? store_explain(HENGE_INVALID, reason_out, reason_bytes, "%s", problem)
                         : check_files(store, reason_out, reason_bytes);
     if (status == HENGE_OK) {
         status = http_client_create(store, reason_out, reason_bytes);
+    }
+    char reason[HENGE_REASON_BYTES];
+    if (status == HENGE_OK && is_strict && !tls_paths_check(&store->tls, reason)) {
+        status = store_explain(HENGE_INVALID, reason_out, reason_bytes, "%s", reason);
     }
     if (status != HENGE_OK) {
         destroy(store);

@@ -1,31 +1,178 @@
-/* Reads a password, a token or a namespace. */
-#include "services/stores/network/network_store.h"
+#include "services/stores/network/credential_file.h"
+
+#include "base/plain_text.h"
+#include "services/stores/network/pem.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-const char *credential_file_read(const char *path, char line_out[STORE_SECRET_BYTES]) {
-    line_out[0] = '\0';
+enum { FILE_BYTES_MAX = 16 << 20, PIPE_BYTES_MAX = 64 << 10, DER_SEQUENCE = 0x30, DER_LONG = 0x80 };
+
+#define BLANKS " \t"
+#define NO_BREAK_SPACE "\xc2\xa0"
+#define BASE64_OF_PEM "LS0tLS1CRUdJT" /* "-----BEGIN" */
+
+struct content {
+    char *bytes; /* followed by a NUL */
+    size_t size, capacity;
+};
+
+static bool explain(char reason_out[HENGE_REASON_BYTES], const char *setting, const char *problem) {
+    (void)snprintf(reason_out, HENGE_REASON_BYTES, "the store's %s %s", setting, problem);
+    return false;
+}
+
+static void content_free(const struct content *content) {
+    if (content->bytes != NULL) {
+        explicit_bzero(content->bytes, content->capacity);
+        free(content->bytes);
+    }
+}
+
+/* Returns an error number. */
+static int read_all(int fd, struct content *content) {
+    struct stat info;
+    if (fstat(fd, &info) != 0) {
+        return errno;
+    }
+    if (info.st_size > FILE_BYTES_MAX) {
+        return EFBIG;
+    }
+    content->capacity = (info.st_size > 0 ? (size_t)info.st_size : PIPE_BYTES_MAX) + 1;
+    content->bytes = calloc(1, content->capacity);
+    if (content->bytes == NULL) {
+        return ENOMEM;
+    }
+    for (ssize_t count = 1; count > 0; content->size += (size_t)count) {
+        count = read(fd, content->bytes + content->size, content->capacity - 1 - content->size);
+        if (count < 0) {
+            return content->size > 0 && errno == EAGAIN ? 0 : errno;
+        }
+    }
+    return 0;
+}
+
+static bool load(const char *setting, const char *path, struct content *content_out,
+                 char reason_out[HENGE_REASON_BYTES]) {
     const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0) {
-        return strerror(errno);
+    const int error = fd < 0 ? errno : read_all(fd, content_out);
+    if (fd >= 0) {
+        (void)close(fd);
     }
-    const ssize_t count = read(fd, line_out, STORE_SECRET_BYTES);
-    const int error = errno;
-    (void)close(fd);
-    if (count < 0) {
-        return strerror(error);
+    if (error != 0 || content_out->bytes == NULL) {
+        (void)snprintf(reason_out, HENGE_REASON_BYTES, "cannot read the store's %s: %s", setting,
+                       strerror(error));
+        return false;
     }
-    size_t length = (size_t)count;
-    while (length > 0 && (line_out[length - 1] == '\n' || line_out[length - 1] == '\r')) {
-        length--;
+    return true;
+}
+
+/* Returns NULL, or a problem that completes a sentence. */
+static const char *take_line(const char *text, char line_out[STORE_SECRET_BYTES]) {
+    line_out[0] = '\0';
+    while (*text != '\0') {
+        const size_t length = strcspn(text, "\n");
+        if (strspn(text, BLANKS) < length) {
+            if (line_out[0] != '\0' || length >= STORE_SECRET_BYTES) {
+                return "must contain only one line, of less than 8192 bytes";
+            }
+            memcpy(line_out, text, length);
+            line_out[length] = '\0';
+        }
+        text += length + (text[length] == '\n' ? 1 : 0);
     }
-    bool is_line = length > 0 && count < STORE_SECRET_BYTES;
-    for (size_t i = 0; i < length; i++) {
-        is_line = is_line && (unsigned char)line_out[i] >= ' ';
+    for (const char *at = line_out; *at != '\0'; at++) {
+        if ((unsigned char)*at < ' ' && *at != '\t') {
+            return "contains a control character";
+        }
     }
-    line_out[is_line ? length : 0] = '\0';
-    return is_line ? NULL : "it must contain one line of less than 8192 bytes";
+    return line_out[0] == '\0' ? "is empty; it must contain one line" : NULL;
+}
+
+bool credential_read_line(const char *setting, const char *path, char line_out[STORE_SECRET_BYTES],
+                          char reason_out[HENGE_REASON_BYTES]) {
+    struct content content = {0};
+    bool is_read = load(setting, path, &content, reason_out);
+    if (is_read) {
+        const char *problem = plain_text_make(content.bytes, &content.size);
+        problem = problem != NULL ? problem : take_line(content.bytes, line_out);
+        is_read = problem == NULL || explain(reason_out, setting, problem);
+    }
+    if (!is_read) {
+        explicit_bzero(line_out, STORE_SECRET_BYTES);
+    }
+    content_free(&content);
+    return is_read;
+}
+
+/* Returns the length of the space character that starts at `text`, or 0. */
+static size_t space_bytes(const char *text) {
+    return *text == ' ' || *text == '\t' ? 1 : strncmp(text, NO_BREAK_SPACE, 2) == 0 ? 2 : 0;
+}
+
+bool credential_trim(char *line) {
+    const size_t length = strlen(line);
+    size_t first = 0;
+    while (space_bytes(line + first) > 0) {
+        first += space_bytes(line + first);
+    }
+    size_t end = first;
+    for (size_t at = first; at < length;) {
+        const size_t space = space_bytes(line + at);
+        at += space > 0 ? space : 1;
+        end = space > 0 ? end : at;
+    }
+    if (end - first > 2 && strchr("\"'", line[first]) != NULL && line[end - 1] == line[first]) {
+        first++;
+        end--;
+    }
+    memmove(line, line + first, end - first);
+    line[end - first] = '\0';
+    return end - first < length;
+}
+
+/* Returns NULL, or a problem that completes a sentence. */
+static const char *take_pem(struct content *content, char **pem_out) {
+    const bool looks_binary = content->size > 2 && content->bytes[0] == DER_SEQUENCE &&
+                              (memchr(content->bytes, 0, content->size) != NULL ||
+                               (unsigned char)content->bytes[1] > DER_LONG ||
+                               !plain_text_is_utf8(content->bytes, content->size));
+    if (looks_binary) {
+        return "is in DER or PKCS #12 format; convert it to PEM with openssl x509, pkey or pkcs12";
+    }
+    const char *problem = plain_text_make(content->bytes, &content->size);
+    if (problem != NULL) {
+        return problem;
+    }
+    if (strstr(content->bytes, "-----") == NULL && strstr(content->bytes, BASE64_OF_PEM) != NULL) {
+        return "is encoded in base64, as in a kubeconfig or a Secret; decode it with base64 -d";
+    }
+    *pem_out = pem_normalize(content->bytes);
+    return *pem_out == NULL ? "does not fit in memory" : NULL;
+}
+
+char *credential_read_pem(const char *setting, const char *path,
+                          char reason_out[HENGE_REASON_BYTES]) {
+    struct content content = {0};
+    char *pem = NULL;
+    if (load(setting, path, &content, reason_out)) {
+        const char *problem = take_pem(&content, &pem);
+        if (problem != NULL) {
+            (void)explain(reason_out, setting, problem);
+        }
+    }
+    content_free(&content);
+    return pem;
+}
+
+void credential_free(char *text) {
+    if (text != NULL) {
+        explicit_bzero(text, strlen(text));
+        free(text);
+    }
 }

@@ -13,7 +13,10 @@
 /* Makes a member that has lost its leader fail immediately instead of waiting for one. */
 #define REQUIRE_LEADER "Grpc-Metadata-Hasleader: true"
 
-enum { GRPC_PERMISSION_DENIED = 7, GRPC_UNAUTHENTICATED = 16 };
+#define QUOTA_REMEDY "compact and defragment etcd, then run `etcdctl alarm disarm`"
+
+enum { GRPC_PERMISSION_DENIED = 7, GRPC_UNAVAILABLE = 14, GRPC_UNAUTHENTICATED = 16 };
+enum { ALARM_CHECK_MS = 5000 };
 
 static bool says(const struct http_response *response, const char *words) {
     return strstr(response->message, words) != NULL;
@@ -28,7 +31,17 @@ static bool needs_new_token(const struct http_response *response) {
            says(response, "user name is empty") || says(response, "revision of auth store is old");
 }
 
-/* Fails the call. Returns ATTEMPT_DONE only if etcd has not applied the request. */
+static bool is_from_etcd(const struct http_response *response) {
+    return strncmp(response->message, "etcdserver: ", strlen("etcdserver: ")) == 0;
+}
+
+/* The gateway is a gRPC client inside etcd, which presents the server's own certificate. If that
+ * connection fails, the error comes from gRPC instead of etcd. */
+static bool is_gateway_disconnected(const struct http_response *response) {
+    return code_of(response) == GRPC_UNAVAILABLE && !is_from_etcd(response);
+}
+
+/* Fails the call. Returns ATTEMPT_DONE only if etcd is done with the request. */
 static enum attempt fail(const struct network_store *store, struct store_call *call,
                          const struct http_response *response) {
     if (needs_new_token(response) || says(response, "authentication failed")) {
@@ -40,14 +53,22 @@ static enum attempt fail(const struct network_store *store, struct store_call *c
                   "use password_file and a client certificate without a common name");
     } else if (says(response, "request is too large") || says(response, "larger than max")) {
         http_fail(store, call, HENGE_FULL, response, "raise etcd's --max-request-bytes");
+    } else if (says(response, "database space exceeded")) {
+        http_fail(store, call, HENGE_FULL, response, QUOTA_REMEDY);
+    } else if (response->status == 404 && code_of(response) == 0) {
+        http_fail(store, call, HENGE_UNSUPPORTED, response,
+                  "etcd's JSON gateway is disabled, or this is not a client URL of etcd 3.4 or "
+                  "later; set enable-grpc-gateway: true in etcd's configuration file");
+        return ATTEMPT_AGAIN;
+    } else if (is_gateway_disconnected(response) && store->tls.of[TLS_CERT][0] != '\0') {
+        http_fail(store, call, HENGE_UNSUPPORTED, response,
+                  "etcd's JSON gateway cannot connect to etcd; unless etcd is shutting down, give "
+                  "its server certificate the clientAuth usage, which --client-cert-auth requires");
+        return ATTEMPT_AGAIN;
     } else {
-        /* Not HENGE_FULL: the write that exceeds the quota can be applied despite the error. */
-        const char *advice = says(response, "database space exceeded")
-                                 ? "compact and defragment etcd, then disarm its alarm"
-                             : code_of(response) == 0
-                                 ? "check that this is the client URL of etcd 3.4 or later"
-                                 : "";
-        http_fail(store, call, HENGE_SYSTEM, response, advice);
+        const bool is_foreign = code_of(response) == 0 && response->status < 429;
+        http_fail(store, call, HENGE_SYSTEM, response,
+                  is_foreign ? "check that this is the client URL of etcd 3.4 or later" : "");
         return ATTEMPT_AGAIN;
     }
     return ATTEMPT_DONE;
@@ -57,22 +78,28 @@ static bool is_valid_token(const char *token) {
     return token != NULL && strlen(token) < STORE_SECRET_BYTES && strpbrk(token, "\r\n") == NULL;
 }
 
-/* Sets is_authenticated on success. The file is read each time, so the password can be rotated. */
-static enum attempt authenticate(struct network_store *store, struct store_call *call) {
-    char line[STORE_SECRET_BYTES];
-    const char *problem = credential_file_read(store->password_file, line);
+static bool read_password(const char *path, char line_out[STORE_SECRET_BYTES],
+                          char reason_out[HENGE_REASON_BYTES]) {
+    if (!credential_read_line("password_file", path, line_out, reason_out)) {
+        return false;
+    }
+    (void)snprintf(reason_out, HENGE_REASON_BYTES,
+                   "the store's password_file must contain USER:PASSWORD in UTF-8");
+    return strchr(line_out, ':') != NULL;
+}
+
+/* Sets is_authenticated on success. */
+static enum attempt log_in(struct network_store *store, struct store_call *call, const char *line) {
     const char *colon = strchr(line, ':');
-    json_t *body = colon == NULL ? NULL
-                                 : json_pack("{ss%ss}", "name", line, (size_t)(colon - line),
-                                             "password", colon + 1);
+    json_t *body =
+        json_pack("{ss%ss}", "name", line, (size_t)(colon - line), "password", colon + 1);
     const struct http_request request = {
         .method = "POST", .path = "/v3/auth/authenticate", .header = REQUIRE_LEADER, .body = body};
     struct http_response response = {0};
     enum attempt outcome = ATTEMPT_AGAIN;
     store->token[0] = '\0';
     if (body == NULL) {
-        store_call_fail(call, HENGE_REFUSED, "cannot read the store's password_file: %s",
-                        problem != NULL ? problem : "it must contain USER:PASSWORD in UTF-8");
+        store_call_fail(call, HENGE_INVALID, "the store's password_file is not UTF-8; convert it");
     } else if (http_exchange(store, call, &request, &response)) {
         const char *token = json_string_value(json_object_get(response.body, "token"));
         if (is_valid_token(token) || says(&response, "authentication is not enabled")) {
@@ -80,16 +107,33 @@ static enum attempt authenticate(struct network_store *store, struct store_call 
             store->is_authenticated = true;
         } else {
             /* etcd's own errors are fixed strings, but another server may echo the request. */
-            if (strncmp(response.message, "etcdserver: ", strlen("etcdserver: ")) != 0 &&
+            if (!is_from_etcd(&response) &&
                 strncmp(response.message, "CommonName ", strlen("CommonName ")) != 0) {
                 response.message[0] = '\0';
             }
             outcome = fail(store, call, &response);
         }
     }
-    explicit_bzero(line, sizeof(line));
     json_decref(response.body);
     json_decref(body);
+    return outcome;
+}
+
+/* The file is read each time, so the password can be rotated. Spaces and quotes around the line are
+ * usually an accident, but may be part of the password, so they are removed only if it is rejected. */
+static enum attempt authenticate(struct network_store *store, struct store_call *call) {
+    char line[STORE_SECRET_BYTES];
+    char reason[HENGE_REASON_BYTES];
+    enum attempt outcome = ATTEMPT_DONE;
+    if (!read_password(store->password_file, line, reason)) {
+        store_call_fail(call, HENGE_INVALID, "%s", reason);
+    } else {
+        outcome = log_in(store, call, line);
+        if (!store->is_authenticated && outcome == ATTEMPT_DONE && credential_trim(line)) {
+            outcome = log_in(store, call, line);
+        }
+    }
+    explicit_bzero(line, sizeof(line));
     return outcome;
 }
 
@@ -155,6 +199,59 @@ static void finish_read(const struct network_store *store, struct store_call *ca
     }
 }
 
+/* Takes ownership of the body. Returns the response's body, or NULL, and leaves the call's result
+ * unchanged. */
+static json_t *query(struct network_store *store, struct store_call *call, const char *path,
+                     json_t *body) {
+    const struct henge_store_result result = call->result;
+    const struct http_request request = {.method = "POST", .path = path, .body = body};
+    struct http_response response;
+    (void)http_exchange(store, call, &request, &response);
+    json_decref(body);
+    call->result = result;
+    return response.body;
+}
+
+/* etcd applies the write that exceeds its quota, although it reports an error. Returns whether the
+ * key shows what became of the call's write, and corrects the result if it was applied. */
+static bool settle_over_quota(struct network_store *store, struct store_call *call) {
+    json_t *range =
+        query(store, call, "/v3/kv/range",
+              json_pack("{so}", "key", base64_json(store->url.path, strlen(store->url.path))));
+    json_t *pair = json_array_get(json_object_get(range, "kvs"), 0);
+    json_t *written = base64_json(call->envelope, call->envelope_bytes);
+    const char *number = json_string_value(json_object_get(pair, "mod_revision"));
+    const char *expected = strchr(call->revision, '-');
+    bool is_settled =
+        json_object_get(range, "header") != NULL &&
+        strcmp(number != NULL ? number : "", expected != NULL ? expected + 1 : "") == 0;
+    if (number != NULL && json_equal(json_object_get(pair, "value"), written)) {
+        call->result = (struct henge_store_result){.status = HENGE_OK};
+        set_revision(call, call->envelope, number);
+        is_settled = true;
+    }
+    json_decref(written);
+    json_decref(range);
+    return is_settled;
+}
+
+/* Reads succeed while etcd rejects all writes, which would go unnoticed until a failover is due. */
+static void check_alarms(struct network_store *store, struct store_call *call) {
+    json_t *status = query(store, call, "/v3/maintenance/status", json_object());
+    const json_t *errors = json_object_get(status, "errors");
+    store->alarm_check_ms = store_now_ms() + ALARM_CHECK_MS;
+    for (size_t i = 0; i < json_array_size(errors); i++) {
+        const char *error = json_string_value(json_array_get(errors, i));
+        if (error != NULL && strstr(error, "NOSPACE") != NULL) {
+            store_call_fail(call, HENGE_FULL,
+                            "etcd has raised its NOSPACE alarm (database space exceeded) and "
+                            "rejects all writes; " QUOTA_REMEDY);
+            store->alarm_check_ms = 0;
+        }
+    }
+    json_decref(status);
+}
+
 /* Clears is_authenticated if the token was rejected. */
 static enum attempt transact(struct network_store *store, struct store_call *call) {
     json_t *body = transaction(store, call);
@@ -183,18 +280,26 @@ static enum attempt transact(struct network_store *store, struct store_call *cal
     } else {
         store_call_fail_stale(call);
     }
-    store->writes_in_doubt -= call->is_swap && outcome == ATTEMPT_DONE ? 1 : 0;
+    bool is_settled = call->is_swap && outcome == ATTEMPT_DONE;
+    if (says(&response, "database space exceeded")) {
+        store->alarm_check_ms = 0;
+        is_settled = is_settled && settle_over_quota(store, call);
+    }
+    store->writes_in_doubt -= is_settled ? 1 : 0;
     json_decref(response.body);
     return outcome;
 }
 
-static enum attempt attempt(struct network_store *store, struct store_call *call) {
+static enum attempt transact_as_user(struct network_store *store, struct store_call *call) {
     if (store->password_file[0] == '\0') {
         return transact(store, call);
     }
     if (store->is_authenticated) {
         const enum attempt outcome = transact(store, call);
+        /* A simple token names a Raft index, and etcd holds a request until it has reached that
+         * index. A restore resets it, so a token that gets no answer is not used again. */
         if (store->is_authenticated) {
+            store->is_authenticated = outcome == ATTEMPT_DONE;
             return outcome;
         }
     }
@@ -202,7 +307,17 @@ static enum attempt attempt(struct network_store *store, struct store_call *call
     return store->is_authenticated ? transact(store, call) : outcome;
 }
 
-const char *etcd_prepare(struct network_store *store) {
+static enum attempt attempt(struct network_store *store, struct store_call *call) {
+    const enum attempt outcome = transact_as_user(store, call);
+    const enum henge_status status = call->result.status;
+    if (!call->is_swap && (status == HENGE_OK || status == HENGE_NOT_FOUND) &&
+        store_now_ms() >= store->alarm_check_ms) {
+        check_alarms(store, call);
+    }
+    return outcome;
+}
+
+static const char *prepare(struct network_store *store) {
     if (store->url.endpoints_count == 0) {
         return "the store URL has no endpoint; use etcd://HOST:PORT[,HOST:PORT...][/KEY]";
     }
@@ -210,6 +325,8 @@ const char *etcd_prepare(struct network_store *store) {
         (void)snprintf(store->url.path, sizeof(store->url.path), "henge/topology");
     }
     (void)snprintf(store->place, sizeof(store->place), "the etcd key %s", store->url.path);
-    store->attempt = attempt;
     return NULL;
 }
+
+const struct store_protocol etcd_protocol = {
+    .prepare = prepare, .read_secret = read_password, .token_prefix = "", .attempt = attempt};

@@ -1,6 +1,7 @@
 #include "services/stores/network/http.h"
 
 #include "services/stores/network/libcurl.h"
+#include "services/stores/network/resolver.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,36 +12,43 @@ enum {
     PATIENCE_MS_MIN = 400,
     PATIENCE_MS_MAX = 60000,
     WRITE_PATIENCE_MS = 600,
-    POLL_MS = 50 /* how soon an abandoned call is noticed */
+    BACK_OFF_S_MAX = 30, /* a longer request would delay failover for too long */
+    POLL_MS = 50         /* how soon an abandoned call is noticed */
+};
+
+struct exchange {
+    const char *method;
+    unsigned sends;
+    char *body;
+    size_t body_bytes;
+    bool is_oversized;
+    const char *resolver_error;
+    char error[CURL_ERROR_SIZE];
 };
 
 struct http_client {
     const struct libcurl *curl;
     CURLM *multi; /* owns the connections */
     CURL *easy;
-
-    /* The current exchange. */
-    const char *method;
-    unsigned sends;
-    char *body;
-    size_t body_bytes;
-    bool is_oversized;
-    char error[CURL_ERROR_SIZE];
+    struct tls_files tls; /* as given to libcurl */
+    bool keeps_tls;       /* they have not been rejected */
+    struct resolver resolvers[STORE_ENDPOINTS_MAX];
+    struct exchange exchange;
 };
 
 static size_t on_body(char *bytes, size_t size, size_t count, void *context) {
-    struct http_client *client = context;
+    struct exchange *exchange = context;
     const size_t added = size * count;
-    client->is_oversized = client->body_bytes + added > RESPONSE_BYTES_MAX;
+    exchange->is_oversized = exchange->body_bytes + added > RESPONSE_BYTES_MAX;
     char *body =
-        client->is_oversized ? NULL : realloc(client->body, client->body_bytes + added + 1);
+        exchange->is_oversized ? NULL : realloc(exchange->body, exchange->body_bytes + added + 1);
     if (body == NULL) {
         return 0;
     }
-    memcpy(body + client->body_bytes, bytes, added);
-    client->body = body;
-    client->body_bytes += added;
-    body[client->body_bytes] = '\0';
+    memcpy(body + exchange->body_bytes, bytes, added);
+    exchange->body = body;
+    exchange->body_bytes += added;
+    body[exchange->body_bytes] = '\0';
     return added;
 }
 
@@ -48,10 +56,10 @@ static size_t on_body(char *bytes, size_t size, size_t count, void *context) {
  * reused is closed without a response. */
 static int on_trace(CURL *easy, curl_infotype type, char *bytes, size_t size, void *context) {
     (void)easy;
-    struct http_client *client = context;
-    if (type == CURLINFO_HEADER_OUT && size >= strlen(client->method) &&
-        memcmp(bytes, client->method, strlen(client->method)) == 0) {
-        client->sends++;
+    struct exchange *exchange = context;
+    if (type == CURLINFO_HEADER_OUT && size >= strlen(exchange->method) &&
+        memcmp(bytes, exchange->method, strlen(exchange->method)) == 0) {
+        exchange->sends++;
     }
     return 0;
 }
@@ -59,26 +67,30 @@ static int on_trace(CURL *easy, curl_infotype type, char *bytes, size_t size, vo
 static bool configure(struct http_client *client, const struct network_store *store) {
 #define SET(option, value) (client->curl->easy_setopt(client->easy, option, value) == CURLE_OK)
     /* An empty proxy overrides http_proxy and the like, which are rarely meant for the store. */
-    bool is_set = SET(CURLOPT_PROXY, "") && SET(CURLOPT_NOSIGNAL, 1L) &&
-                  SET(CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
-                  SET(CURLOPT_TCP_KEEPALIVE, 1L) && SET(CURLOPT_USERAGENT, "henge") &&
-                  SET(CURLOPT_ERRORBUFFER, client->error) && SET(CURLOPT_WRITEFUNCTION, on_body) &&
-                  SET(CURLOPT_WRITEDATA, client) && SET(CURLOPT_DEBUGFUNCTION, on_trace) &&
-                  SET(CURLOPT_DEBUGDATA, client) && SET(CURLOPT_VERBOSE, 1L);
+    bool is_set =
+        SET(CURLOPT_PROXY, "") && SET(CURLOPT_NOSIGNAL, 1L) &&
+        SET(CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(CURLOPT_TCP_KEEPALIVE, 1L) &&
+        SET(CURLOPT_USERAGENT, "henge") && SET(CURLOPT_ERRORBUFFER, client->exchange.error) &&
+        SET(CURLOPT_WRITEFUNCTION, on_body) && SET(CURLOPT_WRITEDATA, &client->exchange) &&
+        SET(CURLOPT_DEBUGFUNCTION, on_trace) && SET(CURLOPT_DEBUGDATA, &client->exchange) &&
+        SET(CURLOPT_VERBOSE, 1L);
     if (store->url.scheme->uses_tls) {
-        is_set = is_set && SET(CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
+        /* A resumed session would keep the certificates of the original one. */
+        is_set = is_set && SET(CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) &&
+                 SET(CURLOPT_SSL_SESSIONID_CACHE, 0L);
     }
-    if (store->ca_file[0] != '\0') {
-        is_set = is_set && SET(CURLOPT_CAINFO, store->ca_file);
+    if (store->tls.of[TLS_CA][0] != '\0') {
+        is_set = is_set && SET(CURLOPT_CAINFO, store->tls.of[TLS_CA]);
         (void)SET(CURLOPT_CAPATH, NULL); /* do not trust the system's CAs as well */
 #if LIBCURL_VERSION_NUM >= 0x075700
         (void)SET(CURLOPT_CA_CACHE_TIMEOUT, 0L); /* pick up a rotated CA */
 #endif
     }
-    if (store->cert_file[0] != '\0') {
+    if (store->tls.of[TLS_CERT][0] != '\0') {
         /* The empty passphrase keeps OpenSSL from prompting on the terminal. */
-        is_set = is_set && SET(CURLOPT_SSLCERT, store->cert_file) && SET(CURLOPT_KEYPASSWD, "") &&
-                 SET(CURLOPT_SSLKEY, store->key_file[0] != '\0' ? store->key_file : NULL);
+        is_set =
+            is_set && SET(CURLOPT_SSLCERT, store->tls.of[TLS_CERT]) && SET(CURLOPT_KEYPASSWD, "") &&
+            SET(CURLOPT_SSLKEY, store->tls.of[TLS_KEY][0] != '\0' ? store->tls.of[TLS_KEY] : NULL);
     }
     return is_set;
 }
@@ -96,11 +108,11 @@ enum henge_status http_client_create(struct network_store *store, char *reason_o
     if (client == NULL) {
         return store_explain(HENGE_NO_MEMORY, reason_out, reason_bytes, "out of memory");
     }
-    *client = (struct http_client){
-        .curl = curl, .multi = curl->multi_init(), .easy = curl->easy_init(), .method = "GET"};
+    *client =
+        (struct http_client){.curl = curl, .easy = curl->easy_init(), .exchange.method = "GET"};
     store->client = client;
     store->patience_ms = PATIENCE_MS_MIN;
-    if (client->multi == NULL || client->easy == NULL || !configure(client, store)) {
+    if (client->easy == NULL || !configure(client, store)) {
         return store_explain(HENGE_SYSTEM, reason_out, reason_bytes,
                              "cannot set up libcurl; check that it was built with HTTP and TLS");
     }
@@ -111,15 +123,58 @@ void http_client_destroy(struct http_client *client) {
     if (client != NULL) {
         client->curl->easy_cleanup(client->easy);
         client->curl->multi_cleanup(client->multi);
+        tls_files_release(&client->tls);
+        for (size_t i = 0; i < STORE_ENDPOINTS_MAX; i++) {
+            resolver_close(&client->resolvers[i]);
+        }
         free(client);
     }
+}
+
+/* A libcurl that does not accept the contents, being older or built without OpenSSL, reads the
+ * files itself. */
+static void pass_tls_files(const struct http_client *client) {
+#if LIBCURL_VERSION_NUM >= 0x074d00
+    static const CURLoption options[TLS_FILES] = {CURLOPT_CAINFO_BLOB, CURLOPT_SSLCERT_BLOB,
+                                                  CURLOPT_SSLKEY_BLOB};
+    for (size_t i = 0; i < TLS_FILES; i++) {
+        char *pem = client->tls.pem[i];
+        struct curl_blob blob = {pem, pem != NULL ? strlen(pem) : 0, CURL_BLOB_COPY};
+        (void)SET(options[i], blob.len > 0 ? &blob : NULL);
+    }
+#else
+    (void)client;
+#endif
+}
+
+bool http_client_refresh(struct network_store *store) {
+    struct http_client *client = store->client;
+    struct tls_files files;
+    char reason[HENGE_REASON_BYTES];
+    const bool is_read = tls_files_read(&store->tls, &files, reason);
+    if (client->keeps_tls && (!is_read || tls_files_are_equal(&files, &client->tls) ||
+                              !tls_files_check(&files, reason))) {
+        tls_files_release(&files);
+        return true;
+    }
+    tls_files_release(&client->tls);
+    client->tls = files;
+    pass_tls_files(client);
+    client->curl->multi_cleanup(client->multi);
+    client->multi = client->curl->multi_init();
+    client->keeps_tls = client->multi != NULL;
+    return client->multi != NULL;
+}
+
+void http_client_forget_tls_files(struct http_client *client) {
+    client->keeps_tls = false;
 }
 
 /* Returns NULL if memory runs out. */
 static struct curl_slist *make_headers(const struct network_store *store, const char *additional) {
     char authorization[STORE_SECRET_BYTES + 32];
     (void)snprintf(authorization, sizeof(authorization), "Authorization: %s%s",
-                   store->url.scheme->is_kubernetes ? "Bearer " : "", store->token);
+                   store->url.scheme->protocol->token_prefix, store->token);
     const char *const lines[] = {"Content-Type: application/json", "Expect:", additional,
                                  store->token[0] != '\0' ? authorization : NULL};
     const struct libcurl *curl = store->client->curl;
@@ -152,21 +207,48 @@ static CURLcode transfer(struct http_client *client, const struct store_call *ca
     return code;
 }
 
+/* Returns how long to wait for the current endpoint. */
+static uint64_t timeout_of(const struct network_store *store, const struct store_call *call,
+                           bool is_write) {
+    const uint64_t remaining_ms = store_call_remaining_ms(call);
+    /* A write also waits for the servers' disks, and giving up on it leaves it in doubt. */
+    const uint64_t patience_ms = store->patience_ms + (is_write ? WRITE_PATIENCE_MS : 0);
+    const bool has_others = store->url.endpoints_count > 1;
+    return has_others && patience_ms < remaining_ms ? patience_ms : remaining_ms;
+}
+
+/* Sets *entry_out to what CURLOPT_RESOLVE needs, which is nothing for a numeric address. */
+static CURLcode resolve(const struct network_store *store, const struct store_call *call,
+                        struct curl_slist **entry_out) {
+    struct http_client *client = store->client;
+    struct resolver *resolver = &client->resolvers[store->endpoint];
+    const char *endpoint = store->url.endpoints[store->endpoint];
+    client->exchange.resolver_error =
+        resolver_run(resolver, endpoint, call, store_now_ms() + timeout_of(store, call, false));
+    if (resolver->addresses[0] == '\0') {
+        return client->exchange.resolver_error != NULL ? CURLE_COULDNT_RESOLVE_HOST : CURLE_OK;
+    }
+    char entry[STORE_ENDPOINT_BYTES + RESOLVER_ADDRESSES_BYTES];
+    (void)snprintf(entry, sizeof(entry), "%s:%s", endpoint, resolver->addresses);
+    *entry_out = client->curl->slist_append(NULL, entry);
+    return *entry_out != NULL ? CURLE_OK : CURLE_OUT_OF_MEMORY;
+}
+
 static CURLcode send_request(const struct network_store *store, const struct store_call *call,
                              const struct http_request *request) {
     struct http_client *client = store->client;
     char url[STORE_ENDPOINT_BYTES + STORE_PATH_BYTES + 64];
     (void)snprintf(url, sizeof(url), "%s://%s%s", store->url.scheme->uses_tls ? "https" : "http",
                    store->url.endpoints[store->endpoint], request->path);
-    uint64_t timeout_ms = store_call_remaining_ms(call) + 1; /* 0 would mean no limit */
-    /* A write also waits for the servers' disks, and giving up on it leaves it in doubt. */
-    const uint64_t patience_ms = store->patience_ms + (request->is_write ? WRITE_PATIENCE_MS : 0);
-    if (store->url.endpoints_count > 1 && timeout_ms > patience_ms) {
-        timeout_ms = patience_ms;
+    struct curl_slist *addresses = NULL;
+    const CURLcode resolved = resolve(store, call, &addresses);
+    if (resolved != CURLE_OK) {
+        return resolved;
     }
+    const uint64_t timeout_ms = timeout_of(store, call, request->is_write) + 1; /* 0 is no limit */
     struct curl_slist *headers = make_headers(store, request->header);
     bool is_set = headers != NULL && SET(CURLOPT_HTTPHEADER, headers) && SET(CURLOPT_URL, url) &&
-                  SET(CURLOPT_CUSTOMREQUEST, request->method) &&
+                  SET(CURLOPT_RESOLVE, addresses) && SET(CURLOPT_CUSTOMREQUEST, request->method) &&
                   SET(CURLOPT_TIMEOUT_MS, (long)timeout_ms);
     char *text = NULL;
     if (strcmp(request->method, "GET") == 0) {
@@ -180,24 +262,26 @@ static CURLcode send_request(const struct network_store *store, const struct sto
     }
     const CURLcode code = is_set ? transfer(client, call) : CURLE_OUT_OF_MEMORY;
     (void)SET(CURLOPT_HTTPHEADER, NULL);
+    (void)SET(CURLOPT_RESOLVE, NULL);
     client->curl->slist_free_all(headers);
+    client->curl->slist_free_all(addresses);
     free(text);
     return code;
 }
 
 static void fail_transfer(struct network_store *store, struct store_call *call, CURLcode code,
                           bool is_write) {
-    const struct http_client *client = store->client;
+    const struct exchange *exchange = &store->client->exchange;
     const char *endpoint = store->url.endpoints[store->endpoint];
     const char *error =
-        client->error[0] != '\0' ? client->error : client->curl->easy_strerror(code);
+        exchange->error[0] != '\0' ? exchange->error : store->client->curl->easy_strerror(code);
     /* With TLS 1.3, the server's verdict on a client certificate arrives after the request has been
      * sent, and libcurl has no code for it. */
     const char *alert = strstr(error, " alert ");
     const bool is_rejected = alert != NULL && (strstr(alert, "certificate") != NULL ||
                                                strstr(alert, "unknown ca") != NULL);
     if (is_rejected || code == CURLE_SSL_CERTPROBLEM) {
-        store->writes_in_doubt -= is_rejected && is_write && client->sends > 0 ? 1 : 0;
+        store->writes_in_doubt -= is_rejected && is_write && exchange->sends > 0 ? 1 : 0;
         store_call_fail(call, HENGE_REFUSED,
                         "cannot authenticate to %s: %s; check cert_file and key_file", endpoint,
                         error);
@@ -205,7 +289,10 @@ static void fail_transfer(struct network_store *store, struct store_call *call, 
         store_call_fail(call, HENGE_REFUSED,
                         "cannot verify the certificate of %s: %s; check ca_file and the host name",
                         endpoint, error);
-    } else if (client->is_oversized) {
+    } else if (exchange->resolver_error != NULL) {
+        store_call_fail(call, HENGE_TIMEOUT, "cannot resolve %s: %s; check the name and DNS",
+                        endpoint, exchange->resolver_error);
+    } else if (exchange->is_oversized) {
         store_call_fail_corrupt(call, store->place, "is too large to be a topology record");
     } else {
         store_call_fail(call, code == CURLE_OUT_OF_MEMORY ? HENGE_NO_MEMORY : HENGE_TIMEOUT,
@@ -216,8 +303,9 @@ static void fail_transfer(struct network_store *store, struct store_call *call, 
 /* Both servers explain errors in a JSON field, or in one line of text. */
 static void take_message(const struct network_store *store, struct http_response *response) {
     const char *text = json_string_value(json_object_get(response->body, "message"));
-    if (response->body == NULL && store->client->body != NULL && store->client->body[0] != '<') {
-        text = store->client->body;
+    const char *body = store->client->exchange.body;
+    if (response->body == NULL && body != NULL && body[0] != '<') {
+        text = body;
     }
     if (text == NULL || (store->token[0] != '\0' && strstr(text, store->token) != NULL)) {
         return;
@@ -227,33 +315,44 @@ static void take_message(const struct network_store *store, struct http_response
     }
 }
 
+/* Status 429 without Retry-After, which is how etcd sheds load, counts as one second. */
+static void take_back_off(struct network_store *store, long status) {
+    curl_off_t seconds = 0;
+    if (status == 429 || status / 100 == 5) {
+        (void)store->client->curl->easy_getinfo(store->client->easy, CURLINFO_RETRY_AFTER,
+                                                &seconds);
+        seconds = seconds > BACK_OFF_S_MAX ? BACK_OFF_S_MAX : seconds > 0 ? seconds : status == 429;
+        store->retry_ms[store->endpoint] = store_now_ms() + 1000 * (uint64_t)seconds;
+    }
+}
+
 bool http_exchange(struct network_store *store, struct store_call *call,
                    const struct http_request *request, struct http_response *response_out) {
     struct http_client *client = store->client;
-    *client = (struct http_client){.curl = client->curl,
-                                   .multi = client->multi,
-                                   .easy = client->easy,
-                                   .method = request->method};
+    struct exchange *exchange = &client->exchange;
+    *exchange = (struct exchange){.method = request->method};
     *response_out = (struct http_response){0};
     const uint64_t start_ms = store_now_ms();
     const CURLcode code = send_request(store, call, request);
-    store->writes_in_doubt += request->is_write ? client->sends : 0;
+    store->writes_in_doubt += request->is_write ? exchange->sends : 0;
 
     /* Patience follows the observed latency, so a slow store is not mistaken for a stalled one. */
     if (code == CURLE_OK) {
         store->patience_ms = PATIENCE_MS_MIN + 4 * (store_now_ms() - start_ms);
         (void)client->curl->easy_getinfo(client->easy, CURLINFO_RESPONSE_CODE,
                                          &response_out->status);
-        response_out->body = json_loadb(client->body, client->body_bytes, 0, NULL);
+        response_out->body = json_loadb(exchange->body, exchange->body_bytes, 0, NULL);
         take_message(store, response_out);
+        take_back_off(store, response_out->status);
     } else {
+        client->resolvers[store->endpoint].refresh_ms = 0; /* the server may have moved */
         if (code == CURLE_OPERATION_TIMEDOUT && store->patience_ms < PATIENCE_MS_MAX) {
             store->patience_ms *= 2;
         }
         fail_transfer(store, call, code, request->is_write);
     }
-    free(client->body);
-    client->body = NULL;
+    free(exchange->body);
+    exchange->body = NULL;
     return code == CURLE_OK;
 }
 

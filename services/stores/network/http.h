@@ -25,7 +25,15 @@ enum henge_status http_client_create(struct network_store *store, char *reason_o
                                      size_t reason_bytes);
 void http_client_destroy(struct http_client *client);
 
-/* Returns false, after setting the call's result, if there is no response. */
+/* Reads the TLS files, and closes all connections if they have changed, because a server judges a
+ * connection by the certificate of its handshake. Files that cannot work, as in the middle of a
+ * rotation, do not replace those in use. Returns false if memory runs out. */
+bool http_client_refresh(struct network_store *store);
+/* Makes the next refresh adopt whatever the files contain. */
+void http_client_forget_tls_files(struct http_client *client);
+
+/* Sets the endpoint's retry_ms if it asks its clients to back off.
+ * Returns false, after setting the call's result, if there is no response. */
 bool http_exchange(struct network_store *store, struct store_call *call,
                    const struct http_request *request, struct http_response *response_out);
 

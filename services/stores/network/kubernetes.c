@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #define SERVICE_ACCOUNT "/var/run/secrets/kubernetes.io/serviceaccount/"
+#define BEARER "Bearer "
 #define ENTRY "topology"
 #define NONCE_ANNOTATION "henge/nonce"
 #define ACCEPT_METADATA                                                                            \
@@ -66,17 +67,28 @@ static enum attempt fail(const struct network_store *store, struct store_call *c
                          const struct http_response *response) {
     if (response->status == 401) {
         http_fail(store, call, HENGE_REFUSED, response, "check the token or client certificate");
+    } else if (response->status == 403 && strstr(response->message, "exceeded quota") != NULL) {
+        http_fail(store, call, HENGE_FULL, response, "raise the namespace's ResourceQuota");
     } else if (response->status == 403) {
         http_fail(store, call, HENGE_REFUSED, response,
-                  "the ConfigMap must exist, and a Role must grant get and update on it");
+                  "a Role must grant get and update on the ConfigMap");
+    } else if (response->status / 100 == 5 && strstr(response->message, "space exceeded") != NULL) {
+        http_fail(store, call, HENGE_FULL, response,
+                  "the cluster's etcd is over its quota; compact and defragment it, then run "
+                  "`etcdctl alarm disarm`");
     } else if (response->status == 413) {
         http_fail(store, call, HENGE_FULL, response, "");
     } else if (response->status / 100 == 4 && response->status != 429 &&
                has_text(response->body, "kind", "Status")) {
         http_fail(store, call, HENGE_SYSTEM, response, "");
+    } else if (response->status == 404) {
+        http_fail(store, call, HENGE_UNSUPPORTED, response,
+                  "check that this is a Kubernetes API server");
+        return ATTEMPT_AGAIN;
     } else {
+        const bool is_foreign = response->body == NULL && response->status < 429;
         http_fail(store, call, HENGE_SYSTEM, response,
-                  response->body == NULL ? "check that this is a Kubernetes API server" : "");
+                  is_foreign ? "check that this is a Kubernetes API server" : "");
         return ATTEMPT_AGAIN;
     }
     return ATTEMPT_DONE;
@@ -90,7 +102,11 @@ static enum attempt take_record(const struct network_store *store, struct store_
         return fail(store, call, response);
     }
     const json_t *binary = json_object_get(response->body, "binaryData");
-    if (json_object_size(binary) + json_object_size(json_object_get(response->body, "data")) == 0) {
+    if (is_missing(response)) {
+        store_call_fail(call, HENGE_NOT_FOUND, "%s does not exist", store->place);
+    } else if (json_object_size(binary) +
+                   json_object_size(json_object_get(response->body, "data")) ==
+               0) {
         store_call_fail_not_found(call);
     } else if (base64_json_unwrap(call, store->place, json_object_get(binary, ENTRY))) {
         memcpy(call->result.revision, revision, sizeof(revision));
@@ -104,6 +120,25 @@ static bool set_entry(json_t *object, const char *field, const char *key, json_t
         (void)json_object_set_new(object, field, json_object());
     }
     return json_object_set_new(json_object_get(object, field), key, value) == 0;
+}
+
+/* Whether a creation failed because the Role does not allow it, or the namespace does not exist. */
+static bool cannot_create(const struct http_response *response) {
+    return (response->status == 403 && strstr(response->message, "cannot create") != NULL) ||
+           (response->status == 404 &&
+            has_text(json_object_get(response->body, "details"), "kind", "namespaces"));
+}
+
+static void fail_missing(const struct network_store *store, struct store_call *call,
+                         const struct http_response *response) {
+    const char *name = name_of(store);
+    store_call_fail(call, HENGE_NOT_FOUND,
+                    "%s does not exist, and %s; check the store URL, or run `kubectl create "
+                    "configmap %s --namespace %.*s`",
+                    store->place,
+                    response->status == 404 ? "neither does its namespace"
+                                            : "the Role does not allow creating it",
+                    name, (int)(name - 1 - store->url.path), store->url.path);
 }
 
 /* Updates the ConfigMap that was just read, keeping its labels and annotations, or creates it. */
@@ -129,21 +164,37 @@ static enum attempt write_record(struct network_store *store, struct store_call 
     call->result = (struct henge_store_result){.status = HENGE_OK};
     if (response.status == 409 || is_missing(&response)) {
         store_call_fail_stale(call);
+    } else if (cannot_create(&response)) {
+        fail_missing(store, call, &response);
     } else if (!revision_of(&response, call->result.revision)) {
         outcome = fail(store, call, &response);
     }
-    store->writes_in_doubt -= outcome == ATTEMPT_DONE ? 1 : 0;
+    /* etcd applies the write that exceeds its quota, although it reports an error. */
+    store->writes_in_doubt -= outcome == ATTEMPT_DONE && response.status < 500 ? 1 : 0;
     json_decref(response.body);
     return outcome;
 }
 
+/* A token contains no spaces, so what surrounds it was copied along with it. */
+static bool read_token(const char *path, char token_out[STORE_SECRET_BYTES],
+                       char reason_out[HENGE_REASON_BYTES]) {
+    if (!credential_read_line("password_file", path, token_out, reason_out)) {
+        return false;
+    }
+    (void)credential_trim(token_out);
+    if (strncasecmp(token_out, BEARER, strlen(BEARER)) == 0) {
+        memset(token_out, ' ', strlen(BEARER));
+        (void)credential_trim(token_out);
+    }
+    return true;
+}
+
 static enum attempt attempt(struct network_store *store, struct store_call *call) {
     /* The kubelet replaces the token before it expires. */
-    const char *problem = store->password_file[0] != '\0'
-                              ? credential_file_read(store->password_file, store->token)
-                              : NULL;
-    if (problem != NULL) {
-        store_call_fail(call, HENGE_REFUSED, "cannot read the store's token file: %s", problem);
+    char reason[HENGE_REASON_BYTES];
+    if (store->password_file[0] != '\0' &&
+        !read_token(store->password_file, store->token, reason)) {
+        store_call_fail(call, HENGE_INVALID, "%s", reason);
         return ATTEMPT_DONE;
     }
     /* A GET without a resourceVersion is a linearizable read. */
@@ -157,9 +208,11 @@ static enum attempt attempt(struct network_store *store, struct store_call *call
         call->result = (struct henge_store_result){.status = HENGE_OK};
         const bool is_unchanged = revision_of(&response, call->result.revision) &&
                                   strcmp(call->result.revision, call->revision) == 0;
+        const bool has_failed = response.status == 429 || response.status / 100 == 5;
+        const enum attempt outcome = has_failed ? fail(store, call, &response) : ATTEMPT_DONE;
         json_decref(response.body);
-        if (is_unchanged) {
-            return ATTEMPT_DONE;
+        if (is_unchanged || has_failed) {
+            return outcome;
         }
     }
     if (!exchange(store, call, (struct http_request){.method = "GET"}, &response)) {
@@ -204,7 +257,8 @@ static const char *qualify_name(struct store_url *url) {
     if (url->path[0] != '\0' && strchr(url->path, '/') == NULL) {
         char namespace[STORE_SECRET_BYTES];
         char path[STORE_PATH_BYTES];
-        if (credential_file_read(SERVICE_ACCOUNT "namespace", namespace) != NULL) {
+        char unused[HENGE_REASON_BYTES];
+        if (!credential_read_line("namespace", SERVICE_ACCOUNT "namespace", namespace, unused)) {
             return "the store URL has no namespace, and no service account is mounted; use "
                    "kubernetes://HOST:PORT/NAMESPACE/NAME";
         }
@@ -219,7 +273,7 @@ static const char *qualify_name(struct store_url *url) {
                  "lowercase letters, digits, . and -";
 }
 
-const char *kubernetes_prepare(struct network_store *store) {
+static const char *prepare(struct network_store *store) {
     const bool is_own_cluster = store->url.endpoints_count == 0;
     const char *problem = is_own_cluster ? use_pod_endpoint(&store->url) : NULL;
     if (problem == NULL) {
@@ -228,17 +282,20 @@ const char *kubernetes_prepare(struct network_store *store) {
     if (problem != NULL) {
         return problem;
     }
-    const bool uses_pod_ca = store->ca_file[0] == '\0' &&
+    const bool uses_pod_ca = store->tls.of[TLS_CA][0] == '\0' &&
                              (is_own_cluster || access(SERVICE_ACCOUNT "ca.crt", F_OK) == 0);
     if (uses_pod_ca) {
-        (void)snprintf(store->ca_file, sizeof(store->ca_file), SERVICE_ACCOUNT "ca.crt");
+        (void)snprintf(store->tls.of[TLS_CA], sizeof(store->tls.of[TLS_CA]),
+                       SERVICE_ACCOUNT "ca.crt");
     }
     /* The pod's token is sent only to the pod's own cluster. */
     if ((is_own_cluster || uses_pod_ca) && store->password_file[0] == '\0' &&
-        store->cert_file[0] == '\0') {
+        store->tls.of[TLS_CERT][0] == '\0') {
         (void)snprintf(store->password_file, sizeof(store->password_file), SERVICE_ACCOUNT "token");
     }
     (void)snprintf(store->place, sizeof(store->place), "the ConfigMap %s", store->url.path);
-    store->attempt = attempt;
     return NULL;
 }
+
+const struct store_protocol kubernetes_protocol = {
+    .prepare = prepare, .read_secret = read_token, .token_prefix = BEARER, .attempt = attempt};

@@ -6,23 +6,28 @@
 #include <string.h>
 
 static struct libcurl functions;
+static void *library;
 static char problem[256];
 
-static void find(void *library, const char *name, void *pointer_out) {
-    void *symbol = dlsym(library, name);
-    if (symbol == NULL) {
+bool libcurl_find(const char *name, void *pointer_out) {
+    void *symbol = library != NULL ? dlsym(library, name) : NULL;
+    memcpy(pointer_out, &symbol, sizeof(symbol));
+    return symbol != NULL;
+}
+
+static void require(const char *name, void *pointer_out) {
+    if (!libcurl_find(name, pointer_out)) {
         (void)snprintf(problem, sizeof(problem), "it lacks %s", name);
     }
-    memcpy(pointer_out, &symbol, sizeof(symbol));
 }
 
 static void load(void) {
-    void *library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
+    library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
     if (library == NULL) {
         (void)snprintf(problem, sizeof(problem), "%s", dlerror());
         return;
     }
-#define FIND(name) find(library, "curl_" #name, &functions.name);
+#define FIND(name) require("curl_" #name, &functions.name);
     LIBCURL_FUNCTIONS(FIND)
     if (problem[0] == '\0' && functions.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) {
         (void)snprintf(problem, sizeof(problem), "curl_global_init failed");

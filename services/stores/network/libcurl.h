@@ -5,6 +5,7 @@
 
 #define CURL_DISABLE_TYPECHECK
 #include <curl/curl.h>
+#include <stdbool.h>
 
 #define LIBCURL_FUNCTIONS(X)                                                                       \
     X(global_init)                                                                                 \
@@ -31,5 +32,8 @@ struct libcurl {
 
 /* Returns NULL and sets problem_out if the library cannot be loaded. It is never unloaded. */
 const struct libcurl *libcurl_load(const char **problem_out);
+
+/* Looks up a function in the libraries that libcurl has loaded, and stores it in *pointer_out. */
+bool libcurl_find(const char *name, void *pointer_out);
 
 #endif

@@ -6,20 +6,19 @@
 #ifndef SERVICES_STORES_NETWORK_NETWORK_STORE_H
 #define SERVICES_STORES_NETWORK_NETWORK_STORE_H
 
+#include "services/stores/network/tls_files.h"
 #include "services/stores/store_worker.h"
-
-#include <limits.h>
 
 enum {
     STORE_ENDPOINTS_MAX = 16,
     STORE_ENDPOINT_BYTES = 264, /* HOST:PORT */
-    STORE_PATH_BYTES = 512,
-    STORE_SECRET_BYTES = 8192
+    STORE_PATH_BYTES = 512
 };
 
 struct store_scheme {
     const char *prefix, *default_port;
-    bool uses_tls, is_kubernetes;
+    bool uses_tls;
+    const struct store_protocol *protocol; /* NULL in a build without network stores */
 };
 
 struct store_url {
@@ -37,23 +36,39 @@ enum attempt {
 
 struct network_store {
     struct store_url url;
-    char ca_file[PATH_MAX], cert_file[PATH_MAX], key_file[PATH_MAX], password_file[PATH_MAX];
+    struct tls_paths tls;
+    char password_file[PATH_MAX];
     char place[STORE_PATH_BYTES + 32]; /* names the key or the ConfigMap in reasons */
-    enum attempt (*attempt)(struct network_store *store, struct store_call *call);
 
     struct http_client *client;
-    size_t endpoint;          /* the one in use; it changes only after a failure */
+    size_t endpoint;                        /* the one in use; it changes only after a failure */
+    uint64_t retry_ms[STORE_ENDPOINTS_MAX]; /* until when each has asked for no requests */
     uint64_t patience_ms;     /* how long to wait for an endpoint before trying the next */
     unsigned writes_in_doubt; /* sent for the current call, and not known to have been rejected */
     char token[STORE_SECRET_BYTES]; /* sent with each request unless empty */
-    bool is_authenticated;          /* etcd: `token` is believed to be valid */
+    bool is_authenticated;          /* etcd: `token` is assumed to be valid */
+    uint64_t alarm_check_ms;        /* etcd: when to check its alarms again */
 };
 
-/* backend.c */
+/* All that differs between the kinds of store. store_open.c maps URL schemes to these. */
+struct store_protocol {
+    /* Checks the URL, applies defaults and sets `place`. Returns NULL, or what is wrong. */
+    const char *(*prepare)(struct network_store *store);
+    /* Reads password_file, and checks the form of its content. */
+    bool (*read_secret)(const char *path, char secret_out[STORE_SECRET_BYTES],
+                        char reason_out[HENGE_REASON_BYTES]);
+    const char *token_prefix; /* precedes `token` in the Authorization header */
+    /* Runs the call against the current endpoint. */
+    enum attempt (*attempt)(struct network_store *store, struct store_call *call);
+};
+
+extern const struct store_protocol etcd_protocol, kubernetes_protocol;
+
+/* backend.c. With is_strict, TLS files that cannot work at present are an error. */
 enum henge_status network_store_open(const struct store_scheme *scheme, const char *url,
                                      const struct henge_store_credentials *credentials,
-                                     struct henge_topology_store *store_out, char *reason_out,
-                                     size_t reason_bytes);
+                                     bool is_strict, struct henge_topology_store *store_out,
+                                     char *reason_out, size_t reason_bytes);
 
 /* Functions that return a string return NULL on success, or else what is wrong. It never quotes
  * their input. */
@@ -63,12 +78,5 @@ const char *store_url_parse(const struct store_scheme *scheme, const char *text,
                             struct store_url *url_out);
 const char *store_url_add_endpoint(struct store_url *url, const char *text, size_t length);
 void store_url_format(const struct store_url *url, char *text_out, size_t text_bytes);
-
-/* credential_file.c: reads a file that consists of one non-empty line. */
-const char *credential_file_read(const char *path, char line_out[STORE_SECRET_BYTES]);
-
-/* etcd.c and kubernetes.c: check the URL's path, apply defaults, and set `attempt` and `place`. */
-const char *etcd_prepare(struct network_store *store);
-const char *kubernetes_prepare(struct network_store *store);
 
 #endif

@@ -53,8 +53,12 @@ static void end(struct coordinator *coordinator, const struct round *round,
         change->reason[0] = '\0';
     } else if (change->is_swapping || change->is_in_doubt) {
         status = HENGE_TIMEOUT;
-        explain(change, "the store did not confirm the change, which may have been made or may "
-                        "still be; check `henge topology history` before repeating it");
+        const struct store_session *session = &coordinator->session;
+        const char *error = session->write_failures > 0 ? session->write_reason : "";
+        explain(change,
+                "the store did not confirm the change, which may have been made or may still be; "
+                "check `henge topology history` before repeating it%s%s",
+                error[0] != '\0' ? ". The last error was: " : "", error);
     }
     round->output->has_change_ended = true;
     round->output->change_status = status;

@@ -117,8 +117,8 @@ bool topology_report_read(const char *text, struct topology_report *report_out) 
     report.ignores_faults = report.has_store && (flags & FLAG_READS_FAULTS) == 0;
     report.may_propose = (flags & FLAG_MAY_PROPOSE) != 0;
     /* A later release may know more reasons why a store is unusable. */
-    report.store =
-        store <= HENGE_STORE_BEHIND ? (enum henge_store_health)store : HENGE_STORE_UNREACHABLE;
+    report.store = store <= HENGE_STORE_MISCONFIGURED ? (enum henge_store_health)store
+                                                      : HENGE_STORE_UNREACHABLE;
     *report_out = report;
     return true;
 }

@@ -82,10 +82,27 @@ distrust(struct store_session *session, enum henge_store_health health, const ch
 }
 
 static enum henge_store_health health_of(enum henge_status status) {
-    if (status == HENGE_CORRUPT || status == HENGE_FULL) {
+    switch (status) {
+    case HENGE_CORRUPT:
         return HENGE_STORE_CORRUPT;
+    case HENGE_REFUSED:
+        return HENGE_STORE_DENIED;
+    case HENGE_FULL:
+        return HENGE_STORE_FULL;
+    case HENGE_NOT_FOUND:
+        return HENGE_STORE_MISSING;
+    case HENGE_UNSUPPORTED:
+        return HENGE_STORE_UNSUPPORTED;
+    case HENGE_INVALID:
+        return HENGE_STORE_MISCONFIGURED;
+    default:
+        return HENGE_STORE_UNREACHABLE;
     }
-    return status == HENGE_REFUSED ? HENGE_STORE_DENIED : HENGE_STORE_UNREACHABLE;
+}
+
+static bool has_changed_nothing(enum henge_status status) {
+    return status == HENGE_STALE || status == HENGE_REFUSED || status == HENGE_FULL ||
+           status == HENGE_CORRUPT || status == HENGE_NOT_FOUND;
 }
 
 static void fail(struct store_session *session, enum henge_status status, const char *reason,
@@ -121,6 +138,9 @@ static enum henge_status take_read(struct store_session *session,
     if (result->status == HENGE_NOT_FOUND) {
         forget_content(session);
         session->content = CONTENT_NONE;
+        (void)snprintf(session->absence, sizeof(session->absence), "%.*s",
+                       (int)sizeof(session->absence) - 1,
+                       result->reason[0] != '\0' ? result->reason : "the store has no record");
         return HENGE_OK;
     }
     if (result->status != HENGE_OK) {
@@ -175,7 +195,7 @@ static enum store_outcome complete_swap(struct store_session *session,
             return OUTCOME_CONFLICT;
         }
     }
-    const bool is_rejected = is_conflict || health_of(result->status) != HENGE_STORE_UNREACHABLE;
+    const bool is_rejected = has_changed_nothing(result->status);
     fail(session, result->status,
          is_conflict ? "the store rejects a swap at the revision that it has just returned; check "
                        "that its reads are linearizable"
@@ -184,8 +204,8 @@ static enum store_outcome complete_swap(struct store_session *session,
     if (++session->write_failures > 1 || is_rejected) {
         session->write_health = session->health;
         session->write_failed_ns = now_ns;
-        memcpy(session->write_reason, session->reason, sizeof(session->reason));
     }
+    memcpy(session->write_reason, session->reason, sizeof(session->reason));
     return is_rejected ? OUTCOME_REJECTED : OUTCOME_AMBIGUOUS;
 }
 
@@ -261,9 +281,9 @@ void store_session_judge(struct store_session *session, const struct survey *sur
                  "or overwrite the record with `henge topology recover`");
     } else if (session->content == CONTENT_NONE && session->request_floor != 0) {
         distrust(session, HENGE_STORE_BEHIND,
-                 "the store has no record, but the cluster is at epoch %" PRIu64
+                 "%s, but the cluster is at epoch %" PRIu64
                  "; check topology.store, or run `henge topology recover` if the store was wiped",
-                 session->request_floor);
+                 session->absence, session->request_floor);
     } else if (session->content == CONTENT_RECORD && !is_ours(session, survey)) {
         distrust(session, HENGE_STORE_FOREIGN,
                  "the stored record belongs to another cluster (ID %016" PRIx64

@@ -38,6 +38,7 @@ struct store_session {
     struct topology_record record; /* CONTENT_RECORD */
     enum henge_store_health health;
     char reason[HENGE_REASON_BYTES];
+    char absence[HENGE_REASON_BYTES / 2]; /* CONTENT_NONE: the store's account of it */
 
     /* A store that can be read but not written. */
     enum henge_store_health write_health; /* UNKNOWN: no such problem */

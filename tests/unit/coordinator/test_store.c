@@ -61,6 +61,28 @@ Test(store, a_read_only_store_is_reported_and_retried) {
     world_settle();
 }
 
+Test(store, a_full_store_is_not_called_unreachable) {
+    world_begin_managed(5, 1);
+    world.store.swap_error = HENGE_FULL;
+    expect_health(HENGE_STORE_FULL, "");
+    world.store.swap_error = HENGE_OK;
+    world_settle();
+}
+
+Test(store, a_missing_place_is_not_blamed_on_the_credentials) {
+    world_begin_managed(5, 1);
+    world.store.swap_error = HENGE_NOT_FOUND;
+    expect_health(HENGE_STORE_MISSING, "");
+}
+
+Test(store, a_doubtful_change_names_the_last_error) {
+    world_begin_managed(5, 1);
+    world.store.swap_error = HENGE_UNSUPPORTED;
+    cr_assert(change('a', "hold") == HENGE_TIMEOUT);
+    expect_text(world.reason, henge_status_text(HENGE_UNSUPPORTED));
+    cr_assert(node_of('a')->report.store == HENGE_STORE_UNSUPPORTED);
+}
+
 Test(store, a_store_that_always_conflicts_is_not_flooded) {
     world_begin_managed(5, 1);
     world.store.swap_error = HENGE_STALE;

@@ -1,0 +1,74 @@
+#!/usr/bin/env python3
+"""test_endpoints.py DRIVER: endpoints that ask for a pause, or whose names do not resolve."""
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+
+from conformance import Driver, expect, write_file
+from etcd_cluster import Certificates, wait_until
+from stub_server import StubServer
+
+NAMESPACES = ["unshare", "--map-root-user", "--net", "--mount"]
+
+
+def back_off(driver, tls, files):
+    busy, idle = StubServer(tls), StubServer(tls)
+    busy.errors.append((429, {"Retry-After": 1}))
+    expect(driver.open(busy.url, **files).read("a revision"), "NOT_FOUND")
+    assert busy.requests[1].time - busy.requests[0].time > 0.99, "the retry came too early"
+
+    busy.requests.clear()
+    busy.errors.append((503, {"Retry-After": 30}))
+    idle.errors.extend([(500, {})] * 3)
+    store = driver.open(f"kubernetes://{busy.address},{idle.address}/default/henge", **files)
+    expect(store.read(), "NOT_FOUND")
+    assert len(busy.errors) == 0 and len(busy.requests) == 1
+
+
+def silent_name_server(driver, tls, files):
+    """The C library would wait 150 s for the name server, which is longer than any timeout here."""
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    for name, text in (("resolv.conf", "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n"),
+                       ("nsswitch.conf", "hosts: files dns\n"),
+                       ("hosts", "127.0.0.1 localhost\n127.0.0.2 store.test\n")):
+        subprocess.run(["mount", "--bind", write_file(name, text), f"/etc/{name}"], check=True)
+    with socket.socket(type=socket.SOCK_DGRAM) as name_server:
+        name_server.bind(("127.0.0.1", 53))
+        server = StubServer(tls)
+        store = driver.open(f"kubernetes://slow.test,{server.address}/default/henge", **files)
+        expect(store.read(), "NOT_FOUND")
+        alone = driver.open("etcd://slow.test")
+        wait_until(lambda: "cannot resolve slow.test" in alone.read(timeout_ms=400).reason,
+                   "the reason")
+
+        # A name follows its server, and keeps the address when the name server stops answering.
+        store = driver.open(f"kubernetes://store.test:{server.server_port}/default/henge", **files)
+        expect(store.read(timeout_ms=200), "TIMEOUT")
+        write_file("hosts", "127.0.0.1 store.test\n")
+        expect(store.read(), "NOT_FOUND")
+        write_file("hosts", "")
+        server.errors.append((401, {}))
+        expect(store.read(), "REFUSED")
+        expect(store.read(), "NOT_FOUND")
+
+
+if not shutil.which("openssl"):
+    print("skipped: openssl is missing; run tools/setup --tests", file=sys.stderr)
+    sys.exit(77)
+is_isolated = sys.argv[2:] == ["isolated"]
+if not is_isolated and subprocess.run([*NAMESPACES, "true"]).returncode == 0:
+    os.execvp("unshare", [*NAMESPACES, sys.executable, *sys.argv, "isolated"])
+sys.argv[1] = os.path.abspath(sys.argv[1])
+with tempfile.TemporaryDirectory() as scratch:
+    os.chdir(scratch)
+    with Driver() as store_driver:
+        certificates = Certificates(scratch)
+        paths = {"ca": certificates.ca, "cert": certificates.cert, "key": certificates.key}
+        if is_isolated:
+            silent_name_server(store_driver, certificates, paths)
+        else:
+            print("skipped the name lookups: namespaces are not available", file=sys.stderr)
+        back_off(store_driver, certificates, paths)

@@ -1,0 +1,113 @@
+#!/usr/bin/env python3
+"""test_etcd_faults.py DRIVER: a restored, full or misconfigured etcd, and what henged says."""
+import contextlib
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+
+from conformance import SECRET, Driver, expect, replace, write_file
+from etcd_cluster import Certificates, EtcdCluster, wait_until
+
+BIN = os.environ["HENGE_BIN"]
+
+
+@contextlib.contextmanager
+def diagnosis(directory, url, words, remedy, *flags):
+    """Runs a henged until its log, `check` and `status` all name the cause."""
+    control, log = f"{directory}/n.sock", pathlib.Path(directory, "henged.log")
+
+    def henge(*arguments):
+        done = subprocess.run([f"{BIN}/henge", "-s", control, *arguments], capture_output=True,
+                              text=True)
+        return " ".join((done.stdout + done.stderr).split())
+
+    daemon = subprocess.Popen(
+        [f"{BIN}/henged", "--name=n", "--bind=127.0.0.1:0", "--insecure", f"--control={control}",
+         f"--topology-store={url}", "--topology-replicas=1", *flags], stderr=log.open("w"))
+    try:
+        wait_until(lambda: words in henge("check"), f"`henge check` to say {words!r}")
+        wait_until(lambda: remedy in henge("status"), f"`henge status` to say {remedy!r}")
+        wait_until(lambda: remedy in log.read_text(), f"the log to say {remedy!r}")
+        yield henge
+    finally:
+        daemon.kill()
+        daemon.wait()
+
+
+def restore(driver, directory):
+    with EtcdCluster(directory, size=1) as etcd:
+        member = etcd.members[0]
+        etcd.require_password("user", SECRET, "henge/")
+        password = write_file(f"{directory}/password", f"\ufeff user:{SECRET} \r\n\r\n")
+        store = driver.open(etcd.url(), password=password)
+        replace(store, b"saved")
+        etcd.control("snapshot", "save", f"{directory}/snapshot")
+        replace(store, b"lost")
+        etcd.control("snapshot", "restore", f"{directory}/snapshot", "--name", member.name,
+                     "--data-dir", f"{directory}/restored", "--initial-advertise-peer-urls",
+                     member.peer_url, "--initial-cluster", f"{member.name}={member.peer_url}")
+        member.wipe()
+        os.rename(f"{directory}/restored", member.path)
+        member.start()
+        # Nothing else may use etcd meanwhile, because each login advances its index.
+        wait_until(lambda: store.read(timeout_ms=1000).record == b"saved", "the restored record")
+
+        etcd.control("user", "passwd", "user", "--interactive=false", data=f'"{SECRET}"\n'.encode())
+        write_file(password, f'user:"{SECRET}"')
+        expect(driver.open(etcd.url(), password=password).read(), "OK")
+
+
+def quota(driver, directory):
+    with EtcdCluster(directory, size=1, options=["--quota-backend-bytes=1000000"]) as etcd:
+        store = driver.open(etcd.url())
+        revision = replace(store, b"first")
+
+        def fill():
+            nonlocal revision
+            result = expect(store.swap(revision, bytes(200000)), "OK FULL")
+            revision = result.revision or revision
+            return result.status == "FULL" and result
+
+        expect(wait_until(fill, "the quota"), "FULL", "space exceeded")
+        stored = etcd.control("get", "henge/topology", "--print-value-only").stdout
+        assert revision[:32].encode() in stored, "a write that was reported as rejected was applied"
+        expect(driver.open(etcd.url("other")).read(), "FULL", "space exceeded")
+        with diagnosis(directory, etcd.url("other"), "is full", "alarm disarm") as henge:
+            assert "space exceeded" in (output := henge("topology", "init")), output
+
+        etcd.members[0].kill()
+        etcd.options = []
+        etcd.start()
+        expect(store.read(), "FULL", "alarm disarm")
+        etcd.control("alarm", "disarm")
+        replace(store, b"after the alarm")
+
+
+def gateway(driver, directory):
+    with EtcdCluster(directory, size=1, options=["--enable-grpc-gateway=false"]) as etcd:
+        with diagnosis(directory, etcd.url(), "JSON gateway", "enable-grpc-gateway"):
+            pass
+    tls = Certificates(directory)
+    server_only = tls.issue(f"{directory}/server.pem", "extendedKeyUsage=serverAuth")
+    with EtcdCluster(directory, size=1, tls=tls, options=["--cert-file", server_only]) as etcd:
+        store = driver.open(etcd.url(), ca=tls.ca, cert=tls.cert, key=tls.key)
+        result = wait_until(lambda: (result := store.read(timeout_ms=500)).status != "TIMEOUT"
+                            and result, "a response")
+        expect(result, "UNSUPPORTED", "clientAuth")
+
+        with diagnosis(directory, etcd.url(), "credential files", "key_file",
+                       f"--topology-ca-file={tls.ca}", f"--topology-cert-file={tls.cert}",
+                       f"--topology-key-file={tls.ca_key}") as henge:
+            assert "key_file does not match" in henge("topology", "show")
+
+
+if not all(map(shutil.which, ("etcd", "etcdctl", "openssl"))):
+    print("skipped: etcd, etcdctl or openssl is missing; run tools/setup --tests", file=sys.stderr)
+    sys.exit(77)
+for scenario in (restore, quota, gateway):
+    with tempfile.TemporaryDirectory() as scratch, Driver() as store_driver:
+        print(scenario.__name__, flush=True)
+        scenario(store_driver, scratch)
