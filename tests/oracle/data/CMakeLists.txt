@@ -2,8 +2,8 @@
 set(DATA_ORACLE_SOURCES
     application.c data_dir.c faults.c liveness.c main.c member.c network.c safety.c scenario.c
     tally.c trace.c view.c world.c writes.c)
-foreach(name application disks epochs faults fetches history joiners liveness messages model
-        operator primary replica scenario store)
+foreach(name application disks epochs faults fetches history joiners liveness messages mistakes
+        model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
 

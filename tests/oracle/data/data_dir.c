@@ -67,6 +67,13 @@ void data_dir_restore(const char *path, struct saved_file *files) {
     closedir(directory);
 }
 
+void data_dir_discard(struct saved_file *files) {
+    for (struct saved_file *next; files != NULL; files = next) {
+        next = files->next;
+        free(files);
+    }
+}
+
 void data_dir_remove(const char *path) {
     if (access(path, F_OK) == 0) {
         data_dir_restore(path, NULL);

@@ -9,6 +9,7 @@ struct saved_file;
 struct saved_file *data_dir_save(const char *path);
 /* Replaces the contents of the directory, and frees the files. NULL empties it. */
 void data_dir_restore(const char *path, struct saved_file *files);
+void data_dir_discard(struct saved_file *files);
 /* Removes the directory if it exists. */
 void data_dir_remove(const char *path);
 /* Creates the directory, or empties it. */

@@ -96,7 +96,8 @@ static void configure(const struct member *member, struct henge_config *config) 
     config->tombstone_hours = 1;
     config->ring_rejoin_hold_ms = 1000;
     config->weight = member->weight;
-    config->vnodes = parameters->vnodes;
+    config->vnodes = parameters->vnodes + (member->misconfigured_until_ms > world.now_ms);
+    config->ring_salt[0] = member->has_other_salt;
     config->dead_shown_s = parameters->dead_shown_s;
     config->ring_removal_delay_ms = parameters->removal_delay_ms;
     config->ring_token_choices = is_client(member) ? 1 : parameters->token_choices;
@@ -116,6 +117,7 @@ static void start(struct member *member) {
     struct henge_config config;
     world.mode->prepare(member);
     member->starts++;
+    member->has_other_salt &= member->misconfigured_until_ms > world.now_ms;
     configure(member, &config);
     member->state = MEMBER_STARTING;
     member->is_powered_off = false;

@@ -84,6 +84,7 @@ struct member {
     bool has_data_dir;
     bool is_open;        /* its application is running */
     bool is_powered_off; /* connections to it time out instead of being refused */
+    bool has_other_salt; /* while it is misconfigured */
     bool should_drain;
     bool is_retired; /* it was drained, and its disk is gone */
 
@@ -91,6 +92,7 @@ struct member {
     uint64_t start_ms;   /* DOWN: the next start */
     uint64_t timeout_ms; /* STARTING, LEAVING: when it stops waiting */
     uint64_t paused_until_ms, stalled_until_ms, maintain_ms, copy_due_ms;
+    uint64_t misconfigured_until_ms; /* a process that starts before then has other settings */
     /* On henge's clock. */
     uint64_t runtime_due_ns, poll_due_ns;
     uint64_t rounds; /* how often its runtime has looked for new connections */

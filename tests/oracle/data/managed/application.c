@@ -15,24 +15,36 @@
 
 enum { EVENTS_MAX = 10000, HOT_KEYS = 4 };
 
+static uint32_t replicas_of(const struct member *member) {
+    const uint32_t replicas = world.parameters.replicas;
+    return member->misconfigured_until_ms <= world.now_ms ? replicas
+           : replicas > 1                                 ? replicas - 1
+                                                          : 2;
+}
+
+static bool confirms_refill(const struct member *member) {
+    return (member->index + world.seed) % 4 != 0;
+}
+
 static bool open_topology(struct member *member) {
     struct host *host = host_of(member);
     const struct henge_topology_store store = store_open(member);
     const struct henge_topology_options options = {.size_bytes = sizeof(options),
                                                    .store = model_has_store(member) ? &store : NULL,
                                                    .init_members = model.init_members,
-                                                   .replicas = world.parameters.replicas,
+                                                   .replicas = replicas_of(member),
                                                    .out_after_ms = model.out_after_ms,
                                                    .fetches_max = world.parameters.fetches_max,
                                                    .keep_ms = world.parameters.keep_ms,
                                                    .is_empty =
                                                        host->has_lost_data && !host->is_foreign,
-                                                   .wants_primaries = true};
+                                                   .wants_primaries = true,
+                                                   .confirms_refill = confirms_refill(member)};
     char reason[HENGE_REASON_BYTES] = "";
     const enum henge_status status =
         henge_topology_create(member->node, &options, &host->topology, reason, sizeof(reason));
     trace(member, "creates its topology %s", reason);
-    if (status == HENGE_CONFLICT && host->is_foreign) {
+    if (status == HENGE_CONFLICT && (host->is_foreign || member->has_other_salt)) {
         return false;
     }
     require(status, "henge_topology_create");
@@ -48,6 +60,7 @@ static void close_topology(struct member *member) {
     fetches_close(member);
     henge_topology_destroy(host->topology);
     host->topology = NULL;
+    host->confirmed_epoch = 0;
     memset(host->gained, 0, sizeof(host->gained));
     memset(host->dropped, 0, sizeof(host->dropped));
 }
@@ -130,11 +143,33 @@ static void handle_events(struct member *member) {
     fail(FAILURE_API, "%s gets events without end", member->name);
 }
 
-static void observe(const struct member *member) {
+/* A refill that waits for its confirmation admits nothing, so the old records stay invisible. */
+static void follow_refill(struct member *member, uint64_t epoch) {
+    struct host *host = host_of(member);
+    if (epoch == 0 || (confirms_refill(member) && world.now_ms < host->delays_refill_ms)) {
+        return;
+    }
+    if (epoch != host->refill_epoch) {
+        memset(host->disk, 0, sizeof(host->disk));
+        host->refill_epoch = epoch;
+    }
+    if (confirms_refill(member) && host->confirmed_epoch != epoch) {
+        require(henge_topology_confirm_refill(host->topology, epoch), "confirm_refill");
+        host->confirmed_epoch = epoch;
+    }
+}
+
+static void observe(struct member *member) {
     struct host *host = host_of(member);
     const struct henge_topology_status status = model_status(member);
     epochs_observe_view(member);
     epochs_observe_status(member);
+    follow_refill(member, status.refill_epoch);
+    if (host->stale_epoch != NEVER) {
+        const struct henge_roster_member own = model_roster_entry(member, member);
+        host->stale_epoch =
+            own.name != NULL && own.presence == HENGE_PRESENCE_RECORDED ? NEVER : host->stale_epoch;
+    }
     if (status.is_ready && host->disk_epoch == NEVER) {
         host->disk_epoch = status.epoch;
     }

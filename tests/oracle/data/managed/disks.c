@@ -1,5 +1,6 @@
 /* tests/oracle/data/managed/disks.c - see disks.h. */
 #include "tests/oracle/data/managed/disks.h"
+#include "tests/oracle/data/managed/epochs.h"
 #include "tests/oracle/data/managed/history.h"
 #include "tests/oracle/data/data_dir.h"
 #include "tests/oracle/data/member.h"
@@ -38,7 +39,7 @@ void disks_wipe(const struct member *member, bool keeps_data_dir) {
     struct host *host = host_of(member);
     memset(host->disk, 0, sizeof(host->disk));
     host->has_lost_data = keeps_data_dir;
-    host->disk_epoch = NEVER;
+    host->disk_epoch = host->stale_epoch = NEVER;
     history_forget_promises(member);
     if (!keeps_data_dir) {
         data_dir_reset(member_data_dir(world.directory, member->index).chars);
@@ -56,4 +57,51 @@ struct member *disks_foreign_member(void) {
 
 void disks_mount_foreign(void) {
     should_mount = true;
+}
+
+/* --- The spare disk --- */
+
+struct volume {
+    struct saved_file *files;
+    struct copy keys[MANAGED_KEYS];
+    uint64_t refill_epoch;
+};
+
+static struct volume spare;
+
+static struct volume volume_save(const struct member *member) {
+    struct volume volume = {
+        .files = data_dir_save(member_data_dir(world.directory, member->index).chars),
+        .refill_epoch = host_of(member)->refill_epoch};
+    memcpy(volume.keys, host_of(member)->disk, sizeof(volume.keys));
+    return volume;
+}
+
+static void mount_spare(const struct member *member, uint64_t stale_epoch) {
+    struct host *host = host_of(member);
+    disks_wipe(member, false);
+    data_dir_restore(member_data_dir(world.directory, member->index).chars, spare.files);
+    memcpy(host->disk, spare.keys, sizeof(host->disk));
+    host->refill_epoch = spare.refill_epoch;
+    host->stale_epoch = stale_epoch;
+    spare = (struct volume){0};
+}
+
+void disks_swap(const struct member *member) {
+    const struct volume mounted = volume_save(member);
+    mount_spare(member, host_of(member)->disk_epoch);
+    spare = mounted;
+}
+
+void disks_snapshot(const struct member *member) {
+    spare = volume_save(member);
+}
+
+void disks_roll_back(const struct member *member) {
+    mount_spare(member, epochs_latest());
+}
+
+void disks_discard_spare(void) {
+    data_dir_discard(spare.files);
+    spare = (struct volume){0};
 }

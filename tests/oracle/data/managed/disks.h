@@ -15,4 +15,12 @@ struct member *disks_foreign_member(void);
 /* Makes that member's next process run on the foreign data_dir, and the one after it on its own. */
 void disks_mount_foreign(void);
 
+/* One spare disk serves the next three. A swap exchanges it with the disk of a member that is not
+ * running, and starts out with an empty one. */
+void disks_swap(const struct member *member);
+void disks_snapshot(const struct member *member);
+/* Puts the snapshot back while the member is not running. */
+void disks_roll_back(const struct member *member);
+void disks_discard_spare(void);
+
 #endif

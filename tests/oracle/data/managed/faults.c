@@ -2,6 +2,7 @@
 #include "tests/oracle/data/managed/faults.h"
 #include "tests/oracle/data/managed/disks.h"
 #include "tests/oracle/data/managed/epochs.h"
+#include "tests/oracle/data/managed/mistakes.h"
 #include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/managed/store.h"
 #include "tests/oracle/data/member.h"
@@ -70,7 +71,7 @@ static void restore_unnoticed(struct member *stale) {
     if (epochs_latest() == epoch + 1 && may_roll_back() && model_is_serving(stale)) {
         tally("faults", "store restored without an outage");
         store_roll_back(1);
-        operator_release_through(stale);
+        operator_request_through(stale, HENGE_CHANGE_RELEASE);
     }
 }
 
@@ -109,7 +110,7 @@ static bool share_a_range(const struct henge_view *view, uint32_t one, uint32_t 
     return false;
 }
 
-static bool may_lose_data(const struct member *member) {
+bool managed_faults_may_lose_data(const struct member *member) {
     const struct member *informant = operator_informant();
     const struct henge_view *view;
     bool is_safe = true;
@@ -127,7 +128,7 @@ static bool may_lose_data(const struct member *member) {
 }
 
 static void wipe_disk(struct member *member) {
-    if (may_lose_data(member)) {
+    if (managed_faults_may_lose_data(member)) {
         const bool keeps_data_dir = roll(4) == 0;
         tally("faults", keeps_data_dir ? "data wiped" : "data and data_dir wiped");
         trace(member, "FAULT data wiped%s", keeps_data_dir ? "" : ", with its data_dir");
@@ -181,7 +182,7 @@ struct member *managed_faults_destroy(struct member *member, bool has_successor)
 }
 
 static bool may_destroy(const struct member *member) {
-    return may_lose_data(member) && !host_of(member)->is_leaving;
+    return managed_faults_may_lose_data(member) && !host_of(member)->is_leaving;
 }
 
 static void destroy(struct member *member) {
@@ -284,6 +285,8 @@ const struct fault managed_faults[] = {
     {abort_any, 2, 1, 20},
     {hold, 1, 1, 20},
     {repair, 2, 1, 30},
+    {mistakes_swap_disks, 3, 1, 35},
+    {mistakes_change_settings, 2, 1, 25},
     {NULL, 0, 0, 0},
 };
 

@@ -29,6 +29,7 @@ void messages_reply(struct message *message, enum message_type type, bool is_adm
     message->from = message->to;
     message->to = sender;
     message->type = type;
+    message->stale_epoch = host_of(message->from)->stale_epoch;
     message->is_admitted = is_admitted;
     messages_send(message);
 }

@@ -24,7 +24,8 @@ struct message {
     uint64_t id;    /* of the round or fetch; unique in the run */
     uint64_t epoch; /* the fencing token, or the epoch of the fetch */
     bool is_admitted;
-    uint32_t key; /* the first one, for a fetch */
+    uint64_t stale_epoch; /* of a reply: as in the replica's struct host */
+    uint32_t key;         /* the first one, for a fetch */
     uint64_t after, until, missed_since;
     struct copy copies[PART_KEYS]; /* only a fetch uses more than one */
 };

@@ -49,6 +49,12 @@ struct host {
     bool is_foreign;     /* it runs on the data_dir of another cluster */
     uint64_t disk_epoch; /* in which it became ready with this disk; NEVER: not yet */
 
+    uint64_t refill_epoch; /* whose old records it has set aside */
+    /* From this epoch on, the disk is not the one that primaries count on. NEVER: it is. */
+    uint64_t stale_epoch;
+    uint64_t delays_refill_ms; /* it sets no old records aside before then */
+    uint64_t confirmed_epoch;  /* the last refill that this process has confirmed */
+
     bool is_leaving;   /* the operator wants it out of the ring */
     bool is_overruled; /* an operator's change may have overridden what it advertises */
     uint32_t full_fetches, deletes;

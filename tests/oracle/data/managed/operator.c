@@ -86,8 +86,8 @@ void operator_request(enum henge_change_kind kind, const struct member *member,
     request(pick_agent(), kind, member, successor, weight);
 }
 
-void operator_release_through(struct member *agent) {
-    request(agent, HENGE_CHANGE_RELEASE, NULL, NULL, 0);
+void operator_request_through(struct member *agent, enum henge_change_kind kind) {
+    request(agent, kind, NULL, NULL, 0);
 }
 
 void operator_on_ended(const struct member *member, const struct henge_topology_event *event) {

@@ -7,8 +7,8 @@
 /* `member` and `successor` may be NULL. The request may fail in any way, or not be made at all. */
 void operator_request(enum henge_change_kind kind, const struct member *member,
                       const struct member *successor, uint32_t weight);
-/* Requests RELEASE through this member, which must be serving and have a store. */
-void operator_release_through(struct member *agent);
+/* Requests a change through this member, which must be serving and have a store. */
+void operator_request_through(struct member *agent, enum henge_change_kind kind);
 /* Repeats a request until it succeeds. Returns false, and reports a failure, if it never does. */
 bool operator_insist(enum henge_change_kind kind, const struct member *member,
                      const struct member *successor);

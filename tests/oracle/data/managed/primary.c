@@ -12,6 +12,7 @@ struct operation {
     uint32_t floor;
     enum message_type round;
     uint64_t id;
+    uint64_t read_token; /* of a recovery whose second round has not succeeded, or 0 */
     struct henge_quorum quorum;
     uint16_t slots[STORES_MAX]; /* of the replicas, in the view in which the round began */
     member_set replied;
@@ -48,6 +49,7 @@ static void respond(const struct member *member, uint32_t key, struct operation 
     succeeded_ms[key][operation->is_write] = operation->began_ms;
     operation->is_running = false;
     operation->cached = operation->copy;
+    operation->read_token = 0;
     history_respond(member, key, operation->floor, operation->copy.value);
     epochs_audit(key);
 }
@@ -93,6 +95,11 @@ static void start(struct member *member, const struct henge_view *view, uint32_t
     operation->is_write = is_write;
     operation->began_ms = world.now_ms;
     operation->floor = history_latest(key);
+    if (model.mutant == APPLICATION_RECOVERY_SPANS_TOKENS && operation->read_token != 0 &&
+        operation->read_token != operation->quorum.since_epoch) {
+        send_round(member, view, key, MESSAGE_WRITE);
+        return;
+    }
     operation->copy = is_cached ? operation->cached : (struct copy){0};
     if (is_cached && !is_write && model.mutant == APPLICATION_READ_NOT_CONFIRMED) {
         respond(member, key, operation);
@@ -128,12 +135,11 @@ void primary_submit(uint32_t key, bool is_write) {
 
 /* What a quorum has returned is only valid under the same token. */
 static void write_back(struct member *member, uint32_t key, struct operation *operation) {
-    const uint64_t token = operation->quorum.since_epoch;
+    const uint64_t token = operation->read_token = operation->quorum.since_epoch;
     const struct henge_view *view;
     henge_reader_begin(member->reader, &view);
     if (henge_quorum_begin(view, world.keys[key].hash, &operation->quorum) == HENGE_OK &&
-        (operation->quorum.since_epoch == token ||
-         model.mutant == APPLICATION_RECOVERY_SPANS_TOKENS)) {
+        operation->quorum.since_epoch == token) {
         tally("operations", "takeovers");
         send_round(member, view, key, MESSAGE_WRITE);
     } else {
@@ -157,7 +163,8 @@ void primary_on_reply(const struct message *reply) {
     if (operation->round == MESSAGE_READ) {
         copy_merge(&operation->copy, reply->copies[0]);
     }
-    operation->replied |= set_of(reply->from->index);
+    operation->replied |=
+        operation->quorum.epoch < reply->stale_epoch ? set_of(reply->from->index) : 0;
     if (!henge_quorum_add(&operation->quorum, slot)) {
         return;
     }

@@ -7,6 +7,7 @@
 #include "tests/oracle/data/managed/history.h"
 #include "tests/oracle/data/managed/joiners.h"
 #include "tests/oracle/data/managed/liveness.h"
+#include "tests/oracle/data/managed/mistakes.h"
 #include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/managed/store.h"
 #include "tests/oracle/data/member.h"
@@ -148,6 +149,9 @@ static bool await_gossip_ring(void) {
 
 /* Every key starts out on its gossip-mode owners, where it must stay. */
 static bool converts(void) {
+    if (chance(15) && await_gossip_ring()) {
+        mistakes_convert_wrongly();
+    }
     if (!await_gossip_ring()) {
         return false;
     }
@@ -225,7 +229,8 @@ void managed_scenario_run(void) {
     if (chance(12)) {
         form_foreign_cluster();
     }
-    if (form_cluster() && run_round(kinds, 12) && survives_maintenance() && chance(20)) {
+    if (form_cluster() && run_round(kinds, 12) && survives_maintenance() &&
+        mistakes_are_survived() && chance(20)) {
         (void)managed_survives_dead_joiners();
     }
     member_stop_all();
