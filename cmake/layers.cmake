@@ -6,7 +6,7 @@
 # Runs at the end of configuring; a forbidden link stops it.
 set(HENGE_ROOMS base ring membership io config node runtime messenger sessions connections transfers)
 list(APPEND HENGE_ROOMS stores)
-list(APPEND HENGE_ROOMS coordinator topology)
+list(APPEND HENGE_ROOMS coordinator topology replica)
 set(HENGE_LINKS_coordinator base ring)
 set(HENGE_LINKS_base "")
 set(HENGE_LINKS_stores base)
@@ -21,6 +21,7 @@ set(HENGE_LINKS_sessions base runtime)
 set(HENGE_LINKS_connections base membership node runtime)
 set(HENGE_LINKS_transfers base runtime)
 set(HENGE_LINKS_topology base ring io node runtime transfers coordinator)
+set(HENGE_LINKS_replica base ring io node runtime messenger topology)
 
 function(henge_check_links)
     if(HENGE_LIBRARY_ONLY) # these names may belong to the embedding project

@@ -1,4 +1,5 @@
 /* services/topology/poll.c - henge_topology_poll, and this member's report to the coordinators. */
+#include "services/topology/extensions.h"
 #include "services/topology/topology_internal.h"
 
 #define IDLE_NS (1 * NS_PER_S)
@@ -33,7 +34,7 @@ enum henge_status report_publish(struct henge_topology *topology) {
     report->may_propose = topology->steering.may_propose;
     report->store = topology->steering.health;
     report_limits(&topology->node->config, report->limits);
-    if (!placement_is_wrong(&topology->placement) &&
+    if (!topology->has_withdrawn && !placement_is_wrong(&topology->placement) &&
         (!readiness->has_save_failed ||
          topology->now_ns - readiness->failed_ns < SAVE_PATIENCE_NS)) {
         topology_report_write(report, text);
@@ -48,6 +49,16 @@ enum henge_status report_publish(struct henge_topology *topology) {
         wake_now(topology); /* this member's coordinator has new input */
     }
     return status;
+}
+
+void topology_withdraw(struct henge_topology *topology) {
+    topology->has_withdrawn = true;
+    wake_now(topology);
+}
+
+struct topology_disk topology_disk_of(const struct henge_topology *topology) {
+    return (struct topology_disk){topology->readiness.identity.disk_id,
+                                  topology->readiness.refill_epoch};
 }
 
 static void report_progress(struct henge_topology *topology) {

@@ -211,8 +211,9 @@ struct henge_topology {
     struct henge_events *events;
     struct henge_topology_options options; /* with defaults except `replicas`; no `store` */
     struct random random;
-    int fd;          /* of a member with a store; otherwise -1, and that of `events` is used */
-    bool is_claimed; /* this is the node's one topology */
+    int fd;             /* of a member with a store; otherwise -1, and that of `events` is used */
+    bool is_claimed;    /* this is the node's one topology */
+    bool has_withdrawn; /* see topology_withdraw */
 
     /* Set between view_enter and view_leave. */
     const struct henge_view *view;

@@ -138,3 +138,10 @@ foreach(name test_fifty test_fifty_threads3 test_fifty_threads2 test_fifty_unpin
         set_tests_properties(${name} PROPERTIES RUN_SERIAL TRUE)
     endif()
 endforeach()
+
+if(TARGET example_replica)
+    henge_integration_test(replica_example SCRIPT replica_example.py
+        ARGUMENTS $<TARGET_FILE:example_replica>)
+    add_dependencies(integration_tests example_replica)
+    henge_waits(5 replica_example)
+endif()

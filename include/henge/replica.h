@@ -1,0 +1,289 @@
+/* henge/replica.h - a linearizable, replicated key-value store on top of your storage engine.
+ *
+ * The engine supplies local storage (henge/storage.h). This layer does the rest: it forwards each
+ * operation to the key's primary, replicates it to a quorum, retries it through failovers, moves
+ * data when the topology changes, repairs replicas and collects tombstones. docs/replication.md is
+ * the guide, and examples/replica.c is a complete store.
+ *
+ * Each member creates one replica, with one shard per worker thread. A worker runs this whenever
+ * its shard's descriptor is readable, after submitting operations, and at next_ns:
+ *
+ *     if (henge_shard_poll(shard, now_ns, &next_ns) != HENGE_OK) {
+ *         ... the replica has stopped; henge_replica_reason says why ...
+ *     }
+ *
+ * All callbacks run inside that call. One thread at a time may use a shard, and shards share no
+ * lock on the request path. Shard 0 also runs the managed topology (henge/topology.h), so its poll
+ * occasionally blocks to sync an epoch.
+ *
+ * Guarantees:
+ *
+ *   Linearizability  Each key behaves like a single register, regardless of crashes, pauses,
+ *                    partitions and clocks. A result exposes only what is durable on a quorum.
+ *   Exact outcomes   An operation completes exactly once, within its timeout, as done, not executed
+ *                    or in doubt. It is applied at most once.
+ *   Order            Operations on one key that are submitted to one shard take effect in that
+ *                    order, except that one in doubt may take effect at any later time.
+ *   Availability     A key is available while a majority of its owners are healthy and connected.
+ *                    Replacing a failed primary also needs the topology store.
+ *   Bounded memory   A shard holds at most memory_bytes_max, plus its messenger's queues. Beyond
+ *                    that, it rejects operations. */
+#ifndef HENGE_REPLICA_H
+#define HENGE_REPLICA_H
+
+#include <henge/messenger.h>
+#include <henge/storage.h>
+#include <henge/topology.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+struct henge_replica; /* opaque: one per member */
+struct henge_shard;   /* opaque: one per worker thread */
+
+enum {
+    HENGE_SHARDS_MAX = 128,
+    HENGE_SERVICE_SHARDS = 65280 /* shard i uses this messenger service plus i */
+};
+
+/* --- Read-modify-write --- */
+
+/* The input of the application's update function. The bytes are valid during that call. */
+struct henge_update {
+    uint32_t command; /* as in the operation */
+    const void *argument;
+    size_t argument_bytes;
+    const void *key;
+    size_t key_bytes;
+    const void *value; /* the current one; NULL if the key is absent */
+    size_t value_bytes;
+};
+
+/* The update function calls these. Each copies its bytes, and replaces an earlier call's effect.
+ * Without `set` or `delete`, the key is left unchanged. If the bytes exceed value_bytes_max, the
+ * operation is not executed, and fails with HENGE_INVALID. [non-blocking] */
+HENGE_PUBLIC void henge_update_set(struct henge_update *update, const void *value,
+                                   size_t value_bytes);
+/* See henge_update_set. [non-blocking] */
+HENGE_PUBLIC void henge_update_delete(struct henge_update *update);
+/* Sets the `value` of the operation's result. See henge_update_set. [non-blocking] */
+HENGE_PUBLIC void henge_update_reply(struct henge_update *update, const void *reply,
+                                     size_t reply_bytes);
+
+/* --- The replica --- */
+
+/* A field of 0 has its default. */
+struct henge_replica_options {
+    size_t size_bytes;
+    /* One storage per shard, which is copied. Set size_bytes in each. Members may have different
+     * numbers of shards, but a member keeps its number for as long as it keeps its data. */
+    const struct henge_storage *storages;
+    uint32_t shards; /* 1..HENGE_SHARDS_MAX (1) */
+    /* Usually from henge_topology_configure. The replica creates the topology, and sets the fields
+     * that describe the disk. The store is closed even if henge_replica_create fails. May be NULL on
+     * a member that has no topology store. */
+    const struct henge_topology_options *topology;
+
+    void *context; /* the first argument of the callbacks below */
+    /* Executes HENGE_OP_UPDATE on the key's primary, which may be any shard of any member, and
+     * returns the result's `code`. It may run several times for one operation, of which at most one
+     * counts, so it must have no side effects. Without it, updates fail with HENGE_UNSUPPORTED. */
+    uint32_t (*update)(void *context, struct henge_update *update);
+
+    /* These limits should be the same on all members. */
+    uint32_t key_bytes_max;   /* at most 16 MiB (64 KiB) */
+    uint32_t value_bytes_max; /* also of an argument and a reply; at most 64 MiB (1 MiB) */
+    uint32_t timeout_ms;      /* of an operation that sets none (10000) */
+    /* Per shard (256 MiB). It is raised if it would not hold a few of the largest operations. */
+    uint64_t memory_bytes_max;
+
+    /* What this member may receive, and separately send, for moving ranges, catching up and repair
+     * (32 MiB). Raise it to rebalance faster, at the cost of the requests' latency. */
+    uint64_t stream_bytes_per_s;
+    /* The pause between two repair passes, each of which reads all of this member's keys (3600).
+     * Writes that it is known to have missed are repaired sooner. UINT32_MAX: only on request. */
+    uint32_t repair_interval_s;
+    /* The minimum age of a tombstone that is collected (3600). Any value is safe. A key is slower to
+     * read once its tombstone is gone. UINT32_MAX: never collect them. */
+    uint32_t tombstone_age_s;
+
+    /* Optional. Receives the topology's CHANGE_ENDED, GAINED and LOST events, on shard 0. */
+    void (*topology_event)(void *context, const struct henge_topology_event *event);
+
+    /* Optional, for an application with one shard that converts from gossip mode while it runs.
+     * The shard polls this messenger, of service 0, instead of creating one, and passes on the
+     * events that are not its own: everything that arrives before the first epoch, and the ends of
+     * the application's requests, whose contexts must be aligned pointers. */
+    struct henge_messenger *messenger;
+    void (*message_event)(void *context, const struct henge_message_event *event);
+};
+
+/* Creates the replica, its shards and its topology. Each shard uses one messenger and two readers.
+ * `reason_out` may be NULL.
+ *
+ *   HENGE_INVALID   An option is out of range, or a storage lacks a callback.
+ *   HENGE_CONFLICT  The storages do not belong together or with data_dir, or the number of shards
+ *                   has changed. Nothing was modified.
+ *
+ * Also fails like henge_topology_create and henge_messenger_create. [may block, for the disk] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_replica_create(struct henge_node *node, const struct henge_replica_options *options,
+                     struct henge_replica **replica_out, char *reason_out, size_t reason_bytes);
+
+/* Begins a graceful stop, which moves no ranges. The member finishes its operations, accepts no new
+ * ones, and hands over its primaries, so that no operation on another member fails or is left in
+ * doubt. Keep polling every shard until it returns HENGE_STOPPED, which takes at most timeout_ms.
+ * A member that advertises HENGE_RING_DRAINING stops by itself once its ranges have moved.
+ * Any thread, including a signal handler. [non-blocking] */
+HENGE_PUBLIC void henge_replica_stop(struct henge_replica *replica, uint32_t timeout_ms);
+
+/* Frees the replica and its shards, which no thread may be polling. Unfinished operations get no
+ * callback, and are in doubt. The engine must first complete or abandon all storage calls. Call it
+ * before henge_node_destroy. [may block] */
+HENGE_PUBLIC void henge_replica_destroy(struct henge_replica *replica);
+
+/* Explains why henge_shard_poll has failed, and what to do. Returns "" while the replica is running
+ * and after a graceful stop. Any thread. [wait-free] */
+HENGE_PUBLIC const char *henge_replica_reason(const struct henge_replica *replica);
+
+/* Returns the topology, for its status and for requesting changes. Use it only on shard 0's thread,
+ * and leave polling it and taking its events to the shard. [wait-free] */
+HENGE_PUBLIC struct henge_topology *henge_replica_topology(struct henge_replica *replica);
+
+/* Changes stream_bytes_per_s. 0 restores the default. Any thread. [non-blocking] */
+HENGE_PUBLIC void henge_replica_set_stream_rate(struct henge_replica *replica,
+                                                uint64_t bytes_per_s);
+
+/* Starts a repair pass, in which this member copies whatever it lacks from the other owners. It has
+ * ended once repairs_pending in the stats is 0. Any thread. [non-blocking] */
+HENGE_PUBLIC void henge_replica_repair(struct henge_replica *replica);
+
+/* --- Shards --- */
+
+/* Returns NULL if the index is out of range. Any thread. [wait-free] */
+HENGE_PUBLIC struct henge_shard *henge_replica_shard(struct henge_replica *replica, uint32_t index);
+
+/* Returns the index of the shard that stores a hash (henge_ring_hash of the key) on a member with
+ * this many shards. Any shard accepts any key, but this one saves a hop if its member is the key's
+ * primary. Any thread. [wait-free] */
+HENGE_PUBLIC uint32_t henge_shard_of(uint64_t hash, uint32_t shards);
+
+/* Returns a descriptor that is readable when henge_shard_poll has work. Do not read from it or close
+ * it. [wait-free] */
+HENGE_PUBLIC int henge_shard_fd(const struct henge_shard *shard);
+
+/* Does the shard's pending work. Times are CLOCK_MONOTONIC, and *next_ns_out is now_ns if work
+ * remains. Poll promptly: a shard that stalls keeps its whole member from adopting an epoch. With
+ * `threads = 0`, call henge_runtime_poll afterwards.
+ *
+ * Any status but HENGE_OK is final. All operations have completed by then, and every other shard
+ * returns the same status.
+ *
+ *   HENGE_STOPPED   After henge_replica_stop or a drain, or because the node has stopped.
+ *   HENGE_CONFLICT  The member has to be refilled, but its storage has records from before it was
+ *                   replaced or restored. They are left untouched.
+ *   HENGE_SYSTEM    A storage could not save its state.
+ *
+ * [non-blocking, except for the callbacks and shard 0's syncs] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_shard_poll(struct henge_shard *shard, uint64_t now_ns, uint64_t *next_ns_out);
+
+/* --- Operations --- */
+
+enum henge_operation_kind {
+    HENGE_OP_GET = 0,
+    HENGE_OP_EXISTS, /* a get that does not return the value */
+    HENGE_OP_PUT,
+    HENGE_OP_DELETE,
+    HENGE_OP_UPDATE /* runs the update function */
+};
+
+enum henge_outcome {
+    HENGE_DONE = 0,
+    HENGE_NOT_EXECUTED, /* it has had no effect and never will, so it is safe to retry */
+    HENGE_IN_DOUBT      /* it may have taken effect, or may do so later; never a get */
+};
+
+struct henge_result {
+    enum henge_outcome outcome;
+    /* HENGE_OK if it is done. Otherwise the cause:
+     *   HENGE_TIMEOUT      No primary or no quorum could be reached in time.
+     *   HENGE_GONE         The primary failed or was replaced while the operation was in flight.
+     *   HENGE_FULL         Too many owners have no space left.
+     *   HENGE_SYSTEM       Their storage has failed.
+     *   HENGE_INVALID      A key, value or reply exceeds the primary's limits.
+     *   HENGE_UNSUPPORTED  The primary has no update function.
+     *   HENGE_STOPPED      This replica has stopped. */
+    enum henge_status status;
+    bool existed;  /* the key had a value before the operation; not set for a put */
+    uint32_t code; /* what the update function returned */
+    /* A get's value, or an update's reply; NULL if there is none. Valid during the callback. */
+    const void *value;
+    size_t value_bytes;
+};
+
+struct henge_operation {
+    size_t size_bytes;
+    enum henge_operation_kind kind;
+    uint32_t command; /* UPDATE: any number that the update function understands */
+    const void *key;
+    size_t key_bytes;
+    const void *value; /* PUT: the value. UPDATE: the argument */
+    size_t value_bytes;
+    uint32_t timeout_ms; /* 0: that of the options */
+    /* Called exactly once, by a later henge_shard_poll. It may submit further operations. */
+    void (*done)(void *context, const struct henge_result *result);
+    void *context;
+};
+
+/* Starts an operation on any key, and copies its bytes. Poll afterwards; the operations submitted
+ * before one poll share system calls and syncs. While there is no topology or no primary yet, they
+ * wait. After any status but HENGE_OK, nothing was executed and `done` is not called.
+ *
+ *   HENGE_FULL     Backpressure: retry after an earlier operation has completed.
+ *   HENGE_INVALID  The key or the value is too large, or the operation is malformed.
+ *   HENGE_STOPPED  The replica is stopping.
+ *
+ * [non-blocking] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_shard_submit(struct henge_shard *shard, const struct henge_operation *operation);
+
+/* --- Statistics --- */
+
+/* Totals over all shards since the replica was created, unless a field describes the present. */
+struct henge_replica_stats {
+    size_t size_bytes;
+    uint64_t operations_done, operations_not_executed, operations_in_doubt; /* submitted here */
+    uint64_t operations_rejected;                                           /* by backpressure */
+    uint64_t operations_forwarded; /* to another member or shard, counting each attempt */
+    uint64_t write_rounds;         /* that this member began as a primary */
+    uint64_t read_rounds;          /* in which the other owners had to look up a key */
+    uint64_t barrier_rounds;       /* in which they only confirmed the epoch */
+    uint64_t rounds_failed;
+    uint64_t writes_missed; /* that another owner did not confirm */
+    uint64_t syncs, sync_ns;
+    uint64_t storage_errors;
+    uint64_t fetches_full, fetches_catching_up; /* ranges begun */
+    uint64_t fetches_running;                   /* at present */
+    uint64_t records_fetched;
+    uint64_t records_dropped; /* because their range has moved */
+    uint64_t ranges_dropped;  /* that had such records, counted by each shard */
+    uint64_t stream_bytes_sent, stream_bytes_received; /* for fetches and repair */
+    uint64_t stream_bytes_per_s;                       /* the budget at present */
+    uint64_t repair_passes;                            /* completed by every shard */
+    uint64_t repairs_pending;      /* at present: shards with a pass that is running or requested */
+    uint64_t repair_failures;      /* comparisons with an owner that a pass had to skip */
+    uint64_t records_repaired;     /* that this member lacked */
+    uint64_t tombstones_collected; /* as their primary */
+    uint64_t memory_bytes;         /* at present */
+};
+
+/* Set size_bytes first. Any thread. [wait-free] */
+HENGE_PUBLIC void henge_replica_stats(const struct henge_replica *replica,
+                                      struct henge_replica_stats *stats_out);
+
+#ifdef __cplusplus
+}
+#endif
+#endif

@@ -1,0 +1,118 @@
+/* henge/storage.h - what a storage engine implements to be replicated by henge/replica.h.
+ *
+ * A storage holds records. Each is the newest known version of one key: a value, or a tombstone if
+ * the key was deleted. The engine needs an index ordered by hash, and six callbacks. Check an
+ * implementation with henge/storage_check.h. docs/replication.md is the guide.
+ *
+ * Every callback receives a `call`, which the engine completes exactly once, with
+ * henge_storage_done. A simple engine does that before it returns:
+ *
+ *     static void get(void *engine, struct henge_storage_call *call,
+ *                     const struct henge_record *key) {
+ *         struct henge_record found;
+ *         if (look_up(engine, key, &found)) {
+ *             henge_storage_yield(call, &found);
+ *         }
+ *         henge_storage_done(call, HENGE_OK);
+ *     }
+ *
+ * An asynchronous engine keeps the call and completes it later, on any thread and in any order.
+ * The arguments of a callback stay valid until then. Callbacks run inside henge_shard_poll, so one
+ * that blocks delays all requests of that shard.
+ *
+ * Concurrency. A storage has at most one write (merge, remove or save) and one sync in flight,
+ * which may overlap each other and any number of reads (get and scan). A read must see every write
+ * that had completed when it began, whether or not it is synced. For each key that is being
+ * written, it may see the old or the new record, but never a mixture of the two.
+ *
+ * Durability. A successful sync promises that every write that had succeeded when the sync began
+ * survives a power failure. Other writes may be lost in a crash, each record as a whole.
+ *
+ * Errors. Complete a call with HENGE_FULL if there is no space, and with HENGE_SYSTEM after any
+ * other failure. After a failed write or sync, henge assumes that all unsynced writes may or may
+ * not have been lost, and goes on using the storage. An engine that cannot make a later sync keep
+ * its promise, as after a failed fsync on Linux, must fail all further writes and syncs. */
+#ifndef HENGE_STORAGE_H
+#define HENGE_STORAGE_H
+
+#include <henge/status.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* Orders the writes of one key. Both fields use all 64 bits, so store and compare them as unsigned
+ * numbers. henge sets the top bit of `high`. Data from before the engine was replicated may have
+ * any other version except zero. */
+struct henge_record_version {
+    uint64_t high, low;
+};
+
+static inline bool henge_record_version_is_newer(struct henge_record_version version,
+                                                 struct henge_record_version other) {
+    return version.high != other.high ? version.high > other.high : version.low > other.low;
+}
+
+/* Keys and values are arbitrary bytes, and may be empty. Different keys may have the same hash. */
+struct henge_record {
+    uint64_t hash; /* of the key; uses all 64 bits */
+    struct henge_record_version version;
+    const void *key;
+    size_t key_bytes;
+    const void *value;
+    size_t value_bytes;
+    bool is_deleted; /* a tombstone, which is stored and returned like any other record */
+};
+
+/* Ties a storage to its member and shard, so that henge notices a missing or misplaced volume. The
+ * engine stores these bytes without interpreting them. A new storage has all zeros. */
+struct henge_storage_state {
+    uint64_t disk_id, refill_epoch; /* as in struct henge_topology_status */
+    uint32_t shard, shards;
+    uint64_t unused[3];
+};
+
+struct henge_storage_call; /* opaque */
+
+struct henge_storage {
+    size_t size_bytes;
+    void *context;                    /* the first argument of each callback */
+    struct henge_storage_state state; /* what `save` last stored */
+
+    /* Yields the record of key->key, if there is one. Only the hash and the key are set. */
+    void (*get)(void *context, struct henge_storage_call *call, const struct henge_record *key);
+    /* Yields every record with first <= hash <= last, in ascending order of hash, until
+     * henge_storage_yield returns false. The values are not needed, and may be left empty. */
+    void (*scan)(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last);
+    /* Stores each record, unless its key already has that version or a newer one. A key may occur
+     * more than once. */
+    void (*merge)(void *context, struct henge_storage_call *call,
+                  const struct henge_record *records, size_t count);
+    /* Erases each of these keys, leaving no tombstone, unless it has a newer version than the one
+     * given. Keys that are absent are not an error. */
+    void (*remove)(void *context, struct henge_storage_call *call,
+                   const struct henge_record *records, size_t count);
+    /* Replaces the stored state, atomically. */
+    void (*save)(void *context, struct henge_storage_call *call,
+                 const struct henge_storage_state *state);
+    /* Makes the completed writes durable. */
+    void (*sync)(void *context, struct henge_storage_call *call);
+};
+
+/* Passes a record of a get or a scan to henge, which copies it. Returns false if a scan should stop.
+ * One thread at a time may use a call. [non-blocking] */
+HENGE_PUBLIC bool henge_storage_yield(struct henge_storage_call *call,
+                                      const struct henge_record *record);
+
+/* Completes a call, after which it and its arguments are invalid. On the shard's thread, poll the
+ * shard afterwards, unless this is called from within the poll. On any other thread, it makes the
+ * shard's descriptor readable; that needs a runtime with threads. [non-blocking] */
+HENGE_PUBLIC void henge_storage_done(struct henge_storage_call *call, enum henge_status status);
+
+#ifdef __cplusplus
+}
+#endif
+#endif

@@ -1,0 +1,146 @@
+/* services/replica/background.h - moving, repairing and removing data, and what shard 0 does for
+ * the whole member. See shard.h. */
+#ifndef SERVICES_REPLICA_BACKGROUND_H
+#define SERVICES_REPLICA_BACKGROUND_H
+
+#include "services/replica/requests.h"
+
+enum {
+    PAGE_RECORDS = 1024, /* that one local scan examines, which bounds the delay of requests */
+    PAGE_BYTES_MIN = 4 << 10,
+    PAGE_BYTES_MAX = 128 << 10,
+    /* What repair and tombstone collection charge to the budget for each record that they read. */
+    SCAN_COST_BYTES = 256
+};
+
+#define BACKGROUND_RETRY_NS (100 * NS_PER_MS)
+
+/* --- source.c --- */
+
+/* Takes a COMPARE, COPY, LIST or PULL. */
+void source_receive(struct henge_shard *shard, const struct request *request, uint64_t id);
+void source_free(struct henge_shard *shard);
+
+/* --- copy.c --- */
+
+struct copy;
+
+struct copy_options {
+    uint32_t source; /* a slot */
+    uint64_t first, last;
+    uint64_t epoch;        /* that the source must have adopted */
+    uint64_t missed_since; /* as in the FETCH */
+    bool is_repair;        /* it fails if the rings change */
+    void (*ended)(struct henge_shard *shard, void *owner, bool is_complete);
+    void *owner;
+};
+
+/* NULL: no memory. */
+struct copy *copy_create(struct henge_shard *shard, const struct copy_options *options);
+/* Begins, or resumes where the last run has failed. `ended` is called once, by a later poll. When
+ * the copy is complete, what it has merged is durable, but what it has only compared may not be. */
+void copy_run(struct henge_shard *shard, struct copy *copy);
+/* Merges that it has queued are still applied. NULL is ignored. */
+void copy_destroy(struct henge_shard *shard, struct copy *copy);
+
+/* --- purge.c --- */
+
+/* Removes the versions in a range whose epoch is below `drop_before`. Embedded in its owner. */
+struct purge {
+    struct task task;
+    uint64_t cursor, last, drop_before, covered;
+    uint64_t removed;
+    struct henge_storage_call *scan;
+    struct call *commit;
+    void (*ended)(struct henge_shard *shard, struct purge *purge);
+};
+
+/* Set all but the first field, and zero the rest. It retries until it is done, and `ended` is called
+ * by a later poll. */
+void purge_begin(struct henge_shard *shard, struct purge *purge);
+void purge_cancel(struct purge *purge);
+
+/* --- jobs.c --- */
+
+enum order_kind {
+    ORDER_FETCH,
+    ORDER_DELETE,
+    ORDER_SAVE,   /* the state */
+    ORDER_INSPECT /* find out whether the storage has any record */
+};
+
+/* Work for every shard. In replica->orders, until shard 0 finds that all have finished. */
+struct order {
+    struct list_link link;
+    uint64_t number;
+    enum order_kind kind;
+    struct henge_topology_event event;
+    struct henge_storage_state state;
+    /* Relaxed, and followed by a change of orders_version or of `unfinished`. */
+    _Atomic bool is_cancelled, has_failed, has_records;
+    _Atomic uint32_t unfinished; /* shards; release and acquire */
+};
+
+/* Takes new orders and cancellations, and begins the jobs that may run. */
+void jobs_step(struct henge_shard *shard);
+void jobs_free(struct henge_shard *shard);
+
+/* --- repair.c --- */
+
+void repair_init(struct henge_shard *shard);
+/* Another shard reports writes that this one has missed. */
+void repair_receive(struct henge_shard *shard, uint64_t regions, uint64_t id);
+void repair_step(struct henge_shard *shard);
+
+/* --- tombstones.c --- */
+
+void sweep_init(struct henge_shard *shard);
+void sweep_free(struct henge_shard *shard);
+
+/* --- orders.c; shard 0 only, like all that follows --- */
+
+/* Copies the order, and wakes the shards. NULL: no memory. */
+struct order *order_issue(struct henge_replica *replica, const struct order *order);
+static inline bool order_is_finished(const struct order *order) {
+    /* Acquire: pairs with job_finish. */
+    return atomic_load_explicit(&order->unfinished, memory_order_acquire) == 0;
+}
+void order_free(struct henge_replica *replica, struct order *order);
+void orders_cancel_fetch(struct henge_replica *replica, uint64_t id);
+/* Reports the fetches that have arrived, and frees them and the finished deletions. Returns whether
+ * the topology has to be polled. */
+bool orders_collect(struct henge_replica *replica);
+
+/* --- identity.c --- */
+
+/* Checks that the storages belong together, and describes them in the topology's options. */
+enum henge_status identity_check(struct henge_replica *replica,
+                                 struct henge_topology_options *options,
+                                 char reason[HENGE_REASON_BYTES]);
+/* Call it after polling the topology. Returns whether the topology has to be polled again. */
+bool identity_step(struct henge_replica *replica);
+
+/* --- stop.c --- */
+
+enum stop_step {
+    STOP_NONE = 0,
+    STOP_QUIET,   /* the shard has no write in flight as a primary, and begins none */
+    STOP_FINISHED /* it has no primaries and no operations, and other shards know that */
+};
+
+/* Any shard. */
+void stop_shard_step(struct henge_shard *shard);
+void stop_member_step(struct henge_shard *shard);
+
+/* --- member.c --- */
+
+/* `is_idle`: the poll has found no messages, so the topology may be what has woken the shard. */
+void member_step(struct henge_shard *shard, bool is_idle);
+
+/* --- shard.c --- */
+
+enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
+                               const struct henge_storage *storage);
+void shard_destroy(struct henge_shard *shard);
+
+#endif

@@ -1,0 +1,279 @@
+/* services/replica/commit.c - the queue of writes, and the group commit.
+ *
+ *     queued --> applying --> applied --> syncing --> answered
+ *
+ * One batch is applied at a time, in order, while the previous ones are being synced. So whatever
+ * arrives meanwhile shares the next write and the next sync, and a removal never overtakes a merge.
+ *
+ * Invariant: DONE is answered only after a sync that began when the batch had been applied, and
+ * with no storage failure in between. */
+#include "core/runtime/runtime_internal.h"
+#include "services/replica/plumbing.h"
+
+enum {
+    BATCH_BYTES = 4 << 20, /* beyond this, further writes start a new batch */
+    SPARE_BATCHES = 4,
+    SPARE_BYTES = 512 << 10 /* the capacity that a spare batch may keep */
+};
+
+struct batch {
+    struct list_link link;
+    enum batch_kind kind;
+    uint64_t hold;
+    enum henge_status status;   /* a sync has failed while the batch was being applied */
+    struct byte_buffer records; /* struct henge_record, without pointers until it is applied */
+    struct byte_buffer bytes;   /* their keys and values, or the state */
+    struct byte_buffer respondents;
+};
+
+static void batch_free(struct henge_shard *shard, struct batch *batch) {
+    byte_buffer_free(&shard->blocks, &batch->records);
+    byte_buffer_free(&shard->blocks, &batch->bytes);
+    byte_buffer_free(&shard->blocks, &batch->respondents);
+    blocks_release(&shard->blocks, batch, sizeof(*batch));
+}
+
+static struct batch *batch_create(struct henge_shard *shard) {
+    struct commit *commit = &shard->commit;
+    struct batch *batch;
+    if (commit->spare_count > 0) {
+        batch = LIST_ITEM(commit->spare.next, struct batch, link);
+        list_remove(&batch->link);
+        commit->spare_count--;
+        batch->records.size = batch->bytes.size = batch->respondents.size = 0;
+    } else if ((batch = blocks_alloc(&shard->blocks, sizeof(*batch))) != NULL) {
+        *batch = (struct batch){.hold = 0};
+    } else {
+        return NULL;
+    }
+    batch->kind = BATCH_WAIT;
+    batch->status = HENGE_OK;
+    list_insert_last(&commit->queued, &batch->link);
+    return batch;
+}
+
+/* --- Adding --- */
+
+struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint64_t epoch) {
+    struct list_link *queued = &shard->commit.queued;
+    struct batch *batch =
+        list_is_empty(queued) ? NULL : LIST_ITEM(queued->previous, struct batch, link);
+    const bool fits =
+        batch != NULL &&
+        (kind == BATCH_WAIT || batch->kind == BATCH_WAIT ||
+         (batch->kind == kind && kind != BATCH_SAVE && batch->bytes.size < BATCH_BYTES));
+    if (!fits && (batch = batch_create(shard)) == NULL) {
+        return NULL;
+    }
+    batch->kind = kind == BATCH_WAIT ? batch->kind : kind;
+    if (epoch != 0 && (batch->hold == 0 || epoch < batch->hold) && !MUTANT(WRITE_NOT_HELD)) {
+        const uint64_t later = batch->hold;
+        batch->hold = fence_hold(shard, epoch);
+        fence_release(shard, later);
+    }
+    return batch;
+}
+
+bool commit_add(struct henge_shard *shard, struct batch *batch, const struct henge_record *record) {
+    const size_t size = record->key_bytes + record->value_bytes;
+    uint8_t *bytes = byte_buffer_extend(&shard->blocks, &batch->bytes, size);
+    if (bytes == NULL) {
+        return false;
+    }
+    if (!byte_buffer_append(&shard->blocks, &batch->records, record, sizeof(*record))) {
+        batch->bytes.size -= size;
+        return false;
+    }
+    struct bytes_writer writer = bytes_writer_of(bytes, size);
+    bytes_put(&writer, record->key, record->key_bytes);
+    bytes_put(&writer, record->value, record->value_bytes);
+    shard->commit.may_have_tombstones |= record->is_deleted && batch->kind == BATCH_MERGE;
+    return true;
+}
+
+bool commit_add_state(struct henge_shard *shard, struct batch *batch,
+                      const struct henge_storage_state *state) {
+    return byte_buffer_append(&shard->blocks, &batch->bytes, state, sizeof(*state));
+}
+
+bool commit_wait(struct henge_shard *shard, struct batch *batch, struct respondent respondent) {
+    return batch != NULL &&
+           byte_buffer_append(&shard->blocks, &batch->respondents, &respondent, sizeof(respondent));
+}
+
+struct call *commit_call(struct henge_shard *shard, struct batch *batch,
+                         void (*ended)(struct henge_shard *, void *, const struct answer *),
+                         void *owner) {
+    struct call *call = call_create(shard, ended, owner);
+    if (call != NULL && !commit_wait(shard, batch, (struct respondent){.call = call})) {
+        call->owner = NULL;
+        call_end(shard, call, &(struct answer){.status = ANSWER_REJECTED});
+        return NULL;
+    }
+    return call;
+}
+
+/* --- Answering --- */
+
+static void answer_all(struct henge_shard *shard, struct list_link *list,
+                       enum henge_status status) {
+    struct commit *commit = &shard->commit;
+    const struct answer answer = {.status = answer_of(status)};
+    struct list_link batches;
+    list_take_all(list, &batches);
+    LIST_FOR_EACH(link, &batches) {
+        struct batch *batch = LIST_ITEM(link, struct batch, link);
+        const struct respondent *respondents = (const void *)batch->respondents.bytes;
+        for (size_t i = 0; i < batch->respondents.size / sizeof(*respondents); i++) {
+            respond(shard, respondents[i], &answer);
+        }
+        if (commit->spare_count < SPARE_BATCHES &&
+            batch->bytes.capacity + batch->records.capacity <= SPARE_BYTES) {
+            list_insert_last(&commit->spare, &batch->link);
+            commit->spare_count++;
+        } else {
+            batch_free(shard, batch);
+        }
+    }
+}
+
+/* The engine may have rolled back everything that was not durable. */
+static void fail_unsynced(struct henge_shard *shard, enum henge_status status) {
+    struct commit *commit = &shard->commit;
+    commit->failures++;
+    commit->is_dirty = true;
+    if (commit->applying != NULL) {
+        commit->applying->status = status;
+    }
+    answer_all(shard, &commit->syncing, status);
+    if (!MUTANT(FAILURE_SPARES_UNSYNCED)) {
+        answer_all(shard, &commit->applied, status);
+    }
+}
+
+/* --- Applying --- */
+
+static void applied(struct henge_shard *shard, struct batch *batch) {
+    fence_release(shard, batch->hold);
+    batch->hold = 0;
+    list_insert_last(&shard->commit.applied, &batch->link);
+}
+
+static void write_ended(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct commit *commit = &shard->commit;
+    struct batch *batch = commit->applying;
+    const enum henge_status status = call->status != HENGE_OK ? call->status : batch->status;
+    commit->applying = NULL;
+    commit->is_dirty = true;
+    applied(shard, batch);
+    if (status != HENGE_OK) {
+        fail_unsynced(shard, status);
+    } else if (MUTANT(ANSWERS_UNSYNCED)) {
+        answer_all(shard, &commit->applied, HENGE_OK);
+    }
+}
+
+static void apply(struct henge_shard *shard, struct batch *batch, struct henge_storage_call *call) {
+    const struct henge_storage *engine = &shard->storage.engine;
+    struct henge_record *records = (void *)batch->records.bytes;
+    const size_t count = batch->records.size / sizeof(*records);
+    const uint8_t *at = batch->bytes.bytes;
+    for (size_t i = 0; i < count; i++) {
+        records[i].key = at;
+        records[i].value = at + records[i].key_bytes;
+        at += records[i].key_bytes + records[i].value_bytes;
+    }
+    if (batch->kind == BATCH_SAVE) {
+        engine->save(engine->context, call, (const void *)batch->bytes.bytes);
+    } else if (batch->kind == BATCH_MERGE) {
+        engine->merge(engine->context, call, records, count);
+    } else {
+        engine->remove(engine->context, call, records, count);
+    }
+}
+
+static void apply_next(struct henge_shard *shard) {
+    struct commit *commit = &shard->commit;
+    while (commit->applying == NULL && !list_is_empty(&commit->queued)) {
+        struct batch *batch = LIST_ITEM(commit->queued.next, struct batch, link);
+        if ((batch->kind == BATCH_SAVE ? batch->bytes.size : batch->records.size) == 0) {
+            list_remove(&batch->link);
+            applied(shard, batch);
+            continue;
+        }
+        struct henge_storage_call *call = storage_begin(shard, STORAGE_WRITE, write_ended, shard);
+        if (call == NULL) {
+            return;
+        }
+        list_remove(&batch->link);
+        commit->applying = batch;
+        apply(shard, batch, call);
+    }
+}
+
+/* --- Syncing --- */
+
+static void sync_ended(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct commit *commit = &shard->commit;
+    commit->is_syncing = false;
+    henge_watchdog_sync_end(shard->watchdog);
+    COUNT(shard, syncs, 1);
+    COUNT(shard, sync_ns, runtime_now_ns(shard->replica->node->runtime) - commit->sync_began_ns);
+    if (call->status != HENGE_OK) {
+        fail_unsynced(shard, call->status);
+        return;
+    }
+    answer_all(shard, &commit->syncing, HENGE_OK);
+    if (MUTANT(SYNC_COVERS_LATER_WRITES)) {
+        answer_all(shard, &commit->applied, HENGE_OK);
+    }
+}
+
+static void sync_next(struct henge_shard *shard) {
+    struct commit *commit = &shard->commit;
+    if (commit->is_syncing || list_is_empty(&commit->applied)) {
+        return;
+    }
+    if (!commit->is_dirty) {
+        answer_all(shard, &commit->applied, HENGE_OK);
+        return;
+    }
+    struct henge_storage_call *call = storage_begin(shard, STORAGE_SYNC, sync_ended, shard);
+    if (call != NULL) {
+        list_take_all(&commit->applied, &commit->syncing);
+        commit->is_dirty = false;
+        commit->is_syncing = true;
+        commit->sync_began_ns = runtime_now_ns(shard->replica->node->runtime);
+        henge_watchdog_sync_begin(shard->watchdog);
+        shard->storage.engine.sync(shard->storage.engine.context, call);
+    }
+}
+
+bool commit_is_due(const struct henge_shard *shard) {
+    const struct commit *commit = &shard->commit;
+    return (commit->applying == NULL && !list_is_empty(&commit->queued)) ||
+           (!commit->is_syncing && !list_is_empty(&commit->applied));
+}
+
+void commit_step(struct henge_shard *shard) {
+    apply_next(shard);
+    /* If the engine has completed that write already, the sync should cover it too. */
+    if (shard->commit.applying != NULL && storage_complete(shard)) {
+        apply_next(shard);
+    }
+    sync_next(shard);
+}
+
+void commit_free(struct henge_shard *shard) {
+    struct commit *commit = &shard->commit;
+    struct list_link *lists[] = {&commit->queued, &commit->applied, &commit->syncing,
+                                 &commit->spare};
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+        LIST_FOR_EACH(link, lists[i]) {
+            batch_free(shard, LIST_ITEM(link, struct batch, link));
+        }
+    }
+    if (commit->applying != NULL) {
+        batch_free(shard, commit->applying);
+    }
+}

@@ -1,0 +1,277 @@
+/* services/replica/forward.c - sends a batch of operations to the shard that is the key's primary,
+ * and returns their results.
+ *
+ * A batch is sent again only if it is known not to have been executed, or consists of reads.
+ *
+ * Both messages have one record per operation. In the request, version.high is the kind, plus the
+ * command of an update. In the answer, it is an enum wire_outcome, version.low has the flags, the status
+ * and the code, and the key is empty. */
+#include "services/replica/requests.h"
+
+enum {
+    BATCH_BYTES = 1 << 20, /* of a request, exceeded only by its last operation */
+    BATCH_OPERATIONS = 1024,
+    ANSWER_MS = 500 /* by which the request's timeout exceeds the cutoff on the primary */
+};
+
+/* Legacy members report the codes from 1 to 3 as outcomes, and have no status. */
+enum wire_outcome {
+    OUTCOME_DONE = 0,
+    OUTCOME_NOT_EXECUTED,
+    OUTCOME_IN_DOUBT,
+    OUTCOME_FULL,
+    OUTCOME_FULL_IN_DOUBT,
+    OUTCOME_CODE_1,
+    OUTCOME_COUNT = OUTCOME_CODE_1 + 3
+};
+
+enum {
+    FLAG_EXISTED = 1,
+    FLAG_SAME_VALUE = 2, /* as the last value in this answer, which is not repeated */
+    STATUS_SHIFT = 8,
+    CODE_SHIFT = 32
+};
+
+/* --- The sender --- */
+
+static struct henge_result result_of(const struct henge_record *record) {
+    const uint64_t outcome = record->version.high;
+    const uint8_t status = (uint8_t)(record->version.low >> STATUS_SHIFT);
+    if (outcome == OUTCOME_DONE || outcome >= OUTCOME_CODE_1) {
+        return (struct henge_result){.existed = (record->version.low & FLAG_EXISTED) != 0,
+                                     .code = outcome == OUTCOME_DONE
+                                                 ? (uint32_t)(record->version.low >> CODE_SHIFT)
+                                                 : (uint32_t)(outcome - OUTCOME_CODE_1 + 1),
+                                     .value = record->is_deleted ? NULL : record->value,
+                                     .value_bytes = record->value_bytes};
+    }
+    const bool is_in_doubt = outcome == OUTCOME_IN_DOUBT || outcome == OUTCOME_FULL_IN_DOUBT;
+    return (struct henge_result){.outcome = is_in_doubt ? HENGE_IN_DOUBT : HENGE_NOT_EXECUTED,
+                                 .status = outcome >= OUTCOME_FULL ? HENGE_FULL
+                                           : status != HENGE_OK && status < HENGE_STATUS_COUNT
+                                               ? (enum henge_status)status
+                                               : HENGE_TIMEOUT};
+}
+
+static void deliver(struct henge_shard *shard, struct queue *queue, const struct answer *answer) {
+    struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
+    struct henge_result last = {.value = NULL};
+    struct henge_record record;
+    BATCH_FOR_EACH(operation, queue) {
+        /* An answer ends early if the primary had no memory for the rest. */
+        if (!wire_get_record(&reader, &record) || record.version.high >= OUTCOME_COUNT) {
+            operation_fail(shard, queue, operation, true, HENGE_FULL);
+            continue;
+        }
+        struct henge_result result = result_of(&record);
+        if ((record.version.low & FLAG_SAME_VALUE) != 0) {
+            result.value = last.value;
+            result.value_bytes = last.value_bytes;
+        }
+        last = result.value != NULL ? result : last;
+        operation_complete(shard, operation, &result);
+    }
+    queue_advance(shard, queue);
+}
+
+void forward_abandon(struct henge_shard *shard, struct queue *queue) {
+    bool has_writes = false;
+    BATCH_FOR_EACH(operation, queue) {
+        has_writes |= !operation_is_read(operation);
+    }
+    if (has_writes && !MUTANT(FORWARD_REPEATED)) {
+        queue_fail_batch(shard, queue, HENGE_GONE);
+    } else {
+        queue_retry(shard, queue);
+    }
+}
+
+static void forwarded(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct queue *queue = owner;
+    queue->forward = NULL;
+    if (answer->status == ANSWER_DONE) {
+        deliver(shard, queue, answer);
+    } else if (answer->status == ANSWER_NONE && answer->is_in_doubt) {
+        forward_abandon(shard, queue);
+    } else {
+        queue_retry(shard, queue);
+    }
+}
+
+void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary) {
+    struct byte_buffer body = {0};
+    uint32_t count = 0;
+    queue->batch_last = NULL;
+    for (struct operation *operation = queue->first;
+         operation != NULL && body.size < BATCH_BYTES && count++ < BATCH_OPERATIONS;
+         operation = operation->next) {
+        const bool is_update = operation->kind == HENGE_OP_UPDATE;
+        const struct henge_record record = {.version.high = (uint64_t)operation->kind +
+                                                            (is_update ? operation->command : 0),
+                                            .key = queue->key,
+                                            .key_bytes = queue->key_bytes,
+                                            .value = operation->argument,
+                                            .value_bytes = operation->argument_bytes};
+        if (!wire_put_record(&shard->blocks, &body, &record)) {
+            break;
+        }
+        queue->batch_last = operation;
+    }
+    const struct request request = {.kind = REQUEST_FORWARD,
+                                    .body = body.bytes,
+                                    .body_bytes = body.size,
+                                    .timeout_ms =
+                                        queue_remaining_ms(shard, queue, true) + ANSWER_MS};
+    queue->forward = body.size > 0 ? call_send(shard, primary, &request, forwarded, queue) : NULL;
+    byte_buffer_free(&shard->blocks, &body);
+    if (queue->forward == NULL) {
+        queue_retry(shard, queue);
+        return;
+    }
+    queue->state = QUEUE_FORWARDING;
+    COUNT(shard, operations_forwarded, count);
+}
+
+/* --- The primary --- */
+
+/* Collects the results of one request. Its operations are adjacent in their queue and have the same
+ * cutoff, so they complete in order. */
+struct origin {
+    struct list_link link;
+    struct henge_shard *shard;
+    uint64_t id;
+    uint32_t remaining;
+    bool is_final; /* the sender must not retry the batch */
+    bool is_truncated;
+    struct byte_buffer body;
+    size_t value_at, value_bytes; /* of the last value in `body`; value_at is 0 without one */
+};
+
+static void origin_free(struct henge_shard *shard, struct origin *origin) {
+    list_remove(&origin->link);
+    byte_buffer_free(&shard->blocks, &origin->body);
+    blocks_release(&shard->blocks, origin, sizeof(*origin));
+}
+
+static enum wire_outcome wire_outcome_of(const struct henge_result *result) {
+    if (result->outcome == HENGE_DONE) {
+        return result->code > 0 && result->code <= OUTCOME_COUNT - OUTCOME_CODE_1
+                   ? (enum wire_outcome)(OUTCOME_CODE_1 + result->code - 1)
+                   : OUTCOME_DONE;
+    }
+    if (result->status == HENGE_FULL) {
+        return result->outcome == HENGE_IN_DOUBT ? OUTCOME_FULL_IN_DOUBT : OUTCOME_FULL;
+    }
+    return result->outcome == HENGE_IN_DOUBT ? OUTCOME_IN_DOUBT : OUTCOME_NOT_EXECUTED;
+}
+
+static void put_result(struct origin *origin, const struct henge_result *result) {
+    struct byte_buffer *body = &origin->body;
+    const bool is_same =
+        result->value != NULL && origin->value_at > 0 &&
+        origin->value_bytes == result->value_bytes &&
+        memcmp(body->bytes + origin->value_at, result->value, result->value_bytes) == 0;
+    /* To the sender, a primary that has stopped is gone. */
+    const enum henge_status status = result->status == HENGE_STOPPED ? HENGE_GONE : result->status;
+    const struct henge_record record = {
+        .version = {wire_outcome_of(result),
+                    (result->existed ? FLAG_EXISTED : 0u) | (is_same ? FLAG_SAME_VALUE : 0u) |
+                        (uint64_t)status << STATUS_SHIFT | (uint64_t)result->code << CODE_SHIFT},
+        .value = result->value,
+        .value_bytes = result->value_bytes,
+        .is_deleted = result->value == NULL || is_same};
+    const size_t at = body->size;
+    origin->is_truncated = origin->is_truncated ||
+                           at + wire_record_bytes(0, record.value_bytes) >
+                               WIRE_MESSAGE_BYTES_MAX - WIRE_HEADER_BYTES ||
+                           !wire_put_record(&origin->shard->blocks, body, &record);
+    if (!origin->is_truncated && !record.is_deleted) {
+        origin->value_at = at + WIRE_RECORD_HEADER_BYTES;
+        origin->value_bytes = record.value_bytes;
+    }
+}
+
+static void collect(void *context, const struct henge_result *result) {
+    struct origin *origin = context;
+    struct henge_shard *shard = origin->shard;
+    const bool may_retry = result->outcome == HENGE_NOT_EXECUTED &&
+                           (result->status == HENGE_TIMEOUT || result->status == HENGE_GONE ||
+                            result->status == HENGE_STOPPED);
+    origin->is_final |= !may_retry;
+    put_result(origin, result);
+    if (--origin->remaining == 0) {
+        const struct answer answer = {.body = origin->body.bytes, .body_bytes = origin->body.size};
+        respond(shard, (struct respondent){.id = origin->id},
+                origin->is_final ? &answer : &(struct answer){.status = ANSWER_REJECTED});
+        origin_free(shard, origin);
+    }
+}
+
+/* Returns the number of operations, or 0 if they do not all have the first one's key. */
+static uint32_t count_operations(const struct request *request, struct henge_record *first_out) {
+    struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
+    struct henge_record record;
+    uint32_t count = wire_get_record(&reader, first_out);
+    for (; count > 0 && wire_get_record(&reader, &record); count++) {
+        if (!record_has_key(&record, first_out->key, first_out->key_bytes)) {
+            return 0;
+        }
+    }
+    return count;
+}
+
+static void enqueue(struct henge_shard *shard, const struct request *request, uint64_t hash,
+                    struct origin *origin) {
+    struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
+    const uint64_t cutoff_ns = shard->now_ns + (request->timeout_ms - ANSWER_MS) * NS_PER_MS;
+    struct henge_record record;
+    while (wire_get_record(&reader, &record)) {
+        const uint64_t kind = time_earlier(record.version.high, HENGE_OP_UPDATE);
+        const struct henge_operation given = {.kind = (enum henge_operation_kind)kind,
+                                              .command = (uint32_t)(record.version.high - kind),
+                                              .key = record.key,
+                                              .key_bytes = record.key_bytes,
+                                              .value = record.value,
+                                              .value_bytes = record.value_bytes,
+                                              .done = collect,
+                                              .context = origin};
+        struct operation *operation = queue_add(shard, hash, &given, cutoff_ns);
+        if (operation == NULL) {
+            return;
+        }
+        operation->is_forwarded = true;
+        origin->remaining++;
+    }
+}
+
+void forward_receive(struct henge_shard *shard, const struct request *request, uint64_t id) {
+    struct henge_record first;
+    const uint32_t count = count_operations(request, &first);
+    const uint64_t hash = count > 0 ? key_hash(&first) : 0;
+    const size_t bytes = 2 * (request->body_bytes + count * sizeof(struct operation));
+    struct origin *origin = NULL;
+    shard->forwarded_ns = shard->now_ns;
+    /* The limits are above those for local operations, or two flooded shards would deadlock. */
+    if (count > 0 && request->timeout_ms >= ANSWER_MS && shard_has(shard, hash) &&
+        henge_view_primary(shard->view, hash, NULL) == shard->self && !shard->is_stopping &&
+        shard->queues.operations < 2 * OPERATIONS_MAX &&
+        blocks_admit(&shard->blocks, SHARE_FORWARDED, bytes)) {
+        origin = blocks_alloc(&shard->blocks, sizeof(*origin));
+    }
+    if (origin != NULL) {
+        *origin = (struct origin){.shard = shard, .id = id};
+        list_insert_last(&shard->origins, &origin->link);
+        enqueue(shard, request, hash, origin);
+        if (origin->remaining > 0) {
+            return;
+        }
+        origin_free(shard, origin);
+    }
+    respond_with(shard, (struct respondent){.id = id}, ANSWER_REJECTED);
+}
+
+void forward_free(struct henge_shard *shard) {
+    LIST_FOR_EACH(link, &shard->origins) {
+        origin_free(shard, LIST_ITEM(link, struct origin, link));
+    }
+}

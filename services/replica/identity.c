@@ -1,0 +1,144 @@
+/* services/replica/identity.c - ties the storages to the topology's identity of the member's disk,
+ * and keeps old records out of a refill (see henge/topology.h).
+ *
+ * Several storages cannot be updated atomically, so a new identity is saved twice: first without
+ * the number of shards, and then with it. No request is admitted before that. A storage that has
+ * the number therefore proves that all of them had the identity, and one that lacks it now is
+ * missing or misplaced. */
+#include "services/replica/background.h"
+#include "services/topology/extensions.h"
+#include <stdio.h>
+
+enum henge_status identity_check(struct henge_replica *replica,
+                                 struct henge_topology_options *options,
+                                 char reason[HENGE_REASON_BYTES]) {
+    const uint32_t shards = replica->options.shards;
+    struct henge_storage_state *saved = &replica->member.saved;
+    uint32_t proof = shards;
+    *saved = replica->shards[0]->storage.engine.state;
+    for (uint32_t i = 0; i < shards; i++) {
+        const struct henge_storage_state *state = &replica->shards[i]->storage.engine.state;
+        if (state->shards != 0 && (state->shards != shards || state->shard != i)) {
+            (void)snprintf(reason, HENGE_REASON_BYTES,
+                           "the storage given for shard %u of %u was written by shard %u of %u. "
+                           "Restore the earlier shards, or move all of the member's data aside to "
+                           "rejoin as an empty member",
+                           i, shards, state->shard, state->shards);
+            return HENGE_CONFLICT;
+        }
+        proof = state->shards != 0 ? i : proof;
+        saved->shards = state->shards == saved->shards ? saved->shards : 0;
+        saved->refill_epoch = state->refill_epoch == saved->refill_epoch ? saved->refill_epoch : 0;
+        saved->disk_id = state->disk_id == saved->disk_id ? saved->disk_id : 0;
+    }
+    if (proof != shards && saved->disk_id == 0) {
+        (void)snprintf(reason, HENGE_REASON_BYTES,
+                       "the storages do not belong together: one is new, or from another member or "
+                       "time than that of shard %u. Restore the right volumes, or move all of the "
+                       "member's data aside to rejoin as an empty member",
+                       proof);
+        return HENGE_CONFLICT;
+    }
+    options->disk_id = saved->disk_id;
+    options->is_empty |= saved->disk_id == 0;
+    options->confirms_refill = true;
+    return HENGE_OK;
+}
+
+static void fail(struct henge_replica *replica, enum henge_status status, const char *reason) {
+    (void)snprintf(replica->reason, sizeof(replica->reason), "%s", reason);
+    log_write(replica->log, HENGE_LOG_ERROR, "%s: %s", henge_node_name(replica->node), reason);
+    replica_end(replica, status);
+}
+
+static void set_open(struct henge_replica *replica, bool is_open) {
+    if (atomic_load_explicit(&replica->is_open, memory_order_relaxed) != is_open) {
+        atomic_store_explicit(&replica->is_open, is_open, memory_order_relaxed);
+        replica_wake_all(replica);
+    }
+}
+
+static void issue(struct henge_replica *replica, enum order_kind kind,
+                  struct henge_storage_state state) {
+    replica->member.identity_order =
+        order_issue(replica, &(struct order){.kind = kind, .state = state});
+}
+
+/* Returns false while the order is unfinished, or if it has failed. */
+static bool take_result(struct henge_replica *replica) {
+    struct member_state *member = &replica->member;
+    struct order *order = member->identity_order;
+    if (order == NULL || !order_is_finished(order)) {
+        return order == NULL;
+    }
+    if (atomic_load_explicit(&order->has_failed, memory_order_relaxed)) {
+        fail(replica, HENGE_SYSTEM,
+             "the storage cannot save the member's identity. Check the disk and its free space, "
+             "and restart");
+        return false;
+    }
+    if (order->kind == ORDER_SAVE) {
+        member->saved = order->state;
+    } else {
+        member->inspected_refill = order->state.refill_epoch;
+        member->has_old_records = atomic_load_explicit(&order->has_records, memory_order_relaxed) &&
+                                  !MUTANT(OLD_RECORDS_MERGED);
+    }
+    order_free(replica, order);
+    member->identity_order = NULL;
+    return true;
+}
+
+static bool has_live_source(struct henge_topology *topology) {
+    struct henge_roster_member member = {.size_bytes = sizeof(member)};
+    for (size_t i = 0; henge_topology_member_at(topology, i, &member) == HENGE_OK; i++) {
+        if (member.weight > 0 && !member.is_empty && !member.is_lost &&
+            member.presence == HENGE_PRESENCE_RECORDED) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A refill is saved only while the storages are empty, so that the records which it brings are not
+ * taken for old ones after a restart. */
+static bool prepare_refill(struct henge_replica *replica, uint64_t refill_epoch) {
+    struct member_state *member = &replica->member;
+    struct henge_storage_state state = member->saved;
+    state.refill_epoch = refill_epoch;
+    if (member->saved.refill_epoch == refill_epoch) {
+        member->confirmed_refill = refill_epoch;
+        return henge_topology_confirm_refill(member->topology, refill_epoch) == HENGE_OK;
+    }
+    if (member->inspected_refill != refill_epoch) {
+        issue(replica, ORDER_INSPECT, state);
+    } else if (!member->has_old_records) {
+        issue(replica, ORDER_SAVE, state);
+    } else if (has_live_source(member->topology)) { /* Otherwise they may be the last copy. */
+        fail(replica, HENGE_CONFLICT,
+             "cannot refill: the storage has old records, from a backup or a disk that was "
+             "replaced, which could bring back deleted keys. Move the member's data aside and "
+             "restart");
+    }
+    return false;
+}
+
+bool identity_step(struct henge_replica *replica) {
+    const struct topology_disk disk = topology_disk_of(replica->member.topology);
+    struct member_state *member = &replica->member;
+    const uint32_t shards = replica->options.shards;
+    if (!take_result(replica)) {
+        return false;
+    }
+    struct henge_storage_state state = member->saved;
+    const bool is_new = state.disk_id != disk.disk_id;
+    set_open(replica, !is_new && state.shards == shards);
+    if (is_new || state.shards != shards) {
+        state.disk_id = disk.disk_id;
+        state.shards = is_new && shards > 1 ? 0 : shards;
+        issue(replica, ORDER_SAVE, state);
+        return false;
+    }
+    return disk.refill_epoch != 0 && disk.refill_epoch != member->confirmed_refill &&
+           prepare_refill(replica, disk.refill_epoch);
+}

@@ -1,0 +1,92 @@
+/* services/replica/member.c - drives the topology on shard 0, and turns its events into orders. */
+#include "henge/health.h"
+#include "services/replica/background.h"
+
+/* A busy shard cannot tell whether the topology's descriptor is readable, so it asks this often. */
+#define BUSY_POLL_NS NS_PER_MS
+#define FAILING_NS (10 * NS_PER_S) /* after the last failure of a storage */
+enum { DRAINED_STOP_MS = 5000 };
+
+/* Returns false if there is no memory for the event's order. */
+static bool take_event(struct henge_shard *shard, const struct henge_topology_event *event) {
+    struct henge_replica *replica = shard->replica;
+    switch (event->type) {
+    case HENGE_TOPOLOGY_FETCH:
+        counter_add(event->missed_since == 0 ? STAT(shard, fetches_full)
+                                             : STAT(shard, fetches_catching_up),
+                    1);
+        return order_issue(replica, &(struct order){.kind = ORDER_FETCH, .event = *event}) != NULL;
+    case HENGE_TOPOLOGY_DELETE:
+        return order_issue(replica, &(struct order){.kind = ORDER_DELETE, .event = *event}) != NULL;
+    case HENGE_TOPOLOGY_CANCELLED:
+        orders_cancel_fetch(replica, event->id);
+        break;
+    case HENGE_TOPOLOGY_DRAINED:
+        if (!shard->is_stopping) {
+            counter_set(&replica->stop_timeout_ms, DRAINED_STOP_MS + 1);
+            replica_wake_all(replica);
+        }
+        break;
+    case HENGE_TOPOLOGY_GAINED:
+    case HENGE_TOPOLOGY_LOST:
+    case HENGE_TOPOLOGY_CHANGE_ENDED:
+        if (replica->options.topology_event != NULL) {
+            replica->options.topology_event(replica->options.context, event);
+        }
+        break;
+    }
+    return true;
+}
+
+static void poll_topology(struct henge_shard *shard) {
+    struct henge_replica *replica = shard->replica;
+    struct member_state *member = &replica->member;
+    member->polled_ns = shard->now_ns;
+    if (henge_topology_poll(member->topology, shard->now_ns, &member->topology_ns) ==
+        HENGE_STOPPED) {
+        replica_end(replica, HENGE_STOPPED);
+        return;
+    }
+    if (identity_step(replica)) {
+        member->topology_ns = 0;
+    }
+    while (member->has_deferred_event ||
+           henge_topology_next(member->topology, &member->deferred_event) == HENGE_OK) {
+        member->has_deferred_event = !take_event(shard, &member->deferred_event);
+        if (member->has_deferred_event) {
+            shard_wake_at(shard, shard->now_ns + BACKGROUND_RETRY_NS);
+            return;
+        }
+    }
+}
+
+/* A member whose storage fails reports HENGE_FAILING, so that others take over as primaries. */
+static void report_health(struct henge_shard *shard) {
+    struct henge_replica *replica = shard->replica;
+    const uint64_t error_ns = counter_get(&replica->storage_error_ns);
+    const bool is_failing = error_ns != 0 && shard->now_ns < error_ns + FAILING_NS;
+    if (is_failing != replica->member.is_failing &&
+        henge_node_set_health(replica->node, is_failing ? HENGE_FAILING : HENGE_HEALTHY) ==
+            HENGE_OK) {
+        replica->member.is_failing = is_failing;
+    }
+}
+
+void member_step(struct henge_shard *shard, bool is_idle) {
+    struct henge_replica *replica = shard->replica;
+    struct member_state *member = &replica->member;
+    if (orders_collect(replica) || is_idle || shard->now_ns >= member->topology_ns ||
+        shard->now_ns >= member->polled_ns + BUSY_POLL_NS) {
+        poll_topology(shard);
+        report_health(shard);
+    }
+    stop_member_step(shard);
+    shard_wake_at(shard, member->topology_ns);
+    /* The other shards pin their views, so they have to follow even when they are idle. */
+    if (member->view_number != shard->view->number) {
+        member->view_number = shard->view->number;
+        for (uint32_t i = 1; i < replica->options.shards; i++) {
+            messenger_wake(replica->shards[i]->messenger);
+        }
+    }
+}

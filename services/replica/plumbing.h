@@ -1,0 +1,225 @@
+/* services/replica/plumbing.h - tasks, the fence, peers, storage calls and the group commit: what
+ * both the requests and the background work of a shard are built on. See shard.h. */
+#ifndef SERVICES_REPLICA_PLUMBING_H
+#define SERVICES_REPLICA_PLUMBING_H
+
+#include "services/replica/shard.h"
+
+/* --- tasks.c --- */
+
+void task_init(struct task *task, void (*run)(struct henge_shard *shard, struct task *task));
+/* Replaces an earlier time. The task runs in a later call of tasks_run. */
+void task_schedule(struct henge_shard *shard, struct task *task, uint64_t due_ns);
+static inline void task_cancel(struct task *task) {
+    list_remove(&task->link);
+}
+static inline bool task_is_scheduled(const struct task *task) {
+    return !list_is_empty(&task->link);
+}
+/* Runs a few of the tasks that are due, so that background work yields to requests. */
+void tasks_run(struct henge_shard *shard);
+
+/* This shard's part of stream_bytes_per_s. */
+uint64_t pacer_rate(const struct henge_shard *shard);
+/* Returns the time at which the budget allows these bytes. */
+uint64_t pacer_charge(struct henge_shard *shard, struct pacer *pacer, uint64_t bytes);
+/* Corrects an estimate that was charged earlier. */
+void pacer_settle(struct henge_shard *shard, struct pacer *pacer, uint64_t estimate,
+                  uint64_t bytes);
+
+/* --- fence.c ---
+ *
+ * A hold keeps this member from answering in any later epoch. It is identified by its epoch, and 0
+ * is no hold. */
+
+/* Returns the latest view, pinned, or NULL if the shard has it already. */
+const struct henge_view *fence_next_view(struct henge_shard *shard);
+/* Takes over the pin of that view. */
+void fence_switch(struct henge_shard *shard, const struct henge_view *view);
+uint64_t fence_hold(struct henge_shard *shard, uint64_t epoch);
+void fence_release(struct henge_shard *shard, uint64_t hold);
+/* Returns the epoch under which a fenced request is admitted, or 0. Hold it until the storage has
+ * carried out the request. */
+uint64_t fence_admit(const struct henge_shard *shard, uint64_t hash, uint32_t sender,
+                     uint64_t token, bool is_write);
+/* The latest epoch in which this member admits requests, or 0. */
+uint64_t fence_ready_epoch(const struct henge_shard *shard);
+void fence_close(struct henge_shard *shard);
+
+/* --- peers.c --- */
+
+/* A member, as of shard->view. */
+struct peer {
+    uint64_t view_number;
+    uint16_t shards; /* 0: it is gone, or has no replica */
+    uint16_t service;
+    bool is_legacy;
+};
+
+/* One shard of a member. It lives as long as this shard. */
+struct peer_link {
+    uint32_t slot, index;
+    uint32_t calls;     /* in flight */
+    uint64_t served_ns; /* when it last sent a request as a primary */
+    uint64_t missed;    /* the regions in which it has missed this shard's writes */
+    /* round.c: the ballots that the next barrier will decide, and those of the one in flight. */
+    struct list_link unasked, asked;
+    struct list_link due; /* in shard->barrier_links */
+    bool is_asking;
+};
+
+/* A request to another shard, or to this one, that awaits its answer. */
+struct call {
+    struct list_link link;
+    void (*ended)(struct henge_shard *shard, void *owner, const struct answer *answer);
+    void *owner; /* NULL: abandoned, so `ended` is not called */
+    struct peer_link *target;
+    uint64_t regions; /* that the target has missed unless it answers DONE */
+};
+
+struct request {
+    enum request_kind kind;
+    uint64_t token;
+    const void *body;
+    size_t body_bytes;
+    uint32_t timeout_ms;
+};
+
+/* Where an answer goes: to a call of this shard, or else to a request of the messenger. */
+struct respondent {
+    struct call *call;
+    uint64_t id;
+};
+
+const struct peer *peer_at(struct henge_shard *shard, uint32_t slot);
+/* NULL: the member has no such shard, or there is no memory. */
+struct peer_link *link_at(struct henge_shard *shard, uint32_t slot, uint32_t index);
+/* The same, for the shard that stores this hash. */
+struct peer_link *link_for(struct henge_shard *shard, uint32_t slot, uint64_t hash);
+
+/* Creates a call to be used as a respondent. NULL: no memory. */
+struct call *call_create(struct henge_shard *shard,
+                         void (*ended)(struct henge_shard *, void *, const struct answer *),
+                         void *owner);
+/* Sends a request. NULL: that was impossible, or `target` is NULL. */
+struct call *call_send(struct henge_shard *shard, struct peer_link *target,
+                       const struct request *request,
+                       void (*ended)(struct henge_shard *, void *, const struct answer *),
+                       void *owner);
+/* Frees the call, and then runs its callback. */
+void call_end(struct henge_shard *shard, struct call *call, const struct answer *answer);
+static inline void call_abandon(struct call **call) {
+    if (*call != NULL) {
+        (*call)->owner = NULL;
+        *call = NULL;
+    }
+}
+/* Takes a HENGE_REQUEST_ENDED. Returns false if the request was the application's. */
+bool calls_take(struct henge_shard *shard, const struct henge_message_event *event);
+
+void respond(struct henge_shard *shard, struct respondent respondent, const struct answer *answer);
+static inline void respond_with(struct henge_shard *shard, struct respondent respondent,
+                                enum answer_status status) {
+    respond(shard, respondent, &(struct answer){.status = status});
+}
+/* After HENGE_MESSAGE_ROOM. */
+void peers_resend(struct henge_shard *shard);
+void peers_free(struct henge_shard *shard);
+
+/* --- storage.c --- */
+
+enum storage_kind { STORAGE_GET, STORAGE_SCAN, STORAGE_WRITE, STORAGE_SYNC };
+
+typedef void storage_ended(struct henge_shard *shard, struct henge_storage_call *call);
+
+struct scan {
+    uint64_t first, last;
+    struct lane lane;     /* other records are examined, but not listed */
+    uint32_t records_max; /* to examine; exceeded only by those of the last hash */
+};
+
+struct henge_storage_call {
+    struct list_link link, completed;
+    struct henge_storage_call *next; /* in completed_elsewhere */
+    struct henge_shard *shard;
+    enum storage_kind kind;
+    uint64_t number, hold;
+    storage_ended *ended;
+    void *owner; /* NULL: abandoned, so `ended` is not called */
+
+    /* The result. HENGE_NO_MEMORY is not the storage's fault, so try again. */
+    enum henge_status status;
+    /* A get's record, if it has found one. For a scan, a listing: see listing_next. */
+    struct byte_buffer output;
+    uint32_t examined;
+    uint64_t covered; /* the scan has seen all hashes up to this one */
+
+    struct scan scan;
+    bool is_stopped;
+    struct henge_record key;
+    uint8_t key_bytes[];
+};
+
+/* These return NULL if there is no memory. Otherwise `ended` is called by a later storage_complete.
+ * A nonzero `epoch` is held until then. */
+struct henge_storage_call *storage_get(struct henge_shard *shard, const struct henge_record *key,
+                                       uint64_t epoch, storage_ended *ended, void *owner);
+struct henge_storage_call *storage_scan(struct henge_shard *shard, const struct scan *scan,
+                                        uint64_t epoch, storage_ended *ended, void *owner);
+/* The caller passes the call to the engine. */
+struct henge_storage_call *storage_begin(struct henge_shard *shard, enum storage_kind kind,
+                                         storage_ended *ended, void *owner);
+static inline void storage_abandon(struct henge_storage_call **call) {
+    if (*call != NULL) {
+        (*call)->owner = NULL;
+        *call = NULL;
+    }
+}
+/* Runs the callbacks of the calls that have completed so far. Returns false if there were none. */
+bool storage_complete(struct henge_shard *shard);
+bool storage_has_completions(const struct henge_shard *shard);
+/* At the end of a poll. */
+void storage_watch(struct henge_shard *shard);
+void storage_free(struct henge_shard *shard);
+
+/* Reads the next record of a listing, with its hash but without its value. */
+static inline bool listing_next(struct bytes_reader *listing, struct henge_record *record_out) {
+    const uint64_t hash = bytes_get_u64(listing);
+    const bool has_record = wire_get_record(listing, record_out);
+    record_out->hash = hash;
+    return has_record;
+}
+/* A segment's digest is the sum of these over its records. */
+uint64_t listing_digest(const struct henge_record *record, uint64_t seed);
+
+static inline enum answer_status answer_of(enum henge_status status) {
+    return status == HENGE_OK          ? ANSWER_DONE
+           : status == HENGE_FULL      ? ANSWER_FULL
+           : status == HENGE_NO_MEMORY ? ANSWER_REJECTED
+                                       : ANSWER_STORAGE_ERROR;
+}
+
+/* --- commit.c --- */
+
+enum batch_kind { BATCH_WAIT /* writes nothing */, BATCH_MERGE, BATCH_REMOVE, BATCH_SAVE };
+
+/* Returns a batch that is applied after all earlier ones, or NULL if there is no memory. Add to it
+ * before anything else happens. A nonzero `epoch` is held until it has been applied. */
+struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint64_t epoch);
+/* These copy their argument, and return false if there is no memory. */
+bool commit_add(struct henge_shard *shard, struct batch *batch, const struct henge_record *record);
+bool commit_add_state(struct henge_shard *shard, struct batch *batch,
+                      const struct henge_storage_state *state);
+/* Answers the respondent once the batch and all earlier ones are durable, or this one has failed.
+ * Returns false, and does not answer, if `batch` is NULL or there is no memory. */
+bool commit_wait(struct henge_shard *shard, struct batch *batch, struct respondent respondent);
+/* The same for a new call. NULL: no memory. */
+struct call *commit_call(struct henge_shard *shard, struct batch *batch,
+                         void (*ended)(struct henge_shard *, void *, const struct answer *),
+                         void *owner);
+bool commit_is_due(const struct henge_shard *shard);
+/* Begins the next write and the next sync, unless one is in flight. */
+void commit_step(struct henge_shard *shard);
+void commit_free(struct henge_shard *shard);
+
+#endif

@@ -1,0 +1,362 @@
+/* services/replica/primary.c - executes a batch of operations on one key, on that key's primary.
+ *
+ * The batch is applied to a base value, and the result is written to a quorum as one version. No
+ * operation completes before that, so no result exposes a value that could still be lost.
+ *
+ * The local copy is a valid base if this shard wrote it under the current fencing token, even if
+ * that write failed: the new version then makes it take effect. A batch that starts with a put
+ * needs no base. Otherwise the base is the newest version on a quorum, which a READ round finds.
+ *
+ * A batch that changes nothing needs only a barrier, if its base is known to be on a quorum, and
+ * otherwise a READ round. If an owner differs, or the base is from an earlier token, the base is
+ * rewritten under a new version, so that no failed write can supersede it later. All rounds of one
+ * attempt use the same token. */
+#include "services/replica/requests.h"
+
+struct value {
+    const void *bytes; /* NULL: the key is absent */
+    size_t size;
+};
+
+/* --- The update function --- */
+
+struct update {
+    struct henge_update input; /* first */
+    struct henge_shard *shard;
+    struct operation *operation;
+    enum { UPDATE_KEEPS = 0, UPDATE_SETS, UPDATE_DELETES } effect;
+    enum henge_status status;
+};
+
+static void update_copy(struct update *update, struct byte_buffer *to, const void *bytes,
+                        size_t size) {
+    struct blocks *blocks = &update->shard->blocks;
+    struct byte_buffer copy = {0};
+    if (size > update->shard->replica->options.value_bytes_max) {
+        update->status = HENGE_INVALID;
+    } else if (!byte_buffer_append(blocks, &copy, bytes, size)) {
+        update->status = HENGE_NO_MEMORY;
+    }
+    byte_buffer_move(blocks, to, &copy);
+}
+
+void henge_update_set(struct henge_update *input, const void *value, size_t value_bytes) {
+    struct update *update = (struct update *)input;
+    update_copy(update, &update->operation->value, value, value_bytes);
+    update->effect = UPDATE_SETS;
+}
+
+void henge_update_delete(struct henge_update *input) {
+    ((struct update *)input)->effect = UPDATE_DELETES;
+}
+
+void henge_update_reply(struct henge_update *input, const void *reply, size_t reply_bytes) {
+    struct update *update = (struct update *)input;
+    update_copy(update, &update->operation->reply, reply, reply_bytes);
+}
+
+static enum henge_status run_update(struct henge_shard *shard, const struct queue *queue,
+                                    struct operation *operation, struct value *value) {
+    const struct henge_replica_options *options = &shard->replica->options;
+    struct update update = {.input = {.command = operation->command,
+                                      .argument = operation->argument,
+                                      .argument_bytes = operation->argument_bytes,
+                                      .key = queue->key,
+                                      .key_bytes = queue->key_bytes,
+                                      .value = value->bytes,
+                                      .value_bytes = value->size},
+                            .shard = shard,
+                            .operation = operation};
+    if (options->update == NULL) {
+        return HENGE_UNSUPPORTED;
+    }
+    byte_buffer_free(&shard->blocks, &operation->reply);
+    operation->result.code = options->update(options->context, &update.input);
+    if (update.status != HENGE_OK) {
+        return update.status;
+    }
+    operation->result.value = operation->reply.bytes;
+    operation->result.value_bytes = operation->reply.size;
+    operation->changes =
+        update.effect == UPDATE_SETS || (update.effect == UPDATE_DELETES && value->bytes != NULL);
+    if (operation->changes) {
+        *value = update.effect == UPDATE_SETS
+                     ? (struct value){operation->value.bytes, operation->value.size}
+                     : (struct value){0};
+    }
+    return HENGE_OK;
+}
+
+/* --- Applying the batch --- */
+
+static bool exceeds_limits(const struct henge_shard *shard, const struct queue *queue,
+                           const struct operation *operation) {
+    const struct henge_replica_options *options = &shard->replica->options;
+    return queue->key_bytes > options->key_bytes_max ||
+           operation->argument_bytes > options->value_bytes_max;
+}
+
+static enum henge_status apply_one(struct henge_shard *shard, const struct queue *queue,
+                                   struct operation *operation, struct value *value) {
+    if (exceeds_limits(shard, queue, operation)) {
+        return HENGE_INVALID;
+    }
+    switch (operation->kind) {
+    case HENGE_OP_GET:
+        operation->result.value = value->bytes;
+        operation->result.value_bytes = value->size;
+        break;
+    case HENGE_OP_EXISTS:
+        break;
+    case HENGE_OP_PUT:
+        operation->result.existed = false;
+        operation->changes = true;
+        *value = (struct value){operation->argument, operation->argument_bytes};
+        break;
+    case HENGE_OP_DELETE:
+        operation->changes = value->bytes != NULL;
+        *value = (struct value){0};
+        break;
+    case HENGE_OP_UPDATE:
+        return run_update(shard, queue, operation, value);
+    }
+    return HENGE_OK;
+}
+
+enum effect { EFFECT_NONE, EFFECT_CHANGES, EFFECT_NO_MEMORY };
+
+/* Prepares the results of the operations, and finds the final value. */
+static enum effect apply(struct henge_shard *shard, struct queue *queue, struct value *value_out) {
+    const struct henge_record base = record_in(&queue->base);
+    struct value value = {base.is_deleted ? NULL : base.value, base.value_bytes};
+    bool changes = false;
+    BATCH_FOR_EACH(operation, queue) {
+        operation->changes = false;
+        operation->result = (struct henge_result){.existed = value.bytes != NULL};
+        const enum henge_status status =
+            operation->is_completed ? HENGE_OK : apply_one(shard, queue, operation, &value);
+        if (status == HENGE_NO_MEMORY) {
+            return EFFECT_NO_MEMORY;
+        }
+        if (status != HENGE_OK) {
+            operation->result = (struct henge_result){HENGE_NOT_EXECUTED, .status = status};
+        }
+        changes |= operation->changes;
+    }
+    *value_out = value;
+    return changes ? EFFECT_CHANGES : EFFECT_NONE;
+}
+
+static void complete(struct henge_shard *shard, struct queue *queue) {
+    BATCH_FOR_EACH(operation, queue) {
+        operation_complete(shard, operation, &operation->result);
+    }
+    queue_advance(shard, queue);
+}
+
+/* --- Rounds --- */
+
+static void start(struct henge_shard *shard, struct queue *queue, struct round_options options) {
+    options.quorum = &queue->quorum;
+    options.hash = queue->hash;
+    options.timeout_ms = queue_remaining_ms(shard, queue, false);
+    options.owner = queue;
+    queue->state = options.kind == REQUEST_WRITE ? QUEUE_WRITING : QUEUE_READING;
+    queue->round = round_start(shard, &options);
+    if (queue->round == NULL) {
+        queue_retry(shard, queue);
+    }
+}
+
+/* Returns whether the round has succeeded. Otherwise the attempt is over. */
+static bool take_result(struct henge_shard *shard, struct queue *queue,
+                        const struct round_result *result) {
+    queue->round = NULL;
+    if (result->status == HENGE_BUSY) {
+        queue_retry(shard, queue);
+    } else if (result->status != HENGE_OK) {
+        queue_fail_batch(shard, queue, result->status);
+    }
+    return result->status == HENGE_OK;
+}
+
+static void write_ended(struct henge_shard *shard, void *queue, struct round_result *result) {
+    if (take_result(shard, queue, result)) {
+        complete(shard, queue);
+    }
+}
+
+static void send_write(struct henge_shard *shard, struct queue *queue) {
+    COUNT(shard, write_rounds, 1);
+    start(shard, queue,
+          (struct round_options){
+              .kind = REQUEST_WRITE, .record = &queue->write, .ended = write_ended});
+}
+
+static void write_version(struct henge_shard *shard, struct queue *queue, struct value value,
+                          bool changes) {
+    if (MUTANT(RECOVERY_CHANGES_TOKEN) &&
+        henge_quorum_begin(shard->view, queue->hash, &queue->quorum) != HENGE_OK) {
+        queue_retry(shard, queue);
+        return;
+    }
+    /* The sequence doubles as the age of a tombstone. */
+    shard->sequence = time_later(shard->sequence + 1, shard->wall_ns);
+    const struct henge_record record = {
+        .version = {VERSION_MANAGED | queue->quorum.epoch, shard->sequence},
+        .key = queue->key,
+        .key_bytes = queue->key_bytes,
+        .value = value.bytes,
+        .value_bytes = value.size,
+        .is_deleted = value.bytes == NULL};
+    struct byte_buffer write = {0};
+    /* A write that is unlikely to succeed would only end in doubt, so it is not sent. */
+    if (fence_admit(shard, queue->hash, shard->self, queue->quorum.since_epoch, false) == 0 ||
+        (shard->is_stopping && !queue->is_in_doubt) ||
+        !wire_put_record(&shard->blocks, &write, &record)) {
+        queue_retry(shard, queue);
+        return;
+    }
+    byte_buffer_move(&shard->blocks, &queue->write, &write);
+    queue->write_token = queue->quorum.since_epoch;
+    queue->is_in_doubt = changes;
+    send_write(shard, queue);
+}
+
+static bool is_base_current(const struct queue *queue) {
+    return version_epoch(record_in(&queue->base).version) >= queue->quorum.since_epoch;
+}
+
+/* Such a version is from a later primary, of which this one has yet to learn. */
+static bool is_from_the_future(const struct queue *queue, const struct byte_buffer *record) {
+    return version_epoch(record_in(record).version) > queue->quorum.epoch;
+}
+
+static void read_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
+    struct queue *queue = owner;
+    struct value value;
+    if (!take_result(shard, queue, result)) {
+        return;
+    }
+    if (result->newer.size > 0) {
+        byte_buffer_move(&shard->blocks, &queue->base, &result->newer);
+    }
+    const enum effect effect = apply(shard, queue, &value);
+    /* A key that a whole quorum lacks has never had a value that could be seen. */
+    const bool is_settled = result->is_same && (is_base_current(queue) || queue->base.size == 0);
+    if (effect == EFFECT_NO_MEMORY || is_from_the_future(queue, &queue->base)) {
+        queue_retry(shard, queue);
+    } else if (effect == EFFECT_NONE && (is_settled || MUTANT(RECOVERY_NOT_WRITTEN))) {
+        complete(shard, queue);
+    } else {
+        write_version(shard, queue, value, effect == EFFECT_CHANGES);
+    }
+}
+
+/* Asks the owners how their versions compare with that of `known`. */
+static void read_versions(struct henge_shard *shard, struct queue *queue,
+                          const struct byte_buffer *known, bool has_own_vote,
+                          void (*ended)(struct henge_shard *, void *, struct round_result *)) {
+    const struct henge_record key = {.version = record_in(known).version,
+                                     .key = queue->key,
+                                     .key_bytes = queue->key_bytes,
+                                     .is_deleted = true};
+    struct byte_buffer record = {0};
+    if (!wire_put_record(&shard->blocks, &record, &key)) {
+        queue_retry(shard, queue);
+        return;
+    }
+    COUNT(shard, read_rounds, 1);
+    start(
+        shard, queue,
+        (struct round_options){
+            .kind = REQUEST_READ, .record = &record, .has_own_vote = has_own_vote, .ended = ended});
+    byte_buffer_free(&shard->blocks, &record);
+}
+
+/* A barrier also fails for an epoch that does not concern this key, which a READ ignores. */
+static void barrier_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
+    struct queue *queue = owner;
+    queue->round = NULL;
+    if (result->status == HENGE_OK) {
+        complete(shard, queue);
+    } else {
+        read_versions(shard, queue, &queue->base, true, read_ended);
+    }
+}
+
+/* --- Beginning an attempt --- */
+
+static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue) {
+    struct value value;
+    const enum effect effect = apply(shard, queue, &value);
+    if (effect == EFFECT_NO_MEMORY) {
+        queue_retry(shard, queue);
+    } else if (effect == EFFECT_CHANGES) {
+        write_version(shard, queue, value, true);
+    } else if (MUTANT(READ_UNCONFIRMED)) {
+        complete(shard, queue);
+    } else if (record_in(&queue->base).version.low > shard->doubts[queue->hash % DOUBT_STRIPES]) {
+        COUNT(shard, barrier_rounds, 1);
+        start(shard, queue,
+              (struct round_options){
+                  .kind = REQUEST_BARRIER, .has_own_vote = true, .ended = barrier_ended});
+    } else {
+        read_versions(shard, queue, &queue->base, false, read_ended);
+    }
+}
+
+static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct queue *queue = call->owner;
+    queue->load = NULL;
+    byte_buffer_move(&shard->blocks, &queue->base, &call->output);
+    if (call->status != HENGE_OK && call->status != HENGE_NO_MEMORY) {
+        queue_fail_batch(shard, queue, HENGE_SYSTEM);
+    } else if (call->status != HENGE_OK || is_from_the_future(queue, &queue->base)) {
+        queue_retry(shard, queue);
+    } else if (is_base_current(queue) || (queue->base.size > 0 && MUTANT(RECOVERY_SKIPPED))) {
+        execute_on_own_copy(shard, queue);
+    } else {
+        read_versions(shard, queue, &queue->base, true, read_ended);
+    }
+}
+
+/* Another primary may have built on the write, or have deleted the key and collected the tombstone.
+ * Only if neither has happened can the write be repeated under the new token. */
+static void doubt_read_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
+    struct queue *queue = owner;
+    const struct henge_record write = record_in(&queue->write);
+    if (!take_result(shard, queue, result)) {
+        return;
+    }
+    if ((result->newer.size > 0 || !result->is_own_same) && !MUTANT(DOUBT_REWRITTEN_BLINDLY)) {
+        queue_fail_batch(shard, queue, HENGE_GONE);
+    } else {
+        write_version(shard, queue,
+                      (struct value){write.is_deleted ? NULL : write.value, write.value_bytes},
+                      true);
+    }
+}
+
+void primary_begin(struct henge_shard *shard, struct queue *queue) {
+    const struct operation *first = queue->first;
+    const struct henge_record key = {
+        .hash = queue->hash, .key = queue->key, .key_bytes = queue->key_bytes};
+    /* A batch that may have taken effect is never applied to another base. */
+    if (queue->is_in_doubt && !MUTANT(DOUBT_APPLIED_AGAIN)) {
+        if (queue->write_token == queue->quorum.since_epoch) {
+            send_write(shard, queue);
+        } else {
+            read_versions(shard, queue, &queue->write, false, doubt_read_ended);
+        }
+    } else if (first->kind == HENGE_OP_PUT && !first->is_completed &&
+               !exceeds_limits(shard, queue, first)) {
+        execute_on_own_copy(shard, queue);
+    } else {
+        queue->state = QUEUE_LOADING;
+        queue->load = storage_get(shard, &key, shard->epoch, loaded, queue);
+        if (queue->load == NULL) {
+            queue_retry(shard, queue);
+        }
+    }
+}

@@ -1,0 +1,179 @@
+/* services/replica/requests.h - the path of an operation through a shard. See shard.h. */
+#ifndef SERVICES_REPLICA_REQUESTS_H
+#define SERVICES_REPLICA_REQUESTS_H
+
+#include "services/replica/plumbing.h"
+
+/* --- serve.c --- */
+
+/* A page for which a COPY is in flight. Its answer may hold a version that a tombstone has since
+ * replaced, so that tombstone has to stay. In shard->pulls. */
+struct pull_window {
+    struct list_link link;
+    uint64_t first, last;
+};
+
+/* Carries out a READ, WRITE or FORGET from a primary, which may be this shard. */
+void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                  uint64_t hash, const struct henge_record *record, struct respondent respondent);
+/* The same, for a request that has arrived from another member. */
+void serve_received(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                    uint64_t id);
+void serve_free(struct henge_shard *shard);
+
+/* --- round.c --- */
+
+struct round;
+
+struct round_result {
+    /* HENGE_OK: a quorum that includes this shard has carried out the request. HENGE_BUSY: try
+     * again. HENGE_FULL or HENGE_SYSTEM: storage failures have prevented that. */
+    enum henge_status status;
+    bool is_same;             /* READ: every owner that voted has exactly the request's version */
+    bool is_own_same;         /* READ: this shard has */
+    struct byte_buffer newer; /* READ: the newest version above it, if any; may be taken */
+};
+
+struct round_options {
+    enum request_kind kind; /* READ, WRITE, FORGET or BARRIER */
+    const struct henge_quorum *quorum;
+    uint64_t hash;
+    const struct byte_buffer *record; /* unless it is a BARRIER */
+    uint32_t timeout_ms;
+    bool needs_all;    /* wait for every owner instead of a quorum */
+    bool has_own_vote; /* the caller has just read the local copy */
+    void (*ended)(struct henge_shard *shard, void *owner, struct round_result *result);
+    void *owner;
+};
+
+/* `ended` is called by a later rounds_complete, unless this returns NULL for lack of memory. */
+struct round *round_start(struct henge_shard *shard, const struct round_options *options);
+/* Frees a round whose `ended` has not been called. Its requests may still be carried out. */
+void round_abandon(struct henge_shard *shard, struct round *round);
+/* Runs the callbacks of the rounds that have been decided. Returns false if there were none. */
+bool rounds_complete(struct henge_shard *shard);
+/* Sends one barrier to each shard that reads are waiting for. */
+void rounds_send_barriers(struct henge_shard *shard);
+/* Whether a write that began before `epoch` is in flight under a token that has been replaced. */
+bool rounds_have_old_write(const struct henge_shard *shard, uint64_t epoch);
+void rounds_free(struct henge_shard *shard);
+
+/* --- handover.c --- */
+
+/* Call this before the shard switches to a view with another epoch. */
+void handover_begin(struct henge_shard *shard, const struct henge_view *view);
+void handover_receive(struct henge_shard *shard, uint64_t epoch, uint64_t id);
+void handover_step(struct henge_shard *shard);
+void handover_free(struct henge_shard *shard);
+
+/* --- queue.c --- */
+
+struct operation {
+    struct operation *next;
+    enum henge_operation_kind kind;
+    uint32_t command;
+    bool is_forwarded; /* by another shard, which retries it if the primary changes */
+    bool is_completed; /* `done` has been called */
+    bool changes;      /* it changes the value in the write that was last prepared */
+    /* At the cutoff it fails, unless a FORWARD is in flight. That leaves the primary until the
+     * deadline to report the exact outcome. */
+    uint64_t cutoff_ns, deadline_ns;
+    void (*done)(void *context, const struct henge_result *result);
+    void *context;
+    struct henge_result result;      /* if that write commits */
+    struct byte_buffer value, reply; /* from the update function */
+    size_t argument_bytes;
+    uint8_t argument[];
+};
+
+enum queue_state {
+    QUEUE_SCHEDULED = 0,
+    QUEUE_WAITING, /* for a retry */
+    QUEUE_FORWARDING,
+    QUEUE_LOADING, /* the local copy */
+    QUEUE_READING, /* a READ or a BARRIER round */
+    QUEUE_WRITING
+};
+
+/* Exists while its key has operations. Those up to batch_last are being executed together. */
+struct queue {
+    struct list_link all, pending; /* `pending`: in the scheduled or the waiting list */
+    struct queue *next_in_bucket;
+    uint64_t hash;
+    struct operation *first, *last, *batch_last;
+    uint64_t expiry_ns; /* no cutoff is earlier */
+    enum queue_state state;
+
+    /* The attempt in progress. At most one of the three pointers is set. */
+    uint32_t primary;
+    uint64_t epoch, obsolete_ns; /* since when a later epoch has replaced its token; 0: not */
+    struct call *forward;
+    struct henge_storage_call *load;
+    struct round *round;
+
+    /* On the primary. */
+    struct henge_quorum quorum;
+    struct byte_buffer base;  /* the record to which the batch is applied; empty: none */
+    struct byte_buffer write; /* the result, or the version that a READ asks about */
+    uint64_t write_token;
+    bool is_in_doubt; /* `write` changes the value, and has been sent */
+
+    size_t key_bytes;
+    uint8_t key[];
+};
+
+#define BATCH_FOR_EACH(operation, queue)                                                           \
+    for (struct operation *operation = (queue)->batch_last != NULL ? (queue)->first : NULL;        \
+         operation != NULL; operation = operation == (queue)->batch_last ? NULL : operation->next)
+
+static inline bool operation_is_read(const struct operation *operation) {
+    return operation->kind <= HENGE_OP_EXISTS;
+}
+
+/* Appends a copy of the operation, without its times, to its key's queue. NULL: no memory. */
+struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
+                            const struct henge_operation *given, uint64_t cutoff_ns);
+/* Calls `done`, unless that has happened. */
+void operation_complete(struct henge_shard *shard, struct operation *operation,
+                        const struct henge_result *result);
+/* Completes an operation as in doubt or not executed, whichever is true at present. */
+void operation_fail(struct henge_shard *shard, const struct queue *queue,
+                    struct operation *operation, bool is_in_batch, enum henge_status status);
+/* Stops waiting for the attempt in progress, if there is one. */
+void queue_abandon(struct henge_shard *shard, struct queue *queue);
+/* Forgets the batch and frees the completed operations. Returns false if that freed the queue. */
+bool queue_prune(struct henge_shard *shard, struct queue *queue);
+/* The same, and schedules the remaining operations. */
+void queue_advance(struct henge_shard *shard, struct queue *queue);
+void queue_fail_batch(struct henge_shard *shard, struct queue *queue, enum henge_status status);
+void queue_retry(struct henge_shard *shard, struct queue *queue); /* at the next tick */
+/* Until the last cutoff of the batch, or the first one. At least 1. */
+uint32_t queue_remaining_ms(const struct henge_shard *shard, const struct queue *queue,
+                            bool is_first);
+
+/* --- primary.c --- */
+
+/* Begins an attempt at the batch. queue->quorum is set. */
+void primary_begin(struct henge_shard *shard, struct queue *queue);
+
+/* --- forward.c --- */
+
+/* Chooses a batch, and sends it to the shard. */
+void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary);
+/* Gives up on the answer. The batch is retried if it only reads, and fails otherwise. */
+void forward_abandon(struct henge_shard *shard, struct queue *queue);
+void forward_receive(struct henge_shard *shard, const struct request *request, uint64_t id);
+void forward_free(struct henge_shard *shard);
+
+/* --- dispatch.c --- */
+
+/* Begins the batches that are scheduled. Returns false if there were none. */
+bool dispatch_scheduled(struct henge_shard *shard);
+/* Retries, expires and abandons what is due. */
+void dispatch_tick(struct henge_shard *shard);
+/* Whether this shard has, as a primary, a write whose outcome is open. */
+bool dispatch_is_writing(const struct henge_shard *shard);
+/* Fails all operations, or with HENGE_OK frees them without their callbacks. */
+void dispatch_end_all(struct henge_shard *shard, enum henge_status status);
+
+#endif

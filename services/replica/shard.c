@@ -1,0 +1,353 @@
+/* services/replica/shard.c - a shard's poll, and the other public functions that take a shard. */
+#include "base/caller_struct.h"
+#include "core/runtime/runtime_internal.h"
+#include "services/replica/background.h"
+
+/* Work that keeps making more work, such as a source's reads, continues in the next poll. */
+enum { ADVANCE_PASSES = 32 };
+enum { QUEUE_BYTES_MAX = 16 << 20, EARLY_FLUSH_BYTES = 16 << 10 };
+/* An operation is given up by this much before its deadline, at most: see struct operation. */
+#define CUTOFF_MARGIN_NS (250 * NS_PER_MS)
+
+/* --- Creation --- */
+
+static void lists_init(struct henge_shard *shard) {
+    struct list_link *lists[] = {&shard->tasks,
+                                 &shard->peers.calls,
+                                 &shard->peers.unsent,
+                                 &shard->storage.running,
+                                 &shard->storage.completed,
+                                 &shard->commit.queued,
+                                 &shard->commit.applied,
+                                 &shard->commit.syncing,
+                                 &shard->commit.spare,
+                                 &shard->reads,
+                                 &shard->rounds,
+                                 &shard->ended_rounds,
+                                 &shard->barrier_links,
+                                 &shard->handover.questions,
+                                 &shard->origins,
+                                 &shard->servings,
+                                 &shard->pulls,
+                                 &shard->jobs,
+                                 &shard->queues.all,
+                                 &shard->queues.scheduled,
+                                 &shard->queues.waiting};
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+        list_init(lists[i]);
+    }
+}
+
+enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
+                               const struct henge_storage *storage) {
+    struct henge_shard *shard =
+        memory_alloc_aligned(&replica->memory, sizeof(*shard), CACHE_LINE_BYTES, HENGE_MEMORY_CORE);
+    if (shard == NULL) {
+        return HENGE_NO_MEMORY;
+    }
+    memset(shard, 0, sizeof(*shard));
+    replica->shards[index] = shard;
+    shard->replica = replica;
+    shard->index = index;
+    shard->fd = -1;
+    shard->storage.engine = *storage;
+    shard->page_bytes = PAGE_BYTES_MAX / 8;
+    shard->messenger = replica->options.messenger;
+    blocks_init(&shard->blocks, &replica->memory.allocator, replica->options.memory_bytes_max);
+    shard->peers.link_index = map_of(&shard->blocks.memory, HENGE_MEMORY_CORE);
+    lists_init(shard);
+    repair_init(shard);
+    sweep_init(shard);
+    const struct henge_messenger_options options = {.size_bytes = sizeof(options),
+                                                    .name = "shard messenger",
+                                                    .requests_max = MESSENGER_REQUESTS_MAX,
+                                                    .message_bytes_max = WIRE_MESSAGE_BYTES_MAX,
+                                                    .queue_bytes_max = QUEUE_BYTES_MAX,
+                                                    .service = HENGE_SERVICE_SHARDS + index,
+                                                    .early_flush_bytes = EARLY_FLUSH_BYTES};
+    enum henge_status status = henge_reader_create(replica->node, "shard", &shard->reader);
+    if (status == HENGE_OK && shard->messenger == NULL) {
+        status = henge_messenger_create(replica->node, &options, &shard->messenger);
+    }
+    if (status == HENGE_OK) {
+        status = henge_watchdog_create(replica->node, &shard->watchdog);
+    }
+    return status == HENGE_OK ? henge_watchdog_create(replica->node, &shard->storage.watchdog)
+                              : status;
+}
+
+/* Lets go of everything by which a shard that no longer runs would hold up its member. */
+static void shard_close(struct henge_shard *shard, enum henge_status status) {
+    shard->is_stopping = shard->is_closed = true;
+    dispatch_end_all(shard, status);
+    fence_close(shard);
+    henge_watchdog_destroy(shard->watchdog);
+    henge_watchdog_destroy(shard->storage.watchdog);
+}
+
+void shard_destroy(struct henge_shard *shard) {
+    struct henge_replica *replica = shard->replica;
+    blocks_adopt(&shard->blocks);
+    if (!shard->is_closed) {
+        shard_close(shard, HENGE_OK);
+    }
+    jobs_free(shard);
+    copy_destroy(shard, shard->repair.copy);
+    sweep_free(shard);
+    source_free(shard);
+    forward_free(shard);
+    handover_free(shard);
+    rounds_free(shard);
+    serve_free(shard);
+    commit_free(shard);
+    storage_free(shard);
+    peers_free(shard);
+    blocks_deinit(&shard->blocks);
+    ASSERT(blocks_held(&shard->blocks) == 0);
+    if (shard->messenger != NULL && shard->messenger != replica->options.messenger) {
+        henge_messenger_destroy(shard->messenger);
+    }
+    if (shard->reader != NULL) {
+        henge_reader_destroy(shard->reader);
+    }
+    memory_release(&replica->memory, shard, sizeof(*shard), HENGE_MEMORY_CORE);
+}
+
+int henge_shard_fd(const struct henge_shard *shard) {
+    return shard->fd >= 0 ? shard->fd : henge_messenger_fd(shard->messenger);
+}
+
+uint32_t henge_shard_of(uint64_t hash, uint32_t shards) {
+    return lane_index(hash, shards);
+}
+
+/* --- Messages --- */
+
+static void receive(struct henge_shard *shard, const struct henge_message_event *event) {
+    struct bytes_reader reader = bytes_reader_of(event->payload, event->payload_bytes);
+    const struct respondent respondent = {.id = event->id};
+    struct request request = {.timeout_ms = event->timeout_ms};
+    request.token = bytes_get_u64(&reader);
+    const uint32_t kind = (uint32_t)bytes_get_u64(&reader);
+    if (kind < REQUEST_READ || kind > REQUEST_MISSED || shard->epoch == 0) {
+        respond_with(shard, respondent, ANSWER_REJECTED);
+        return;
+    }
+    request.kind = (enum request_kind)kind;
+    request.body = reader.at;
+    request.body_bytes = bytes_left(&reader);
+    switch (request.kind) {
+    case REQUEST_READ:
+    case REQUEST_WRITE:
+    case REQUEST_FORGET:
+        serve_received(shard, event->slot, &request, event->id);
+        break;
+    case REQUEST_FORWARD:
+        forward_receive(shard, &request, event->id);
+        break;
+    case REQUEST_LIST:
+    case REQUEST_PULL:
+    case REQUEST_COMPARE:
+    case REQUEST_COPY:
+        source_receive(shard, &request, event->id);
+        break;
+    case REQUEST_BARRIER:
+        respond(shard, respondent, &(struct answer){.next = fence_ready_epoch(shard)});
+        break;
+    case REQUEST_HANDOVER:
+        handover_receive(shard, request.token, event->id);
+        break;
+    case REQUEST_MISSED:
+        repair_receive(shard, request.token, event->id);
+        break;
+    }
+}
+
+/* Returns whether there were any events. */
+static bool take_events(struct henge_shard *shard) {
+    const struct henge_replica_options *options = &shard->replica->options;
+    struct henge_message_event event;
+    bool had_any = false;
+    while (henge_messenger_next(shard->messenger, &event) == HENGE_OK) {
+        had_any = true;
+        if (event.type == HENGE_REQUEST_ENDED && calls_take(shard, &event)) {
+            continue;
+        }
+        if (event.type == HENGE_MESSAGE_ROOM) {
+            peers_resend(shard);
+        }
+        if (event.type == HENGE_REQUEST_RECEIVED &&
+            (shard->epoch != 0 || options->message_event == NULL)) {
+            receive(shard, &event);
+        } else if (options->message_event != NULL) {
+            options->message_event(options->context, &event);
+            shard->peers.has_unflushed = true;
+        }
+    }
+    return had_any;
+}
+
+/* Sends what is queued, and reads what has arrived. */
+static uint64_t exchange(struct henge_shard *shard) {
+    uint64_t next_ns = TIME_NEVER;
+    shard->peers.has_unflushed = false;
+    if (henge_messenger_poll(shard->messenger, shard->now_ns, &next_ns) != HENGE_OK) {
+        replica_end(shard->replica, HENGE_STOPPED);
+    }
+    return next_ns;
+}
+
+/* --- Polling --- */
+
+static void follow_view(struct henge_shard *shard) {
+    const struct henge_view *view = fence_next_view(shard);
+    shard->is_open = atomic_load_explicit(&shard->replica->is_open, memory_order_relaxed);
+    if (view == NULL) {
+        return;
+    }
+    if (henge_view_epoch(view) != shard->epoch) {
+        handover_begin(shard, view);
+        shard->queues.tick_ns = 0; /* operations may be waiting for a new primary */
+    }
+    fence_switch(shard, view);
+}
+
+static void advance(struct henge_shard *shard) {
+    bool has_worked = true;
+    for (uint32_t i = 0; has_worked && i < ADVANCE_PASSES; i++) {
+        has_worked = dispatch_scheduled(shard);
+        has_worked |= storage_complete(shard);
+        has_worked |= rounds_complete(shard);
+    }
+    rounds_send_barriers(shard);
+}
+
+static bool has_work(const struct henge_shard *shard) {
+    const struct henge_replica *replica = shard->replica;
+    return shard->peers.has_unflushed || shard->has_job_changes || storage_has_completions(shard) ||
+           !list_is_empty(&shard->ended_rounds) || !list_is_empty(&shard->queues.scheduled) ||
+           !list_is_empty(&shard->barrier_links) ||
+           counter_get(&replica->node->gossip->counters.view_number) != shard->view->number ||
+           replica_status(replica) != HENGE_OK;
+}
+
+static void plan_next_poll(struct henge_shard *shard) {
+    const uint32_t stall_ms = shard->replica->node->config.topology_stall_ms;
+    if (!list_is_empty(&shard->tasks)) {
+        shard_wake_at(shard, LIST_ITEM(shard->tasks.next, struct task, link)->due_ns);
+    }
+    if (!list_is_empty(&shard->queues.all) || commit_is_due(shard)) {
+        shard_wake_at(shard, shard->queues.tick_ns);
+    }
+    if (stall_ms != 0) { /* The watchdog expects a sign of life. */
+        shard_wake_at(shard, shard->now_ns + stall_ms * NS_PER_MS / 3);
+    }
+    if (has_work(shard)) {
+        shard->next_ns = 0;
+    }
+}
+
+/* The last exchange consumes the wake-ups of other threads, so what they signal is checked after
+ * it. The storage comes after the network, because a sync may block. */
+static void work(struct henge_shard *shard) {
+    follow_view(shard);
+    advance(shard);
+    uint64_t messenger_ns = exchange(shard);
+    follow_view(shard);
+    const bool had_events = take_events(shard);
+    dispatch_tick(shard);
+    tasks_run(shard);
+    advance(shard);
+    if (shard->peers.has_unflushed && commit_is_due(shard)) {
+        messenger_ns = exchange(shard);
+        follow_view(shard);
+    }
+    for (uint32_t i = 0; i < ADVANCE_PASSES && commit_is_due(shard); i++) {
+        commit_step(shard);
+        advance(shard);
+    }
+    handover_step(shard);
+    stop_shard_step(shard);
+    if (shard->index == 0) {
+        member_step(shard, !had_events);
+    }
+    jobs_step(shard);
+    repair_step(shard);
+    shard_wake_at(shard, messenger_ns);
+}
+
+enum henge_status henge_shard_poll(struct henge_shard *shard, uint64_t now_ns,
+                                   uint64_t *next_ns_out) {
+    const enum henge_status status = replica_status(shard->replica);
+    *next_ns_out = TIME_NEVER;
+    blocks_adopt(&shard->blocks);
+    if (status != HENGE_OK) {
+        if (!shard->is_closed) {
+            shard_close(shard, HENGE_STOPPED);
+            (void)exchange(shard);
+        }
+        return status;
+    }
+    shard->now_ns = time_later(shard->now_ns, time_later(now_ns, 1));
+    shard->wall_ns = runtime_wall_ms(shard->replica->node->runtime) * NS_PER_MS;
+    shard->next_ns = TIME_NEVER;
+    shard->submitted_ns = 0;
+    henge_watchdog_progress(shard->watchdog);
+    work(shard);
+    storage_watch(shard);
+    plan_next_poll(shard);
+    shard->submitted_ns = 0;
+    *next_ns_out = time_later(shard->next_ns, now_ns);
+    return HENGE_OK;
+}
+
+/* --- Submitting --- */
+
+static bool is_valid(const struct henge_replica_options *options,
+                     const struct henge_operation *operation) {
+    return (unsigned)operation->kind <= HENGE_OP_UPDATE && operation->done != NULL &&
+           operation->key_bytes <= options->key_bytes_max &&
+           operation->value_bytes <= options->value_bytes_max &&
+           (operation->key != NULL || operation->key_bytes == 0) &&
+           (operation->value != NULL || operation->value_bytes == 0);
+}
+
+enum henge_status henge_shard_submit(struct henge_shard *shard,
+                                     const struct henge_operation *given) {
+    const struct henge_replica *replica = shard->replica;
+    if (!caller_struct_has_size(given, sizeof(*given))) {
+        return HENGE_INVALID;
+    }
+    struct henge_operation operation = *given;
+    if (operation.kind != HENGE_OP_PUT && operation.kind != HENGE_OP_UPDATE) {
+        operation.value_bytes = 0;
+    }
+    if (!is_valid(&replica->options, &operation)) {
+        return HENGE_INVALID;
+    }
+    if (shard->is_stopping || counter_get(&replica->stop_timeout_ms) != 0) {
+        return HENGE_STOPPED;
+    }
+    /* One reading of the clock serves all operations until the next poll. */
+    if (shard->submitted_ns == 0) {
+        shard->submitted_ns = runtime_now_ns(replica->node->runtime);
+    }
+    const uint64_t timeout_ns =
+        (operation.timeout_ms != 0 ? operation.timeout_ms : replica->options.timeout_ms) *
+        NS_PER_MS;
+    const uint64_t deadline_ns = shard->submitted_ns + timeout_ns;
+    struct operation *added = NULL;
+    operation.key = operation.key != NULL ? operation.key : "";
+    if (shard->queues.operations < OPERATIONS_MAX &&
+        blocks_admit(&shard->blocks, SHARE_OPERATIONS,
+                     operation.key_bytes + operation.value_bytes)) {
+        added = queue_add(shard, henge_ring_hash(operation.key, operation.key_bytes), &operation,
+                          deadline_ns - time_earlier(timeout_ns / 8, CUTOFF_MARGIN_NS));
+    }
+    if (added == NULL) {
+        COUNT(shard, operations_rejected, 1);
+        return HENGE_FULL;
+    }
+    added->deadline_ns = deadline_ns;
+    return HENGE_OK;
+}

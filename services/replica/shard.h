@@ -1,0 +1,301 @@
+/* services/replica/shard.h - the state behind henge/replica.h. docs/replication.md has the design.
+ *
+ * A shard belongs to the thread that polls it. Shards communicate only through struct
+ * henge_replica, and never on the request path. Each file calls only those listed before it:
+ *
+ *   Plumbing      blocks.c      memory
+ *                 tasks.c       timers and the bandwidth budget of background work
+ *                 fence.c       pinned views, and admission
+ *                 peers.c       other shards, and the requests and answers exchanged with them
+ *                 storage.c     calls to the engine
+ *                 commit.c      the queue of writes, and the group commit
+ *   Requests      serve.c       an owner's side of a round
+ *                 round.c       one request to all owners of a key
+ *                 handover.c    lets a former primary finish its writes
+ *                 queue.c       the operations on one key
+ *                 primary.c     executes them: the linearizability protocol
+ *                 forward.c     sends them to another primary
+ *                 dispatch.c    chooses between the two, and enforces deadlines
+ *   Background    source.c      serves pages of a range
+ *                 copy.c        copies what this shard lacks in a range
+ *                 purge.c       removes the old versions in a range
+ *                 jobs.c        carries out this shard's part of an order
+ *                 repair.c      anti-entropy
+ *                 tombstones.c  collects tombstones
+ *   The member    orders.c      work that shard 0 hands to all shards
+ *                 identity.c    ties the storages to the member's disk
+ *                 stop.c        the graceful stop
+ *                 member.c      drives the topology
+ *   Public        shard.c, replica.c
+ *
+ * Running out of memory is a normal result everywhere: the work is rejected or retried. */
+#ifndef SERVICES_REPLICA_SHARD_H
+#define SERVICES_REPLICA_SHARD_H
+
+#include "base/assert.h"
+#include "base/clock.h"
+#include "base/list.h"
+#include "base/log.h"
+#include "base/log_pace.h"
+#include "base/map.h"
+#include "base/mutant.h"
+#include "core/node/counters.h"
+#include "core/node/view.h"
+#include "henge/members.h"
+#include "henge/replica.h"
+#include "henge/watchdog.h"
+#include "services/messenger/extensions.h"
+#include "services/replica/wire.h"
+
+/* The value is "SHARDS SERVICE": their number, and the messenger service of the first one. */
+#define REPLICA_METADATA_KEY "henge.replica"
+
+enum { CACHE_LINE_BYTES = 128, QUEUE_BUCKETS = 1 << 13, DOUBT_STRIPES = 1 << 12 };
+enum { STREAM_BYTES_PER_S = 32 << 20, OPERATIONS_MAX = 1 << 16, MESSENGER_REQUESTS_MAX = 1 << 17 };
+
+/* A step of background work that is waiting for its time. Embedded in its owner. */
+struct task {
+    struct list_link link;
+    uint64_t due_ns;
+    void (*run)(struct henge_shard *shard, struct task *task);
+};
+
+/* A budget: the time until which the bytes charged so far have used it up. */
+struct pacer {
+    uint64_t spent_ns;
+};
+
+struct fence {
+    /* shard->view stays pinned. This one does too, until its holds have been released. */
+    const struct henge_view *previous;
+    uint64_t holds, previous_holds;
+    bool is_lenient; /* a handover is in progress: writes are also admitted under `previous` */
+};
+
+struct peers {
+    struct peer *by_slot;
+    uint32_t slots_capacity;
+    struct map link_index; /* slot and shard -> index in `links` */
+    struct peer_link **links;
+    uint32_t links_count, links_capacity;
+    struct list_link calls;  /* all of them */
+    struct list_link unsent; /* answers that await HENGE_MESSAGE_ROOM */
+    bool has_unflushed;
+    bool has_missed; /* some link has `missed` regions */
+};
+
+struct storage {
+    struct henge_storage engine;
+    struct list_link running, completed; /* `running` is in the order in which they began */
+    _Atomic(struct henge_storage_call *) completed_elsewhere; /* a stack */
+    uint64_t calls_begun, watched_call;
+    struct henge_watchdog *watchdog; /* times the oldest call other than a sync */
+    struct log_pace error_log;
+};
+
+struct commit {
+    struct list_link queued, applied, syncing, spare; /* batches, in the order of their states */
+    struct batch *applying;
+    uint32_t spare_count;
+    bool is_syncing, is_dirty;
+    uint64_t sync_began_ns;
+    uint64_t failures; /* after each, the writes that had not been synced may be lost */
+    bool may_have_tombstones;
+};
+
+struct handover {
+    uint64_t hold;              /* 0: none is in progress */
+    uint32_t awaited;           /* answers */
+    struct list_link questions; /* of other shards, about this one's writes */
+};
+
+struct queues {
+    struct list_link all, scheduled, waiting;
+    uint32_t operations;
+    uint64_t tick_ns;
+    struct queue *buckets[QUEUE_BUCKETS];
+};
+
+struct repair {
+    struct task task, report_task;
+    struct copy *copy;
+    uint64_t regions;        /* of the pass in progress; 0: there is none */
+    uint64_t missed_regions; /* for the next one */
+    uint64_t cursor;         /* the first hash that has not been compared with all owners */
+    uint32_t owner;          /* the next one to compare with */
+    uint64_t rings_epoch;    /* to which `owner` refers */
+    bool is_full;            /* the pass was periodic or requested */
+    uint64_t request;        /* the value of replica->repair_requests when it began */
+    uint64_t began_ns, periodic_ns, missed_ns; /* the last two: when such a pass may begin */
+    counter served_request;                    /* `request` of the last completed pass */
+};
+
+struct sweep {
+    struct task task;
+    struct list_link expiries;
+    uint64_t cursor;
+    bool is_running;
+};
+
+struct henge_shard {
+    struct henge_replica *replica;
+    uint32_t index;
+    int fd; /* of shard 0, which owns it; otherwise -1 */
+    struct henge_messenger *messenger;
+    struct henge_reader *reader;
+    struct henge_watchdog *watchdog;
+    struct blocks blocks;
+
+    uint64_t now_ns, next_ns, wall_ns; /* of the current poll */
+    const struct henge_view *view;     /* the latest as of that poll */
+    uint64_t epoch;                    /* of the view */
+    uint32_t self;                     /* this member's slot */
+    bool is_open;                      /* the storages have saved the disk's identity */
+
+    struct list_link tasks; /* by due time */
+    struct pacer receiving, sending;
+    struct fence fence;
+    struct peers peers;
+    struct storage storage;
+    struct commit commit;
+
+    struct list_link reads;                /* serve.c */
+    struct list_link rounds, ended_rounds; /* round.c; oldest first */
+    struct list_link barrier_links;        /* those with a barrier to send */
+    struct handover handover;
+    struct list_link origins; /* forward.c */
+    uint64_t forwarded_ns;    /* when the last FORWARD arrived */
+    uint64_t submitted_ns;    /* the time of the operations submitted since the last poll, or 0 */
+    uint64_t sequence;        /* of the last version */
+
+    struct list_link servings; /* source.c */
+    struct list_link pulls;    /* struct pull_window */
+    uint32_t page_bytes;       /* copy.c adapts it to the network */
+    struct list_link jobs;
+    uint64_t orders_seen, last_order; /* replica->orders_version, and the last order taken */
+    bool has_job_changes;
+    struct repair repair;
+    struct sweep sweep;
+
+    bool is_stopping, is_closed;
+    uint64_t handed_over_ns;    /* since when it has had no primaries; 0: it still has some */
+    _Atomic uint32_t stop_step; /* enum stop_step; relaxed, and followed by a wake-up */
+
+    counter stats[COUNTERS_OF(struct henge_replica_stats)];
+    struct queues queues;
+    /* By hash: the highest sequence of a write that has failed. A local copy above it, and from the
+     * current token, is known to be on a quorum. */
+    uint64_t doubts[DOUBT_STRIPES];
+};
+
+/* What only shard 0 uses. */
+struct member_state {
+    struct henge_topology *topology;
+    uint64_t topology_ns, polled_ns;
+    uint64_t view_number; /* of which the other shards have been notified */
+    struct henge_storage_state saved;
+    struct order *identity_order;
+    uint64_t inspected_refill, confirmed_refill;
+    bool has_old_records;
+    bool is_failing;
+    uint64_t stop_began_ns; /* 0: it is not stopping */
+    bool has_withdrawn;
+    bool has_deferred_event; /* there was no memory for its order */
+    struct henge_topology_event deferred_event;
+};
+
+/* The atomics are read by every poll, and written rarely. Each write is followed by waking the
+ * shards, which orders it (messenger_wake), so they are relaxed unless noted. */
+struct henge_replica {
+    struct henge_node *node;
+    const struct henge_log *log;
+    struct henge_replica_options options; /* with defaults, and without the arrays */
+    struct henge_shard *shards[HENGE_SHARDS_MAX];
+    bool is_advertised;
+
+    _Atomic uint32_t status; /* enum henge_status; release and acquire, for `reason` */
+    _Atomic bool is_open, has_no_successor;
+    counter stop_timeout_ms; /* plus 1; 0: no stop was requested */
+    counter stream_bytes_per_s;
+    counter repair_requests;
+    counter orders_version;
+    counter storage_error_ns; /* when a storage last failed */
+    _Atomic bool has_finished_orders;
+    char reason[HENGE_REASON_BYTES];
+
+    pthread_mutex_t lock; /* of the list */
+    struct list_link orders;
+    uint64_t orders_issued;
+
+    _Alignas(CACHE_LINE_BYTES) struct memory memory;
+    struct member_state member;
+};
+
+#define STAT(shard, field)                                                                         \
+    (&(shard)->stats[offsetof(struct henge_replica_stats, field) / sizeof(uint64_t)])
+#define COUNT(shard, field, more) counter_add(STAT(shard, field), more)
+
+#define LIST_FOR_EACH(link, head)                                                                  \
+    for (struct list_link *link = (head)->next, *link##_next = link->next; link != (head);         \
+         link = link##_next, link##_next = link->next)
+
+/* During a poll. */
+static inline void shard_wake_at(struct henge_shard *shard, uint64_t ns) {
+    shard->next_ns = time_earlier(shard->next_ns, ns);
+}
+
+/* Any thread. */
+static inline void replica_wake_all(const struct henge_replica *replica) {
+    for (uint32_t i = 0; i < replica->options.shards; i++) {
+        messenger_wake(replica->shards[i]->messenger);
+    }
+}
+
+/* Shard 0. Ends the replica, unless it has ended already. */
+static inline void replica_end(struct henge_replica *replica, enum henge_status status) {
+    uint32_t running = HENGE_OK;
+    /* Release: pairs with replica_status. */
+    atomic_compare_exchange_strong_explicit(&replica->status, &running, status,
+                                            memory_order_release, memory_order_relaxed);
+    replica_wake_all(replica);
+}
+
+/* Acquire: pairs with replica_end. */
+static inline enum henge_status replica_status(const struct henge_replica *replica) {
+    return (enum henge_status)atomic_load_explicit(&replica->status, memory_order_acquire);
+}
+
+static inline uint64_t key_hash(const struct henge_record *record) {
+    return henge_ring_hash(record->key, record->key_bytes);
+}
+
+static inline bool shard_has(const struct henge_shard *shard, uint64_t hash) {
+    return lane_index(hash, shard->replica->options.shards) == shard->index;
+}
+
+/* NULL: the cluster is in gossip mode, or the roster has no member in this slot. */
+static inline const struct topology_member *roster_at(const struct henge_view *view,
+                                                      uint32_t slot) {
+    const uint32_t index = view->topology == NULL || slot == HENGE_NO_SLOT
+                               ? HENGE_NO_SLOT
+                               : view_topology_index(view->topology, slot);
+    return index == HENGE_NO_SLOT ? NULL : &view->topology->record.members[index];
+}
+
+static inline bool roster_is_up(const struct henge_view *view, uint32_t slot) {
+    const struct topology_member *member = roster_at(view, slot);
+    return member != NULL && member->status == TOPOLOGY_UP && henge_view_is_up(view, slot);
+}
+
+/* The owners in the current ring; none in gossip mode. */
+static inline struct henge_route current_owners(const struct henge_view *view, uint64_t hash) {
+    struct henge_route route;
+    if (view->topology == NULL ||
+        henge_ring_owners(henge_view_ring(view, HENGE_RING_CURRENT), hash,
+                          view->topology->record.replicas, &route) != HENGE_OK) {
+        route.owners_count = route.pending_count = 0;
+    }
+    return route;
+}
+
+#endif

@@ -1,0 +1,206 @@
+/* services/replica/source.c - serves pages of a range to a shard that is copying it (copy.c).
+ *
+ * Requests wait for their turn in the bandwidth budget, and are admitted when it has come. */
+#include "services/replica/background.h"
+
+enum { LEGACY_PAGE_BYTES = 1 << 20, SOURCE_RECORDS = 4 * PAGE_RECORDS };
+
+struct serving {
+    struct task task; /* first */
+    struct list_link link;
+    uint64_t id, epoch;
+    bool wants_values;
+    struct page page;
+    uint64_t missed_since; /* LIST: older versions are left out */
+    uint64_t charged;
+    struct byte_buffer rest;    /* of the request: segments or keys */
+    struct bytes_reader unread; /* of the keys */
+    struct byte_buffer body;    /* of the answer */
+};
+
+static void serving_free(struct henge_shard *shard, struct serving *serving) {
+    task_cancel(&serving->task);
+    list_remove(&serving->link);
+    byte_buffer_free(&shard->blocks, &serving->rest);
+    byte_buffer_free(&shard->blocks, &serving->body);
+    blocks_release(&shard->blocks, serving, sizeof(*serving));
+}
+
+static void finish(struct henge_shard *shard, struct serving *serving, enum answer_status status,
+                   uint64_t next) {
+    const struct answer answer = {.status = status,
+                                  .next = next,
+                                  .body = serving->body.bytes,
+                                  .body_bytes = status == ANSWER_DONE ? serving->body.size : 0};
+    respond(shard, (struct respondent){.id = serving->id}, &answer);
+    pacer_settle(shard, &shard->sending, serving->charged, WIRE_HEADER_BYTES + answer.body_bytes);
+    COUNT(shard, stream_bytes_sent, WIRE_HEADER_BYTES + answer.body_bytes);
+    serving_free(shard, serving);
+}
+
+/* A request for keys that another shard stores would get an incomplete answer. */
+static bool is_admitted(const struct henge_shard *shard, const struct serving *serving) {
+    const struct page *page = &serving->page;
+    return shard->is_open && shard_has(shard, page->lane.first) &&
+           shard_has(shard, page->lane.last) &&
+           (henge_view_admit_fetch(shard->view, page->first - 1, page->last, serving->epoch) ==
+                HENGE_OK ||
+            MUTANT(SOURCE_ADMITS_ALL));
+}
+
+/* --- Keys and versions --- */
+
+/* Moves past the records up to `last`, and returns their digest. */
+static uint64_t digest_through(struct bytes_reader *listing, uint64_t last, uint64_t seed) {
+    struct henge_record record;
+    uint64_t digest = 0;
+    for (struct bytes_reader ahead = *listing; listing_next(&ahead, &record) && record.hash <= last;
+         *listing = ahead) {
+        digest += listing_digest(&record, seed);
+    }
+    return digest;
+}
+
+/* Adds a segment's records to the answer. If that is full first, lowers *covered. */
+static bool list_segment(struct henge_shard *shard, struct serving *serving,
+                         struct bytes_reader listing, uint64_t last, uint64_t *covered) {
+    struct henge_record record;
+    bool has_listed = false;
+    uint64_t listed = 0;
+    while (listing_next(&listing, &record) && record.hash <= last) {
+        if (serving->body.size >= serving->page.bytes_max &&
+            (!has_listed || record.hash != listed)) {
+            *covered = record.hash - 1;
+            return true;
+        }
+        if (version_epoch(record.version) >= serving->missed_since &&
+            !wire_put_record(&shard->blocks, &serving->body, &record)) {
+            return false;
+        }
+        has_listed = true;
+        listed = record.hash;
+    }
+    return true;
+}
+
+/* Lists the segments whose digests differ. Beyond the last segment, everything is listed. */
+static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct serving *serving = call->owner;
+    struct bytes_reader segments = bytes_reader_of(serving->rest.bytes, serving->rest.size);
+    struct bytes_reader listing = bytes_reader_of(call->output.bytes, call->output.size);
+    enum answer_status status = answer_of(call->status);
+    uint64_t covered = call->covered;
+    for (bool is_last = false; status == ANSWER_DONE && !is_last;) {
+        const struct bytes_reader start = listing;
+        uint64_t last = bytes_get_u64(&segments);
+        const uint64_t digest = bytes_get_u64(&segments);
+        last = segments.failed ? UINT64_MAX : last;
+        if (digest_through(&listing, last, serving->page.seed) != digest || segments.failed) {
+            status = serving->page.is_probe                                ? ANSWER_DIFFERENT
+                     : list_segment(shard, serving, start, last, &covered) ? ANSWER_DONE
+                                                                           : ANSWER_REJECTED;
+        }
+        is_last = last >= covered;
+    }
+    finish(shard, serving, status, covered);
+}
+
+/* --- Values --- */
+
+static void get_next(struct henge_shard *shard, struct serving *serving);
+
+static void got(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct serving *serving = call->owner;
+    if (call->status != HENGE_OK) {
+        finish(shard, serving, answer_of(call->status), 0);
+    } else if (!byte_buffer_append(&shard->blocks, &serving->body, call->output.bytes,
+                                   call->output.size)) {
+        finish(shard, serving, ANSWER_REJECTED, 0);
+    } else {
+        get_next(shard, serving);
+    }
+}
+
+/* `next` of the answer is how many bytes of the requested keys it covers. */
+static void get_next(struct henge_shard *shard, struct serving *serving) {
+    const uint64_t taken = serving->rest.size - bytes_left(&serving->unread);
+    struct henge_record key;
+    if (!is_admitted(shard, serving)) {
+        finish(shard, serving, ANSWER_REJECTED, 0);
+    } else if (serving->body.size >= serving->page.bytes_max ||
+               !wire_get_record(&serving->unread, &key)) {
+        finish(shard, serving, ANSWER_DONE, taken);
+    } else {
+        key.hash = key_hash(&key);
+        if (storage_get(shard, &key, shard->epoch, got, serving) == NULL) {
+            finish(shard, serving, ANSWER_REJECTED, 0);
+        }
+    }
+}
+
+/* --- Requests --- */
+
+static void run(struct henge_shard *shard, struct task *task) {
+    struct serving *serving = (struct serving *)task;
+    const struct page *page = &serving->page;
+    const struct scan scan = {page->first, page->last, page->lane, SOURCE_RECORDS};
+    if (serving->wants_values) {
+        serving->unread = bytes_reader_of(serving->rest.bytes, serving->rest.size);
+        get_next(shard, serving);
+    } else if (!is_admitted(shard, serving) ||
+               storage_scan(shard, &scan, shard->epoch, scanned, serving) == NULL) {
+        finish(shard, serving, ANSWER_REJECTED, 0);
+    }
+}
+
+/* u64 after, u64 until, u64 listed, u64 missed_since. A LIST continues after `listed`. */
+static void get_legacy_page(struct bytes_reader *reader, struct serving *serving) {
+    const uint64_t after = bytes_get_u64(reader);
+    const uint64_t until = bytes_get_u64(reader);
+    const uint64_t listed = bytes_get_u64(reader);
+    serving->missed_since = bytes_get_u64(reader);
+    serving->page = (struct page){.first = (serving->wants_values ? after : listed) + 1,
+                                  .last = until,
+                                  .lane = LANE_ALL,
+                                  .bytes_max = LEGACY_PAGE_BYTES};
+}
+
+void source_receive(struct henge_shard *shard, const struct request *request, uint64_t id) {
+    const bool is_legacy = request->kind == REQUEST_LIST || request->kind == REQUEST_PULL;
+    struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
+    struct serving *serving = blocks_admit(&shard->blocks, SHARE_FORWARDED, request->body_bytes)
+                                  ? blocks_alloc(&shard->blocks, sizeof(*serving))
+                                  : NULL;
+    if (serving == NULL) {
+        respond_with(shard, (struct respondent){.id = id}, ANSWER_REJECTED);
+        return;
+    }
+    *serving = (struct serving){.id = id,
+                                .epoch = request->token,
+                                .wants_values =
+                                    request->kind == REQUEST_COPY || request->kind == REQUEST_PULL};
+    task_init(&serving->task, run);
+    list_insert_last(&shard->servings, &serving->link);
+    if (is_legacy) {
+        get_legacy_page(&reader, serving);
+    } else {
+        serving->page = wire_get_page(&reader);
+    }
+    struct page *page = &serving->page;
+    if (reader.failed || page->first > page->last || page->bytes_max == 0 ||
+        page->bytes_max > LEGACY_PAGE_BYTES ||
+        !byte_buffer_append(&shard->blocks, &serving->rest, reader.at, bytes_left(&reader))) {
+        finish(shard, serving, ANSWER_REJECTED, 0);
+        return;
+    }
+    serving->charged = serving->wants_values ? page->bytes_max : 0;
+    const uint64_t due_ns = pacer_charge(shard, &shard->sending, serving->charged);
+    /* A legacy member would give up waiting, and start the range over. */
+    task_schedule(shard, &serving->task, is_legacy ? 0 : due_ns);
+}
+
+void source_free(struct henge_shard *shard) {
+    LIST_FOR_EACH(link, &shard->servings) {
+        serving_free(shard, LIST_ITEM(link, struct serving, link));
+    }
+}

@@ -1,0 +1,222 @@
+/* services/replica/storage.c - calls to the engine (henge/storage.h).
+ *
+ * A completion only queues the call. Its callback runs later in the poll, so the rest of the layer
+ * behaves the same whether the engine completes a call immediately or from another thread. */
+#include "base/hash.h"
+#include "services/replica/plumbing.h"
+
+enum { LISTING_BYTES_MAX = 1 << 20 }; /* exceeded only by the records of the last hash */
+
+/* --- Beginning a call --- */
+
+static struct henge_storage_call *create(struct henge_shard *shard, enum storage_kind kind,
+                                         size_t key_bytes, storage_ended *ended, void *owner) {
+    struct henge_storage_call *call = blocks_alloc(&shard->blocks, sizeof(*call) + key_bytes);
+    if (call != NULL) {
+        call->shard = shard;
+        call->kind = kind;
+        call->number = ++shard->storage.calls_begun;
+        call->hold = 0;
+        call->ended = ended;
+        call->owner = owner;
+        call->status = HENGE_OK;
+        call->output = (struct byte_buffer){0};
+        call->key = (struct henge_record){.key = call->key_bytes, .key_bytes = key_bytes};
+        list_insert_last(&shard->storage.running, &call->link);
+    }
+    return call;
+}
+
+struct henge_storage_call *storage_begin(struct henge_shard *shard, enum storage_kind kind,
+                                         storage_ended *ended, void *owner) {
+    return create(shard, kind, 0, ended, owner);
+}
+
+struct henge_storage_call *storage_get(struct henge_shard *shard, const struct henge_record *key,
+                                       uint64_t epoch, storage_ended *ended, void *owner) {
+    const struct henge_storage *engine = &shard->storage.engine;
+    struct henge_storage_call *call = create(shard, STORAGE_GET, key->key_bytes, ended, owner);
+    if (call != NULL) {
+        memcpy(call->key_bytes, key->key, key->key_bytes);
+        call->key.hash = key->hash;
+        call->hold = fence_hold(shard, epoch);
+        engine->get(engine->context, call, &call->key);
+    }
+    return call;
+}
+
+struct henge_storage_call *storage_scan(struct henge_shard *shard, const struct scan *scan,
+                                        uint64_t epoch, storage_ended *ended, void *owner) {
+    const struct henge_storage *engine = &shard->storage.engine;
+    struct henge_storage_call *call = create(shard, STORAGE_SCAN, 0, ended, owner);
+    if (call != NULL) {
+        call->scan = *scan;
+        call->examined = 0;
+        call->covered = scan->first;
+        call->is_stopped = false;
+        call->hold = fence_hold(shard, epoch);
+        engine->scan(engine->context, call, scan->first, scan->last);
+    }
+    return call;
+}
+
+/* --- The engine's side; any thread --- */
+
+static bool stop_with(struct henge_storage_call *call, enum henge_status status) {
+    call->status = status;
+    return false;
+}
+
+static bool yield_to_scan(struct henge_storage_call *call, const struct henge_record *record) {
+    struct blocks *blocks = &call->shard->blocks;
+    if (call->is_stopped) {
+        return false;
+    }
+    if (record->hash < call->covered || record->hash > call->scan.last) {
+        return stop_with(call, HENGE_CORRUPT);
+    }
+    /* The next page begins at the next hash, so keys that share one must stay together. */
+    if ((call->examined >= call->scan.records_max || call->output.size >= LISTING_BYTES_MAX) &&
+        (record->hash != call->covered || MUTANT(PAGE_SPLITS_HASH))) {
+        call->is_stopped = true;
+        return false;
+    }
+    call->examined++;
+    call->covered = record->hash;
+    if (!lane_has(call->scan.lane, record->hash)) {
+        return true;
+    }
+    const uint64_t hash = htole64(record->hash);
+    struct henge_record listed = *record;
+    listed.value_bytes = 0;
+    return (byte_buffer_append(blocks, &call->output, &hash, sizeof(hash)) &&
+            wire_put_record(blocks, &call->output, &listed)) ||
+           stop_with(call, HENGE_NO_MEMORY);
+}
+
+bool henge_storage_yield(struct henge_storage_call *call, const struct henge_record *record) {
+    if (call->status != HENGE_OK) {
+        return false;
+    }
+    if (call->kind == STORAGE_SCAN) {
+        return yield_to_scan(call, record);
+    }
+    if (call->kind != STORAGE_GET || call->output.size > 0 ||
+        !record_has_key(record, call->key.key, call->key.key_bytes)) {
+        return stop_with(call, HENGE_CORRUPT);
+    }
+    return stop_with(call, wire_put_record(&call->shard->blocks, &call->output, record)
+                               ? HENGE_OK
+                               : HENGE_NO_MEMORY);
+}
+
+void henge_storage_done(struct henge_storage_call *call, enum henge_status status) {
+    struct henge_shard *shard = call->shard;
+    if (status != HENGE_OK) {
+        call->status = status == HENGE_FULL ? HENGE_FULL : HENGE_SYSTEM;
+    }
+    if (blocks_is_owner(&shard->blocks)) {
+        list_insert_last(&shard->storage.completed, &call->completed);
+        return;
+    }
+    _Atomic(struct henge_storage_call *) *stack = &shard->storage.completed_elsewhere;
+    struct henge_storage_call *top = atomic_load_explicit(stack, memory_order_relaxed);
+    do {
+        call->next = top;
+        /* Release: pairs with collect. */
+    } while (!atomic_compare_exchange_weak_explicit(stack, &top, call, memory_order_release,
+                                                    memory_order_relaxed));
+    messenger_wake(shard->messenger);
+}
+
+/* --- Completing --- */
+
+static void collect(struct storage *storage) {
+    if (atomic_load_explicit(&storage->completed_elsewhere, memory_order_relaxed) == NULL) {
+        return;
+    }
+    /* The stack has the newest first. Acquire: pairs with henge_storage_done. */
+    struct list_link *place = storage->completed.previous;
+    for (struct henge_storage_call *call =
+             atomic_exchange_explicit(&storage->completed_elsewhere, NULL, memory_order_acquire);
+         call != NULL; call = call->next) {
+        list_insert_after(place, &call->completed);
+    }
+}
+
+static void report_error(struct henge_shard *shard, const struct henge_storage_call *call) {
+    static const char *const names[] = {"get", "scan", "write", "sync"};
+    const char *cause =
+        call->status == HENGE_FULL ? "there is no space; free some"
+        : call->status == HENGE_CORRUPT
+            ? "it yielded a wrong or misordered record; test it with henge_storage_check"
+            : "check the disk, and the engine's log";
+    uint32_t withheld;
+    COUNT(shard, storage_errors, 1);
+    counter_set(&shard->replica->storage_error_ns, shard->now_ns);
+    if (log_pace_is_due(&shard->storage.error_log, cause, shard->now_ns, &withheld)) {
+        log_write(shard->replica->log, HENGE_LOG_ERROR, "%s: a %s of shard %u's storage failed: %s",
+                  henge_node_name(shard->replica->node), names[call->kind], shard->index, cause);
+    }
+}
+
+static void call_free(struct henge_shard *shard, struct henge_storage_call *call) {
+    list_remove(&call->link);
+    byte_buffer_free(&shard->blocks, &call->output);
+    blocks_release(&shard->blocks, call, sizeof(*call) + call->key.key_bytes);
+}
+
+bool storage_complete(struct henge_shard *shard) {
+    struct list_link completed;
+    collect(&shard->storage);
+    list_take_all(&shard->storage.completed, &completed);
+    LIST_FOR_EACH(link, &completed) {
+        struct henge_storage_call *call = LIST_ITEM(link, struct henge_storage_call, completed);
+        if (call->status != HENGE_OK && call->status != HENGE_NO_MEMORY) {
+            report_error(shard, call);
+        }
+        if (call->kind == STORAGE_SCAN && !call->is_stopped) {
+            call->covered = call->scan.last;
+        }
+        if (call->owner != NULL) {
+            call->ended(shard, call);
+        }
+        fence_release(shard, call->hold);
+        call_free(shard, call);
+    }
+    return !list_is_empty(&completed);
+}
+
+bool storage_has_completions(const struct henge_shard *shard) {
+    return !list_is_empty(&shard->storage.completed) ||
+           atomic_load_explicit(&shard->storage.completed_elsewhere, memory_order_relaxed) != NULL;
+}
+
+/* A read or a write that never completes is as bad as a hung sync, which commit.c times. */
+void storage_watch(struct henge_shard *shard) {
+    struct storage *storage = &shard->storage;
+    uint64_t oldest = 0;
+    for (struct list_link *link = storage->running.next; link != &storage->running && oldest == 0;
+         link = link->next) {
+        const struct henge_storage_call *call = LIST_ITEM(link, struct henge_storage_call, link);
+        oldest = call->kind == STORAGE_SYNC ? 0 : call->number;
+    }
+    if (oldest != storage->watched_call) {
+        henge_watchdog_sync_end(storage->watchdog);
+        if (oldest != 0) {
+            henge_watchdog_sync_begin(storage->watchdog);
+        }
+        storage->watched_call = oldest;
+    }
+}
+
+void storage_free(struct henge_shard *shard) {
+    LIST_FOR_EACH(link, &shard->storage.running) {
+        call_free(shard, LIST_ITEM(link, struct henge_storage_call, link));
+    }
+}
+
+uint64_t listing_digest(const struct henge_record *record, uint64_t seed) {
+    const uint64_t key = hash64_seeded(record->key, record->key_bytes, seed);
+    return hash64_pair(hash64_pair(key, record->version.high), record->version.low);
+}

@@ -1,0 +1,83 @@
+#!/usr/bin/env python3
+"""Runs examples/replica.c as its comment describes: three processes, a crash, a restart and a graceful stop.
+
+Usage: replica_example.py EXAMPLE"""
+import os
+import socket
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+EXAMPLE = sys.argv[1]
+KEYS = [f"key{i}" for i in range(30)]
+
+
+def free_port():
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        return probe.getsockname()[1]
+
+
+def start(root, ports, name):
+    (root / name).mkdir(exist_ok=True)
+    settings = dict(NAME=name, BIND=f"127.0.0.1:{ports[name]}", DATA_DIR=root / name, INSECURE="yes",
+                    JOIN=",".join(f"127.0.0.1:{port}" for port in ports.values()),
+                    TOPOLOGY_STORE=f"file://{root}/topology", TOPOLOGY_INIT_MEMBERS=3)
+    environment = os.environ | {f"HENGE_{key}": str(value) for key, value in settings.items()}
+    return subprocess.Popen([EXAMPLE], env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+
+
+def ask_once(process, command):
+    print(command, file=process.stdin, flush=True)
+    return process.stdout.readline().rstrip("\n")
+
+
+def ask(process, command):
+    for _ in range(10):
+        reply = ask_once(process, command)
+        if not reply.startswith("not executed"):
+            return reply
+    raise AssertionError(f"{command}: {reply}")
+
+
+def expect_all(process, value):
+    replies = {ask(process, f"get {key}") for key in KEYS}
+    assert replies == {value}, replies
+
+
+def main(root, members):
+    ports = {name: free_port() for name in "abc"}
+    members.update({name: start(root, ports, name) for name in ports})
+    for key in KEYS:
+        assert ask(members["a"], f"put {key} x") == "ok"
+        assert ask(members["b"], f"append {key} y") == "ok xy"
+    assert ask_once(members["a"], "put key " + "v" * 5000).startswith("not executed: invalid")
+    assert ask_once(members["a"], "nonsense").startswith("not executed: invalid")
+
+    members["a"].kill()
+    members["a"].wait()
+    expect_all(members["c"], "ok xy")
+    for key in KEYS:
+        assert ask(members["b"], f"append {key} z") == "ok xyz"
+    members["a"] = start(root, ports, "a")
+    expect_all(members["a"], "ok xyz")
+
+    members["b"].stdin.close()
+    assert members["b"].wait(60) == 0
+    expect_all(members["c"], "ok xyz")
+    for key in KEYS:
+        assert ask(members["a"], f"delete {key}") == "ok"
+    expect_all(members["c"], "ok")
+
+
+if __name__ == "__main__":
+    running = {}
+    with tempfile.TemporaryDirectory() as directory:
+        try:
+            main(Path(directory), running)
+        finally:
+            for member in running.values():
+                member.kill()
+                member.wait()
+    print("ok")
