@@ -81,8 +81,8 @@ struct henge_replica_options {
     const struct henge_storage *storages;
     uint32_t shards; /* 1..HENGE_SHARDS_MAX (1) */
     /* Usually from henge_topology_configure. The replica creates the topology, and sets the fields
-     * that describe the disk. The store is closed even if henge_replica_create fails. May be NULL on
-     * a member that has no topology store. */
+     * that describe the disk. The store is closed even if henge_replica_create fails. May be NULL
+     * on a member that has no topology store. */
     const struct henge_topology_options *topology;
 
     void *context; /* the first argument of the callbacks below */
@@ -104,8 +104,8 @@ struct henge_replica_options {
     /* The pause between two repair passes, each of which reads all of this member's keys (3600).
      * Writes that it is known to have missed are repaired sooner. UINT32_MAX: only on request. */
     uint32_t repair_interval_s;
-    /* The minimum age of a tombstone that is collected (3600). Any value is safe. A key is slower to
-     * read once its tombstone is gone. UINT32_MAX: never collect them. */
+    /* The minimum age of a tombstone that is collected (3600). Any value is safe. A key is slower
+     * to read once its tombstone is gone. UINT32_MAX: never collect them. */
     uint32_t tombstone_age_s;
 
     /* Optional. Receives the topology's CHANGE_ENDED, GAINED and LOST events, on shard 0. */
@@ -169,8 +169,8 @@ HENGE_PUBLIC struct henge_shard *henge_replica_shard(struct henge_replica *repli
  * primary. Any thread. [wait-free] */
 HENGE_PUBLIC uint32_t henge_shard_of(uint64_t hash, uint32_t shards);
 
-/* Returns a descriptor that is readable when henge_shard_poll has work. Do not read from it or close
- * it. [wait-free] */
+/* Returns a descriptor that is readable when henge_shard_poll has work. Do not read from it or
+ * close it. [wait-free] */
 HENGE_PUBLIC int henge_shard_fd(const struct henge_shard *shard);
 
 /* Does the shard's pending work. Times are CLOCK_MONOTONIC, and *next_ns_out is now_ns if work

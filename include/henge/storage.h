@@ -102,8 +102,8 @@ struct henge_storage {
     void (*sync)(void *context, struct henge_storage_call *call);
 };
 
-/* Passes a record of a get or a scan to henge, which copies it. Returns false if a scan should stop.
- * One thread at a time may use a call. [non-blocking] */
+/* Passes a record of a get or a scan to henge, which copies it. Returns false if a scan should
+ * stop. One thread at a time may use a call. [non-blocking] */
 HENGE_PUBLIC bool henge_storage_yield(struct henge_storage_call *call,
                                       const struct henge_record *record);
 

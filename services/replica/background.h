@@ -1,5 +1,5 @@
 /* services/replica/background.h - moving, repairing and removing data, and what shard 0 does for
- * the whole member. See shard.h. */
+ * the whole member. See state.h. */
 #ifndef SERVICES_REPLICA_BACKGROUND_H
 #define SERVICES_REPLICA_BACKGROUND_H
 
@@ -55,8 +55,8 @@ struct purge {
     void (*ended)(struct henge_shard *shard, struct purge *purge);
 };
 
-/* Set all but the first field, and zero the rest. It retries until it is done, and `ended` is called
- * by a later poll. */
+/* Set all but the first field, and zero the rest. It retries until it is done, and `ended` is
+ * called by a later poll. */
 void purge_begin(struct henge_shard *shard, struct purge *purge);
 void purge_cancel(struct purge *purge);
 

@@ -4,8 +4,8 @@
  * A batch is sent again only if it is known not to have been executed, or consists of reads.
  *
  * Both messages have one record per operation. In the request, version.high is the kind, plus the
- * command of an update. In the answer, it is an enum wire_outcome, version.low has the flags, the status
- * and the code, and the key is empty. */
+ * command of an update. In the answer, it is an enum wire_outcome, version.low has the flags, the
+ * status and the code, and the key is empty. */
 #include "services/replica/requests.h"
 
 enum {

@@ -154,7 +154,8 @@ static void begin_flushed(struct henge_shard *shard, void *owner, const struct a
     const struct order *order = job->order;
     job->call = NULL;
     job->failures = shard->commit.failures;
-    /* A failed flush has still waited for the queued writes, and dropping may be what frees space. */
+    /* A failed flush has still waited for the queued writes, and dropping may be what frees
+     * space. */
     (void)answer;
     if (order->kind == ORDER_INSPECT) {
         job->scan =

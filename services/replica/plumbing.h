@@ -1,9 +1,9 @@
 /* services/replica/plumbing.h - tasks, the fence, peers, storage calls and the group commit: what
- * both the requests and the background work of a shard are built on. See shard.h. */
+ * both the requests and the background work of a shard are built on. See state.h. */
 #ifndef SERVICES_REPLICA_PLUMBING_H
 #define SERVICES_REPLICA_PLUMBING_H
 
-#include "services/replica/shard.h"
+#include "services/replica/state.h"
 
 /* --- tasks.c --- */
 

@@ -1,4 +1,4 @@
-/* services/replica/requests.h - the path of an operation through a shard. See shard.h. */
+/* services/replica/requests.h - the path of an operation through a shard. See state.h. */
 #ifndef SERVICES_REPLICA_REQUESTS_H
 #define SERVICES_REPLICA_REQUESTS_H
 

@@ -1,4 +1,4 @@
-/* services/replica/shard.h - the state behind henge/replica.h. docs/replication.md has the design.
+/* services/replica/state.h - the state behind henge/replica.h. docs/replication.md has the design.
  *
  * A shard belongs to the thread that polls it. Shards communicate only through struct
  * henge_replica, and never on the request path. Each file calls only those listed before it:
@@ -29,8 +29,8 @@
  *   Public        shard.c, replica.c
  *
  * Running out of memory is a normal result everywhere: the work is rejected or retried. */
-#ifndef SERVICES_REPLICA_SHARD_H
-#define SERVICES_REPLICA_SHARD_H
+#ifndef SERVICES_REPLICA_STATE_H
+#define SERVICES_REPLICA_STATE_H
 
 #include "base/assert.h"
 #include "base/clock.h"
