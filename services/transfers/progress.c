@@ -152,6 +152,7 @@ static void give_output(struct henge_transfers *transfers, uint32_t rings_releas
 
 struct outlook {
     bool is_waiting; /* for any member: see is_waited_for */
+    bool is_moving;  /* the same, but not merely for a member's unlisted markers */
     bool is_in_debt; /* to a member of the next ring that can send receipts */
     bool is_steady;  /* the current and the next ring place every range alike */
     bool has_next;   /* the next ring has an owner */
@@ -161,7 +162,11 @@ static struct outlook outlook_of(const struct henge_transfers *transfers) {
     struct outlook outlook = {.is_steady = true};
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         const struct store_peer *peer = transfers->peers.all[i];
-        outlook.is_waiting |= is_waited_for(transfers, peer);
+        const bool is_waiting = is_waited_for(transfers, peer);
+        const bool was_complete =
+            peer->is_up && peer->marker.digest == peer_digest(peer) && !peer_is_owed(peer);
+        outlook.is_waiting |= is_waiting;
+        outlook.is_moving |= is_waiting && !(peer->lacks_markers && was_complete);
         outlook.is_in_debt |=
             peer->is_in_ring[HENGE_RING_NEXT] && peer_is_owed(peer) && !peer->is_legacy;
         outlook.is_steady &= peer->digest[HENGE_RING_CURRENT] == peer->digest[HENGE_RING_NEXT];
@@ -270,7 +275,7 @@ static void decide(struct henge_transfers *transfers, const struct outlook *outl
     const bool is_informed = self->is_up && views_delayed == transfers->views_delayed;
     transfers->views_delayed = views_delayed;
     const bool is_settled = is_informed && self->state == HENGE_RING_ACTIVE && outlook->is_steady &&
-                            outlook->has_next && !outlook->is_waiting && !transfers->is_pending &&
+                            outlook->has_next && !outlook->is_moving && !transfers->is_pending &&
                             !transfers->has_legacy;
     /* For the conversion to a managed topology (core/roles/topology_link.h). */
     atomic_store_explicit(&transfers->link->is_settled,
@@ -279,7 +284,7 @@ static void decide(struct henge_transfers *transfers, const struct outlook *outl
                           memory_order_relaxed);
     transfers->settled_ns = is_settled ? time_earlier(transfers->settled_ns, now_ns) : TIME_NEVER;
     const bool is_kept_long_enough =
-        is_settled && now_ns - transfers->settled_ns >= transfers->keep_ns;
+        is_settled && !outlook->is_waiting && now_ns - transfers->settled_ns >= transfers->keep_ns;
     transfers->may_delete = is_kept_long_enough && transfers->is_quiesced && has_surplus(transfers);
     if (is_kept_long_enough) {
         forget_former_owners(transfers);

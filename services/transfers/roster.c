@@ -136,7 +136,7 @@ static bool is_expected_in_ring(const struct henge_transfers *transfers,
 }
 
 /* Reads a member's markers. Returns false if they are unlisted, and those of its current record
- * have not been received. Earlier ones then still identify its stores, but claim no progress. */
+ * have not been received. Earlier ones then stand in for them, but never claim a handoff. */
 static bool read_markers(const struct henge_transfers *transfers, const struct henge_member *member,
                          struct markers *markers_out) {
     const struct record *record = member->record;
@@ -156,7 +156,6 @@ static bool read_markers(const struct henge_transfers *transfers, const struct h
     const bool is_current = peer->requested->payload_version >= record->payload_version;
     *markers_out = peer->requested->markers;
     for (uint32_t i = 0; !is_current && i < markers_out->count; i++) {
-        markers_out->all[i].digest = 0;
         markers_out->all[i].is_clear = false;
     }
     return is_current;
@@ -249,7 +248,7 @@ static void judge(struct henge_transfers *transfers, struct store_peer *peer) {
     const bool has_arrived =
         peer->is_legacy ? peer->arrived == henge_ring_fingerprint(transfers->rings[HENGE_RING_NEXT])
                         : peer->marker.digest == peer_digest(peer);
-    peer->is_behind = !peer->is_up || !has_arrived;
+    peer->is_behind = !peer->is_up || !has_arrived || peer->lacks_markers;
 }
 
 /* Returns whether there is a reason to remember the peer. */

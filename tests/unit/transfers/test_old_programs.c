@@ -67,6 +67,19 @@ Test(old_programs, a_member_with_full_metadata_holds_back_deletes_until_it_has_f
     cr_expect_gt(henge_transfers_waits_for(stores[0][0].transfers, NULL, 0), 0);
 }
 
+Test(old_programs, frequent_updates_of_full_metadata_do_not_prevent_deletes) {
+    stores_begin(1);
+    fill_metadata(1);
+    stores_start_all(3);
+    stores_start(3, 0);
+    for (size_t i = 0; i < 40; i++) {
+        cr_assert_eq(henge_node_set_metadata(hosts[1].node, "a", value_of(METADATA_BYTES - i % 2)),
+                     HENGE_OK);
+        stores_run(STORES_KEEP_MS / 2);
+    }
+    cr_expect_gt(stores[0][0].deletes, 0);
+}
+
 Test(old_programs, metadata_can_grow_and_shrink_next_to_two_stores) {
     char key[8];
     stores_begin(2);
