@@ -244,9 +244,11 @@ static const struct setting settings[] = {
            "Maximum number of virtual nodes across all members; above it, the ring stops "
            "updating. Lower it, on all nodes, to bound the memory that other members can "
            "make this node use."),
-    NUMBER("ring.installed_bytes_max", ring_installed_bytes_max, 1024, 33554432, ALWAYS(33554432),
-           "Maximum size of an installed ring, in which each member takes 10 bytes plus its "
-           "strings. Lower it, on all nodes, to bound memory; larger rings are rejected."),
+    NUMBER(
+        "ring.installed_bytes_max", ring_installed_bytes_max, 1024, 33554432, ALWAYS(33554432),
+        "Maximum size of an installed ring, in which each member takes 10 bytes plus its "
+        "strings. Lower it, on all nodes, to bound memory; larger rings are rejected. "
+        "It also limits the record of a managed topology, which needs 2 KB plus about 100 bytes per member."),
     TIME("publish.window_ms", publish_window_ms, 1, 0, 60000, CHANGES(PRESET(250, 250, 250)),
          "How long membership changes are batched before a new ring is built. Raise it to "
          "build fewer rings; readers then see changes later."),

@@ -233,7 +233,8 @@ struct henge_config {
      * vnodes * weight over all members exceeds this. */
     uint32_t ring_points_max;
     /* ring.installed_bytes_max: 1024..33554432 (33554432). Larger installed rings are rejected.
-     * Each member takes 10 bytes plus its strings and token choices. */
+     * Each member takes 10 bytes plus its strings and token choices. It also limits the record of a
+     * managed topology, which needs 2 KB plus about 100 bytes per member. */
     uint32_t ring_installed_bytes_max;
 
     /* verify_verdicts: yes | no (no). Treats a claim that a live member is dead or evicted as a

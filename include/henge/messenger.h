@@ -135,17 +135,23 @@ HENGE_PUBLIC enum henge_status henge_messenger_wait(struct henge_messenger *mess
                                                     unsigned timeout_ms);
 
 enum henge_message_target {
-    HENGE_TO_OWNER = 0, /* an owner of `hash` in the current ring */
-    HENGE_TO_MEMBER     /* the member in `slot` */
+    /* An owner of `hash` in the current ring. A managed topology keeps a member in the ring while
+     * it is down, so this does not fail over there, and returns HENGE_GONE instead. */
+    HENGE_TO_OWNER = 0,
+    HENGE_TO_MEMBER, /* the member in `slot` */
+    /* The primary of `hash` (henge_view_primary), or its first owner in gossip mode. A receiver
+     * that is not the primary in its own epoch redirects the message. That is not a fence: the
+     * receiver must still follow henge/primary.h. */
+    HENGE_TO_PRIMARY
 };
 
 struct henge_message {
     size_t size_bytes;
     enum henge_message_target target;
-    uint64_t hash; /* TO_OWNER: the key's hash, from henge_ring_hash */
+    uint64_t hash; /* TO_OWNER, TO_PRIMARY: the key's hash, from henge_ring_hash */
     /* TO_OWNER: `owner` is the receiver's index in the key's preference list, where 0 is the
-     * primary. The receiver accepts the message if it is among the first `owners` owners; 0 means
-     * `owner` + 1. A store with three replicas sends to owners 0, 1 and 2 with `owners` = 3. */
+     * first owner. The receiver accepts the message if it is among the first `owners` owners; 0
+     * means `owner` + 1. With three replicas, send to owners 0, 1 and 2 with `owners` = 3. */
     uint32_t owner;
     uint32_t owners;
     uint32_t slot;       /* TO_MEMBER */
@@ -155,8 +161,8 @@ struct henge_message {
     const void *payload; /* may be reused as soon as the call returns */
     size_t payload_bytes;
     void *context; /* requests only: returned in the completion event */
-    /* TO_OWNER: if the receiver does not own the key, fail the request with HENGE_STALE instead of
-     * redirecting it. Use this for quorums, which must count each member only once. */
+    /* TO_OWNER, TO_PRIMARY: if the receiver is the wrong one, fail the request with HENGE_STALE
+     * instead of redirecting it. Use this for quorums, which must count each member only once. */
     bool no_redirect;
 };
 
@@ -168,7 +174,8 @@ struct henge_message {
  *                    follows. Also returned, with no later event, if connections_max has been
  *                    reached.
  *   HENGE_GONE       The member is DEAD or LEFT, or its address is outside the `networks` setting.
- *   HENGE_NOT_FOUND  No member has this slot and generation, or the hash has no such owner.
+ *   HENGE_NOT_FOUND  No member has this slot and generation, or the hash has no such owner or
+ *                    no primary.
  *   HENGE_INVALID    The payload exceeds message_bytes_max, `owners` exceeds
  *                    HENGE_ROUTE_OWNERS_MAX, or `owner` is not below both that limit and a nonzero
  *                    `owners`.

@@ -60,7 +60,10 @@ enum { FEATURE_PING = 1, FEATURE_AES_GCM = 2, GREETING_ANY_INBOX = 255 };
 
 enum {
     MESSAGE_IS_LAST_TRY = 1, /* PLAIN: it is not to be returned */
-    MESSAGE_IS_STALE = 2     /* REJECT: this member, too, does not own the key */
+    MESSAGE_IS_STALE = 2,    /* REJECT: this member, too, does not own the key */
+    /* PLAIN, RETURN: only the key's primary may take it. `owners` is HENGE_ROUTE_OWNERS_MAX, so
+     * that a release which ignores this flag accepts it on any owner. */
+    MESSAGE_IS_FOR_PRIMARY = 4
 };
 
 enum { MESSAGE_KIND_OFFSET = 4, MESSAGE_HEAD_BYTES = 16, MESSAGE_HEAD_BYTES_MAX = 24 };

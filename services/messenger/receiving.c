@@ -5,6 +5,7 @@
  * not keep up slows its senders down, and nothing piles up here. */
 #include "base/assert.h"
 #include "services/messenger/messenger_internal.h"
+#include "services/messenger/primary_route.h"
 #include "core/runtime/registry.h"
 #include <string.h>
 
@@ -184,16 +185,25 @@ static bool owns(const struct henge_ring *ring, const struct messenger_header *h
            henge_route_has(&route, self);
 }
 
-/* Writes the name of the member that is the wanted owner by this node's ring; "" = none is. */
+/* Returns the slot of the intended receiver according to this node, or HENGE_NO_SLOT. */
+static uint32_t receiver_of(const struct henge_view *view, const struct messenger_header *head) {
+    struct henge_route route;
+    if ((head->flags & MESSAGE_IS_FOR_PRIMARY) != 0) {
+        return primary_route(view, head->hash);
+    }
+    return henge_ring_owners(henge_view_ring(view, HENGE_RING_CURRENT), head->hash,
+                             (size_t)head->owner + 1, &route) == HENGE_OK &&
+                   route.owners_count > head->owner
+               ? route.owners[head->owner].slot
+               : HENGE_NO_SLOT;
+}
+
+/* Writes the name of that receiver, or "" if there is none. */
 static void owner_name(const struct henge_view *view, const struct messenger_header *head,
                        char name_out[HENGE_NAME_BYTES]) {
-    struct henge_route route;
     struct henge_member member;
     memset(name_out, 0, HENGE_NAME_BYTES);
-    if (henge_ring_owners(henge_view_ring(view, HENGE_RING_CURRENT), head->hash,
-                          (size_t)head->owner + 1, &route) == HENGE_OK &&
-        route.owners_count > head->owner &&
-        henge_members_by_slot(view, route.owners[head->owner].slot, &member) == HENGE_OK) {
+    if (henge_members_by_slot(view, receiver_of(view, head), &member) == HENGE_OK) {
         memcpy(name_out, member.name, strlen(member.name));
     }
 }
@@ -204,8 +214,10 @@ static bool is_mine(struct henge_messenger *messenger, const struct messenger_he
     const struct henge_view *view;
     henge_reader_begin(messenger->reader, &view);
     const uint32_t self = henge_view_self(view);
-    const bool is_owner = owns(henge_view_ring(view, HENGE_RING_CURRENT), head, self) ||
-                          owns(henge_view_ring(view, HENGE_RING_NEXT), head, self);
+    const bool is_owner = (head->flags & MESSAGE_IS_FOR_PRIMARY) != 0
+                              ? primary_route(view, head->hash) == self
+                              : owns(henge_view_ring(view, HENGE_RING_CURRENT), head, self) ||
+                                    owns(henge_view_ring(view, HENGE_RING_NEXT), head, self);
     if (!is_owner) {
         owner_name(view, head, name_out);
     }

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "services/messenger/extensions.h"
 #include "services/messenger/messenger_internal.h"
+#include "services/messenger/primary_route.h"
 #include "core/runtime/registry.h"
 #include <string.h>
 #include <time.h>
@@ -69,8 +70,9 @@ NOW_AND_THEN static enum henge_status connection_look_up(struct henge_messenger 
     uint64_t generation = message->generation;
     henge_reader_begin(messenger->reader, &view);
     messenger_look(messenger, view);
-    if (message->target == HENGE_TO_OWNER) {
-        slot = owner_of(view, message->hash, message->owner);
+    if (message->target != HENGE_TO_MEMBER) {
+        slot = message->target == HENGE_TO_PRIMARY ? primary_route(view, message->hash)
+                                                   : owner_of(view, message->hash, message->owner);
         generation = 0;
     }
     const enum henge_status status =
@@ -99,7 +101,7 @@ static bool is_valid(const struct henge_messenger *messenger, const struct henge
            message->size_bytes < CALLER_STRUCT_BYTES_MAX &&
            message->payload_bytes <= messenger->settings.message_bytes_max &&
            (message->payload != NULL || message->payload_bytes == 0) &&
-           (message->target == HENGE_TO_MEMBER ||
+           (message->target == HENGE_TO_MEMBER || message->target == HENGE_TO_PRIMARY ||
             (message->target == HENGE_TO_OWNER && message->owner < HENGE_ROUTE_OWNERS_MAX &&
              message->owners <= HENGE_ROUTE_OWNERS_MAX &&
              (message->owners == 0 || message->owner < message->owners)));
@@ -121,6 +123,10 @@ static struct messenger_header head_of(const struct henge_message *message, size
         head.hash = message->hash;
         head.owner = (uint8_t)message->owner;
         head.owners = (uint8_t)(message->owners > 0 ? message->owners : message->owner + 1);
+    } else if (message->target == HENGE_TO_PRIMARY) {
+        head.flags = MESSAGE_IS_FOR_PRIMARY | (message->no_redirect ? MESSAGE_IS_LAST_TRY : 0);
+        head.hash = message->hash;
+        head.owners = HENGE_ROUTE_OWNERS_MAX;
     }
     return head;
 }
@@ -148,7 +154,7 @@ henge_send_with_header(struct henge_messenger *messenger, const struct henge_mes
         return status;
     }
     /* The member may return this message, too, and its new owner has no capacity: redirects.c. */
-    if (connection->throttled_by != NULL && message->target == HENGE_TO_OWNER &&
+    if (connection->throttled_by != NULL && message->target != HENGE_TO_MEMBER &&
         !message->no_redirect) {
         connection->owes_room = true;
         return HENGE_FULL;

@@ -4,7 +4,22 @@
 #include <string.h>
 
 bool change_moves_data(unsigned kind) {
-    return kind >= HENGE_CHANGE_JOIN && kind <= HENGE_CHANGE_REPLACE;
+    switch ((enum henge_change_kind)kind) {
+    case HENGE_CHANGE_JOIN:
+    case HENGE_CHANGE_DRAIN:
+    case HENGE_CHANGE_WEIGHT:
+    case HENGE_CHANGE_OUT:
+    case HENGE_CHANGE_REPLACE:
+        return true;
+    case HENGE_CHANGE_INIT:
+    case HENGE_CHANGE_ABORT:
+    case HENGE_CHANGE_HOLD:
+    case HENGE_CHANGE_RELEASE:
+    case HENGE_CHANGE_RECOVER:
+    case HENGE_CHANGE_LOST:
+        break;
+    }
+    return false;
 }
 
 void member_describe(struct topology_member *member, const struct peer *peer) {
@@ -169,22 +184,17 @@ static enum henge_status replace(struct draft *draft, struct topology_member *le
     return HENGE_OK;
 }
 
-static enum henge_status apply_one(struct draft *draft, const struct topology_queued *change) {
-    if (change->kind == HENGE_CHANGE_JOIN) {
-        return join(draft, change->name);
-    }
-    struct topology_member *member = topology_record_find(&draft->record, change->name);
-    if (member == NULL) {
-        return draft_refuse(draft, HENGE_INVALID, "%s is not a member of the topology",
-                            change->name);
-    }
-    if (change->kind == HENGE_CHANGE_REPLACE) {
-        return replace(draft, member, change->new_name);
-    }
-    if (change->kind != HENGE_CHANGE_WEIGHT || change->weight == 0) {
-        exclude(draft, member);
-        draft_note(draft, change->kind == HENGE_CHANGE_OUT ? "out" : "drain", change->name);
-        return HENGE_OK;
+static enum henge_status remove_member(struct draft *draft, struct topology_member *member,
+                                       const char *topic) {
+    exclude(draft, member);
+    draft_note(draft, topic, member->name);
+    return HENGE_OK;
+}
+
+static enum henge_status reweight(struct draft *draft, struct topology_member *member,
+                                  const struct topology_queued *change) {
+    if (change->weight == 0) {
+        return remove_member(draft, member, "drain");
     }
     if (member->next_weight == 0) {
         return draft_refuse(draft, HENGE_REFUSED,
@@ -199,6 +209,35 @@ static enum henge_status apply_one(struct draft *draft, const struct topology_qu
     moves_set_weight(draft, member, change->weight);
     draft_note(draft, "weight", change->name);
     return HENGE_OK;
+}
+
+static enum henge_status apply_one(struct draft *draft, const struct topology_queued *change) {
+    struct topology_member *member = topology_record_find(&draft->record, change->name);
+    if (member == NULL && change->kind != HENGE_CHANGE_JOIN) {
+        return draft_refuse(draft, HENGE_INVALID, "%s is not a member of the topology",
+                            change->name);
+    }
+    switch ((enum henge_change_kind)change->kind) {
+    case HENGE_CHANGE_JOIN:
+        return join(draft, change->name);
+    case HENGE_CHANGE_DRAIN:
+        return remove_member(draft, member, "drain");
+    case HENGE_CHANGE_OUT:
+        return remove_member(draft, member, "out");
+    case HENGE_CHANGE_WEIGHT:
+        return reweight(draft, member, change);
+    case HENGE_CHANGE_REPLACE:
+        return replace(draft, member, change->new_name);
+    case HENGE_CHANGE_INIT: /* these move no data */
+    case HENGE_CHANGE_ABORT:
+    case HENGE_CHANGE_HOLD:
+    case HENGE_CHANGE_RELEASE:
+    case HENGE_CHANGE_RECOVER:
+    case HENGE_CHANGE_LOST:
+        break;
+    }
+    return draft_refuse(draft, HENGE_INVALID, "a change of kind %u moves no data",
+                        (unsigned)change->kind);
 }
 
 enum henge_status moves_apply(struct draft *draft, struct batch batch) {

@@ -73,3 +73,101 @@ Test(managed_following, sessions_fail_over_and_back_only_on_request) {
     henge_sessions_destroy(late.sessions);
     fleet_destroy(fleet);
 }
+
+struct delivery {
+    enum henge_status status;
+    uint32_t receiver; /* the index of the member that has answered */
+};
+
+static struct delivery await_delivery(struct fleet *fleet, struct henge_messenger *messengers[],
+                                      const struct henge_message *message) {
+    struct delivery delivery = {.receiver = FLEET_MEMBERS};
+    struct henge_message_event event;
+    uint64_t next_ns;
+    for (uint32_t round = 0; round < 1000; round++) {
+        for (uint32_t i = 0; i < FLEET_MEMBERS && messengers[i] != NULL; i++) {
+            cr_assert_eq(henge_messenger_poll(messengers[i], fleet->now_ns, &next_ns), HENGE_OK);
+            while (henge_messenger_next(messengers[i], &event) == HENGE_OK) {
+                if (event.type == HENGE_REQUEST_ENDED) {
+                    return (struct delivery){event.status, delivery.receiver};
+                }
+                cr_assert(event.type == HENGE_REQUEST_RECEIVED && event.hash == message->hash);
+                cr_assert_eq(henge_reply(messengers[i], event.id, NULL, 0), HENGE_OK);
+                delivery.receiver = i;
+            }
+        }
+        fleet_run(fleet, 10);
+    }
+    return (struct delivery){.status = HENGE_TIMEOUT};
+}
+
+static struct delivery deliver(struct fleet *fleet, struct henge_messenger *messengers[],
+                               const struct henge_message *message) {
+    uint64_t id;
+    const enum henge_status status = henge_request(messengers[0], message, &id);
+    return status == HENGE_OK ? await_delivery(fleet, messengers, message)
+                              : (struct delivery){.status = status};
+}
+
+static void expect_delivery_to_primary(struct fleet *fleet, struct henge_messenger *messengers[],
+                                       uint32_t key) {
+    const struct henge_message message = {
+        .size_bytes = sizeof(message), .target = HENGE_TO_PRIMARY, .hash = fleet->hashes[key]};
+    const struct delivery delivery = deliver(fleet, messengers, &message);
+    cr_assert_eq(delivery.status, HENGE_OK);
+    cr_assert(fleet->members[delivery.receiver].tokens[key] != 0, "key %u went astray", key);
+}
+
+Test(managed_following, messages_fail_over_only_if_they_are_for_the_primary) {
+    struct fleet *fleet = fleet_settled(4);
+    struct henge_messenger *messengers[FLEET_MEMBERS] = {NULL};
+    uint32_t stranded = 0;
+    for (uint32_t i = 0; i < 3; i++) {
+        cr_assert_eq(henge_messenger_create(fleet->members[i].node, NULL, &messengers[i]),
+                     HENGE_OK);
+    }
+    fleet_kill(fleet, 3);
+    fleet_run(fleet, 20000);
+    for (uint32_t key = 0; key < FLEET_KEYS; key++) {
+        const struct henge_message message = {.size_bytes = sizeof(message),
+                                              .hash = fleet->hashes[key]};
+        stranded += deliver(fleet, messengers, &message).status == HENGE_GONE;
+        expect_delivery_to_primary(fleet, messengers, key);
+    }
+    cr_expect(stranded > 0);
+    for (uint32_t i = 0; i < 3; i++) {
+        henge_messenger_destroy(messengers[i]);
+    }
+    fleet_destroy(fleet);
+}
+
+Test(managed_following, a_deposed_primary_redirects_a_message_that_was_in_flight) {
+    struct fleet *fleet = fleet_settled(4);
+    struct henge_messenger *messengers[FLEET_MEMBERS] = {NULL};
+    uint32_t key = 0;
+    uint64_t id;
+    for (uint32_t i = 0; i < 4; i++) {
+        cr_assert_eq(henge_messenger_create(fleet->members[i].node, NULL, &messengers[i]),
+                     HENGE_OK);
+    }
+    while (fleet->members[3].tokens[key] == 0) {
+        key++;
+    }
+    const struct henge_message message = {.size_bytes = sizeof(message),
+                                          .target = HENGE_TO_PRIMARY,
+                                          .hash = fleet->hashes[key],
+                                          .timeout_ms = 60000};
+    cr_assert_eq(deliver(fleet, messengers, &message).receiver, 3);
+    cr_assert_eq(henge_node_set_health(fleet->members[3].node, HENGE_FAILING), HENGE_OK);
+    fleet_run(fleet, 1500);
+    cr_assert(fleet->members[3].tokens[key] != 0);
+    cr_assert_eq(henge_request(messengers[0], &message, &id), HENGE_OK);
+    FLEET_AWAIT(fleet, fleet->members[3].tokens[key] == 0);
+    const struct delivery delivery = await_delivery(fleet, messengers, &message);
+    cr_assert(delivery.status == HENGE_OK && delivery.receiver != 3);
+    cr_expect(fleet->members[delivery.receiver].tokens[key] != 0);
+    for (uint32_t i = 0; i < 4; i++) {
+        henge_messenger_destroy(messengers[i]);
+    }
+    fleet_destroy(fleet);
+}
