@@ -4,6 +4,7 @@
 #include "core/health/condition_advice.h"
 #include "core/health/condition_inputs.h"
 #include "core/health/down_members.h"
+#include "core/health/condition_limits.h"
 #include "core/health/condition_network.h"
 #include "core/health/condition_topology.h"
 #include "core/health/condition_transfers.h"
@@ -501,6 +502,8 @@ const struct condition_rule condition_rules[CONDITION_COUNT] = {
         .is_present = has_down_members, .describe = describe_down_members},
     [CONDITION_ZONE_MISMATCH] = {"zone_mismatch", WARNING,
         .is_present = zone_mismatch_holds, .describe = zone_mismatch_describe},
+    [CONDITION_TOPOLOGY_FULL] = {"topology_full", WARNING,
+        .is_present = topology_full_holds, .describe = topology_full_describe},
     [CONDITION_CHANGE_STALLED] = {"change_stalled", WARNING, .hold_ms = STALLED_HOLD_MS,
         .is_present = change_stalled_holds, .describe = change_stalled_describe},
     [CONDITION_HANDOFF_STALLED] = {"handoff_stalled", WARNING,

@@ -40,6 +40,7 @@ enum condition_id {
     CONDITION_MEMBERS_SUSPECT,
     CONDITION_MEMBERS_DOWN,
     CONDITION_ZONE_MISMATCH,
+    CONDITION_TOPOLOGY_FULL,
     CONDITION_CHANGE_STALLED,
     CONDITION_HANDOFF_STALLED,
     CONDITION_MEMBERS_FAILING,
@@ -116,6 +117,9 @@ struct topology_health {
     counter unavailable_ppm, outage_causes; /* keys without a usable primary or quorum, and why */
     counter unrecorded;                     /* members whose failure or restart is in no epoch */
     counter misplaced, first_misplaced;     /* members in another zone; a roster index */
+    /* The static name of the setting that keeps the record from growing, "" for the store's own
+     * limit, or NULL. */
+    _Atomic(const char *) exceeded_limit;
     struct advice_mailbox advice;
 
     /* Written by the gossip thread, from its newest record. */

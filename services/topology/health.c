@@ -67,6 +67,12 @@ static void heartbeat(struct henge_topology *topology, bool is_watched) {
     }
 }
 
+static void limit_publish(struct topology_health *health, enum topology_limit exceeded) {
+    atomic_store_explicit(&health->exceeded_limit,
+                          exceeded != LIMIT_NONE ? topology_limit_name(exceeded) : NULL,
+                          memory_order_relaxed);
+}
+
 void health_publish(struct henge_topology *topology) {
     const struct readiness *readiness = &topology->readiness;
     struct topology_health *health = health_of(topology);
@@ -93,6 +99,7 @@ void health_publish(struct henge_topology *topology) {
     topology->health_ns = topology->now_ns + SAMPLE_NS;
     counter_set(&health->store,
                 coordinator_find(&cluster, &report) != NULL ? report.store : HENGE_STORE_UNKNOWN);
+    limit_publish(health, report.exceeded);
     change_sample(topology);
     availability_sample(topology, cluster.peers_version);
 }
@@ -107,6 +114,7 @@ void health_withdraw(struct henge_topology *topology) {
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         counter_set(all[i], 0);
     }
+    limit_publish(health, LIMIT_NONE);
     advice_post(&health->advice, "");
     heartbeat(topology, false);
 }

@@ -222,6 +222,10 @@ Test(managed_progress, the_record_stays_within_the_lowest_limit_of_any_member) {
     fleet_destroy(fleet);
 }
 
+static bool is_reported_full(const struct fleet *fleet) {
+    return strstr(fleet->log, "m3: condition topology_full raised") != NULL;
+}
+
 /* The limit in the fleet's configuration allows four members, but not five. */
 static void check_growth_is_refused(struct fleet *fleet, const char *setting) {
     fleet_form(fleet, 4);
@@ -230,7 +234,10 @@ static void check_growth_is_refused(struct fleet *fleet, const char *setting) {
     cr_assert_eq(fleet_status(fleet, 0).members, 4);
     cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_JOIN, "m4", NULL), HENGE_REFUSED);
     cr_expect(count_in_log(fleet, setting) >= 2, "%s", fleet_log_tail(fleet));
+    cr_expect(is_reported_full(fleet), "%s", fleet_log_tail(fleet));
     expect_failover(fleet, 1, 4);
+    fleet_kill(fleet, 4);
+    FLEET_AWAIT(fleet, count_in_log(fleet, "m3: condition topology_full cleared") > 0);
     fleet_destroy(fleet);
 }
 
@@ -242,6 +249,18 @@ Test(managed_progress, growth_beyond_a_limit_is_refused_and_failover_continues) 
     fleet->config.vnodes = 240;
     fleet->config.ring_points_max = 1000;
     check_growth_is_refused(fleet, "ring.points_max = 1000; raise that to at least 1200");
+}
+
+Test(managed_progress, a_limit_that_no_record_fits_prevents_the_initialization) {
+    struct fleet *fleet = fleet_create(1, NULL);
+    fleet->config.ring_installed_bytes_max = 1024;
+    fleet->options.init_members = 4;
+    for (uint32_t i = 0; i < 4; i++) {
+        fleet_start(fleet, i);
+    }
+    FLEET_AWAIT(fleet, is_reported_full(fleet));
+    cr_expect(fleet->record_bytes == 0 && count_in_log(fleet, "cannot be initialized") > 0);
+    fleet_destroy(fleet);
 }
 
 Test(managed_progress, a_joiner_with_a_low_limit_does_not_hold_up_another) {
