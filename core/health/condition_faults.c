@@ -156,6 +156,12 @@ void disks_slow_describe(const struct henge_node *node, struct henge_condition_s
     }
     CONDITION_CAUSE(out, "disk syncs are slow%s%s, which delays writes",
                     list.count > 0 ? " on " : "", list.text);
-    CONDITION_REMEDY(out, "check the disk and its load; to move the data off a disk that stays "
-                          "slow, run 'henge topology drain NAME'");
+    /* A drain is refused unless there is a member to spare. */
+    const bool has_spare =
+        node->gossip->topology != NULL &&
+        counter_get(&node->conditions.topology.members) > node->gossip->topology->record.replicas;
+    CONDITION_REMEDY(out,
+                     "check the disk and its load; to move the data off a disk that stays "
+                     "slow, %srun 'henge topology drain %.*s'",
+                     has_spare ? "" : "add a member and ", (int)strcspn(list.text, ","), list.text);
 }

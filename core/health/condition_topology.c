@@ -209,7 +209,13 @@ void store_unusable_describe(const struct henge_node *node, struct henge_conditi
         break;
     }
     CONDITION_CAUSE(out, "the topology store %s, %s", cause, consequence_of(node));
-    CONDITION_REMEDY(out, "%s", remedy);
+    /* A plain recover is refused while members are missing. */
+    const bool needs_members =
+        store_of(node) == HENGE_STORE_BEHIND &&
+        counter_get(&health_of(node)->down) + counter_get(&health_of(node)->unrecorded) > 0;
+    if (!needs_members || !advice_as_remedy(node, out)) {
+        CONDITION_REMEDY(out, "%s", remedy);
+    }
 }
 
 bool store_unreachable_holds(const struct henge_node *node, uint64_t now_ns) {

@@ -31,18 +31,23 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} member(s) of the topology are down, so some keys have fewer replicas"
+          description: "'henge status' has the safest next step"
 
       - alert: HengeStoreFailing
         expr: max by (job, name) (henge_condition{name=~"store_unreachable|store_unusable"}) == 1
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "The topology is frozen and cannot fail over: {{ $labels.name }}"}
+        annotations:
+          summary: "The topology is frozen and cannot fail over: {{ $labels.name }}"
+          description: "'henge status' has the safest next step"
 
       - alert: HengeChangeStalled
         expr: max by (job) (henge_condition{name="change_stalled"}) == 1
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "A topology change has stalled, and later ones are waiting for it"}
+        annotations:
+          summary: "A topology change has stalled, and later ones are waiting for it"
+          description: "'henge status' has the safest next step"
 
       # Compares nodes with each other, so it also catches groups that never met and therefore
       # each look healthy from the inside.

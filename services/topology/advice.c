@@ -332,6 +332,19 @@ static bool advise_impaired(struct writer *writer) {
     return true;
 }
 
+/* The coordinator keeps a change in the queue while it would cost keys their quorum. */
+static bool advise_queue(struct writer *writer) {
+    const struct topology_record *record = writer->facts->record;
+    const struct topology_queued *replacement = writer->facts->replacement;
+    if (record->change_epoch != 0 || replacement == NULL) {
+        return false;
+    }
+    const struct topology_member *old = topology_record_find(record, replacement->name);
+    say_start(writer, "start", replacement->new_name, old != NULL ? old->zone : "");
+    say(writer, ", for which a queued change is waiting; otherwise run 'henge topology abort'");
+    return true;
+}
+
 /* --- henge is at work, or has finished --- */
 
 static bool advise_waiting(struct writer *writer) {
@@ -346,7 +359,10 @@ static bool advise_waiting(struct writer *writer) {
         say(writer, " to fetch %s ranges", by_number(writer, fetching, "its", "their"));
     } else if (count_of(writer, unrecorded) > 0) {
         say_names(writer, "wait for the coordinator to record the restart of", unrecorded);
-    } else if (facts->record->change_epoch != 0 || facts->record->queue_count > 0 ||
+    } else if (facts->record->change_epoch == 0 && facts->record->queue_count > 0) {
+        say(writer,
+            "wait for the queued change to start; if it does not, a coordinator's log says why, and 'henge topology abort' drops it");
+    } else if (facts->record->change_epoch != 0 ||
                count_of(writer, (struct group){.all = MEMBER_LOST}) > 0) {
         say(writer, "wait for the topology change to finish");
     } else {
@@ -370,7 +386,8 @@ static bool advise(struct writer *writer) {
     writer->text[0] = '\0';
     if (advise_store(writer) || advise_majority(writer) || advise_data(writer) ||
         advise_abort(writer) || advise_joiners(writer) || advise_down_owners(writer) ||
-        advise_lost_owners(writer) || advise_impaired(writer) || advise_waiting(writer)) {
+        advise_lost_owners(writer) || advise_impaired(writer) || advise_queue(writer) ||
+        advise_waiting(writer)) {
         return true;
     }
     advise_leftovers(writer);

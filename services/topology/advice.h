@@ -41,9 +41,10 @@ struct advice_facts {
     const struct topology_record *record;
     const uint16_t *marks; /* enum member_mark, by roster index */
     enum henge_store_health store;
-    bool lacks_quorum, next_lacks_quorum; /* some range of the current ring, and of the next */
-    bool is_change_stalled;               /* the condition change_stalled */
-    struct loss loss;                     /* if every MEMBER_NEEDED were declared lost */
+    bool lacks_quorum, next_lacks_quorum;      /* some range of the current ring, and of the next */
+    bool is_change_stalled;                    /* the condition change_stalled */
+    const struct topology_queued *replacement; /* queued, and its new member is not running */
+    struct loss loss;                          /* if every MEMBER_NEEDED were declared lost */
 };
 
 /* Writes the next step, or "" if there is none. If the names of the members do not fit, the text

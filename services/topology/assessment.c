@@ -46,16 +46,36 @@ static uint16_t marks_of(const struct henge_topology *topology, uint32_t index) 
     return (uint16_t)(marks | marks_of_running(member, &presence));
 }
 
+/* A queued drain does not count for a missing member: the change in progress may be waiting for that
+ * member, and only OUT and REPLACE preempt it. */
 static void mark_queued_removals(const struct topology_record *record, uint16_t *marks) {
     for (uint32_t i = 0; i < record->queue_count; i++) {
         const struct topology_queued *change = &record->queue[i];
         const struct topology_member *member = topology_record_find(record, change->name);
-        if (member != NULL && member->weight != 0 &&
-            (change->kind == HENGE_CHANGE_OUT || change->kind == HENGE_CHANGE_DRAIN ||
-             change->kind == HENGE_CHANGE_REPLACE)) {
+        if (member == NULL || member->weight == 0) {
+            continue;
+        }
+        const bool is_missing =
+            (marks[member - record->members] & (MEMBER_GONE | MEMBER_LOST)) != 0;
+        if (change->kind == HENGE_CHANGE_OUT || change->kind == HENGE_CHANGE_REPLACE ||
+            (change->kind == HENGE_CHANGE_DRAIN && !is_missing)) {
             marks[member - record->members] |= MEMBER_LEAVING;
         }
     }
+}
+
+static const struct topology_queued *
+find_unstarted_replacement(const struct henge_topology *topology) {
+    for (uint32_t i = 0; i < topology->record->queue_count; i++) {
+        const struct topology_queued *change = &topology->record->queue[i];
+        struct henge_member peer;
+        if (change->kind == HENGE_CHANGE_REPLACE &&
+            (henge_members_find(topology->view, change->new_name, &peer) != HENGE_OK ||
+             peer.status > HENGE_SUSPECT)) {
+            return change;
+        }
+    }
+    return NULL;
 }
 
 /* --- Ranges --- */
@@ -148,6 +168,7 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
                                        .lacks_quorum = current.lacks_quorum,
                                        .next_lacks_quorum = next.lacks_quorum,
                                        .is_change_stalled = topology->advice.is_change_stalled,
+                                       .replacement = find_unstarted_replacement(topology),
                                        .loss = current.loss};
     remedy_out[0] = '\0';
     if (advice_write(&facts, topology->advice.text, sizeof(topology->advice.text))) {

@@ -125,8 +125,8 @@ static void take_out(const struct policy *policy, struct draft *draft) {
         const char *obstacle = out_obstacle(record, &limits, member);
         if (obstacle != NULL) {
             (void)draft_refuse(draft, HENGE_REFUSED,
-                               "%s is down but is not taken out automatically, because %s; restart "
-                               "it, or use `henge topology out`, `replace` or `abort`",
+                               "%s is down but is not taken out automatically, because %s; "
+                               "`henge topology show` has the next step",
                                member->name, obstacle);
             continue;
         }

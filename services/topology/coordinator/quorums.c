@@ -106,7 +106,7 @@ static enum henge_status check(const struct draft *draft, bool is_cautious) {
     return draft_refuse(draft, HENGE_BUSY,
                         "a change has to wait, because it would leave keys without a quorum: %s "
                         "would gain them, but is down, failing or empty, or has recently failed. "
-                        "Repair it, or use `henge topology out` or `replace`",
+                        "`henge topology show` has the next step",
                         record->members[blocker].name);
 }
 

@@ -95,6 +95,30 @@ Test(managed_advice, a_step_that_is_done_is_not_repeated) {
     fleet_destroy(fleet);
 }
 
+Test(managed_advice, a_queued_drain_does_not_remove_a_member_that_blocks_the_queue) {
+    struct fleet *fleet = fleet_settled(5);
+    fleet->members[3].fetches_left = 0;
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_DRAIN, "m1", NULL), HENGE_OK);
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_DRAIN, "m3", NULL), HENGE_OK);
+    fleet_kill(fleet, 3);
+    FLEET_AWAIT(fleet, strstr(remedy_of(fleet, "change_stalled"), "'henge topology out m3'"));
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_OUT, "m3", NULL), HENGE_OK);
+    fleet_settle(fleet, 3);
+    fleet_destroy(fleet);
+}
+
+Test(managed_advice, a_queued_replacement_asks_for_its_new_member) {
+    struct fleet *fleet = fleet_settled(3);
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_REPLACE, "m1", "m3"), HENGE_OK);
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_REPLACE, "m2", "m4"), HENGE_OK);
+    FLEET_AWAIT(fleet, advises(fleet, "start m3"));
+    fleet_start(fleet, 3);
+    FLEET_AWAIT(fleet, advises(fleet, "start m4"));
+    fleet_start(fleet, 4);
+    fleet_settle(fleet, 3);
+    fleet_destroy(fleet);
+}
+
 /* --- States that the coordinator leaves by itself, or that need a large roster --- */
 
 enum { ROSTER = 40 };
