@@ -45,7 +45,8 @@ struct henge_store_result {
      * HENGE_CORRUPT    The store holds something that is not a record.
      * After any other status, such as HENGE_TIMEOUT, a swap may have succeeded or still succeed.
      * Two of those tell the operator where to look: HENGE_INVALID means that this member's
-     * credential files are unusable, and HENGE_UNSUPPORTED that the server lacks the store's API. */
+     * credential files are unusable, and HENGE_UNSUPPORTED that the server lacks the store's
+     * API. */
     enum henge_status status;
     char revision[HENGE_REVISION_BYTES]; /* HENGE_OK: of the record that was read or written */
     const void *record; /* what a read found, or NULL if omitted; valid until the next `begin` */
@@ -105,8 +106,9 @@ henge_store_open(const char *url, const struct henge_store_credentials *credenti
                  struct henge_topology_store *store_out, char *reason_out, size_t reason_bytes);
 
 /* Checks the topology.* settings without connecting. Unlike henge_store_open, which leaves time for
- * the files to be repaired, it also returns HENGE_INVALID for TLS files that cannot work at present,
- * such as an expired certificate or a key that does not match it. Any thread. [may block] */
+ * the files to be repaired, it also returns HENGE_INVALID for TLS files that cannot work at
+ * present, such as an expired certificate or a key that does not match it.
+ * Any thread. [may block] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_store_validate(const struct henge_config *config, char *reason_out, size_t reason_bytes);
 

@@ -120,7 +120,8 @@ static enum attempt log_in(struct network_store *store, struct store_call *call,
 }
 
 /* The file is read each time, so the password can be rotated. Spaces and quotes around the line are
- * usually an accident, but may be part of the password, so they are removed only if it is rejected. */
+ * usually an accident, but may be part of the password, so they are removed only if it is
+ * rejected. */
 static enum attempt authenticate(struct network_store *store, struct store_call *call) {
     char line[STORE_SECRET_BYTES];
     char reason[HENGE_REASON_BYTES];

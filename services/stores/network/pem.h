@@ -6,8 +6,8 @@
 #define SERVICES_STORES_NETWORK_PEM_H
 
 /* Returns the blocks in `text` as a new string, or NULL if memory runs out. A block may be indented
- * or quoted, and its line breaks may be missing or written as \n. Other text is dropped, and so is a
- * block that has been commented out. */
+ * or quoted, and its line breaks may be missing or written as \n. Other text is dropped, and so is
+ * a block that has been commented out. */
 char *pem_normalize(const char *text);
 
 #endif

@@ -18,8 +18,8 @@ struct resolver {
     char addresses[RESOLVER_ADDRESSES_BYTES]; /* separated by commas; empty if none are known */
 };
 
-/* Makes the addresses of HOST:PORT available, and returns NULL or why there are none. Waits, at most
- * until limit_ms, only if none are known. They stay empty for a host that needs no lookup. */
+/* Makes the addresses of HOST:PORT available, and returns NULL or why there are none. Waits, at
+ * most until limit_ms, only if none are known. They stay empty for a host that needs no lookup. */
 const char *resolver_run(struct resolver *resolver, const char *endpoint,
                          const struct store_call *call, uint64_t limit_ms);
 

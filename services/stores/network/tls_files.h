@@ -1,5 +1,5 @@
-/* services/stores/network/tls_files.h - the contents of a store's CA, certificate and key files, and
- * whether they can work.
+/* services/stores/network/tls_files.h - the contents of a store's CA, certificate and key files,
+ * and whether they can work.
  *
  * libcurl finds out only during a handshake, so they are checked with the OpenSSL that it has
  * loaded. If it uses another library, only the PEM structure is checked. Any thread. */
@@ -20,7 +20,8 @@ struct tls_files {
     char *pem[TLS_FILES]; /* NULL if not set or not readable */
 };
 
-/* Returns false, with a reason, if a file is set but cannot be read. Release the files either way. */
+/* Returns false, with a reason, if a file is set but cannot be read. Release the files either
+ * way. */
 bool tls_files_read(const struct tls_paths *paths, struct tls_files *files_out,
                     char reason_out[HENGE_REASON_BYTES]);
 void tls_files_release(struct tls_files *files);
