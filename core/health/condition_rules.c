@@ -6,6 +6,7 @@
 #include "core/health/down_members.h"
 #include "core/health/condition_limits.h"
 #include "core/health/condition_network.h"
+#include "core/health/condition_replica.h"
 #include "core/health/condition_topology.h"
 #include "core/health/condition_transfers.h"
 #include "core/node/view_topology.h"
@@ -14,6 +15,9 @@
 #include "core/health/zone_balance.h"
 #include <inttypes.h>
 #include <string.h>
+
+/* A single failover also makes a repair and some operations fail. */
+enum { REPAIR_HOLD_MS = 60000, OPERATIONS_HOLD_MS = 15000 };
 
 enum {
     NAMES_SHOWN = 3,
@@ -490,6 +494,8 @@ const struct condition_rule condition_rules[CONDITION_COUNT] = {
         .is_present = is_name_contested, .describe = describe_name_contested},
     [CONDITION_NODE_SLOW] = {"node_slow", WARNING, .log_after_ms = ROUTINE_MS,
         .is_present = is_node_slow, .describe = describe_node_slow},
+    [CONDITION_STORAGE_FAILING] = {"storage_failing", WARNING,
+        .is_present = storage_failing_holds, .describe = storage_failing_describe},
     [CONDITION_MEMBERS_STALLED] = {"members_stalled", WARNING,
         .is_present = members_stalled_holds, .describe = members_stalled_describe},
     [CONDITION_LINKS_FAILING] = {"links_failing", WARNING,
@@ -508,12 +514,18 @@ const struct condition_rule condition_rules[CONDITION_COUNT] = {
         .is_present = change_stalled_holds, .describe = change_stalled_describe},
     [CONDITION_HANDOFF_STALLED] = {"handoff_stalled", WARNING,
         .is_present = handoff_stalled_holds, .describe = handoff_stalled_describe},
+    [CONDITION_FETCH_STALLED] = {"fetch_stalled", WARNING,
+        .is_present = fetch_stalled_holds, .describe = fetch_stalled_describe},
+    [CONDITION_REPAIR_INCOMPLETE] = {"repair_incomplete", WARNING, .hold_ms = REPAIR_HOLD_MS,
+        .is_present = repair_incomplete_holds, .describe = repair_incomplete_describe},
     [CONDITION_MEMBERS_FAILING] = {"members_failing", WARNING,
         .is_present = has_failing_members, .describe = describe_failing_members},
     [CONDITION_MEMBERS_DEGRADED] = {"members_degraded", WARNING,
         .is_present = has_degraded_members, .describe = describe_degraded_members},
     [CONDITION_MEMBERS_SLOW] = {"members_slow", WARNING,
         .is_present = has_slow_members, .describe = describe_slow_members},
+    [CONDITION_OPERATIONS_FAILING] = {"operations_failing", WARNING, .hold_ms = OPERATIONS_HOLD_MS,
+        .is_present = operations_failing_holds, .describe = operations_failing_describe},
     [CONDITION_VIEWS_DIFFER] = {"views_differ", WARNING, UNSTABLE, .hold_ms = CONVERGENCE_MS,
         .is_present = do_views_differ, .describe = describe_views_differ},
     [CONDITION_RING_UNBALANCED] = {"ring_unbalanced", WARNING, .hold_ms = UNBALANCED_HOLD_MS,

@@ -176,6 +176,64 @@
     X(GAUGE, topology_unavailable_ppm, counter_get(&topology->unavailable_ppm), \
       "Keys without a usable primary or quorum, per million.")
 
+/* Rendered only for a node that has a replica (henge/replica.h). */
+#define REPLICA_METRICS(X) \
+    X(GAUGE_NO_JSON, replica_shards, \
+      counter_get(&replica->shards), "Shards of the replica.") \
+    X(COUNTER_NO_JSON, replica_operations_done, \
+      counter_get(&replica->operations_done), "Operations submitted here that were executed.") \
+    X(COUNTER_NO_JSON, replica_operations_not_executed, \
+      counter_get(&replica->operations_not_executed), \
+      "Operations that failed without any effect.") \
+    X(COUNTER_NO_JSON, replica_operations_in_doubt, \
+      counter_get(&replica->operations_in_doubt), \
+      "Operations that failed and may have taken effect.") \
+    X(COUNTER_NO_JSON, replica_operations_rejected, \
+      counter_get(&replica->operations_rejected), "Operations rejected by backpressure.") \
+    X(COUNTER_NO_JSON, replica_operations_forwarded, \
+      counter_get(&replica->operations_forwarded), \
+      "Attempts to forward an operation to its primary.") \
+    X(COUNTER_NO_JSON, replica_write_rounds, \
+      counter_get(&replica->write_rounds), "Write rounds begun as a primary.") \
+    X(COUNTER_NO_JSON, replica_read_rounds, \
+      counter_get(&replica->read_rounds), "Rounds in which the owners had to look up a key.") \
+    X(COUNTER_NO_JSON, replica_barrier_rounds, \
+      counter_get(&replica->barrier_rounds), "Reads confirmed by a barrier alone.") \
+    X(COUNTER_NO_JSON, replica_rounds_failed, \
+      counter_get(&replica->rounds_failed), "Rounds that did not reach a quorum.") \
+    X(COUNTER_NO_JSON, replica_writes_missed, \
+      counter_get(&replica->writes_missed), "Writes that another owner did not confirm.") \
+    X(COUNTER_NO_JSON, replica_syncs, \
+      counter_get(&replica->syncs), "Syncs of the storage.") \
+    X(SYNC_SECONDS, replica_sync_ms, \
+      counter_get(&replica->sync_ns) / NS_PER_MS, \
+      "Time spent in syncs, summed over the shards.") \
+    X(COUNTER_NO_JSON, replica_storage_errors, \
+      counter_get(&replica->storage_errors), "Storage calls that failed.") \
+    X(GAUGE_NO_JSON, replica_fetches_running, \
+      counter_get(&replica->fetches_running), "Ranges being fetched, counted by each shard.") \
+    X(COUNTER_NO_JSON, replica_records_fetched, \
+      counter_get(&replica->records_fetched), \
+      "Records copied for moved ranges and catching up.") \
+    X(COUNTER_NO_JSON, replica_stream_bytes_sent, \
+      counter_get(&replica->stream_bytes_sent), "Bytes sent for fetches and repair.") \
+    X(COUNTER_NO_JSON, replica_stream_bytes_received, \
+      counter_get(&replica->stream_bytes_received), "Bytes received for fetches and repair.") \
+    X(GAUGE_NO_JSON, replica_stream_bytes_per_s, \
+      counter_get(&replica->stream_bytes_per_s), "The streaming budget.") \
+    X(COUNTER_NO_JSON, replica_repair_passes, \
+      counter_get(&replica->repair_passes), "Completed repair passes over all ranges.") \
+    X(COUNTER_NO_JSON, replica_repair_failures, \
+      counter_get(&replica->repair_failures), \
+      "Comparisons with an owner that repair had to skip.") \
+    X(COUNTER_NO_JSON, replica_records_repaired, \
+      counter_get(&replica->records_repaired), \
+      "Records that repair found missing or outdated here.") \
+    X(COUNTER_NO_JSON, replica_tombstones_collected, \
+      counter_get(&replica->tombstones_collected), "Tombstones collected as their primary.") \
+    X(GAUGE_NO_JSON, replica_memory_bytes, \
+      counter_get(&replica->memory_bytes), "Memory held by the shards.")
+
 /* clang-format on */
 
 #endif

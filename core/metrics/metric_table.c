@@ -15,6 +15,9 @@
     NAMED("henge_packets_refused_total", #field, COUNTER),                                         \
         .metric.label = "reason", .metric.label_value = &#field[sizeof("packets_refused_") - 1]
 #define GAUGE_NO_JSON(field) NAMED("henge_" #field, NULL, GAUGE)
+#define COUNTER_NO_JSON(field) NAMED("henge_" #field "_total", NULL, COUNTER)
+#define SYNC_SECONDS(field)                                                                        \
+    NAMED("henge_replica_sync_seconds_total", NULL, COUNTER), .format = METRIC_MS_AS_SECONDS
 #define JSON_COUNTER(field) NAMED(NULL, #field, COUNTER)
 #define JSON_GAUGE(field) NAMED(NULL, #field, GAUGE)
 #define MEMBERS_DEAD(field) NAMED("henge_members_dead", NULL, GAUGE)
@@ -29,6 +32,8 @@
     {kind(field), FIELD(field, help), .group = METRICS_OPTIONAL},
 #define TOPOLOGY(kind, field, source, help)                                                        \
     {kind(field), FIELD(field, help), .group = METRICS_TOPOLOGY},
+#define REPLICA(kind, field, source, help)                                                         \
+    {kind(field), FIELD(field, help), .group = METRICS_REPLICA},
 
 /* clang-format off */
 static const struct metric_row rows[] = {
@@ -40,6 +45,7 @@ static const struct metric_row rows[] = {
     {GAUGE_NO_JSON(condition), .group = METRICS_CONDITIONS, .format = METRIC_PER_CONDITION,
      .metric.help = "1 while the health condition is active. Labels: name and severity."},
     TOPOLOGY_METRICS(TOPOLOGY)
+    REPLICA_METRICS(REPLICA)
 };
 /* clang-format on */
 

@@ -6,7 +6,13 @@
 #include "henge/stats.h"
 
 /* A group is rendered completely or not at all. */
-enum metric_group { METRICS_REQUIRED, METRICS_OPTIONAL, METRICS_CONDITIONS, METRICS_TOPOLOGY };
+enum metric_group {
+    METRICS_REQUIRED,
+    METRICS_OPTIONAL,
+    METRICS_CONDITIONS,
+    METRICS_TOPOLOGY,
+    METRICS_REPLICA
+};
 
 enum metric_format { METRIC_PLAIN, METRIC_MS_AS_SECONDS, METRIC_PER_CONDITION };
 

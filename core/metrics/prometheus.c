@@ -189,6 +189,9 @@ enum henge_status henge_stats_prometheus(const struct henge_node *node, char *te
         const size_t conditions_end = text.used;
         (void)group_add(&text, METRICS_TOPOLOGY, &stats, node);
         newer_conditions_add(&text, conditions_end, node);
+        if (stats.replica_shards != 0) {
+            (void)group_add(&text, METRICS_REPLICA, &stats, node);
+        }
     }
     text_out[text.used] = '\0';
     *bytes_out = text.used;

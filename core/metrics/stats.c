@@ -75,12 +75,14 @@ static void stats_gather(const struct henge_node *node, struct henge_stats *to) 
     const struct gossip_node_counters *gossip = &node->gossip->counters;
     const struct io_node_counters *io = &node->io;
     const struct topology_health *topology = &node->conditions.topology;
+    const struct replica_health *replica = &node->conditions.replica;
     const struct membership_counters members = gossip_node_membership(node->gossip);
     const struct detector_counters detector = detector_node_counters(node->detector);
 #define ASSIGN(kind, field, source, help) to->field = source;
     REQUIRED_METRICS(ASSIGN)
     OPTIONAL_METRICS(ASSIGN)
     TOPOLOGY_METRICS(ASSIGN)
+    REPLICA_METRICS(ASSIGN)
 #undef ASSIGN
 
     /* Fields that are not metrics. */

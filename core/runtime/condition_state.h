@@ -7,6 +7,7 @@
 #include "base/map.h"
 #include "core/node/counters.h"
 #include "henge/conditions.h"
+#include "core/runtime/replica_health.h"
 #include "membership/membership.h"
 
 /* Within a severity, conditions are reported in this order: causes before their symptoms. */
@@ -34,6 +35,7 @@ enum condition_id {
     CONDITION_SETTINGS_DIFFER,
     CONDITION_NAME_CONTESTED,
     CONDITION_NODE_SLOW,
+    CONDITION_STORAGE_FAILING,
     CONDITION_MEMBERS_STALLED,
     CONDITION_LINKS_FAILING,
     CONDITION_DISKS_SLOW,
@@ -43,9 +45,12 @@ enum condition_id {
     CONDITION_TOPOLOGY_FULL,
     CONDITION_CHANGE_STALLED,
     CONDITION_HANDOFF_STALLED,
+    CONDITION_FETCH_STALLED,
+    CONDITION_REPAIR_INCOMPLETE,
     CONDITION_MEMBERS_FAILING,
     CONDITION_MEMBERS_DEGRADED,
     CONDITION_MEMBERS_SLOW,
+    CONDITION_OPERATIONS_FAILING,
     CONDITION_VIEWS_DIFFER,
     CONDITION_RING_UNBALANCED,
     CONDITION_COUNT
@@ -154,6 +159,7 @@ struct conditions {
     uint64_t tick_ns; /* when the periodic work is due */
     struct condition_inputs inputs;
     struct topology_health topology;
+    struct replica_health replica;
     struct health_report report;
 };
 

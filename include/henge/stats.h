@@ -130,6 +130,17 @@ struct henge_stats {
     uint64_t topology_store_health;       /* enum henge_store_health */
     uint64_t topology_members_unrecorded; /* as in struct henge_topology_status */
     uint64_t topology_unavailable_ppm;    /* keys without a usable primary or quorum */
+
+    /* The node's replica, sampled once a second: see struct henge_replica_stats. */
+    uint64_t replica_shards; /* 0: it has none */
+    uint64_t replica_operations_done, replica_operations_not_executed;
+    uint64_t replica_operations_in_doubt, replica_operations_rejected;
+    uint64_t replica_operations_forwarded, replica_write_rounds, replica_read_rounds;
+    uint64_t replica_barrier_rounds, replica_rounds_failed, replica_writes_missed, replica_syncs;
+    uint64_t replica_sync_ms, replica_storage_errors, replica_fetches_running;
+    uint64_t replica_records_fetched, replica_stream_bytes_sent, replica_stream_bytes_received;
+    uint64_t replica_stream_bytes_per_s, replica_repair_passes, replica_repair_failures;
+    uint64_t replica_records_repaired, replica_tombstones_collected, replica_memory_bytes;
 };
 
 /* Fills in as many fields as fit in stats_out->size_bytes, and zeroes any that this library does
@@ -170,10 +181,10 @@ HENGE_PUBLIC uint64_t henge_metric_value(const struct henge_metric *metric,
  *
  * A 36 KiB buffer is always sufficient, and 32 KiB always holds all but henge_topology_*. With a
  * smaller one, the conditions, histograms and newer counters are omitted if they do not fit.
- * Conditions that henge_condition_at does not list use the space that is left; if that is not enough
- * for all of them, the inactive ones are omitted. 64 KiB holds everything.
- * Returns HENGE_FULL if even the remaining metrics, which need at most 16 KiB, do not fit.
- * [non-blocking] */
+ * Conditions that henge_condition_at does not list use the space that is left; if that is not
+ * enough for all of them, the inactive ones are omitted. 64 KiB holds everything, including the
+ * henge_replica_* of a node that has a replica. Returns HENGE_FULL if even the remaining metrics,
+ * which need at most 16 KiB, do not fit. [non-blocking] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_stats_prometheus(const struct henge_node *node, char *text_out, size_t text_bytes,
                        size_t *bytes_out);

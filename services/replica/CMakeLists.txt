@@ -2,6 +2,7 @@
 henge_room(replica
     SOURCES
         blocks.c commit.c copy.c dispatch.c fence.c forward.c handover.c identity.c jobs.c member.c
+        monitor.c
         orders.c peers.c primary.c purge.c queue.c repair.c replica.c round.c serve.c shard.c
         source.c stop.c storage.c tasks.c tombstones.c
     LINK topology messenger runtime node io ring base)

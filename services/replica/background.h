@@ -132,6 +132,11 @@ enum stop_step {
 void stop_shard_step(struct henge_shard *shard);
 void stop_member_step(struct henge_shard *shard);
 
+/* --- monitor.c --- */
+
+void monitor_step(struct henge_shard *shard);
+void monitor_close(struct henge_replica *replica);
+
 /* --- member.c --- */
 
 /* `is_idle`: the poll has found no messages, so the topology may be what has woken the shard. */

@@ -133,6 +133,7 @@ static void account(struct henge_shard *shard, struct copy *copy, const struct a
     copy->call = NULL;
     pacer_settle(shard, &shard->receiving, copy->charged, bytes);
     copy->charged = 0;
+    counter_add(&shard->pages_done, answer->status == ANSWER_DONE);
     COUNT(shard, stream_bytes_received, answer->status != ANSWER_NONE ? bytes : 0);
     if (answer->status == ANSWER_NONE) { /* one value may need longer than that */
         const bool has_timed_out = 2 * elapsed_ns >= copy->timeout_ms * NS_PER_MS;

@@ -1,10 +1,8 @@
 /* services/replica/member.c - drives the topology on shard 0, and turns its events into orders. */
-#include "henge/health.h"
 #include "services/replica/background.h"
 
 /* A busy shard cannot tell whether the topology's descriptor is readable, so it asks this often. */
 #define BUSY_POLL_NS NS_PER_MS
-#define FAILING_NS (10 * NS_PER_S) /* after the last failure of a storage */
 enum { DRAINED_STOP_MS = 5000 };
 
 /* Returns false if there is no memory for the event's order. */
@@ -60,26 +58,14 @@ static void poll_topology(struct henge_shard *shard) {
     }
 }
 
-/* A member whose storage fails reports HENGE_FAILING, so that others take over as primaries. */
-static void report_health(struct henge_shard *shard) {
-    struct henge_replica *replica = shard->replica;
-    const uint64_t error_ns = counter_get(&replica->storage_error_ns);
-    const bool is_failing = error_ns != 0 && shard->now_ns < error_ns + FAILING_NS;
-    if (is_failing != replica->member.is_failing &&
-        henge_node_set_health(replica->node, is_failing ? HENGE_FAILING : HENGE_HEALTHY) ==
-            HENGE_OK) {
-        replica->member.is_failing = is_failing;
-    }
-}
-
 void member_step(struct henge_shard *shard, bool is_idle) {
     struct henge_replica *replica = shard->replica;
     struct member_state *member = &replica->member;
     if (orders_collect(replica) || is_idle || shard->now_ns >= member->topology_ns ||
         shard->now_ns >= member->polled_ns + BUSY_POLL_NS) {
         poll_topology(shard);
-        report_health(shard);
     }
+    monitor_step(shard);
     stop_member_step(shard);
     shard_wake_at(shard, member->topology_ns);
     /* The other shards pin their views, so they have to follow even when they are idle. */

@@ -8,6 +8,7 @@ static void retry(struct henge_shard *shard, struct purge *purge) {
 }
 
 static void next_page(struct henge_shard *shard, struct purge *purge) {
+    counter_add(&shard->pages_done, 1);
     if (purge->covered == purge->last) {
         purge->ended(shard, purge);
     } else {

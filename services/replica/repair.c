@@ -65,6 +65,8 @@ static void schedule_periodic(struct henge_shard *shard, uint64_t delay_ns) {
 static void pass_end(struct henge_shard *shard) {
     struct repair *repair = &shard->repair;
     repair->regions = 0;
+    counter_set(&repair->has_failed, repair->has_failures);
+    repair->has_failures = false;
     repair->missed_ns =
         shard->now_ns + time_later(MISSED_PAUSE_NS, shard->now_ns - repair->began_ns);
     if (repair->is_full) {
@@ -78,6 +80,7 @@ static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete)
     struct repair *repair = owner;
     if (!is_complete && repair->rings_epoch == shard->view->topology->record.rings_epoch) {
         COUNT(shard, repair_failures, 1);
+        repair->has_failures = true;
         repair->missed_regions |= region_bit(repair->cursor);
     }
     repair->owner++;

@@ -183,6 +183,9 @@ void henge_replica_destroy(struct henge_replica *replica) {
     if (replica->member.topology != NULL) {
         henge_topology_destroy(replica->member.topology);
     }
+    if (replica->is_advertised) {
+        monitor_close(replica);
+    }
     /* Without the pair, a member that shares its messenger would pass for a legacy one. */
     if (replica->is_advertised &&
         henge_node_set_metadata(replica->node, REPLICA_METADATA_KEY, "0") == HENGE_NO_MEMORY) {
@@ -225,31 +228,4 @@ void henge_replica_set_stream_rate(struct henge_replica *replica, uint64_t bytes
 void henge_replica_repair(struct henge_replica *replica) {
     atomic_fetch_add_explicit(&replica->repair_requests, 1, memory_order_relaxed);
     replica_wake_all(replica);
-}
-
-void henge_replica_stats(const struct henge_replica *replica,
-                         struct henge_replica_stats *stats_out) {
-    uint64_t totals[COUNTERS_OF(struct henge_replica_stats)] = {0};
-    struct henge_replica_stats stats;
-    uint64_t passes = UINT64_MAX;
-    uint64_t pending = 0;
-    uint64_t memory_bytes = 0;
-    for (uint32_t i = 0; i < replica->options.shards; i++) {
-        const struct henge_shard *shard = replica->shards[i];
-        for (size_t j = 0; j < sizeof(totals) / sizeof(totals[0]); j++) {
-            totals[j] += counter_get(&shard->stats[j]);
-        }
-        passes = time_earlier(passes, counter_get(STAT(shard, repair_passes)));
-        pending +=
-            counter_get(&shard->repair.served_request) != counter_get(&replica->repair_requests);
-        memory_bytes += blocks_held(&shard->blocks);
-    }
-    memcpy(&stats, totals, sizeof(stats));
-    stats.repair_passes = passes;
-    stats.repairs_pending = pending;
-    stats.memory_bytes = memory_bytes;
-    stats.stream_bytes_per_s = counter_get(&replica->stream_bytes_per_s);
-    caller_struct_write(stats_out,
-                        CALLER_STRUCT_FIRST_BYTES(struct henge_replica_stats, memory_bytes), &stats,
-                        sizeof(stats));
 }

@@ -25,6 +25,7 @@
  *   The member    orders.c      work that shard 0 hands to all shards
  *                 identity.c    ties the storages to the member's disk
  *                 stop.c        the graceful stop
+ *                 monitor.c     statistics, metrics and conditions
  *                 member.c      drives the topology
  *   Public        shard.c, replica.c
  *
@@ -127,6 +128,8 @@ struct repair {
     bool is_full;            /* the pass was periodic or requested */
     uint64_t request;        /* the value of replica->repair_requests when it began */
     uint64_t began_ns, periodic_ns, missed_ns; /* the last two: when such a pass may begin */
+    bool has_failures;                         /* in this pass */
+    counter has_failed;                        /* in the last one */
     counter served_request;                    /* `request` of the last completed pass */
 };
 
@@ -171,6 +174,7 @@ struct henge_shard {
     struct list_link servings; /* source.c */
     struct list_link pulls;    /* struct pull_window */
     uint32_t page_bytes;       /* copy.c adapts it to the network */
+    counter pages_done;        /* shows that copies and purges make progress */
     struct list_link jobs;
     uint64_t orders_seen, last_order; /* replica->orders_version, and the last order taken */
     bool has_job_changes;
@@ -188,6 +192,16 @@ struct henge_shard {
     uint64_t doubts[DOUBT_STRIPES];
 };
 
+struct last_change {
+    uint64_t value, ns; /* 0: it has never changed */
+};
+
+struct monitor {
+    uint64_t sample_ns;
+    struct last_change pages, storage_errors, in_doubt, not_executed, rejected;
+    bool is_failing; /* as reported to the node */
+};
+
 /* What only shard 0 uses. */
 struct member_state {
     struct henge_topology *topology;
@@ -197,7 +211,7 @@ struct member_state {
     struct order *identity_order;
     uint64_t inspected_refill, confirmed_refill;
     bool has_old_records;
-    bool is_failing;
+    struct monitor monitor;
     uint64_t stop_began_ns; /* 0: it is not stopping */
     bool has_withdrawn;
     bool has_deferred_event; /* there was no memory for its order */
@@ -219,7 +233,7 @@ struct henge_replica {
     counter stream_bytes_per_s;
     counter repair_requests;
     counter orders_version;
-    counter storage_error_ns; /* when a storage last failed */
+    counter storage_status; /* of a recent failure of a storage, or 0 */
     _Atomic bool has_finished_orders;
     char reason[HENGE_REASON_BYTES];
 

@@ -153,7 +153,7 @@ static void report_error(struct henge_shard *shard, const struct henge_storage_c
             : "check the disk, and the engine's log";
     uint32_t withheld;
     COUNT(shard, storage_errors, 1);
-    counter_set(&shard->replica->storage_error_ns, shard->now_ns);
+    counter_set(&shard->replica->storage_status, call->status);
     if (log_pace_is_due(&shard->storage.error_log, cause, shard->now_ns, &withheld)) {
         log_write(shard->replica->log, HENGE_LOG_ERROR, "%s: a %s of shard %u's storage failed: %s",
                   henge_node_name(shard->replica->node), names[call->kind], shard->index, cause);

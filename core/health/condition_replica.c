@@ -1,0 +1,67 @@
+/* core/health/condition_replica.c - see condition_replica.h. services/replica/monitor.c provides
+ * the inputs. */
+#include "core/health/condition_replica.h"
+#include "core/health/condition_text.h"
+#include "core/runtime/runtime_internal.h"
+
+static bool has(const struct henge_node *node, enum replica_problem problems) {
+    return (counter_get(&node->conditions.replica.problems) & problems) != 0;
+}
+
+bool storage_failing_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return has(node, REPLICA_STORAGE_FULL | REPLICA_STORAGE_ERROR);
+}
+
+void storage_failing_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    const bool is_full = has(node, REPLICA_STORAGE_FULL);
+    CONDITION_CAUSE(out, "the storage of %s %s, so its keys depend on their other owners",
+                    node->config.name, is_full ? "is full" : "reports errors");
+    CONDITION_REMEDY(out, "%s",
+                     is_full ? "free some space, enlarge the disk or add members"
+                             : "check the disk and the application's log; if the disk has failed, "
+                               "restart the member with an empty one");
+}
+
+bool operations_failing_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return has(node, REPLICA_IN_DOUBT | REPLICA_NOT_EXECUTED | REPLICA_REJECTING);
+}
+
+void operations_failing_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    const bool is_overload = !has(node, REPLICA_IN_DOUBT | REPLICA_NOT_EXECUTED);
+    CONDITION_CAUSE(out, "operations submitted on %s keep %s", node->config.name,
+                    is_overload                   ? "being rejected, because too many are pending"
+                    : has(node, REPLICA_IN_DOUBT) ? "failing, and some are left in doubt"
+                                                  : "failing without being executed");
+    CONDITION_REMEDY(out, "%s",
+                     is_overload ? "reduce the load, or add members"
+                                 : "resolve the other conditions first; if there are none, reduce "
+                                   "the load or raise the operations' timeout");
+}
+
+bool fetch_stalled_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return has(node, REPLICA_FETCH_STALLED);
+}
+
+void fetch_stalled_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    CONDITION_CAUSE(out, "%s has ranges to fetch, but has made no progress for a minute",
+                    node->config.name);
+    CONDITION_REMEDY(out, "start or repair the other owners of its ranges, and check its storage; "
+                          "'henge topology show' lists the members");
+}
+
+bool repair_incomplete_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return has(node, REPLICA_REPAIR_INCOMPLETE);
+}
+
+void repair_incomplete_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    CONDITION_CAUSE(out,
+                    "%s cannot compare some of its ranges with an owner that is up, so it may "
+                    "lack writes",
+                    node->config.name);
+    CONDITION_REMEDY(out, "check the storage of this member and its peers, and the links between "
+                          "them; the repair is retried automatically");
+}

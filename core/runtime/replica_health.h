@@ -1,0 +1,36 @@
+/* core/runtime/replica_health.h - what a node's replica (henge/replica.h) publishes for its metrics
+ * and conditions. Shard 0 writes it once a second, and any thread may read it. */
+#ifndef CORE_RUNTIME_REPLICA_HEALTH_H
+#define CORE_RUNTIME_REPLICA_HEALTH_H
+
+#include "core/node/counters.h"
+
+enum replica_problem {
+    REPLICA_STORAGE_FULL = 1 << 0,
+    REPLICA_STORAGE_ERROR = 1 << 1,
+    REPLICA_IN_DOUBT = 1 << 2, /* these three: of operations, in the last few seconds */
+    REPLICA_NOT_EXECUTED = 1 << 3,
+    REPLICA_REJECTING = 1 << 4,
+    REPLICA_FETCH_STALLED = 1 << 5,
+    REPLICA_REPAIR_INCOMPLETE = 1 << 6
+};
+
+/* The fields of struct henge_replica_stats that are metrics. */
+#define REPLICA_HEALTH_STATS(X)                                                                    \
+    X(operations_done)                                                                             \
+    X(operations_not_executed) X(operations_in_doubt) X(operations_rejected)                       \
+        X(operations_forwarded) X(write_rounds) X(read_rounds) X(barrier_rounds) X(rounds_failed)  \
+            X(writes_missed) X(syncs) X(sync_ns) X(storage_errors) X(fetches_running)              \
+                X(records_fetched) X(stream_bytes_sent) X(stream_bytes_received)                   \
+                    X(stream_bytes_per_s) X(repair_passes) X(repair_failures) X(records_repaired)  \
+                        X(tombstones_collected) X(memory_bytes)
+
+struct replica_health {
+    counter shards;   /* 0: the node has no replica */
+    counter problems; /* enum replica_problem */
+#define REPLICA_HEALTH_FIELD(name) counter name;
+    REPLICA_HEALTH_STATS(REPLICA_HEALTH_FIELD)
+#undef REPLICA_HEALTH_FIELD
+};
+
+#endif
