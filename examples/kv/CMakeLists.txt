@@ -6,8 +6,8 @@ if(NOT LMDB_FOUND)
 endif()
 
 add_executable(example_kv buffer.c client.c cluster.c commands.c disk.c engine.c fetch.c forward.c
-    handoff.c kv.c log.c memory.c messages.c primary.c queue.c quorum.c replies.c resp.c round.c
-    session.c store.c tombstones.c topology.c)
+    handoff.c kv.c log.c memory.c messages.c placement.c primary.c queue.c quorum.c replies.c resp.c
+    round.c session.c store.c tombstones.c topology.c)
 set_target_properties(example_kv PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/..)
 target_include_directories(example_kv PRIVATE ${PROJECT_SOURCE_DIR})
 # In sanitizer builds, the static library exposes internal symbols that clash with kv's.

@@ -106,6 +106,10 @@ void fetch_answer(struct cluster *cluster, const struct request *request, size_t
 /* --- tombstones.c: discards old tombstones --- */
 void tombstones_turn(struct cluster *cluster);
 
+/* --- placement.c: rejects records that were stored under another ring salt --- */
+/* Call it after henge_topology_create. Fails like topology_open. */
+bool placement_check(struct cluster *cluster, uint32_t replicas, char *reason);
+
 /* --- topology.c: the henge_topology and its events --- */
 /* On failure, returns false with an explanation in `reason`, which has HENGE_REASON_BYTES. */
 bool topology_open(struct cluster *cluster, const struct henge_config *config, char *reason);

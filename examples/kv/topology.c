@@ -41,7 +41,8 @@ bool topology_open(struct cluster *cluster, const struct henge_config *config, c
                               HENGE_REASON_BYTES) != HENGE_OK) {
         return false;
     }
-    return henge_watchdog_create(cluster->node, &cluster->store.watchdog) == HENGE_OK &&
+    return placement_check(cluster, topology_status(cluster).replicas, reason) &&
+           henge_watchdog_create(cluster->node, &cluster->store.watchdog) == HENGE_OK &&
            follow_disk(cluster);
 }
 

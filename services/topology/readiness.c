@@ -270,7 +270,8 @@ enum henge_status henge_topology_confirm_refill(struct henge_topology *topology,
  * a complete disk does not wait long for that. An empty one has no vote to lose. */
 static bool is_vetted(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
-    if (readiness->run_epoch != 0 || MUTANT(VOTES_BEFORE_VETTING) || MUTANT(SWAPPED_DISK_VOTES)) {
+    if (readiness->run_epoch != 0 || MUTANT(VOTES_BEFORE_VETTING) ||
+        (MUTANT(SWAPPED_DISK_VOTES) && topology->self->is_empty)) {
         return true;
     }
     if (readiness->trust_ns == 0) {
