@@ -1,8 +1,17 @@
 # Linearizability of examples/kv under faults. CI runs one short seed; see run.py for longer runs.
 henge_check_test(check_linearizability_checker SCRIPT test_linearizability.py)
 if(TARGET example_kv_unfenced)
+    if(HENGE_SANITIZE STREQUAL "") # a sanitizer's runtime must be the first library
+        add_library(hangs MODULE hangs.c)
+        add_dependencies(integration_tests hangs)
+        set(hangs --hangs $<TARGET_FILE:hangs>)
+        henge_integration_test(gray_failover SCRIPT gray_failover.py
+            ARGUMENTS ${PROJECT_BINARY_DIR} disk_hangs tcp_blocked --steady 3 --no-targets
+            TIMEOUT 900)
+        henge_waits(40 gray_failover)
+    endif()
     henge_integration_test(nemesis SCRIPT run.py
-        ARGUMENTS $<TARGET_FILE:example_kv> --seconds 40 TIMEOUT 900)
+        ARGUMENTS $<TARGET_FILE:example_kv> ${hangs} --seconds 40 TIMEOUT 900)
     henge_waits(60 nemesis)
     if(HENGE_SANITIZE STREQUAL "")
         # Stops at the first violation, which usually takes one or two episodes.

@@ -1,6 +1,7 @@
 """The system under test: kv processes and a three-node etcd, each in its own network namespace."""
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -12,6 +13,7 @@ from namespaces import create_host
 
 PATIENCE_S = 180
 CLIENT_PORT = 7001
+DOWN_NOTE = r"(?:down|failing|stalled|disk hung|view pinned|unreachable): ([^;]*)"
 
 
 def until(problem):
@@ -114,7 +116,7 @@ class Kv(Process):
             return
         cluster = self.cluster
         self.spawn([cluster.program, str(CLIENT_PORT), str(cluster.size)],
-                   cluster.environment(self) | {"KV_TIMEOUT_MS": "1000"})
+                   cluster.environment(self) | cluster.variables)
 
     def wipe(self):
         self.kill()
@@ -153,6 +155,29 @@ class Operator(Process):
         self.process = None
 
 
+class Monitor(Process):
+    """A henged of weight 0 that follows the topology, without access to its store."""
+
+    def __init__(self, cluster):
+        super().__init__("monitor", "10.0.0.238")
+        self.henge = [cluster.tools + "/henge", "-s", os.path.abspath("monitor/control")]
+        self.spawn([cluster.tools + "/henged", "--weight", "0", "--control", self.henge[2]],
+                   cluster.environment(self) | {"HENGE_TOPOLOGY_STORE": "none"})
+        until(lambda: subprocess.run([*self.henge, "wait", "--settled"],
+                                     capture_output=True).returncode and "the monitor lags")
+
+    def verdict(self):
+        return subprocess.run([*self.henge, "check"], text=True, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT).stdout.strip()
+
+    def down_marks(self, after_epoch):
+        """Returns the members that its log shows as marked down, once for each time."""
+        with open(self.name + ".log") as log:
+            epochs = dict(re.findall(r"topology epoch (\d+): (.*)", log.read()))
+        return [name for epoch, summary in epochs.items() if int(epoch) > after_epoch
+                for names in re.findall(DOWN_NOTE, summary) for name in names.split(", ")]
+
+
 class Cluster:
     def __init__(self, program, tools, size, preset):
         self.program, self.size, self.preset, self.created = program, size, preset, size
@@ -160,6 +185,7 @@ class Cluster:
         self.members = [Kv(number + 1, self) for number in range(size)]
         self.leaving = []
         self.epoch = 0
+        self.variables = {"KV_TIMEOUT_MS": "1000"}  # added to the members' environment
         self.tools, self.operator = tools, Operator(self)
 
     def environment(self, process):
@@ -201,6 +227,15 @@ class Cluster:
         self.members.remove(member)
         self.leaving.append(member)
         member.signal(signal.SIGTERM)
+
+    def keys_of_all_primaries(self, count):
+        """Returns `count` keys for each member, of which it is the primary."""
+        connection, keys = Connection(self.members[0].host, PATIENCE_S), {}
+        for key in (f"probe{number}" for number in range(30 * len(self.members))):
+            keys.setdefault(connection.ask(f"PRIMARY {key}")[1], []).append(key)
+        connection.close()
+        assert len(keys) == len(self.members), f"not all members are primaries: {list(keys)}"
+        return [key for own in keys.values() for key in own[:count]]
 
     def problem(self):
         """Returns why the cluster has not settled, or None."""

@@ -1,9 +1,11 @@
 """The faults. Each is a generator that injects the fault, yields a description, and undoes it."""
+import contextlib
 import itertools
 import signal
 import time
 
-from cluster import until
+import gray
+from cluster import Connection, until
 from namespaces import drop, heal
 
 
@@ -134,9 +136,34 @@ def store_failure(cluster, dice):
         etcd.start()
 
 
+def unwritable(gateways, keys):
+    """Returns the first key that cannot be written through one of the members, or None."""
+    for gateway, key in itertools.product(gateways, keys):
+        try:
+            with contextlib.closing(Connection(gateway.host, 10)) as connection:
+                reply = connection.ask(f"SET {key} 1")
+        except OSError as error:
+            reply = error
+        if reply != ("+", "OK"):
+            return f"{key} cannot be written through {gateway.name}: {reply}"
+    return None
+
+
+def gray_failure(cluster, dice):
+    """Every key must become available while the fault persists. Other faults follow after that.
+    Writes to a slow disk take longer than this test's KV_TIMEOUT_MS, so that fault is left out."""
+    fault = dice.choice([fault for fault in gray.FAULTS if fault is not gray.disk_slow
+                         and ("LD_PRELOAD" in cluster.variables or fault not in gray.HANGS)])
+    victim, other = dice.sample(cluster.members, 2)
+    keys = cluster.keys_of_all_primaries(2)
+    with fault(victim, other):
+        until(lambda: unwritable(gray.gateways(cluster, fault, victim), keys))
+        yield fault.__name__
+
+
 # An episode has one main fault and up to two others. A wipe or a resize is always the first fault
 # in a settled cluster, so that at most one replica of a range is lost at a time.
 MAIN = [partition, partition, firewall, kill, pause, wipe, cold_start, resize, store_failure,
-        dead_joiners]
-NEED_SETTLED_CLUSTER = [wipe, resize, cold_start, dead_joiners]
+        dead_joiners, gray_failure]
+NEED_SETTLED_CLUSTER = [wipe, resize, cold_start, dead_joiners, gray_failure]
 OTHERS = [partition, kill, pause, store_failure]

@@ -28,6 +28,8 @@ def parse_arguments():
     parser.add_argument("program", type=os.path.abspath, help="the kv binary")
     parser.add_argument("--tools", type=os.path.abspath,
                         help="the directory of henge and henged (../tools, seen from kv)")
+    parser.add_argument("--hangs", type=os.path.abspath,
+                        help="libhangs.so, without which no disk or thread is made to hang")
     parser.add_argument("--members", type=int, default=5)
     parser.add_argument("--preset", choices=["lan", "local"], default="lan",
                         help="local detects failures sooner, and suspects members more often")
@@ -47,7 +49,7 @@ def parse_arguments():
 def episode(cluster, dice, main, counts):
     if main in faults.NEED_SETTLED_CLUSTER or dice.random() < 0.5:
         cluster.settle()
-    similar = faults.partition if main is faults.firewall else main
+    similar = faults.partition if main in (faults.firewall, faults.gray_failure) else main
     others = [fault for fault in faults.OTHERS if fault is not similar]
     active = []
     for fault in [main, *dice.sample(others, dice.choice([0, 0, 1, 1, 2]))]:
@@ -85,6 +87,8 @@ def read_everything(cluster, workload):
 
 def run(options, workload):
     cluster = Cluster(options.program, options.tools, options.members, options.preset)
+    if options.hangs:
+        cluster.variables["LD_PRELOAD"] = options.hangs
     cluster.settle()
     clients = [Client(number, options.seed, cluster, workload)
                for number in range(HOT_KEYS * options.members)]
