@@ -16,7 +16,8 @@ const char *henge_severity_text(enum henge_severity severity) {
                                                 : "unknown";
 }
 
-/* Applications were promised that henge_condition_at fits an array of this size. Never extend it. */
+/* Applications were promised that henge_condition_at fits an array of this size. Never extend
+ * it. */
 static const enum condition_id original_conditions[HENGE_CONDITIONS_MAX] = {
     CONDITION_NAME_CONFLICT,
     CONDITION_EVICTED,

@@ -1,5 +1,5 @@
-/* core/health/condition_advice.h - carries the next step for a managed topology from the thread that
- * polls it (services/topology/advice.h) to the conditions, which show it as their remedy. */
+/* core/health/condition_advice.h - carries the next step for a managed topology from the thread
+ * that polls it (services/topology/advice.h) to the conditions, which show it as their remedy. */
 #ifndef CORE_HEALTH_CONDITION_ADVICE_H
 #define CORE_HEALTH_CONDITION_ADVICE_H
 

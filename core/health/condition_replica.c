@@ -17,10 +17,12 @@ void storage_failing_describe(const struct henge_node *node, struct henge_condit
     const bool is_full = has(node, REPLICA_STORAGE_FULL);
     CONDITION_CAUSE(out, "the storage of %s %s, so its keys depend on their other owners",
                     node->config.name, is_full ? "is full" : "reports errors");
-    CONDITION_REMEDY(out, "%s",
-                     is_full ? "free some space, enlarge the disk or add members"
-                             : "check the disk and the application's log; if the disk has failed, "
-                               "restart the member with an empty one");
+    CONDITION_REMEDY(
+        out, "%s",
+        is_full
+            ? "free some space, enlarge the disk or add members"
+            : "check the disk and the application's log; if the disk has failed, "
+              "restart the member with an empty one while all others are up, and keep the old one until the topology has settled");
 }
 
 bool operations_failing_holds(const struct henge_node *node, uint64_t now_ns) {
@@ -49,7 +51,7 @@ void fetch_stalled_describe(const struct henge_node *node, struct henge_conditio
     CONDITION_CAUSE(out, "%s has ranges to fetch, but has made no progress for a minute",
                     node->config.name);
     CONDITION_REMEDY(out, "start or repair the other owners of its ranges, and check its storage; "
-                          "'henge topology show' lists the members");
+                          "'henge topology show' has the next step");
 }
 
 bool repair_incomplete_holds(const struct henge_node *node, uint64_t now_ns) {

@@ -336,8 +336,11 @@ static void describe_down_members(const struct henge_node *node,
         CONDITION_REMEDY(out, "restart it, or run 'henge evict %s' if it will not return",
                          names.text);
     } else {
-        CONDITION_REMEDY(out, "restart them, or run 'henge evict NAME' for those that will not "
-                              "return; 'henge explain NAME' shows why each one died");
+        const int length = (int)strcspn(names.text, ",");
+        CONDITION_REMEDY(
+            out,
+            "restart them, or evict each one that will not return, as in 'henge evict %.*s'; 'henge explain %.*s' shows why it died",
+            length, names.text, length, names.text);
     }
 }
 

@@ -25,6 +25,11 @@ struct condition_rule {
 
 extern const struct condition_rule condition_rules[CONDITION_COUNT];
 
+/* Any thread. */
+static inline bool condition_is_active(const struct conditions *conditions, enum condition_id id) {
+    return atomic_load_explicit(&conditions->each[id].is_active, memory_order_relaxed);
+}
+
 /* What is known about a condition without looking at a node. */
 static inline struct henge_condition_state condition_rule_state(const struct condition_rule *rule) {
     return (struct henge_condition_state){.name = rule->name,

@@ -4,7 +4,7 @@
  * The rules are evaluated after every step of the node, before a call that affects them returns,
  * and once a second while any of them holds; a healthy idle node is never woken for them.
  * Evaluation waits for pending member events, so that a condition never precedes the event that
- * explains it. Gossip thread only, except for condition_is_active. */
+ * explains it. Gossip thread only. */
 #ifndef CORE_HEALTH_CONDITIONS_H
 #define CORE_HEALTH_CONDITIONS_H
 
@@ -16,11 +16,6 @@ void conditions_step(struct henge_node *node, uint64_t now_ns, struct outbox *ou
 void conditions_refresh(struct henge_node *node, uint64_t now_ns);
 /* When the node needs another step for its conditions; TIME_NEVER if it does not. */
 uint64_t conditions_deadline(const struct henge_node *node);
-
-/* Any thread. */
-static inline bool condition_is_active(const struct conditions *conditions, enum condition_id id) {
-    return atomic_load_explicit(&conditions->each[id].is_active, memory_order_relaxed);
-}
 
 /* Restores `count` down members, and starts the health report. */
 struct conditions_call {

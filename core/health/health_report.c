@@ -1,7 +1,7 @@
 /* core/health/health_report.c - see health_report.h. */
 #include "core/health/health_report.h"
 #include "base/caller_struct.h"
-#include "core/health/conditions.h"
+#include "core/health/condition_rules.h"
 #include "core/health/down_members.h"
 #include "core/runtime/registry.h"
 #include <stdio.h>

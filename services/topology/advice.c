@@ -1,7 +1,7 @@
 /* services/topology/advice.c - see advice.h.
  *
- * Each advise_* function handles one kind of trouble, and returns whether it applied. They are tried
- * in order, and each may assume that the earlier ones did not apply:
+ * Each advise_* function handles one kind of trouble, and returns whether it applied. They are
+ * tried in order, and each may assume that the earlier ones did not apply:
  *
  *     the store --> a majority --> the data --> the change --> down owners --> waiting
  */

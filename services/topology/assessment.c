@@ -46,8 +46,8 @@ static uint16_t marks_of(const struct henge_topology *topology, uint32_t index) 
     return (uint16_t)(marks | marks_of_running(member, &presence));
 }
 
-/* A queued drain does not count for a missing member: the change in progress may be waiting for that
- * member, and only OUT and REPLACE preempt it. */
+/* A queued drain does not count for a missing member: the change in progress may be waiting for
+ * that member, and only OUT and REPLACE preempt it. */
 static void mark_queued_removals(const struct topology_record *record, uint16_t *marks) {
     for (uint32_t i = 0; i < record->queue_count; i++) {
         const struct topology_queued *change = &record->queue[i];

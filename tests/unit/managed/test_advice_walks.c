@@ -1,9 +1,9 @@
 /* tests/unit/managed/test_advice_walks.c - following the advice leads out of random trouble.
  *
- * Each seed combines planned changes with crashes, destroyed machines, lost disks and a wiped store.
- * An operator then takes the first alternative of the advice that is possible. Every command must be
- * accepted, the topology must settle, and no write may be lost unless the advice said that it might.
- * HENGE_TEST_ADVICE_SEEDS=N runs more seeds. */
+ * Each seed combines planned changes with crashes, destroyed machines, lost disks and a wiped
+ * store. An operator then takes the first alternative of the advice that is possible. Every command
+ * must be accepted, the topology must settle, and no write may be lost unless the advice said that
+ * it might. HENGE_TEST_ADVICE_SEEDS=N runs more seeds. */
 #include "base/random.h"
 #include "tests/unit/managed/fleet.h"
 #include <criterion/criterion.h>
