@@ -1,13 +1,14 @@
 /* ring/owned_digest.c - see owned_digest.h. */
 #include "ring/owned_digest.h"
+#include "base/range_digest.h"
 #include <string.h>
 
 static uint64_t terms_of(const struct henge_ring_range *range) {
     if (range->after < range->until) {
-        return owned_digest_term(range->after + 1, range->until);
+        return range_digest_term(range->after + 1, range->until);
     }
-    return owned_digest_term(0, range->until) +
-           (range->after == UINT64_MAX ? 0 : owned_digest_term(range->after + 1, UINT64_MAX));
+    return range_digest_term(0, range->until) +
+           (range->after == UINT64_MAX ? 0 : range_digest_term(range->after + 1, UINT64_MAX));
 }
 
 void owned_digests_compute(const struct henge_ring *ring, uint32_t replicas, uint32_t first_slot,

@@ -5,14 +5,7 @@
 #ifndef RING_OWNED_DIGEST_H
 #define RING_OWNED_DIGEST_H
 
-#include "base/hash.h"
 #include "henge/ring.h"
-
-/* The term of the hashes from `first` to `last`, inclusive. The terms of adjacent ranges cancel, so
- * their sum does not depend on how a set is divided. */
-static inline uint64_t owned_digest_term(uint64_t first, uint64_t last) {
-    return hash64_pair(last + 1, last == UINT64_MAX) - hash64_pair(first, 0);
-}
 
 /* Computes the digests of `count` slots, starting at `first_slot`. None is 0. O(virtual nodes). */
 void owned_digests_compute(const struct henge_ring *ring, uint32_t replicas, uint32_t first_slot,

@@ -27,8 +27,8 @@
  * - Before a primary uses a value whose version is older than quorum.since_epoch, it reads a quorum
  *   and writes the newest value back to a quorum under a new version.
  * - Both rounds of such a recovery use one token. Copy the struct henge_quorum before counting the
- *   first round's replies, or begin again and start over if since_epoch differs. In between, another
- *   member may have been the primary, and the write-back would replace what it has acknowledged.
+ *   first round's replies, or begin again and start over if since_epoch differs. Another member
+ *   may have been the primary in between, and the write-back would replace its writes.
  * - A write that did not reach a quorum that includes the primary (henge_quorum_require) is in
  *   doubt. Before using that key again, read a quorum and write back in the same way.
  * - Confirm every read with a quorum, including that of a conditional write that fails.

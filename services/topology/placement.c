@@ -1,5 +1,5 @@
 /* services/topology/placement.c - keeps a member from using a record under which its keys are not
- * where it has stored them. Quorums would confirm that they are absent, and DELETE would remove them.
+ * where it has stored them. Quorums would find them absent, and DELETE would remove them.
  *
  * The record has every input of ownership except the ring salt, and the coordinator checks the
  * first epoch against the members' data (coordinator/conversion.c). That leaves two cases:
@@ -132,12 +132,25 @@ static enum henge_status pin_check(struct henge_topology *topology,
     return HENGE_CONFLICT;
 }
 
+static enum henge_status saved_digest_read(struct henge_topology *topology) {
+    const struct henge_config *config = &topology->node->config;
+    struct henge_ring *ring;
+    uint32_t replicas = 0;
+    const enum henge_status status = state_file_ring(&topology->memory, config, &ring, &replicas);
+    const uint32_t slot = ring != NULL ? henge_ring_slot_of(ring, config->name) : HENGE_NO_SLOT;
+    if (slot != HENGE_NO_SLOT) {
+        owned_digests_compute(ring, replicas, slot, 1, &topology->placement.saved_digest);
+    }
+    henge_ring_destroy(ring);
+    return status;
+}
+
 enum henge_status placement_open(struct henge_topology *topology,
                                  const struct topology_record *saved,
                                  char reason[HENGE_REASON_BYTES]) {
     const struct henge_config *config = &topology->node->config;
     if (saved == NULL) {
-        return state_file_digest(&topology->memory, config, &topology->placement.saved_digest);
+        return saved_digest_read(topology);
     }
     if (MUTANT(SALT_UNCHECKED)) {
         return HENGE_OK;

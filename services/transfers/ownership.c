@@ -5,7 +5,7 @@
  * phases. The first allocates and is idempotent, so it can be repeated when memory runs out; the
  * second cannot fail. */
 #include "base/hash.h"
-#include "ring/owned_digest.h"
+#include "base/range_digest.h"
 #include "services/transfers/transfers_internal.h"
 
 struct change {
@@ -36,7 +36,7 @@ static bool visit_members(struct henge_transfers *transfers, const struct henge_
 }
 
 static uint64_t digest_of(struct range range) {
-    return owned_digest_term(range.first, range.last);
+    return range_digest_term(range.first, range.last);
 }
 
 static bool note_move(struct henge_transfers *transfers, struct change *change,

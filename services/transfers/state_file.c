@@ -30,7 +30,6 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "core/storage/ring_tally.h"
-#include "ring/owned_digest.h"
 #include "services/transfers/transfers_internal.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -300,29 +299,22 @@ static enum henge_status load(struct henge_transfers *transfers, const struct da
     return status;
 }
 
-enum henge_status state_file_digest(struct memory *memory, const struct henge_config *config,
-                                    uint32_t *digest_out) {
+enum henge_status state_file_ring(struct memory *memory, const struct henge_config *config,
+                                  struct henge_ring **ring_out, uint32_t *replicas_out) {
     char suffix[SUFFIX_BYTES];
     const struct data_file file = file_named(config, 0, 0, suffix);
     struct content content;
-    struct henge_ring *ring = NULL;
     enum henge_status status = content_read(memory, &file, &content);
-    uint32_t replicas = 0;
+    *ring_out = NULL;
     if (status == HENGE_OK) {
-        replicas = bytes_get_u32(&content.reader);
+        *replicas_out = bytes_get_u32(&content.reader);
         (void)bytes_get_u64(&content.reader); /* the generation */
         const size_t size = bytes_get_u32(&content.reader);
         const uint8_t *bytes = bytes_get(&content.reader, size);
-        status = content.reader.failed || replicas > HENGE_ROUTE_OWNERS_MAX
+        status = content.reader.failed || *replicas_out > HENGE_ROUTE_OWNERS_MAX
                      ? HENGE_CORRUPT
-                     : henge_ring_load(&memory->allocator, bytes, size, &ring);
+                     : henge_ring_load(&memory->allocator, bytes, size, ring_out);
     }
-    const uint32_t slot = ring != NULL ? henge_ring_slot_of(ring, config->name) : HENGE_NO_SLOT;
-    *digest_out = 0;
-    if (slot != HENGE_NO_SLOT) {
-        owned_digests_compute(ring, replicas, slot, 1, digest_out);
-    }
-    henge_ring_destroy(ring);
     memory_release(memory, content.bytes, content.size, HENGE_MEMORY_CORE);
     return status == HENGE_NO_MEMORY ? status : HENGE_OK;
 }

@@ -5,11 +5,12 @@
 
 #include "base/memory.h"
 #include "henge/config.h"
+#include "henge/ring.h"
 
-/* Computes this member's digest (ring/owned_digest.h) in the ring that the transfers with the
- * default name and role have saved. It is 0 if there is no usable file, or the member is not in
- * that ring. Returns HENGE_OK or HENGE_NO_MEMORY. */
-enum henge_status state_file_digest(struct memory *memory, const struct henge_config *config,
-                                    uint32_t *digest_out);
+/* Loads the current ring and the number of replicas that the transfers with the default name and
+ * role have saved. The ring is NULL if there is no usable file; free it with henge_ring_destroy.
+ * Returns HENGE_OK or HENGE_NO_MEMORY. */
+enum henge_status state_file_ring(struct memory *memory, const struct henge_config *config,
+                                  struct henge_ring **ring_out, uint32_t *replicas_out);
 
 #endif

@@ -48,7 +48,7 @@ struct topology_report {
     uint64_t caught_up_epoch; /* the status_epoch for which it has caught up or refilled */
     uint64_t fork_epoch;      /* the last epoch of which it has seen two versions, or 0 */
     uint64_t synced_epoch;    /* one that this run has synced to a complete disk, or 0 */
-    uint32_t digest;          /* in gossip mode without transfers: state_file_digest */
+    uint32_t digest;          /* in gossip mode: of the ring that transfers have saved */
     uint8_t replicas;         /* in gossip mode: the application's option, or 0 */
     uint8_t progress;         /* of its fetches, 0..100 */
     bool is_moving;           /* in gossip mode: its struct henge_transfers still moves data */
