@@ -38,6 +38,11 @@ static inline uint32_t fault_peer_id(uint64_t name_hash) {
     return (uint32_t)name_hash;
 }
 
+/* Several members do not answer it, and none does. */
+static inline bool fault_report_is_isolated(const struct fault_report *report) {
+    return report->peers_count > 1 && (report->flags & FAULT_NO_CONTACT) != 0;
+}
+
 bool fault_report_names(const struct fault_report *report, uint32_t peer_id);
 /* The text is empty if there is nothing to report. */
 void fault_report_write(const struct fault_report *report, char text_out[FAULT_REPORT_BYTES]);

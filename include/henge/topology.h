@@ -99,8 +99,9 @@ HENGE_PUBLIC int henge_topology_fd(const struct henge_topology *topology);
 
 /* Syncs a new epoch to disk, reports this member's progress, and does a coordinator's work. Poll
  * promptly and outside any section: until then, this node rejects requests for the keys that a new
- * epoch has affected. now_ns is the application's monotonic clock. HENGE_STOPPED: the node has been
- * destroyed. HENGE_NO_MEMORY: the next call tries again. [may block, for disk writes] */
+ * epoch has affected, and it may count as stalled (henge/watchdog.h). now_ns is the application's
+ * monotonic clock. HENGE_STOPPED: the node has been destroyed. HENGE_NO_MEMORY: the next call tries
+ * again. [may block, for disk writes] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_topology_poll(struct henge_topology *topology, uint64_t now_ns, uint64_t *next_ns_out);
 
@@ -275,8 +276,9 @@ struct henge_topology_status {
     uint32_t waiting_for;  /* members that keep it from switching */
     bool is_held;
     bool is_ready; /* this member has synced the epoch, and the epoch knows this process */
-    /* All members are up, have caught up and are HENGE_PRESENCE_RECORDED, no change is pending, and
-     * the store is HENGE_STORE_OK. It is then safe to stop one member. */
+    /* All members are up, have caught up and are HENGE_PRESENCE_RECORDED, none reports a stall or a
+     * failing link, no change is pending, and the store is HENGE_STORE_OK. It is then safe to stop
+     * one member. */
     bool is_settled;
     enum henge_store_health store;
     const char *store_reason; /* "" if there is no problem, or only another member knows it */

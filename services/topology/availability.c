@@ -16,7 +16,12 @@ struct presence presence_of(const struct henge_topology *topology, uint32_t inde
         peer.status > HENGE_SUSPECT) {
         return presence;
     }
-    presence.is_failing = henge_member_health(&peer) == HENGE_FAILING;
+    const struct fault_report faults =
+        fault_report_read(henge_member_metadata_get(&peer, FAULT_REPORT_KEY));
+    presence.has_fault = (faults.flags & FAULTS_NOT_SERVING) != 0 || faults.peers_count > 0;
+    presence.is_failing = henge_member_health(&peer) == HENGE_FAILING ||
+                          (faults.flags & FAULTS_NOT_SERVING) != 0 ||
+                          fault_report_is_isolated(&faults);
     presence.is_in_other_zone = strcmp(peer.zone != NULL ? peer.zone : "", member->zone) != 0;
     if (!topology_report_read(henge_member_metadata_get(&peer, TOPOLOGY_REPORT_KEY),
                               &presence.report)) {

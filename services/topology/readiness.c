@@ -148,8 +148,12 @@ static void sync_record(struct henge_topology *topology) {
     const struct data_file file = member_file_of(&topology->node->config);
     const struct topology_blob *blob = topology->view->topology->blob;
     char path[DATA_PATH_BYTES];
-    if (MUTANT(ANSWERS_BEFORE_SYNC) ||
-        member_file_save(&topology->memory, &file, &readiness->identity, blob->bytes, blob->size)) {
+    henge_watchdog_sync_begin(&topology->node->evidence.own);
+    const bool is_saved =
+        MUTANT(ANSWERS_BEFORE_SYNC) ||
+        member_file_save(&topology->memory, &file, &readiness->identity, blob->bytes, blob->size);
+    henge_watchdog_sync_end(&topology->node->evidence.own);
+    if (is_saved) {
         if (readiness->has_save_failed) {
             log_write(log_of(topology), HENGE_LOG_INFO, "%s: %s is writable again", file.name,
                       data_file_path(&file, path));

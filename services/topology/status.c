@@ -77,6 +77,7 @@ static void member_survey(const struct henge_topology *topology, uint32_t index)
                                               ? presence.report
                                               : (struct topology_report){.progress = 0};
     survey->presence = presence.kind;
+    survey->has_fault = presence.has_fault;
     survey->is_in_other_zone = presence.is_in_other_zone;
     /* These mirror the coordinator's conditions for the switch (coordinator/stages.c). */
     survey->is_blocking = survey->gain > 0 && (member->status == TOPOLOGY_DOWN ||
@@ -105,7 +106,7 @@ static void roster_survey(const struct henge_topology *topology,
         if (member->weight == 0 && member->next_weight == 0) {
             continue; /* a former member */
         }
-        are_all_present &= survey->presence == HENGE_PRESENCE_RECORDED;
+        are_all_present &= survey->presence == HENGE_PRESENCE_RECORDED && !survey->has_fault;
         status->unrecorded += presence_is_unrecorded(survey->presence, member);
         status->members++;
         status->down += member->status == TOPOLOGY_DOWN;

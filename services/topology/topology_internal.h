@@ -181,7 +181,7 @@ struct survey {
         double progress;
         enum henge_presence presence;
         bool is_in_other_zone;
-        bool is_fetching;
+        bool is_fetching, has_fault;
         bool is_blocking;   /* it is waited for, and fetching will not change that */
         bool is_waited_for; /* by the change in progress */
     } * members;            /* by roster index */
@@ -405,6 +405,7 @@ void steering_close(struct henge_topology *topology, struct henge_node *node);
 struct presence {
     enum henge_presence kind;
     bool is_failing, is_in_other_zone;
+    bool has_fault;                /* it reports a gray failure, of its own or of a link */
     struct topology_report report; /* all zero if it has none */
 };
 

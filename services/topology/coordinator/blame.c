@@ -24,9 +24,7 @@ static void count_link(struct peer *from, struct peer *to) {
 static void blame_link(struct peer *from, struct peer *to) {
     const bool is_credible = (from->faults.flags & (FAULT_NO_CONTACT | FAULT_MANY_LINKS)) == 0;
     if (degree_of(from) > degree_of(to)) {
-        const bool is_isolated =
-            from->links_out > 1 && (from->faults.flags & FAULT_NO_CONTACT) != 0;
-        raise_blame(from, is_isolated ? BLAME_ISOLATED : BLAME_LINKS);
+        raise_blame(from, fault_report_is_isolated(&from->faults) ? BLAME_ISOLATED : BLAME_LINKS);
     } else if (degree_of(from) < degree_of(to)) {
         raise_blame(to, BLAME_LINKS);
     } else if (is_credible) {

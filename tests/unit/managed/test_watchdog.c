@@ -1,0 +1,111 @@
+/* tests/unit/managed/test_watchdog.c - what a member concludes from the evidence of its data path.
+ * The data oracle covers the failover. */
+#include "tests/unit/managed/fleet.h"
+#include <criterion/criterion.h>
+
+static struct henge_watchdog *watchdog_of(struct fleet *fleet, uint32_t index) {
+    struct henge_watchdog *watchdog;
+    cr_assert_eq(henge_watchdog_create(fleet->members[index].node, &watchdog), HENGE_OK);
+    return watchdog;
+}
+
+/* As another member sees it. */
+static bool is_raised(struct fleet *fleet, const char *name) {
+    return henge_condition_is_active(fleet->members[0].node, name);
+}
+
+static bool is_down(struct fleet *fleet, uint32_t index) {
+    return fleet_roster(fleet, 0, index).status == HENGE_ROSTER_DOWN;
+}
+
+/* The member's node keeps running. */
+static void run_without_polls(struct fleet *fleet, uint32_t index, uint32_t ms) {
+    struct henge_topology *topology = fleet->members[index].topology;
+    fleet->members[index].topology = NULL;
+    fleet_run(fleet, ms);
+    fleet->members[index].topology = topology;
+}
+
+Test(watchdog, one_stalled_worker_among_many_is_noticed_and_an_idle_one_is_not) {
+    struct fleet *fleet = fleet_settled(4);
+    struct henge_watchdog *workers[128];
+    for (size_t i = 0; i < 128; i++) {
+        workers[i] = watchdog_of(fleet, 2);
+        henge_watchdog_progress(workers[i]);
+        henge_watchdog_idle(workers[i]);
+    }
+    const uint64_t epoch = fleet_status(fleet, 0).epoch;
+    for (int i = 0; i < 10; i++) {
+        henge_watchdog_progress(workers[77]);
+        fleet_run(fleet, 2000);
+    }
+    cr_expect(fleet_status(fleet, 0).epoch == epoch && !is_raised(fleet, "members_stalled"));
+    FLEET_AWAIT(fleet, is_down(fleet, 2) && is_raised(fleet, "members_stalled"));
+    henge_watchdog_destroy(workers[77]);
+    fleet_settle(fleet, 4);
+    cr_expect_not(is_raised(fleet, "members_stalled"));
+    fleet_destroy(fleet);
+}
+
+Test(watchdog, a_late_poll_counts_only_after_punctual_ones) {
+    struct fleet *fleet = fleet_settled(4);
+    fleet_run(fleet, 5000);
+    run_without_polls(fleet, 2, 10000);
+    cr_expect(is_down(fleet, 2) && is_raised(fleet, "members_stalled"));
+    for (int i = 0; i < 6; i++) {
+        fleet_run(fleet, 200);
+        run_without_polls(fleet, 2, 10000);
+        cr_expect_not(is_raised(fleet, "members_stalled"));
+    }
+    cr_expect_eq(fleet_roster(fleet, 0, 2).status, HENGE_ROSTER_UP);
+    fleet_destroy(fleet);
+}
+
+Test(watchdog, a_slow_disk_is_reported_but_stays_a_primary) {
+    struct fleet *fleet = fleet_settled(4);
+    struct henge_watchdog *watchdog = watchdog_of(fleet, 2);
+    const uint64_t epoch = fleet_status(fleet, 0).epoch;
+    for (int i = 0; i < 6; i++) {
+        cr_expect(i > 2 || !is_raised(fleet, "disks_slow"));
+        henge_watchdog_sync_begin(watchdog);
+        fleet_run(fleet, 1000);
+        henge_watchdog_sync_end(watchdog);
+    }
+    cr_expect(is_raised(fleet, "disks_slow"));
+    FLEET_AWAIT(fleet, !is_raised(fleet, "disks_slow"));
+    cr_expect_eq(fleet_status(fleet, 0).epoch, epoch);
+    fleet_destroy(fleet);
+}
+
+Test(watchdog, a_link_that_answers_sometimes_is_not_failing) {
+    struct fleet *fleet = fleet_settled(4);
+    struct henge_watchdog *watchdog = watchdog_of(fleet, 2);
+    const struct henge_view *view;
+    henge_reader_begin(fleet->members[3].reader, &view);
+    const uint32_t slot = henge_view_self(view); /* the nodes of a runtime share their slots */
+    henge_reader_end(fleet->members[3].reader);
+    for (int i = 0; i < 40; i++) {
+        henge_watchdog_request(watchdog, slot, i % 4 == 0);
+        henge_watchdog_request(watchdog, HENGE_NO_SLOT, false);
+        fleet_run(fleet, 500);
+        cr_assert_not(is_raised(fleet, "links_failing"));
+    }
+    henge_watchdog_request(watchdog, slot, false);
+    fleet_run(fleet, 2000);
+    henge_watchdog_request(watchdog, slot, false);
+    FLEET_AWAIT(fleet, is_raised(fleet, "links_failing"));
+    FLEET_AWAIT(fleet, !is_raised(fleet, "links_failing")); /* the evidence expires */
+    cr_expect_not(is_down(fleet, 3)); /* the reporter has shown no contact with others */
+    fleet_destroy(fleet);
+}
+
+Test(watchdog, the_setting_turns_the_detection_off) {
+    struct fleet *fleet = fleet_settled(3);
+    fleet->config.topology_stall_ms = 0;
+    fleet_start(fleet, 3);
+    fleet_settle(fleet, 4);
+    henge_watchdog_sync_begin(watchdog_of(fleet, 3));
+    run_without_polls(fleet, 3, 20000);
+    cr_expect(!is_down(fleet, 3) && !is_raised(fleet, "members_stalled"));
+    fleet_destroy(fleet);
+}
