@@ -6,6 +6,9 @@ foreach(name application disks epochs faults fetches history joiners liveness me
         model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
+foreach(name application clients directed faults history scenario storage)
+    list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
+endforeach()
 
 add_executable(data_oracle ${DATA_ORACLE_SOURCES})
 target_include_directories(data_oracle PRIVATE ${PROJECT_SOURCE_DIR})
@@ -36,6 +39,10 @@ henge_register_test(data_oracle_managed_seed_7731 sim 600)
 add_test(NAME data_oracle_managed_seed_860 COMMAND data_oracle --managed --seed 860)
 henge_register_test(data_oracle_managed_seed_860 sim 600)
 
+henge_seeds(seeds 30)
+add_test(NAME data_oracle_replica COMMAND data_oracle --replica --seeds ${seeds})
+henge_register_test(data_oracle_replica sim 600)
+
 # The same program with the mutants of base/mutant.h. mutant_protocol has the lower layers.
 if(TARGET mutant_protocol)
     set(header ${PROJECT_SOURCE_DIR}/base/mutant.h)
@@ -46,7 +53,7 @@ if(TARGET mutant_protocol)
     list(JOIN names "," names)
 
     add_executable(data_oracle_mutants ${DATA_ORACLE_SOURCES})
-    foreach(room runtime transfers topology)
+    foreach(room runtime transfers topology replica)
         get_target_property(sources ${room} SOURCES)
         get_target_property(folder ${room} SOURCE_DIR)
         list(TRANSFORM sources PREPEND ${folder}/)

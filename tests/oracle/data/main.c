@@ -1,12 +1,14 @@
 /* tests/oracle/data/main.c - the data oracle: henge never loses an acknowledged write, and moves
  * every write to its owners once the faults stop. world.h describes the model, and safety.h and
- * liveness.h the checks. managed/model.h does the same for --managed.
+ * liveness.h the checks. managed/model.h does the same for --managed, and
+ * replica/application.h for --replica.
  *
  * Exit code 0: every seed passed. 1: a seed failed. 2: wrong usage or no temporary directory. */
 #include "tests/oracle/data/data_dir.h"
 #include "tests/oracle/data/managed/model.h"
 #include "tests/oracle/data/managed/scenario.h"
 #include "tests/oracle/data/member.h"
+#include "tests/oracle/data/replica/scenario.h"
 #include "tests/oracle/data/scenario.h"
 #include "tests/oracle/data/tally.h"
 #include <getopt.h>
@@ -23,6 +25,8 @@ enum { SEED_LIMIT_S = 120 };
 static const char usage[] =
     "usage: data_oracle [OPTION]...\n"
     "  --managed      test the managed topology instead of gossip mode\n"
+    "  --replica      test henge/replica.h on a managed topology\n"
+    "  --directed S   the same, with scenario S of replica/directed.c instead of random faults\n"
     "  --seed N       the first seed (1); without --seeds, run only this one, in this process\n"
     "  --seeds COUNT  how many seeds to run, each in a child process (100)\n"
     "  --stop         stop at the first seed that fails\n"
@@ -34,7 +38,9 @@ static const char usage[] =
 
 struct options {
     uint64_t first_seed, seeds;
-    bool stops, is_managed;
+    bool stops;
+    void (*run)(void);
+    struct text mode; /* the options that have chosen it */
     const char *mutant;
 };
 
@@ -82,6 +88,8 @@ static bool parse_options(int argc, char **argv, struct options *options) {
                                           {"debug", no_argument, NULL, 'd'},
                                           {"mutant", required_argument, NULL, 'm'},
                                           {"managed", no_argument, NULL, 't'},
+                                          {"replica", no_argument, NULL, 'r'},
+                                          {"directed", required_argument, NULL, 'e'},
                                           {NULL, 0, NULL, 0}};
     bool is_valid = true, has_seed = false;
     uint64_t key = KEYS;
@@ -89,8 +97,14 @@ static bool parse_options(int argc, char **argv, struct options *options) {
         tracing.is_verbose |= option == 'v' || option == 'k' || option == 'd';
         tracing.is_debug |= option == 'd';
         options->stops |= option == 'x';
-        options->is_managed |= option == 't';
-        if (option == 's') {
+        if (option == 't' || option == 'r') {
+            options->run = option == 't' ? managed_scenario_run : replica_scenario_run;
+            text_append(&options->mode, option == 't' ? " --managed" : " --replica");
+        } else if (option == 'e') {
+            options->run = replica_scenario_run;
+            text_append(&options->mode, " --directed %s", optarg);
+            is_valid = replica_scenario_direct(optarg);
+        } else if (option == 's') {
             is_valid = has_seed = parse_number(optarg, &options->first_seed);
         } else if (option == 'n') {
             is_valid = parse_number(optarg, &options->seeds) && options->seeds > 0;
@@ -113,7 +127,7 @@ static bool parse_options(int argc, char **argv, struct options *options) {
 static void run_seed(const struct options *options, uint64_t seed, struct result *result) {
     world.seed = seed;
     world.network_heals_ms = NEVER;
-    (options->is_managed ? managed_scenario_run : scenario_run)();
+    options->run();
     *result = (struct result){.failures = failures,
                               .simulated_ms = world.now_ms,
                               .acknowledged = world.acknowledged,
@@ -147,8 +161,7 @@ static bool run_seeds(const struct options *options, const char *program, struct
         if (result->failures != 0) {
             failed++;
             printf("    replay: %s%s --seed %" PRIu64 "%s%s --verbose\n", program,
-                   options->is_managed ? " --managed" : "", seed,
-                   options->mutant != NULL ? " --mutant " : "",
+                   options->mode.chars, seed, options->mutant != NULL ? " --mutant " : "",
                    options->mutant != NULL ? options->mutant : "");
         }
         for (uint32_t kind = 0; kind < FAILURE_COUNT; kind++) {
@@ -167,14 +180,14 @@ static bool run_seeds(const struct options *options, const char *program, struct
             printf("    %-14s %" PRIu64 "\n", failure_names[kind], by_kind[kind]);
         }
     }
-    if (options->is_managed) {
+    if (options->run != scenario_run) {
         tally_print();
     }
     return failed == 0;
 }
 
 int main(int argc, char **argv) {
-    struct options options = {.first_seed = 1};
+    struct options options = {.first_seed = 1, .run = scenario_run};
     char in_memory[] = "/dev/shm/henge-data-oracle-XXXXXX";
     char on_disk[] = "/tmp/henge-data-oracle-XXXXXX";
     if (!parse_options(argc, argv, &options)) {

@@ -88,7 +88,7 @@ static void configure(const struct member *member, struct henge_config *config) 
     config->threads = 0;
     config->nodes_max = 1;
     config->members_max = 64;
-    config->readers_max = 8;
+    config->readers_max = 16;
     config->receive_buffers = 64;
     config->probe_timeout_min_ms = 5 * TICK_MS;
     config->suspicion_max_factor = 2;
@@ -226,7 +226,6 @@ static void run(struct member *member) {
         member->state = MEMBER_SERVING;
         member->runtime_due_ns = 0;
         if (!is_client(member)) {
-
             member->poll_due_ns = 0;
             member->copy_due_ms = NEVER;
             member->is_open = world.mode->open(member);
@@ -241,14 +240,21 @@ static void run(struct member *member) {
         require(henge_node_maintain(member->node), "henge_node_maintain");
         member->runtime_due_ns = 0;
     }
-    check_descriptors(member);
+    if (world.mode->has_messengers) {
+        member->poll_due_ns = 0;
+    } else {
+        check_descriptors(member);
+    }
     if (is_application_due(member)) {
         const uint64_t rounds = member->rounds;
         world.mode->run(member);
+        if (member->runtime == NULL) {
+            return;
+        }
         trace_view(member);
         check_descriptors(member);
         /* A blocking call has run the runtime, which may now be due earlier. */
-        if (member->rounds != rounds) {
+        if (member->rounds != rounds && !world.mode->has_messengers) {
             member->runtime_due_ns = 0;
         }
     }

@@ -20,6 +20,7 @@ struct datagram {
 struct port {
     bool is_open;
     bool has_stream_input;
+    uint64_t stream_due_ms; /* when delayed bytes arrive; 0: there are none */
     uint32_t queued, backlog;
     struct datagram *first, *last;
 };
@@ -30,6 +31,8 @@ enum end_state { END_FREE = 0, END_CONNECTING, END_UNSENT, END_BACKLOG, END_OPEN
 struct end {
     enum end_state state;
     uint32_t host;
+    bool is_reset;
+    uint64_t due_ms; /* of the unread bytes */
     size_t size;
     uint8_t *unread;
 };
@@ -53,7 +56,9 @@ bool network_connects(const struct member *one, const struct member *other) {
 
 bool network_has_input(const struct member *member) {
     const struct port *port = &ports[member->index];
-    return port->has_stream_input || (port->first != NULL && port->first->due_ms <= world.now_ms);
+    return port->has_stream_input ||
+           (port->stream_due_ms != 0 && port->stream_due_ms <= world.now_ms) ||
+           (port->first != NULL && port->first->due_ms <= world.now_ms);
 }
 
 void network_changed(void) {
@@ -114,8 +119,18 @@ static int datagram_receive(void *context, int endpoint, struct henge_address *f
 /* --- Streams --- */
 
 static bool is_flowing(int stream) {
-    return network_connects(&world.members[ends[stream].host],
-                            &world.members[ends[stream ^ 1].host]);
+    const uint32_t one = ends[stream].host, other = ends[stream ^ 1].host;
+    return network_connects(&world.members[one], &world.members[other]) &&
+           (one == other || (world.firewalled & (set_of(one) | set_of(other))) == 0);
+}
+
+void network_reset_streams(const struct member *member) {
+    for (int stream = 0; stream < ENDS_MAX; stream++) {
+        if (ends[stream].state == END_OPEN && ends[stream].host == member->index) {
+            ends[stream].is_reset = ends[stream ^ 1].is_reset = true;
+        }
+    }
+    network_changed();
 }
 
 static int stream_connect(void *context, const struct henge_address *from,
@@ -168,6 +183,9 @@ static int stream_accept(void *context, int endpoint, struct henge_address *from
     }
     world.current->rounds++;
     ports[endpoint].has_stream_input = false;
+    if (ports[endpoint].stream_due_ms <= world.now_ms) {
+        ports[endpoint].stream_due_ms = 0;
+    }
     if (ports[endpoint].backlog == 0) {
         return -EAGAIN;
     }
@@ -179,6 +197,14 @@ static int stream_accept(void *context, int endpoint, struct henge_address *from
 static int stream_read(void *context, int stream, void *room, size_t room_bytes) {
     struct end *end = &ends[stream];
     if (context != world.current || !is_flowing(stream)) {
+        return -EAGAIN;
+    }
+    if (end->is_reset) {
+        return -ECONNRESET;
+    }
+    if (end->due_ms > world.now_ms) {
+        uint64_t *due_ms = &ports[end->host].stream_due_ms;
+        *due_ms = *due_ms <= world.now_ms || end->due_ms < *due_ms ? end->due_ms : *due_ms;
         return -EAGAIN;
     }
     if (end->size == 0) {
@@ -195,7 +221,8 @@ static int stream_read(void *context, int stream, void *room, size_t room_bytes)
 static int stream_write(void *context, int stream, const void *bytes, size_t count) {
     const struct member *writer = context;
     struct end *peer = &ends[stream ^ 1];
-    if (writer->state == MEMBER_DOWN || (peer->state == END_CLOSED && is_flowing(stream))) {
+    if (writer->state == MEMBER_DOWN ||
+        ((peer->state == END_CLOSED || peer->is_reset) && is_flowing(stream))) {
         return -EPIPE;
     }
     if (peer->unread == NULL && (peer->unread = malloc(STREAM_BYTES)) == NULL) {
@@ -204,6 +231,10 @@ static int stream_write(void *context, int stream, const void *bytes, size_t cou
     const size_t size = count < STREAM_BYTES - peer->size ? count : STREAM_BYTES - peer->size;
     if (size == 0) {
         return -EAGAIN;
+    }
+    if (peer->size == 0 && world.slow_streams_percent > 0 &&
+        draw_chance(DICE_NETWORK, world.slow_streams_percent)) {
+        peer->due_ms = world.now_ms + draw(DICE_NETWORK, draw(DICE_NETWORK, 8) == 0 ? 6000 : 500);
     }
     memcpy(peer->unread + peer->size, bytes, size);
     peer->size += size;

@@ -15,5 +15,7 @@ bool network_connects(const struct member *one, const struct member *other);
 bool network_has_input(const struct member *member);
 /* Retries stalled streams. Call it after a link or a host has changed. */
 void network_changed(void);
+/* Resets the member's connections, and discards the bytes in flight. */
+void network_reset_streams(const struct member *member);
 
 #endif

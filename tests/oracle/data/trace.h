@@ -20,6 +20,7 @@ enum failure {
     FAILURE_EPOCHS,        /* managed: an epoch is uncommitted, ambiguous or goes backwards */
     FAILURE_TOKENS,        /* managed: since_epoch breaks a rule of primary.h */
     FAILURE_MOVED,         /* managed: data moves needlessly */
+    FAILURE_OUTCOME,       /* replica: an outcome is late, wrong or a needless failure */
     FAILURE_ABORTED,       /* the process crashed or hung */
     FAILURE_COUNT
 };

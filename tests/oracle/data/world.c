@@ -43,7 +43,7 @@ member_set world_roster(void) {
 static void heal_network(void) {
     trace(NULL, "FAULT ends: the network is healthy");
     memset(world.blocked, 0, sizeof(world.blocked));
-    world.loss_percent = 0;
+    world.loss_percent = world.firewalled = 0;
     world.network_heals_ms = NEVER;
     network_changed();
 }

@@ -4,7 +4,8 @@
  * only. Every write is one bit of its key, so a later write cannot mask the loss of an earlier one.
  * The store has no hinted handoff or anti-entropy: data moves only when henge says so.
  *
- * With --managed, another store runs on the same hosts and network: see managed/model.h.
+ * With --managed, another store runs on the same hosts and network: see managed/model.h. With
+ * --replica, that store is henge/replica.h itself: see replica/application.h.
  *
  * A run is a function of its seed. It is single-threaded, and a process makes only one. */
 #ifndef TESTS_ORACLE_DATA_WORLD_H
@@ -118,6 +119,7 @@ struct mode {
     int (*fd)(const struct member *member);
     void (*run)(struct member *member); /* at poll_due_ns or copy_due_ms, unless it is stalled */
     void (*tick)(void);                 /* after all members have run */
+    bool has_messengers;                /* so it has to run whenever its runtime has */
 };
 
 struct key {
@@ -144,7 +146,9 @@ struct world {
     uint64_t skipped_ms; /* henge's clock is ahead by the time that all hosts were suspended */
 
     member_set blocked[MEMBERS_MAX]; /* destinations that a member's packets do not reach */
+    member_set firewalled;           /* their streams stall, but their datagrams arrive */
     uint32_t loss_percent;
+    uint32_t slow_streams_percent; /* of the writes to an idle stream are delayed */
     uint64_t network_heals_ms;
 
     struct member members[MEMBERS_MAX];

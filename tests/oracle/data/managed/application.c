@@ -3,6 +3,7 @@
 #include "tests/oracle/data/managed/disks.h"
 #include "tests/oracle/data/managed/epochs.h"
 #include "tests/oracle/data/managed/fetches.h"
+#include "tests/oracle/data/managed/history.h"
 #include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/managed/primary.h"
 #include "tests/oracle/data/managed/replica.h"
@@ -15,7 +16,7 @@
 
 enum { EVENTS_MAX = 10000, HOT_KEYS = 4 };
 
-static uint32_t replicas_of(const struct member *member) {
+uint32_t managed_replicas_of(const struct member *member) {
     const uint32_t replicas = world.parameters.replicas;
     return member->misconfigured_until_ms <= world.now_ms ? replicas
            : replicas > 1                                 ? replicas - 1
@@ -32,7 +33,7 @@ static bool open_topology(struct member *member) {
     const struct henge_topology_options options = {.size_bytes = sizeof(options),
                                                    .store = model_has_store(member) ? &store : NULL,
                                                    .init_members = model.init_members,
-                                                   .replicas = replicas_of(member),
+                                                   .replicas = managed_replicas_of(member),
                                                    .out_after_ms = model.out_after_ms,
                                                    .fetches_max = world.parameters.fetches_max,
                                                    .keep_ms = world.parameters.keep_ms,
@@ -87,7 +88,7 @@ static void on_delete(const struct member *member, const struct henge_topology_e
     }
 }
 
-static void on_drained(struct member *member) {
+void managed_on_drained(struct member *member) {
     trace(member, "DRAINED");
     tally("events", "drained");
     if (!host_of(member)->is_leaving) {
@@ -102,7 +103,7 @@ static void on_drained(struct member *member) {
     member_stop(member, STOP_LEAVE, NEVER);
 }
 
-static void on_primary(const struct member *member, const struct henge_topology_event *event) {
+void managed_on_primary(const struct member *member, const struct henge_topology_event *event) {
     const bool is_gained = event->type == HENGE_TOPOLOGY_GAINED;
     for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
         uint64_t *gained = &host_of(member)->gained[key];
@@ -133,11 +134,11 @@ static void handle_events(struct member *member) {
         } else if (event.type == HENGE_TOPOLOGY_DELETE) {
             on_delete(member, &event);
         } else if (event.type == HENGE_TOPOLOGY_DRAINED) {
-            on_drained(member);
+            managed_on_drained(member);
         } else if (event.type == HENGE_TOPOLOGY_CHANGE_ENDED) {
             operator_on_ended(member, &event);
         } else {
-            on_primary(member, &event);
+            managed_on_primary(member, &event);
         }
     }
     fail(FAILURE_API, "%s gets events without end", member->name);
@@ -159,12 +160,11 @@ static void follow_refill(struct member *member, uint64_t epoch) {
     }
 }
 
-static void observe(struct member *member) {
+uint64_t managed_observe(const struct member *member) {
     struct host *host = host_of(member);
     const struct henge_topology_status status = model_status(member);
     epochs_observe_view(member);
     epochs_observe_status(member);
-    follow_refill(member, status.refill_epoch);
     if (host->stale_epoch != NEVER) {
         const struct henge_roster_member own = model_roster_entry(member, member);
         host->stale_epoch =
@@ -173,6 +173,7 @@ static void observe(struct member *member) {
     if (status.is_ready && host->disk_epoch == NEVER) {
         host->disk_epoch = status.epoch;
     }
+    return status.refill_epoch;
 }
 
 static void run(struct member *member) {
@@ -187,7 +188,7 @@ static void run(struct member *member) {
     require(henge_topology_poll(host_of(member)->topology, world_now_ns(), &member->poll_due_ns),
             "henge_topology_poll");
     if (!host_of(member)->is_foreign) {
-        observe(member);
+        follow_refill(member, managed_observe(member));
     }
     handle_events(member);
     fetches_run(member);
@@ -234,3 +235,16 @@ const struct mode managed_mode = {.prepare = disks_prepare,
                                   .fd = topology_fd,
                                   .run = run,
                                   .tick = tick};
+
+static struct copy preload(uint32_t key) {
+    const struct copy copy = {.counter = 1, .value = history_append(0)};
+    history_respond(&world.members[0], key, 0, copy.value);
+    return copy;
+}
+
+const struct workload managed_workload = {.preload = preload,
+                                          .fetches_count = fetches_count,
+                                          .submit = primary_submit,
+                                          .succeeded_ms = primary_succeeded_ms,
+                                          .audit = history_audit,
+                                          .reports_fetches = true};

@@ -5,5 +5,13 @@
 #include "tests/oracle/data/managed/model.h"
 
 extern const struct mode managed_mode;
+extern const struct workload managed_workload;
+
+/* What --replica shares. */
+uint32_t managed_replicas_of(const struct member *member); /* in its configuration */
+void managed_on_drained(struct member *member);
+void managed_on_primary(const struct member *member, const struct henge_topology_event *event);
+/* Checks the member's epoch after a poll. Returns its refill_epoch. */
+uint64_t managed_observe(const struct member *member);
 
 #endif

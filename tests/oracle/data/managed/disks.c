@@ -38,6 +38,8 @@ void disks_prepare(struct member *member) {
 void disks_wipe(const struct member *member, bool keeps_data_dir) {
     struct host *host = host_of(member);
     memset(host->disk, 0, sizeof(host->disk));
+    memset(host->states, 0, sizeof(host->states));
+    host->disk_changes++;
     host->has_lost_data = keeps_data_dir;
     host->disk_epoch = host->stale_epoch = NEVER;
     history_forget_promises(member);
@@ -64,6 +66,7 @@ void disks_mount_foreign(void) {
 struct volume {
     struct saved_file *files;
     struct copy keys[MANAGED_KEYS];
+    struct henge_storage_state states[SHARDS_MAX];
     uint64_t refill_epoch;
 };
 
@@ -74,6 +77,7 @@ static struct volume volume_save(const struct member *member) {
         .files = data_dir_save(member_data_dir(world.directory, member->index).chars),
         .refill_epoch = host_of(member)->refill_epoch};
     memcpy(volume.keys, host_of(member)->disk, sizeof(volume.keys));
+    memcpy(volume.states, host_of(member)->states, sizeof(volume.states));
     return volume;
 }
 
@@ -82,6 +86,7 @@ static void mount_spare(const struct member *member, uint64_t stale_epoch) {
     disks_wipe(member, false);
     data_dir_restore(member_data_dir(world.directory, member->index).chars, spare.files);
     memcpy(host->disk, spare.keys, sizeof(host->disk));
+    memcpy(host->states, spare.states, sizeof(host->states));
     host->refill_epoch = spare.refill_epoch;
     host->stale_epoch = stale_epoch;
     spare = (struct volume){0};

@@ -103,7 +103,8 @@ static struct placement placement_in(const struct henge_view *view, uint32_t key
 
 static void check_new_owners(const struct epoch *epoch, uint32_t key) {
     const struct epoch *before = find(epoch->number - 1);
-    if (before == NULL || !before->has_keys || !before->has_roster) {
+    if (before == NULL || !before->has_keys || !before->has_roster ||
+        !model.workload->reports_fetches) {
         return;
     }
     for (uint32_t i = 0; i < world.stores_used; i++) {
@@ -243,7 +244,7 @@ void epochs_audit(uint32_t key) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
         voters |= model.hosts[i].disk_epoch <= epoch->number ? set_of(i) : 0;
     }
-    history_audit(key, epoch->keys[key].current, voters & ~epoch->roster.empty);
+    model.workload->audit(key, epoch->keys[key].current, voters & ~epoch->roster.empty);
 }
 
 /* --- Tokens --- */

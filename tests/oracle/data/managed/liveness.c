@@ -1,9 +1,7 @@
 /* tests/oracle/data/managed/liveness.c - see liveness.h. */
 #include "tests/oracle/data/managed/liveness.h"
 #include "tests/oracle/data/managed/epochs.h"
-#include "tests/oracle/data/managed/fetches.h"
 #include "tests/oracle/data/managed/operator.h"
-#include "tests/oracle/data/managed/primary.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/view.h"
 #include <inttypes.h>
@@ -21,15 +19,16 @@ static bool is_settled(const struct member *member) {
     const struct henge_topology_status status = model_status(member);
     const struct henge_roster_member own = model_roster_entry(member, member);
     const struct host *host = host_of(member);
+    const uint32_t fetches = model.workload->fetches_count(member);
     if (status.epoch == 0 || status.epoch != epochs_latest() || !status.is_settled ||
         status.is_held || status.store != HENGE_STORE_OK ||
-        (!status.is_ready && !host->is_leaving) || fetches_count(member) > 0) {
+        (!status.is_ready && !host->is_leaving) || fetches > 0) {
         return UNMET(FAILURE_STUCK,
                      "%s is %sready in epoch %" PRIu64 " of %" PRIu64 ": %u down, %u catching up, "
                      "%u queued, change %" PRIu64 ", store %s, %u fetches",
                      member->name, status.is_ready ? "" : "not ", status.epoch, epochs_latest(),
                      status.down, status.catching_up, status.queued, status.change_epoch,
-                     henge_store_health_text(status.store), fetches_count(member));
+                     henge_store_health_text(status.store), fetches);
     }
     if (member->should_drain || (own.weight == 0) != host->is_leaving ||
         (own.weight != member->weight && !host->is_leaving && !host->is_overruled)) {
@@ -81,11 +80,11 @@ static void check_service(bool is_write) {
     for (uint32_t waiting = 1; waiting > 0 && failures == 0; world_run(TICK_MS)) {
         waiting = 0;
         for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
-            if (primary_succeeded_ms(key, is_write) >= start_ms) {
+            if (model.workload->succeeded_ms(key, is_write) >= start_ms) {
                 continue;
             }
             waiting++;
-            primary_submit(key, is_write);
+            model.workload->submit(key, is_write);
             if (world.now_ms - start_ms > SERVE_MS) {
                 fail(FAILURE_STUCK, "key %u cannot be %s", key, is_write ? "written" : "read");
             }

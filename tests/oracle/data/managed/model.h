@@ -6,10 +6,12 @@
 #ifndef TESTS_ORACLE_DATA_MANAGED_MODEL_H
 #define TESTS_ORACLE_DATA_MANAGED_MODEL_H
 
+#include "henge/storage.h"
 #include "henge/topology.h"
 #include "tests/oracle/data/trace.h"
 
 enum { MANAGED_KEYS = 32 }; /* the first of world.keys */
+enum { SHARDS_MAX = 4 };
 
 /* Rules of henge/primary.h that the application can be made to break. */
 enum application_mutant {
@@ -25,8 +27,8 @@ enum application_mutant {
 
 /* A key on a disk. `value` is an index into the history, and 0 is the initial value. */
 struct copy {
-    uint64_t epoch;
-    uint32_t counter, value;
+    uint64_t epoch, counter;
+    uint32_t value;
 };
 
 static inline bool copy_is_newer(struct copy one, struct copy other) {
@@ -41,6 +43,8 @@ static inline void copy_merge(struct copy *stored, struct copy other) {
 struct host {
     struct henge_topology *topology;
     struct copy disk[MANAGED_KEYS];
+    struct henge_storage_state states[SHARDS_MAX]; /* on that disk, with --replica */
+    uint32_t disk_changes;                         /* counts the wipes and swaps */
     uint64_t gained[MANAGED_KEYS];  /* the token of the last GAINED; 0 after a LOST */
     uint64_t fetched[MANAGED_KEYS]; /* the epoch of the last full fetch that has arrived */
     uint64_t dropped[MANAGED_KEYS]; /* this process's last drop_before */
@@ -65,7 +69,22 @@ static inline void host_drop(struct host *host, uint32_t key, uint64_t drop_befo
     host->dropped[key] = drop_before;
 }
 
+/* What the scenarios and checks need from the store that the members run. */
+struct workload {
+    /* Returns a key's copy from before the conversion, which counts as acknowledged. */
+    struct copy (*preload)(uint32_t key);
+    uint32_t (*fetches_count)(const struct member *member);
+    /* Begins an operation that succeeded_ms will report, unless enough are in flight. */
+    void (*submit)(uint32_t key, bool is_write);
+    /* When the last successful operation of that kind began. */
+    uint64_t (*succeeded_ms)(uint32_t key, bool is_write);
+    /* Checks that every majority of the owners that consists of voters has the latest result. */
+    void (*audit)(uint32_t key, member_set owners, member_set voters);
+    bool reports_fetches; /* in host->fetched */
+};
+
 struct model {
+    const struct workload *workload;
     enum application_mutant mutant;
     uint32_t init_members, out_after_ms;
     uint32_t slow_percent; /* of the messages and disk writes take seconds */

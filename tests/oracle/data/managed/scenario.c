@@ -22,7 +22,8 @@ static bool chance(uint32_t percent) {
     return draw_chance(DICE_SCHEDULE, percent);
 }
 
-static void choose_parameters(struct parameters *chosen) {
+void managed_choose_parameters(void) {
+    struct parameters *chosen = &world.parameters;
     chosen->stores = between(3, chance(75) ? 5 : 8);
     chosen->replicas = chance(70) ? 3 : between(1, chosen->stores < 5 ? chosen->stores : 5);
     chosen->zones = chance(60) ? 0 : between(2, 4);
@@ -109,7 +110,7 @@ static bool is_replaced(struct member *member) {
     return managed_converge() && has_moved_only_to(successor, NULL, "replacement");
 }
 
-static bool survives_maintenance(void) {
+bool managed_survives_maintenance(void) {
     struct member *member = faults_pick_member();
     const bool is_replacement = chance(35) && world.parameters.replicas > 1 &&
                                 world.stores_used < STORES_MAX && !host_of(member)->is_leaving;
@@ -156,9 +157,8 @@ static bool converts(void) {
         return false;
     }
     for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
-        const struct copy copy = {.counter = 1, .value = history_append(0)};
+        const struct copy copy = model.workload->preload(key);
         const member_set owners = view_owners(&world.members[0], key).current;
-        history_respond(&world.members[0], key, 0, copy.value);
         for (uint32_t i = 0; i < world.stores_used; i++) {
             model.hosts[i].disk[key] = set_has(owners, i) ? copy : (struct copy){0};
         }
@@ -206,7 +206,7 @@ static bool run_round(uint32_t kinds, uint32_t faults_max) {
     return managed_converge();
 }
 
-static bool form_cluster(void) {
+bool managed_form_cluster(void) {
     add_members();
     world.takes_writes = true;
     if (model.init_members == 0) {
@@ -221,7 +221,8 @@ static bool form_cluster(void) {
 
 void managed_scenario_run(void) {
     world.mode = &managed_mode;
-    choose_parameters(&world.parameters);
+    model.workload = &managed_workload;
+    managed_choose_parameters();
     for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
         world.keys[key].hash = draw_u64(DICE_WRITES);
     }
@@ -229,7 +230,7 @@ void managed_scenario_run(void) {
     if (chance(12)) {
         form_foreign_cluster();
     }
-    if (form_cluster() && run_round(kinds, 12) && survives_maintenance() &&
+    if (managed_form_cluster() && run_round(kinds, 12) && managed_survives_maintenance() &&
         mistakes_are_survived() && chance(20)) {
         (void)managed_survives_dead_joiners();
     }

@@ -5,7 +5,14 @@
 #ifndef TESTS_ORACLE_DATA_MANAGED_SCENARIO_H
 #define TESTS_ORACLE_DATA_MANAGED_SCENARIO_H
 
+#include <stdbool.h>
+
 /* Records what fails in `failures` (trace.h). */
 void managed_scenario_run(void);
+
+/* The steps that --replica shares. They return false if a check has failed. */
+void managed_choose_parameters(void);
+bool managed_form_cluster(void);
+bool managed_survives_maintenance(void);
 
 #endif

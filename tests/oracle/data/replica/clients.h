@@ -1,0 +1,26 @@
+/* tests/oracle/data/replica/clients.h - submits operations, and checks their outcomes. */
+#ifndef TESTS_ORACLE_DATA_REPLICA_CLIENTS_H
+#define TESTS_ORACLE_DATA_REPLICA_CLIENTS_H
+
+#include "tests/oracle/data/replica/history.h"
+
+extern bool clients_expect_success; /* of the operations that begin now */
+
+/* Submits an operation to a shard of a serving member. 0 is the default timeout. Returns NULL if the
+ * member is stopping. */
+const struct client_operation *clients_submit(struct member *member, uint32_t shard, uint32_t key,
+                                              enum action action, uint32_t timeout_ms);
+/* Checks the deadlines and, while world.takes_writes, submits random operations. */
+void clients_tick(void);
+uint32_t clients_in_flight(void);
+/* The member's process has exited, which leaves its operations in doubt. */
+void clients_abandon(const struct member *member);
+/* The update function. */
+uint32_t clients_update(void *context, struct henge_update *update);
+
+/* See struct workload. */
+struct copy clients_preload(uint32_t key);
+void clients_submit_anywhere(uint32_t key, bool is_write);
+uint64_t clients_succeeded_ms(uint32_t key, bool is_write);
+
+#endif

@@ -1,0 +1,17 @@
+/* tests/oracle/data/replica/directed.h - schedules that random faults hardly ever produce. */
+#ifndef TESTS_ORACLE_DATA_REPLICA_DIRECTED_H
+#define TESTS_ORACLE_DATA_REPLICA_DIRECTED_H
+
+#include <stdint.h>
+
+/* Runs in a healthy cluster with three replicas and no other clients. The seed varies the timing,
+ * and the usual checks apply. The table ends with an empty entry. */
+struct directed {
+    const char *name;
+    uint32_t members;
+    void (*run)(void);
+};
+
+extern const struct directed directed_scenarios[];
+
+#endif

@@ -1,0 +1,91 @@
+/* tests/oracle/data/replica/faults.c - see faults.h. */
+#include "tests/oracle/data/replica/faults.h"
+#include "tests/oracle/data/managed/faults.h"
+#include "tests/oracle/data/network.h"
+#include "tests/oracle/data/replica/application.h"
+#include "tests/oracle/data/replica/storage.h"
+#include "tests/oracle/data/tally.h"
+#include <string.h>
+
+static uint32_t roll(uint32_t limit) {
+    return draw(DICE_SCHEDULE, limit);
+}
+
+/* Returns when the fault ends. */
+static uint64_t begin(const struct member *member, const char *name) {
+    const uint64_t until_ms = faults_end_ms();
+    tally("faults", name);
+    trace(member, "FAULT %s until %.2f", name, (double)until_ms / 1000);
+    return until_ms;
+}
+
+static void hang_disk(struct member *member) {
+    storage_faults[member->index].hung_until_ms = begin(member, "hung disk");
+}
+
+static void hang_syncs(struct member *member) {
+    storage_faults[member->index].syncs_hung_until_ms = begin(member, "hung syncs");
+}
+
+static void fail_disk(struct member *member) {
+    storage_faults[member->index].failing_until_ms = begin(member, "failing disk");
+    storage_faults[member->index].failing_percent = roll(4) == 0 ? 100 : 3 + roll(30);
+}
+
+/* With no healthy member left to take over, the failing ones remain primaries. */
+static void fail_all_disks(struct member *member) {
+    const struct storage_faults faults = {.failing_until_ms = begin(member, "all disks failing"),
+                                          .failing_percent = 3 + roll(30)};
+    for (uint32_t i = 0; i < STORES_MAX; i++) {
+        storage_faults[i] = faults;
+    }
+}
+
+static void fill_disk(struct member *member) {
+    storage_faults[member->index].full_until_ms = begin(member, "full disk");
+}
+
+static void stall_shard(struct member *member) {
+    const uint32_t shard = roll(process_shards(member));
+    process_of(member)->stalled_until_ms[shard] = begin(member, "stalled shard");
+}
+
+static void firewall(struct member *member) {
+    world.firewalled |= set_of(member->index);
+    world.network_heals_ms = begin(member, "firewall");
+}
+
+static void reset_connections(struct member *member) {
+    tally("faults", "connections reset");
+    trace(member, "FAULT connections reset");
+    network_reset_streams(member);
+}
+
+static void stop(struct member *member) {
+    process_stop(member, faults_end_ms() - world.now_ms);
+}
+
+static void repair(struct member *member) {
+    trace(member, "OPERATOR requests a repair");
+    (void)process_enter(member, 0);
+    henge_replica_repair(process_of(member)->replica);
+}
+
+const struct fault replica_faults[] = {
+    {hang_disk, 3, 2, 50},         {hang_syncs, 3, 2, 50}, {fail_disk, 4, 2, 60},
+    {fail_all_disks, 3, 1, 40},    {fill_disk, 2, 3, 35},  {stall_shard, 2, 2, 40},
+    {firewall, 3, 1, 40},          {stop, 2, 2, 40},       {repair, 2, 3, 40},
+    {reset_connections, 3, 2, 50}, {NULL, 0, 0, 0},
+};
+
+void replica_faults_end(void) {
+    memset(storage_faults, 0, sizeof(storage_faults));
+    storage_slow_percent = world.slow_streams_percent = 0;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        struct process *process = process_of(&world.members[i]);
+        memset(process->stalled_until_ms, 0, sizeof(process->stalled_until_ms));
+        process->restart_delay_ms = process->restart_delay_ms != NEVER ? 0 : NEVER;
+        world.members[i].copy_due_ms = 0;
+    }
+    managed_faults_end();
+}

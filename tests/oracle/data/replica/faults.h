@@ -1,0 +1,13 @@
+/* tests/oracle/data/replica/faults.h - the faults that --replica adds to those of managed/faults.h:
+ * in the storage engine, in single threads, and on the streams between shards. */
+#ifndef TESTS_ORACLE_DATA_REPLICA_FAULTS_H
+#define TESTS_ORACLE_DATA_REPLICA_FAULTS_H
+
+#include "tests/oracle/data/faults.h"
+
+extern const struct fault replica_faults[];
+
+/* Ends the faults of both kinds. */
+void replica_faults_end(void);
+
+#endif

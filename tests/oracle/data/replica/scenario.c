@@ -1,0 +1,258 @@
+/* tests/oracle/data/replica/scenario.c - see scenario.h. */
+#include "tests/oracle/data/replica/scenario.h"
+#include "tests/oracle/data/managed/faults.h"
+#include "tests/oracle/data/managed/joiners.h"
+#include "tests/oracle/data/managed/liveness.h"
+#include "tests/oracle/data/managed/mistakes.h"
+#include "tests/oracle/data/managed/operator.h"
+#include "tests/oracle/data/managed/scenario.h"
+#include "tests/oracle/data/managed/store.h"
+#include "tests/oracle/data/member.h"
+#include "tests/oracle/data/replica/application.h"
+#include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/directed.h"
+#include "tests/oracle/data/replica/faults.h"
+#include "tests/oracle/data/replica/storage.h"
+#include "tests/oracle/data/tally.h"
+#include "tests/oracle/data/view.h"
+#include <string.h>
+
+enum { PATIENCE_MS = 60000, CHECK_MS = 250, REPAIRS_MAX = 3 };
+
+static const struct directed *directed;
+
+static uint32_t roll(uint32_t limit) {
+    return draw(DICE_SCHEDULE, limit);
+}
+
+bool replica_scenario_direct(const char *name) {
+    for (directed = directed_scenarios; directed->name != NULL; directed++) {
+        if (strcmp(directed->name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void choose_settings(void) {
+    struct replica_settings *chosen = &replica_settings;
+    managed_choose_parameters();
+    chosen->shards_max = roll(3) == 0 ? SHARDS_MAX : 2;
+    chosen->tombstone_age_s = 1 + roll(5);
+    chosen->repair_interval_s = roll(4) == 0 ? 5 + roll(20) : UINT32_MAX;
+    chosen->stream_bytes_per_s = roll(5) == 0 ? 50000 : 0;
+    if (directed != NULL) {
+        world.parameters.stores = model.init_members = directed->members;
+        world.parameters.replicas = 3;
+        model.out_after_ms = chosen->repair_interval_s = UINT32_MAX;
+        model.has_members_without_store = false;
+    }
+    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
+        world.keys[key].hash =
+            henge_ring_hash(&(struct key_bytes){world.seed, key}, sizeof(struct key_bytes));
+    }
+    trace(NULL, "tombstone_age_s %u, repair_interval_s %u, stream_bytes_per_s %u",
+          chosen->tombstone_age_s, chosen->repair_interval_s, (uint32_t)chosen->stream_bytes_per_s);
+}
+
+static bool await(bool (*condition)(void), uint32_t limit_ms) {
+    for (uint32_t ms = 0; ms < limit_ms && failures == 0 && !condition(); ms += CHECK_MS) {
+        world_run(CHECK_MS);
+    }
+    return condition();
+}
+
+/* --- Faults --- */
+
+static bool is_any_stopping(void) {
+    bool is_stopping = false;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        const struct member *member = &world.members[i];
+        is_stopping |= member->is_open && process_of(member)->restart_delay_ms != NEVER;
+    }
+    return is_stopping;
+}
+
+static bool are_all_running(void) {
+    return !is_any_stopping();
+}
+
+static bool converges(void) {
+    if (!await(are_all_running, PATIENCE_MS)) {
+        fail(FAILURE_STUCK, "a graceful stop does not end");
+    }
+    return managed_converge();
+}
+
+static bool survives_faults(void) {
+    static const uint32_t longest_gap_ms[] = {300, 1500, 4000, 8000};
+    const uint32_t kinds[] = {faults_choose_kinds(managed_faults),
+                              faults_choose_kinds(replica_faults)};
+    storage_slow_percent = roll(3) == 0 ? 0 : 1 + roll(15);
+    world.slow_streams_percent = roll(3) == 0 ? 0 : 1 + roll(10);
+    for (uint32_t count = 1 + roll(12); count > 0 && failures == 0; count--) {
+        const bool is_own = roll(5) < 2;
+        faults_inject(is_own ? replica_faults : managed_faults, kinds[is_own]);
+        world_run(roll(longest_gap_ms[roll(4)]));
+    }
+    world_run(roll(6000));
+    replica_faults_end();
+    return converges();
+}
+
+/* --- Planned work in a healthy cluster --- */
+
+static bool is_idle(void) {
+    return clients_in_flight() == 0;
+}
+
+static bool may_restart(const struct member *member) {
+    member_set coordinators = 0;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        coordinators |= model_has_store(&world.members[i]) ? set_of(i) : 0;
+    }
+    return world.parameters.replicas >= 3 &&
+           (coordinators & operator_staying() & ~set_of(member->index)) != 0;
+}
+
+static void do_planned_work(struct member *member) {
+    const uint32_t kind = roll(6), staying = set_count(operator_staying());
+    const bool is_staying = !host_of(member)->is_leaving;
+    if (kind < 3 && may_restart(member)) {
+        process_stop(member, roll(2) * roll(3000));
+    } else if (kind == 3 && is_staying && staying > 3 && staying > world.parameters.replicas) {
+        trace(member, "FAULT drain");
+        member->should_drain = host_of(member)->is_leaving = true;
+        member->poll_due_ns = 0;
+    } else if (kind == 4 && is_staying) {
+        faults_set_weight(member, member->weight % WEIGHT_MAX + 1, true);
+        world_run(1500);
+    } else {
+        faults_join(member);
+    }
+}
+
+static bool does_planned_work(void) {
+    trace(NULL, "no operation may fail from now on");
+    tally("checked in a healthy cluster", "planned work");
+    clients_expect_success = true;
+    for (uint32_t count = 1 + roll(2); count > 0 && failures == 0; count--) {
+        do_planned_work(faults_pick_member());
+        (void)converges();
+    }
+    clients_expect_success = false;
+    return failures == 0;
+}
+
+/* --- Repair and tombstones --- */
+
+static bool is_repaired(void) {
+    uint64_t pending = 0;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        pending += world.members[i].is_open ? process_stats(&world.members[i]).repairs_pending : 0;
+    }
+    return pending == 0;
+}
+
+static void repair_all(void) {
+    trace(NULL, "OPERATOR requests a repair of all members");
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        if (world.members[i].is_open) {
+            (void)process_enter(&world.members[i], 0);
+            henge_replica_repair(process_of(&world.members[i])->replica);
+        }
+    }
+    if (!await(is_repaired, PATIENCE_MS)) {
+        fail(FAILURE_STUCK, "a repair pass does not end");
+    }
+}
+
+/* A tombstone may have been collected on some owners only. */
+static void check_identical(uint32_t key) {
+    const member_set owners = view_owners(operator_informant(), key).current;
+    struct copy newest = {0};
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        copy_merge(&newest, set_has(owners, i) ? model.hosts[i].disk[key] : newest);
+    }
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        const struct copy own = model.hosts[i].disk[key];
+        if (set_has(owners, i) && copy_is_newer(newest, own) && (newest.value | own.value) != 0) {
+            fail(FAILURE_MISSING, "%s has value %u of key %u after a repair, instead of %u",
+                 world.members[i].name, own.value, key, newest.value);
+        }
+    }
+}
+
+static uint32_t key_with_tombstone(void) {
+    for (uint32_t i = 0; i < world.stores_used * MANAGED_KEYS; i++) {
+        const struct copy copy = model.hosts[i / MANAGED_KEYS].disk[i % MANAGED_KEYS];
+        if (!world.members[i / MANAGED_KEYS].is_retired && copy.counter != 0 && copy.value == 0) {
+            return i % MANAGED_KEYS;
+        }
+    }
+    return MANAGED_KEYS;
+}
+
+static bool has_no_tombstones(void) {
+    return key_with_tombstone() == MANAGED_KEYS;
+}
+
+static void check_quiescence(void) {
+    world.takes_writes = false;
+    (void)await(is_idle, PATIENCE_MS);
+    world_run(4 * TICK_MS); /* for the owners outside the last quorums */
+    repair_all();
+    for (uint32_t key = 0; key < MANAGED_KEYS && failures == 0; key++) {
+        check_identical(key);
+    }
+    /* A tombstone that its primary has already forgotten takes a repair to be collected. */
+    const uint32_t limit_ms = replica_settings.tombstone_age_s * 1200 + 1000;
+    for (uint32_t i = 0; i < REPAIRS_MAX && !await(has_no_tombstones, limit_ms); i++) {
+        repair_all();
+    }
+    if (failures == 0 && !has_no_tombstones()) {
+        fail(FAILURE_SURPLUS, "the tombstone of key %u is never collected", key_with_tombstone());
+    }
+    for (uint32_t key = 0; key < MANAGED_KEYS && failures == 0; key++) {
+        (void)clients_submit(faults_pick_member(), 0, key, ACTION_GET, 0);
+    }
+    (void)await(is_idle, PATIENCE_MS);
+}
+
+static bool survives_random_schedule(void) {
+    if (!survives_faults()) {
+        return false;
+    }
+    const uint32_t kind = roll(20);
+    return kind < 7    ? does_planned_work()
+           : kind < 9  ? managed_survives_maintenance()
+           : kind < 14 ? mistakes_are_survived()
+                       : kind > 14 || managed_survives_dead_joiners();
+}
+
+static bool survives_directed_schedule(void) {
+    world.takes_writes = false;
+    (void)await(is_idle, PATIENCE_MS);
+    directed->run();
+    replica_faults_end();
+    world.takes_writes = true;
+    return converges();
+}
+
+void replica_scenario_run(void) {
+    world.mode = &replica_mode;
+    model.workload = &replica_workload;
+    choose_settings();
+    if (managed_form_cluster() &&
+        (directed != NULL ? survives_directed_schedule() : survives_random_schedule())) {
+        check_quiescence();
+    }
+    for (uint32_t id = 0; operations_at(id) != NULL; id++) {
+        operations_at(id)->must_succeed = false;
+    }
+    member_stop_all();
+    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
+        operations_check(key);
+    }
+    store_reset();
+}

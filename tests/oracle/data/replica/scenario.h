@@ -1,0 +1,16 @@
+/* tests/oracle/data/replica/scenario.h - the run of one seed with --replica.
+ *
+ * It forms a cluster and injects random faults, like managed/scenario.h. Some seeds then restart
+ * members gracefully or change the ring, during which no operation may fail. In the end, one repair
+ * pass must make the owners of each key identical, and all tombstones must be collected. */
+#ifndef TESTS_ORACLE_DATA_REPLICA_SCENARIO_H
+#define TESTS_ORACLE_DATA_REPLICA_SCENARIO_H
+
+#include <stdbool.h>
+
+/* Selects a scenario of directed.h. Returns false if there is none of this name. */
+bool replica_scenario_direct(const char *name);
+/* Records what fails in `failures` (trace.h). */
+void replica_scenario_run(void);
+
+#endif

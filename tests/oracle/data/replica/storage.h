@@ -1,0 +1,53 @@
+/* tests/oracle/data/replica/storage.h - a storage engine that does the worst that henge/storage.h
+ * allows.
+ *
+ * Each call takes effect some time after it begins, and completes some time after that. Writes go
+ * to a cache, and only a sync is sure to move them to host->disk. A failure or a power loss keeps
+ * or discards each unsynced record. A copy whose value is 0 is a tombstone. */
+#ifndef TESTS_ORACLE_DATA_REPLICA_STORAGE_H
+#define TESTS_ORACLE_DATA_REPLICA_STORAGE_H
+
+#include "tests/oracle/data/replica/history.h"
+
+enum { VALUE_BYTES_MAX = 3000 };
+
+struct storage_faults {
+    uint64_t hung_until_ms, syncs_hung_until_ms;
+    uint64_t failing_until_ms;
+    uint32_t failing_percent;
+    uint64_t full_until_ms; /* merges fail */
+};
+
+extern struct storage_faults storage_faults[STORES_MAX];
+extern uint32_t storage_slow_percent; /* of the calls take up to seconds */
+
+struct key_bytes {
+    uint64_t seed, key;
+};
+
+struct value_bytes {
+    size_t size;
+    uint8_t bytes[VALUE_BYTES_MAX];
+};
+
+void value_encode(uint32_t value, struct value_bytes *bytes_out);
+/* Checks that this is a value of the key, and returns it, or 0 if `bytes` is NULL. */
+uint32_t value_decode(uint32_t key, const void *bytes, size_t size);
+/* Checks that this is one of the keys, and returns it. */
+uint32_t key_decode(const void *bytes, size_t size);
+
+/* Fills in one storage per shard, for a new process. */
+void storage_open(const struct member *member, uint32_t shards, struct henge_storage *storages_out);
+/* Abandons the calls in flight. The cache survives if only the process has exited. */
+void storage_close(const struct member *member, bool keeps_cache);
+/* Carries out the calls that are due. Returns whether any has completed. */
+bool storage_run(const struct member *member);
+/* When storage_run has work next, on the model's clock. */
+uint64_t storage_due_ms(const struct member *member);
+
+/* A result has exposed this value, so it or a later version must be durable from now on. */
+void storage_expose(uint32_t key, uint32_t value);
+/* See struct workload. */
+void storage_audit(uint32_t key, member_set owners, member_set voters);
+
+#endif
