@@ -468,6 +468,8 @@ const struct condition_rule condition_rules[CONDITION_COUNT] = {
         .is_present = is_not_joined, .describe = describe_not_joined},
     [CONDITION_FOREIGN_TOPOLOGY] = {"foreign_topology", CRITICAL, UNREADY, UNSTABLE,
         .is_present = foreign_topology_holds, .describe = foreign_topology_describe},
+    [CONDITION_PLACEMENT_MISMATCH] = {"placement_mismatch", CRITICAL, UNREADY, UNSTABLE,
+        .is_present = placement_mismatch_holds, .describe = placement_mismatch_describe},
     [CONDITION_EPOCH_NOT_SYNCED] = {"epoch_not_synced", CRITICAL, UNREADY,
         .is_present = epoch_not_synced_holds, .describe = epoch_not_synced_describe},
     [CONDITION_NO_MAJORITY] = {"no_majority", CRITICAL, UNSTABLE, .hold_ms = SUSPECTS_HOLD_MS,

@@ -90,6 +90,30 @@ void foreign_topology_describe(const struct henge_node *node, struct henge_condi
                      "restart it with an empty data_dir");
 }
 
+bool placement_mismatch_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return counter_get(&health_of(node)->has_other_salt) != 0 ||
+           counter_get(&health_of(node)->other_replicas) != 0;
+}
+
+void placement_mismatch_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    const uint64_t replicas = counter_get(&health_of(node)->other_replicas);
+    if (replicas == 0) {
+        CONDITION_CAUSE(out, "%s has another ring_salt than the topology, so it serves nothing",
+                        node->config.name);
+        CONDITION_REMEDY(out, "restart it with the cluster's key_file");
+        return;
+    }
+    CONDITION_CAUSE(out,
+                    "the cluster was converted with another number of replicas than the %" PRIu64
+                    " that its data has, so %s serves nothing",
+                    replicas, node->config.name);
+    CONDITION_REMEDY(out,
+                     "stop all members, delete the record from the topology store, and restart "
+                     "them with topology.replicas = %" PRIu64 " and topology.init_members",
+                     replicas);
+}
+
 static bool has_epoch_conflict(const struct henge_node *node, uint64_t now_ns) {
     const struct topology_diagnosis *diagnosis = diagnosis_of(node);
     return is_recent(diagnosis->conflict_count, diagnosis->conflict_ns, now_ns);

@@ -11,6 +11,9 @@ void topology_inputs_sample(struct henge_node *node, uint64_t now_ns);
 bool foreign_topology_holds(const struct henge_node *node, uint64_t now_ns);
 void foreign_topology_describe(const struct henge_node *node, struct henge_condition_state *out);
 
+bool placement_mismatch_holds(const struct henge_node *node, uint64_t now_ns);
+void placement_mismatch_describe(const struct henge_node *node, struct henge_condition_state *out);
+
 bool topology_conflict_holds(const struct henge_node *node, uint64_t now_ns);
 void topology_conflict_describe(const struct henge_node *node, struct henge_condition_state *out);
 

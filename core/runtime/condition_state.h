@@ -21,6 +21,7 @@ enum condition_id {
     CONDITION_JOIN_INCOMPLETE,
     CONDITION_NOT_JOINED,
     CONDITION_FOREIGN_TOPOLOGY,
+    CONDITION_PLACEMENT_MISMATCH,
     CONDITION_EPOCH_NOT_SYNCED,
     CONDITION_NO_MAJORITY,
     CONDITION_ISOLATED,
@@ -119,6 +120,7 @@ struct topology_health {
     counter is_blocked;     /* the change waits for a member that is down or in another zone */
     counter unsynced_epoch; /* the first epoch that is not on disk; 0: the node only observes */
     counter has_save_failed, is_foreign;
+    counter has_other_salt, other_replicas; /* services/topology/placement.c */
     counter unavailable_ppm, outage_causes; /* keys without a usable primary or quorum, and why */
     counter unrecorded;                     /* members whose failure or restart is in no epoch */
     counter misplaced, first_misplaced;     /* members in another zone; a roster index */
