@@ -49,7 +49,7 @@ enum session_pass { PASS_GONE = 0, PASS_ALL, PASS_DONE };
 struct session_table {
     struct memory *memory;
     struct owners owners;
-    /* Set for the duration of a turn in which sessions follow this view's primaries, not the ring. */
+    /* Set during a turn in which sessions follow this view's primaries instead of the ring. */
     const struct henge_view *primaries;
     struct session *sessions;
     uint32_t sessions_max;

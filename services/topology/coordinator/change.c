@@ -32,7 +32,8 @@ enum henge_status coordinator_change(struct coordinator *coordinator,
     if (change->is_recovery) {
         coordinator->census.stage = CENSUS_NONE;
     }
-    /* Do not judge the request by an old verdict on the store. */
+    /* Do not judge the request by an earlier read of the store, or by its confirmation. */
+    coordinator->census.is_for_swap = false;
     coordinator->session.read_ns = 0;
     coordinator->next_ns = 0;
     return HENGE_OK;

@@ -6,25 +6,27 @@
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/tally.h"
 
-enum { PUBLICATION_MS = 20000, RECOVERY_MS = 15000, QUIET_MS = 15000 };
+enum { PUBLICATION_MS = 20000, DETECTION_MS = 60000, RECOVERY_MS = 5000, QUIET_MS = 15000 };
 
-static uint32_t count_joining(uint32_t first, bool *has_joined_out) {
+struct joiners {
+    uint32_t joining, joined, undetected;
+};
+
+static struct joiners count_joiners(uint32_t first) {
     const struct member *informant = operator_informant();
-    uint32_t count = 0;
-    *has_joined_out = false;
+    struct joiners count = {.undetected = informant == NULL};
     for (uint32_t i = first; i < world.stores_used && informant != NULL; i++) {
         const struct henge_roster_member entry = model_roster_entry(informant, &world.members[i]);
-        count += entry.next_weight != 0;
-        *has_joined_out |= entry.weight != 0;
+        count.joining += entry.next_weight != 0;
+        count.joined += entry.weight != 0;
+        count.undetected += entry.name != NULL && entry.status != HENGE_ROSTER_DOWN;
     }
     return count;
 }
 
 /* Returns false if one of them has become an owner, because then its keys may have to wait. */
 static bool crash_while_joining(uint32_t first) {
-    bool has_joined = false;
-    for (uint32_t ms = 0; ms < PUBLICATION_MS && count_joining(first, &has_joined) == 0;
-         ms += TICK_MS) {
+    for (uint32_t ms = 0; ms < PUBLICATION_MS && count_joiners(first).joining == 0; ms += TICK_MS) {
         world_run(TICK_MS);
     }
     for (uint32_t i = first; i < world.stores_used; i++) {
@@ -34,9 +36,11 @@ static bool crash_while_joining(uint32_t first) {
         }
         world.members[i].start_ms = NEVER;
     }
+    for (uint32_t ms = 0; ms < DETECTION_MS && count_joiners(first).undetected > 0; ms += TICK_MS) {
+        world_run(TICK_MS);
+    }
     world_run(RECOVERY_MS);
-    (void)count_joining(first, &has_joined);
-    return !has_joined;
+    return count_joiners(first).joined == 0;
 }
 
 bool managed_survives_dead_joiners(void) {
