@@ -119,6 +119,8 @@ enum henge_status identity_check(struct henge_replica *replica,
                                  char reason[HENGE_REASON_BYTES]);
 /* Call it after polling the topology. Returns whether the topology has to be polled again. */
 bool identity_step(struct henge_replica *replica);
+/* Returns false, and ends the replica, if a refill would be merged with old records. */
+bool identity_allows_fetch(struct henge_replica *replica);
 
 /* --- stop.c --- */
 

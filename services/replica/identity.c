@@ -89,15 +89,44 @@ static bool take_result(struct henge_replica *replica) {
     return true;
 }
 
-static bool has_live_source(struct henge_topology *topology) {
+/* What the roster says about the other copies of this member's records. */
+enum copies { COPIES_REACHABLE, COPIES_UNKNOWN, COPIES_LOST };
+
+static enum copies other_copies(struct henge_topology *topology) {
     struct henge_roster_member member = {.size_bytes = sizeof(member)};
+    bool has_source = false;
+    bool has_lost = false;
     for (size_t i = 0; henge_topology_member_at(topology, i, &member) == HENGE_OK; i++) {
-        if (member.weight > 0 && !member.is_empty && !member.is_lost &&
-            member.presence == HENGE_PRESENCE_RECORDED) {
-            return true;
+        const bool is_source = member.weight > 0 && !member.is_empty && !member.is_lost;
+        if (is_source && member.presence == HENGE_PRESENCE_RECORDED) {
+            return COPIES_REACHABLE;
         }
+        has_source |= is_source;
+        has_lost |= member.is_lost;
     }
-    return false;
+    return has_lost && !has_source ? COPIES_LOST : COPIES_UNKNOWN;
+}
+
+static void reject_old_records(struct henge_replica *replica) {
+    fail(replica, HENGE_CONFLICT,
+         "cannot refill: the storage has old records, from a backup or a disk that was replaced, "
+         "which could bring back deleted keys. Move the member's data aside and restart");
+}
+
+bool identity_allows_fetch(struct henge_replica *replica) {
+    const struct member_state *member = &replica->member;
+    const uint64_t refill_epoch = topology_disk_of(member->topology).refill_epoch;
+    const bool would_mix =
+        refill_epoch != 0 && refill_epoch == member->inspected_refill && member->has_old_records;
+    if (would_mix && replica_status(replica) == HENGE_OK) {
+        reject_old_records(replica);
+    }
+    return !would_mix;
+}
+
+static bool confirm_refill(struct member_state *member, uint64_t refill_epoch) {
+    member->confirmed_refill = refill_epoch;
+    return henge_topology_confirm_refill(member->topology, refill_epoch) == HENGE_OK;
 }
 
 /* A refill is saved only while the storages are empty, so that the records which it brings are not
@@ -107,18 +136,17 @@ static bool prepare_refill(struct henge_replica *replica, uint64_t refill_epoch)
     struct henge_storage_state state = member->saved;
     state.refill_epoch = refill_epoch;
     if (member->saved.refill_epoch == refill_epoch) {
-        member->confirmed_refill = refill_epoch;
-        return henge_topology_confirm_refill(member->topology, refill_epoch) == HENGE_OK;
+        return confirm_refill(member, refill_epoch);
     }
     if (member->inspected_refill != refill_epoch) {
         issue(replica, ORDER_INSPECT, state);
     } else if (!member->has_old_records) {
         issue(replica, ORDER_SAVE, state);
-    } else if (has_live_source(member->topology)) { /* Otherwise they may be the last copy. */
-        fail(replica, HENGE_CONFLICT,
-             "cannot refill: the storage has old records, from a backup or a disk that was "
-             "replaced, which could bring back deleted keys. Move the member's data aside and "
-             "restart");
+    } else if (other_copies(member->topology) == COPIES_REACHABLE) {
+        reject_old_records(replica);
+    } else if (other_copies(member->topology) == COPIES_LOST) {
+        /* The old records are the last copy. With no sources, the refill ends without a fetch. */
+        return confirm_refill(member, refill_epoch);
     }
     return false;
 }

@@ -10,6 +10,9 @@ static bool take_event(struct henge_shard *shard, const struct henge_topology_ev
     struct henge_replica *replica = shard->replica;
     switch (event->type) {
     case HENGE_TOPOLOGY_FETCH:
+        if (!identity_allows_fetch(replica)) {
+            break;
+        }
         counter_add(event->missed_since == 0 ? STAT(shard, fetches_full)
                                              : STAT(shard, fetches_catching_up),
                     1);
