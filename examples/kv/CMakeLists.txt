@@ -5,9 +5,9 @@ if(NOT LMDB_FOUND)
     return()
 endif()
 
-add_executable(example_kv buffer.c client.c cluster.c commands.c disk.c engine.c fetch.c forward.c
-    handoff.c kv.c log.c memory.c messages.c placement.c primary.c queue.c quorum.c replies.c resp.c
-    round.c session.c store.c tombstones.c topology.c)
+add_executable(example_kv buffer.c client.c cluster.c commands.c disk.c engine.c handoff.c kv.c log.c
+    managed.c memory.c messages.c placement.c quorum.c replicated.c replies.c resp.c session.c
+    storage.c store.c)
 set_target_properties(example_kv PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/..)
 target_include_directories(example_kv PRIVATE ${PROJECT_SOURCE_DIR})
 # In sanitizer builds, the static library exposes internal symbols that clash with kv's.

@@ -1,4 +1,4 @@
-#include "examples/kv/kv.h"
+#include "examples/kv/frontend.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@ enum {
     KEPT_BYTES = 64 * 1024 /* maximum capacity that an empty buffer retains */
 };
 
-static size_t total;
+static _Thread_local size_t total;
 
 size_t buffers_total(void) {
     return total;

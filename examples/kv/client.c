@@ -41,7 +41,8 @@ static void reply_completed(struct replies *replies) {
 
 static bool is_full(const struct client *client) {
     const struct replies *replies = &client->session.replies;
-    return replies->count >= REPLIES_MAX || buffer_size(&replies->out) >= OUTPUT_MAX;
+    return replies->count >= (client->session.is_throttled ? 1 : REPLIES_MAX) ||
+           buffer_size(&replies->out) >= OUTPUT_MAX;
 }
 
 static bool accepts_commands(const struct client *client) {
@@ -54,6 +55,7 @@ static void run_commands(struct client *client) {
     struct command command;
     ssize_t used = 1;
     replies_flush(&session->replies);
+    session->is_throttled &= session->replies.count > 0;
     while (accepts_commands(client) && used > 0) {
         used = resp_read(buffer_bytes(in), buffer_size(in), &command);
         if (used > 0 && command.count > 0) {

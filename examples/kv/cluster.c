@@ -1,5 +1,5 @@
 /* cluster.c - the henge node, and the switch from gossip mode to a managed topology. */
-#include "examples/kv/managed.h"
+#include "examples/kv/kv.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -13,6 +13,7 @@ enum {
     MAINTAIN_S = 5,
     EVENTS_KEPT = 16,
     SETTLE_MS = 100,
+    STOP_MS = 3000, /* the limit of a graceful stop */
     REQUESTS_MAX = 256 * 1024,
     QUEUE_BYTES_MAX = 64 * 1024 * 1024,   /* per member */
     MESSAGE_BYTES_MAX = 256 * 1024 * 1024 /* fits several maximum-size records (handoff.c) */
@@ -72,15 +73,18 @@ uint64_t cluster_next_time(struct cluster *cluster) {
 }
 
 /* --- Both modes --- */
-void cluster_execute(struct cluster *cluster, enum operation_kind kind, struct slice key,
+bool cluster_execute(struct cluster *cluster, enum operation_kind kind, struct slice key,
                      struct slice value, operation_done done, void *context) {
     if (cluster->is_managed) {
-        queue_add(cluster, kind, key, value, done, context);
-    } else if (kind == SET_NX || is_increment(kind)) {
+        return submitter_execute(&cluster->submitter, kind, key, value, cluster->timeout_ms, done,
+                                 context);
+    }
+    if (kind == SET_NX || is_increment(kind)) {
         done(context, &(struct result){.outcome = NEEDS_TOPOLOGY});
     } else {
         quorum_begin(cluster, kind, key, value, done, context);
     }
+    return true;
 }
 
 bool cluster_is_settled(struct cluster *cluster) {
@@ -88,26 +92,33 @@ bool cluster_is_settled(struct cluster *cluster) {
         return cluster_find(cluster, 0).state == HENGE_RING_ACTIVE &&
                henge_transfers_waits_for(cluster->transfers, NULL, 0) == 0;
     }
-    const struct henge_topology_status status = topology_status(cluster);
+    const struct henge_topology_status status = managed_status(cluster);
     return cluster->is_managed && status.is_settled && status.is_ready;
 }
 
 bool cluster_drain(struct cluster *cluster) {
     const struct place place = cluster_find(cluster, 0);
     /* A managed topology never goes below its replica count, and a joining member owns nothing. */
-    cluster->is_draining = cluster->is_managed
-                               ? place.members_count > topology_status(cluster).replicas
-                               : cluster->transfers != NULL && cluster->members_wanted > 1 &&
-                                     place.state != HENGE_RING_JOINING;
-    return cluster->is_draining &&
+    cluster->is_leaving = cluster->is_managed
+                              ? place.members_count > managed_status(cluster).replicas
+                              : cluster->transfers != NULL && cluster->members_wanted > 1 &&
+                                    place.state != HENGE_RING_JOINING;
+    return cluster->is_leaving &&
            henge_node_set_ring_state(cluster->node, HENGE_RING_DRAINING) == HENGE_OK;
 }
 
-/* From here on, this process rejects gossip-mode requests and admits fenced ones. Since it never
- * does both, no gossip-mode write can reach a quorum after a primary has read one. */
+bool cluster_stop(struct cluster *cluster) {
+    if (cluster->is_managed) {
+        henge_replica_stop(cluster->replica, STOP_MS);
+        cluster->is_leaving = true;
+    }
+    return cluster->is_managed;
+}
+
+/* From here on, this process rejects gossip-mode requests, and the replica admits fenced ones. Since
+ * it never does both, no gossip-mode write can reach a quorum after a primary has read one. */
 static void convert(struct cluster *cluster) {
     cluster->is_managed = true;
-    cluster->replicas = topology_status(cluster).replicas;
     if (cluster->transfers != NULL) {
         henge_transfers_destroy(cluster->transfers);
         cluster->transfers = NULL;
@@ -118,62 +129,69 @@ static void convert(struct cluster *cluster) {
     quorum_convert(cluster);
 }
 
-static void require_gossip_mode(struct cluster *cluster) {
+void cluster_follow_mode(struct cluster *cluster) {
     const struct henge_view *view;
+    if (cluster->is_managed || cluster->has_failed) {
+        return;
+    }
     henge_reader_begin(cluster->reader, &view);
-    if (henge_view_epoch(view) > 0) {
+    const bool has_topology = henge_view_epoch(view) > 0;
+    henge_reader_end(cluster->reader);
+    if (has_topology && cluster->replica != NULL) {
+        convert(cluster);
+    } else if (has_topology) {
         fprintf(stderr, "kv: the cluster has a managed topology; set HENGE_TOPOLOGY_STORE\n");
         cluster->is_over = cluster->has_failed = true;
     }
-    henge_reader_end(cluster->reader);
+}
+
+/* Keeps a later start from serving the data in gossip mode. A rollback clears the flag again. */
+static void mark_data_as_managed(struct store *store) {
+    if (!store->state.is_managed) {
+        store->state.is_managed = true;
+        store_save_state(store);
+        store_commit(store, true);
+    }
 }
 
 static uint64_t earlier(uint64_t a, uint64_t b) {
     return a < b ? a : b;
 }
 
-/* Polls the topology and the transfers, and returns when the first of them is due again. */
-static uint64_t poll_services(struct cluster *cluster, uint64_t now) {
-    if (cluster->topology != NULL && now >= cluster->topology_ns) {
-        topology_turn(cluster, now);
-        if (!cluster->is_managed && topology_status(cluster).epoch > 0) {
-            convert(cluster);
-        }
-    }
-    if (cluster->is_managed) {
-        topology_report_health(cluster, now);
-        store_set_flag(&cluster->store, &cluster->store.state.is_managed);
-        tombstones_turn(cluster);
-    } else if (cluster->transfers != NULL && now >= cluster->transfers_ns) {
+static void gossip_turn(struct cluster *cluster, uint64_t now) {
+    if (now >= cluster->transfers_ns) {
         cluster->is_over |=
             henge_transfers_poll(cluster->transfers, now, &cluster->transfers_ns) != HENGE_OK;
         handoff_turn(cluster);
     }
-    return earlier(cluster->topology != NULL ? cluster->topology_ns : UINT64_MAX,
-                   cluster->transfers != NULL ? cluster->transfers_ns : UINT64_MAX);
-}
-
-uint64_t cluster_turn(struct cluster *cluster, uint64_t now) {
-    const bool retries = now >= cluster->retry_ns;
-    cluster->retry_ns = retries ? now + RETRY_NS : cluster->retry_ns;
-    uint64_t next_ns = poll_services(cluster, now);
-    if (retries && cluster->topology == NULL) {
-        require_gossip_mode(cluster);
-    }
-    if (retries && cluster->transfers != NULL) {
+    if (now >= cluster->retry_ns) {
+        cluster->retry_ns = now + RETRY_NS;
         quorum_retry(cluster);
         handoff_continue(cluster);
     }
-    fetches_turn(cluster, retries);
-    queues_turn(cluster, retries);
-    next_ns = earlier(next_ns, messages_turn(cluster, now));
-    if (cluster->waiting_count > 0 || (cluster->transfers != NULL && cluster->handoff.is_waiting) ||
-        !LIST_EMPTY(&cluster->all_queues) || cluster->fetches != NULL) {
-        next_ns = earlier(next_ns, cluster->retry_ns);
+}
+
+uint64_t cluster_turn(struct cluster *cluster, uint64_t now) {
+    const bool was_managed = cluster->is_managed;
+    if (cluster->transfers != NULL) {
+        gossip_turn(cluster, now);
     }
-    const bool is_due = (cluster->topology != NULL && cluster->topology_ns == 0) ||
-                        (cluster->transfers != NULL && cluster->transfers_ns == 0);
-    return is_due ? now : next_ns;
+    uint64_t next_ns =
+        cluster->replica != NULL ? managed_turn(cluster, now) : messages_poll(cluster, now);
+    cluster_follow_mode(cluster);
+    if (cluster->is_managed) {
+        mark_data_as_managed(&cluster->store);
+    }
+    if (messages_turn(cluster) || cluster->is_managed != was_managed ||
+        storage_is_due(&cluster->storage)) {
+        return now;
+    }
+    if (cluster->transfers != NULL) {
+        const bool has_retries = cluster->waiting_count > 0 || cluster->handoff.is_waiting;
+        next_ns = earlier(next_ns, cluster->transfers_ns);
+        next_ns = earlier(next_ns, has_retries ? cluster->retry_ns : UINT64_MAX);
+    }
+    return next_ns;
 }
 
 /* --- The node --- */
@@ -183,9 +201,6 @@ void cluster_changed(struct cluster *cluster) {
         /* Exit if another process has won a conflict over this node's name; henge logs it. */
         cluster->is_over |= event.type == HENGE_NAME_CONFLICT &&
                             strcmp(event.name, henge_node_name(cluster->node)) == 0;
-        if (event.type == HENGE_EPOCH_CHANGED) {
-            cluster->retry_ns = 0; /* commands may be waiting for a new primary */
-        }
     }
 }
 
@@ -240,7 +255,7 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
         henge_reader_create(cluster->node, "kv", &cluster->reader) != HENGE_OK ||
         henge_messenger_create(cluster->node, &limits, &cluster->messenger) != HENGE_OK ||
         (gossips && !open_transfers(cluster)) ||
-        (has_topology && !topology_open(cluster, config, reason)) ||
+        (has_topology && !managed_open(cluster, config, reason)) ||
         henge_events_subscribe(cluster->node, 1 << HENGE_NAME_CONFLICT | 1 << HENGE_EPOCH_CHANGED,
                                EVENTS_KEPT, &cluster->events) != HENGE_OK ||
         getentropy(&cluster->writer, sizeof(cluster->writer)) != 0 ||

@@ -29,8 +29,8 @@ static void on_key(struct session *session, enum operation_kind operation, enum 
     if (commands_lack_memory()) {
         command_reject_for_memory(session);
     } else {
-        engine->execute(engine->self, operation, key, value, reply_part,
-                        replies_add(&session->replies, kind, 1, false));
+        session->is_throttled |= !engine->execute(engine->self, operation, key, value, reply_part,
+                                                  replies_add(&session->replies, kind, 1, false));
     }
 }
 
@@ -41,8 +41,8 @@ static void on_keys(struct session *session, enum operation_kind operation,
     struct reply *sum =
         replies_add(&session->replies, NUMBER, command->count - 1, operation == DELETE);
     for (size_t i = 1; i < command->count; i++) {
-        engine->execute(engine->self, operation, command->arguments[i], (struct slice){0},
-                        reply_part, sum);
+        session->is_throttled |= !engine->execute(engine->self, operation, command->arguments[i],
+                                                  (struct slice){0}, reply_part, sum);
     }
 }
 
@@ -150,12 +150,31 @@ static void run_command(struct session *session, const struct command *command) 
     reply(session, is_map && session->replies.is_resp3 ? "%0" : "*0");
 }
 
-/* For redis-benchmark: reports every setting as empty. */
+/* Unknown settings are reported as empty, which redis-benchmark accepts. */
 static void run_config(struct session *session, const struct command *command) {
-    struct buffer *out = replies_now(&session->replies);
-    resp_write_map(out, 1, session->replies.is_resp3);
-    resp_write_value(out, command->arguments[2].bytes, command->arguments[2].size);
-    resp_write_value(out, "", 0);
+    const struct engine *engine = &session->clients->engine;
+    const struct slice name = command->arguments[2];
+    const bool sets = resp_is_word(command->arguments[1], "set");
+    if (sets != (command->count == 4)) {
+        reply(session, wrong_arguments);
+    } else if (sets) {
+        reply(session, engine->config_set(engine->self, name, command->arguments[3]));
+    } else {
+        struct buffer *out = replies_now(&session->replies);
+        struct buffer value = {0};
+        engine->config_get(engine->self, name, &value);
+        resp_write_map(out, 1, session->replies.is_resp3);
+        resp_write_value(out, name.bytes, name.size);
+        resp_write_value(out, buffer_size(&value) > 0 ? buffer_bytes(&value) : "",
+                         buffer_size(&value));
+        buffer_free(&value);
+    }
+}
+
+static void run_repair(struct session *session, const struct command *command) {
+    const struct engine *engine = &session->clients->engine;
+    (void)command;
+    reply(session, engine->repair(engine->self));
 }
 
 static void run_quit(struct session *session, const struct command *command) {
@@ -211,12 +230,12 @@ static const struct definition {
     {"exists", 2, ANY, run_exists, false},   {"ping", 1, 2, run_ping, false},
     {"echo", 2, 2, run_echo, false},         {"dbsize", 1, 1, run_dbsize, false},
     {"info", 1, ANY, run_info, false},       {"primary", 2, 2, run_primary, false},
-    {"command", 1, ANY, run_command, false}, {"config", 3, 3, run_config, false},
+    {"command", 1, ANY, run_command, false}, {"config", 3, 4, run_config, false},
     {"hello", 1, ANY, session_hello, false}, {"client", 2, ANY, session_client, false},
     {"select", 2, 2, session_select, false}, {"auth", 2, 3, session_auth, false},
     {"watch", 2, ANY, run_watch, false},     {"multi", 1, ANY, run_multi, true},
     {"exec", 1, 1, run_exec, true},          {"discard", 1, 1, run_discard, true},
-    {"quit", 1, 1, run_quit, true},
+    {"quit", 1, 1, run_quit, true},          {"repair", 1, 1, run_repair, false},
 };
 
 static const struct definition *find(struct slice name) {

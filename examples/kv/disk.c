@@ -3,8 +3,8 @@
  * An LMDB commit writes a random page for each key, and syncs twice. So one write transaction stays
  * open, and its writes become durable through the log (log.c), in batches: one batch collects
  * writes while the previous one is being synced. A checkpoint commits the transaction when the log
- * is full or too many pages are dirty, and after rare changes that the log cannot express, such as
- * removals.
+ * is full or too many pages are dirty, and after a change to the state, which the log cannot
+ * express.
  *
  * After any failure, the transaction is rebuilt from the log. That discards exactly the writes on
  * which no reply has depended yet (messages.c). */
@@ -107,7 +107,7 @@ static const struct record *move(struct disk *disk, MDB_cursor_op how, struct po
 }
 
 /* Returns the key's record or NULL, and the position at which it is or belongs. */
-static const struct record *find(struct disk *disk, uint64_t hash, const struct record *key,
+static const struct record *find(struct disk *disk, uint64_t hash, struct slice key,
                                  struct position *position_out) {
     struct position at = {.hash = htobe64(hash)};
     *position_out = at;
@@ -122,7 +122,7 @@ static const struct record *find(struct disk *disk, uint64_t hash, const struct 
     return NULL;
 }
 
-const struct record *disk_find(struct store *store, uint64_t hash, const struct record *key) {
+const struct record *disk_find(struct store *store, uint64_t hash, struct slice key) {
     struct position position;
     return find(store->disk, hash, key, &position);
 }
@@ -132,7 +132,7 @@ static int put(struct store *store, uint64_t hash, const struct record *record) 
     struct position position;
     MDB_val key = {sizeof(position), &position};
     MDB_val value = {record_size(record), (void *)(uintptr_t)record};
-    const struct record *old = find(store->disk, hash, record, &position);
+    const struct record *old = find(store->disk, hash, record_key(record), &position);
     if (old != NULL && !record_is_newer(record, old)) {
         return MDB_KEYEXIST;
     }
@@ -144,8 +144,19 @@ static int put(struct store *store, uint64_t hash, const struct record *record) 
     return mdb_cursor_put(store->disk->cursor, &key, &value, 0);
 }
 
+static int remove_at_cursor(struct store *store, const struct record *record) {
+    store_count(store, record, -1);
+    store->disk->puts++;
+    return mdb_cursor_del(store->disk->cursor, 0);
+}
+
 static int put_again(void *store, const struct record *record) {
-    const int error = put(store, record_hash(record), record);
+    const uint64_t hash = record_hash(record);
+    if (log_is_removal(record)) {
+        const struct record *old = disk_find(store, hash, record_key(record));
+        return old != NULL ? remove_at_cursor(store, old) : 0;
+    }
+    const int error = put(store, hash, record);
     return error == MDB_KEYEXIST ? 0 : error;
 }
 
@@ -216,6 +227,19 @@ bool disk_put(struct store *store, uint64_t hash, const struct record *record) {
     return error == MDB_KEYEXIST || changed(store, hash, error);
 }
 
+static bool remove_logged(struct store *store, uint64_t hash, const struct record *record) {
+    if (!store->needs_checkpoint) {
+        store->needs_checkpoint = estimate_dirty_pages(store) > DIRTY_PAGES_MAX ||
+                                  !log_add_removal(store->disk->log, record_key(record));
+    }
+    return changed(store, hash, remove_at_cursor(store, record));
+}
+
+bool disk_remove(struct store *store, uint64_t hash, struct slice key) {
+    const struct record *record = disk_find(store, hash, key);
+    return record == NULL || (is_writable(store->disk) && remove_logged(store, hash, record));
+}
+
 bool disk_scan(struct store *store, uint64_t first, uint64_t last, store_visitor visit,
                void *context) {
     struct disk *disk = store->disk;
@@ -226,12 +250,8 @@ bool disk_scan(struct store *store, uint64_t first, uint64_t last, store_visitor
         if (action == STOP) {
             return false;
         }
-        if (action == REMOVE) {
-            store_count(store, record, -1);
-            store->needs_checkpoint = true;
-            if (!changed(store, be64toh(at.hash), mdb_cursor_del(disk->cursor, 0))) {
-                return false;
-            }
+        if (action == REMOVE && !remove_logged(store, be64toh(at.hash), record)) {
+            return false;
         }
         record = move(disk, action == REMOVE ? MDB_SET_RANGE : MDB_NEXT, &at);
     }
@@ -245,9 +265,7 @@ static int checkpoint(struct store *store) {
     store->state.log_seed++;
     int error = mdb_cursor_put(disk->cursor, &state_key, &state, 0);
     if (error == 0) {
-        henge_watchdog_sync_begin(store->watchdog);
         error = mdb_txn_commit(disk->transaction);
-        henge_watchdog_sync_end(store->watchdog);
         disk->transaction = NULL;
     }
     if (error == 0) {
@@ -256,30 +274,41 @@ static int checkpoint(struct store *store) {
     return error;
 }
 
-void disk_commit(struct store *store, bool waits) {
-    struct disk *disk = store->disk;
-    int error = log_finish(disk->log, waits);
+bool disk_finish_sync(struct store *store, bool waits) {
+    const int error = log_finish(store->disk->log, waits);
     if (error == EINPROGRESS) {
-        return;
-    }
-    if (error == 0 && store->is_dirty && !store->needs_checkpoint) {
-        log_sync(disk->log, store->watchdog);
-        store->durable_batch = store->open_batch - 1;
-        store->open_batch++;
-        store->is_dirty = false;
-        if (!waits) {
-            return;
-        }
-        error = log_finish(disk->log, true);
-    } else if (error == 0 && store->is_dirty && (error = checkpoint(store)) == 0) {
-        check(disk, log_restart(disk->log, store->state.log_seed));
-        store->open_batch++;
-        store->is_dirty = store->needs_checkpoint = false;
+        return false;
     }
     if (error != 0) {
         roll_back(store, error);
     }
     store->durable_batch = store->open_batch - 1;
+    return true;
+}
+
+void disk_start_sync(struct store *store) {
+    struct disk *disk = store->disk;
+    if (store->needs_checkpoint) {
+        const int error = checkpoint(store);
+        if (error != 0) {
+            roll_back(store, error);
+            return;
+        }
+        check(disk, log_restart(disk->log, store->state.log_seed));
+        store->durable_batch = store->open_batch;
+    } else {
+        log_sync(disk->log);
+    }
+    store->open_batch++;
+    store->is_dirty = store->needs_checkpoint = false;
+}
+
+/* Leaves files that older versions of kv can open too. */
+void disk_close(struct store *store) {
+    if (log_has_removals(store->disk->log)) {
+        store_save_state(store);
+        store_commit(store, true);
+    }
 }
 
 /* A valid file can end before its last page, because LMDB does not write pages that it has freed

@@ -1,13 +1,13 @@
 /* engine.c - connects the front end to the cluster, and describes this process for INFO. */
-#include "examples/kv/managed.h"
+#include "examples/kv/kv.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-static void execute(void *self, enum operation_kind kind, struct slice key, struct slice value,
+static bool execute(void *self, enum operation_kind kind, struct slice key, struct slice value,
                     operation_done done, void *context) {
-    cluster_execute(self, kind, key, value, done, context);
+    return cluster_execute(self, kind, key, value, done, context);
 }
 
 static uint64_t count_keys(void *self) {
@@ -17,22 +17,37 @@ static uint64_t count_keys(void *self) {
 
 static void describe(void *self, struct buffer *out) {
     struct cluster *cluster = self;
-    const struct henge_topology_status status = topology_status(cluster);
+    const struct henge_topology_status status = managed_status(cluster);
     char text[2048];
-    const int size = snprintf(
+    int size = snprintf(
         text, sizeof(text),
         "# Memory\r\nstore_bytes:%" PRIu64 "\r\nbuffer_bytes:%zu\r\n"
         "# Cluster\r\nname:%s\r\nmembers:%zu\r\nsettled:%d\r\n"
         "# Topology\r\nepoch:%" PRIu64 "\r\ndown:%u\r\ncatching_up:%u\r\nempty:%u\r\n"
-        "fetches_full:%zu\r\nfetches_missed:%zu\r\nkeys_copied:%zu\r\nranges_deleted:%zu\r\n"
-        "store_health:%s\r\n"
-        "# Keyspace\r\ndb0:keys=%" PRIu64 "\r\n",
+        "store_health:%s\r\n",
         cluster->store.state.bytes, buffers_total(), henge_node_name(cluster->node),
         cluster_find(cluster, 0).members_count, cluster_is_settled(cluster), status.epoch,
-        status.down, status.catching_up, status.empty, cluster->counts.fetches_full,
-        cluster->counts.fetches_missed, cluster->counts.keys_copied, cluster->counts.ranges_deleted,
-        henge_store_health_text(status.store), cluster->store.state.keys);
+        status.down, status.catching_up, status.empty, henge_store_health_text(status.store));
     buffer_append(out, text, (size_t)size);
+    replicated_describe(cluster->replica, out);
+    size = snprintf(text, sizeof(text), "# Keyspace\r\ndb0:keys=%" PRIu64 "\r\n",
+                    cluster->store.state.keys);
+    buffer_append(out, text, (size_t)size);
+}
+
+static void config_get(void *self, struct slice name, struct buffer *value) {
+    const struct cluster *cluster = self;
+    replicated_config_get(cluster->replica, name, value);
+}
+
+static const char *config_set(void *self, struct slice name, struct slice value) {
+    const struct cluster *cluster = self;
+    return replicated_config_set(cluster->replica, name, value);
+}
+
+static const char *repair(void *self) {
+    const struct cluster *cluster = self;
+    return replicated_repair(cluster->is_managed ? cluster->replica : NULL);
 }
 
 static void name_primary(void *self, struct slice key, struct buffer *out) {
@@ -53,5 +68,8 @@ struct engine engine_of(struct cluster *cluster) {
                            .execute = execute,
                            .count_keys = count_keys,
                            .describe = describe,
-                           .name_primary = name_primary};
+                           .name_primary = name_primary,
+                           .config_get = config_get,
+                           .config_set = config_set,
+                           .repair = repair};
 }

@@ -29,7 +29,7 @@ char *buffer_reserve(struct buffer *buffer, size_t more);
 void buffer_append(struct buffer *buffer, const void *bytes, size_t size);
 void buffer_take(struct buffer *buffer, size_t size);
 void buffer_free(struct buffer *buffer);
-size_t buffers_total(void);  /* bytes allocated by all buffers */
+size_t buffers_total(void);  /* bytes allocated by this thread's buffers */
 void *allocate(size_t size); /* zeroed; release with free() */
 
 /* --- resp.c: the Redis protocol --- */
@@ -65,7 +65,7 @@ bool resp_parse_integer(struct slice text, int64_t *number_out);
 bool resp_is_word(struct slice argument, const char *word); /* ignores case */
 
 /* --- The engine: operations on one key --- */
-/* The values of this enum and of enum outcome are sent between members. Only append to them. */
+/* The kinds from SET_NX on are sent between members, as update commands. Only append to them. */
 enum operation_kind { GET = 0, EXISTS, SET, DELETE, SET_NX, INCR, INCR_BY };
 
 static inline bool is_read(enum operation_kind kind) {
@@ -86,7 +86,6 @@ struct result {
         NOT_AN_INTEGER,
         WOULD_OVERFLOW,
         NEEDS_TOPOLOGY,
-        MOVED, /* a forwarded operation has reached a process that is no longer the primary */
         NEEDS_UPGRADE /* the primary does not know the operation; nothing was changed */
     } outcome;
     bool existed;       /* the key had a value before the operation; not set for SET */
@@ -99,13 +98,20 @@ struct engine {
     void *self; /* passed to each function */
     const char *version;
     /* Starts an operation, and may call `done` before it returns. `value` is the new value for SET
-     * and SET_NX, and the decimal increment for INCR_BY. The slices are valid during the call. */
-    void (*execute)(void *self, enum operation_kind kind, struct slice key, struct slice value,
+     * and SET_NX, and the decimal increment for INCR_BY. The slices are valid during the call.
+     * Returns false if the engine is congested. The operation has still been accepted, but the
+     * client is not read from until all of its operations have completed. */
+    bool (*execute)(void *self, enum operation_kind kind, struct slice key, struct slice value,
                     operation_done done, void *context);
     uint64_t (*count_keys)(void *self);
     void (*describe)(void *self, struct buffer *text); /* appends sections of INFO */
     /* Appends the name of the key's primary, or nothing if it has none. */
     void (*name_primary)(void *self, struct slice key, struct buffer *name);
+    /* Appends the value of a setting, or nothing if there is no such setting. */
+    void (*config_get)(void *self, struct slice name, struct buffer *value);
+    /* These return the reply, such as "+OK". */
+    const char *(*config_set)(void *self, struct slice name, struct slice value);
+    const char *(*repair)(void *self);
 };
 
 /* --- replies.c: the replies to one connection, in the order of its commands --- */
@@ -145,6 +151,7 @@ struct session {
     size_t id;
     struct buffer name;
     bool is_in_transaction; /* after MULTI */
+    bool is_throttled;      /* the engine was congested; cleared once no reply is pending */
     bool is_ending;         /* accept no more commands; close after the last reply */
 };
 

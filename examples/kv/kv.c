@@ -7,8 +7,8 @@
  * environment variables (henge/config.h). HENGE_DATA_DIR makes the data durable, and
  * HENGE_TOPOLOGY_STORE enables the managed topology.
  *
- * SIGTERM hands the keys off to other members and then leaves. SIGINT, or a second SIGTERM, leaves
- * immediately. README.md lists the guarantees. */
+ * SIGTERM hands the keys off to other members and then leaves. SIGINT hands over only the primaries,
+ * for a restart. A second signal leaves immediately. README.md lists the guarantees. */
 #include "examples/kv/kv.h"
 
 #include <errno.h>
@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 enum { EVENTS_MAX = 256, BACKLOG = 511, WAIT_MS = 1000, LEAVE_MS = 1000 };
-enum { TIMEOUT_MS = 20000, MAP_MB = 64 * 1024, SETTING_MAX = 1000000000 };
+enum { TIMEOUT_MS = 20000, MAP_MB = 64 * 1024, STREAM_MB = 32, SETTING_MAX = 1000000000 };
 
 static bool watch(const struct server *server, int fd, uint32_t epoll_events) {
     struct epoll_event event = {.events = epoll_events, .data.fd = fd};
@@ -66,9 +66,10 @@ static void take_signal(struct server *server) {
     struct signalfd_siginfo signal;
     struct cluster *cluster = &server->cluster;
     const bool is_known = read(server->signals, &signal, sizeof(signal)) == sizeof(signal);
-    /* After a drain has begun, the process exits once henge reports that it is complete. */
+    /* After a drain or a stop has begun, the process exits once henge reports that it is complete. */
     cluster->is_over |=
-        !is_known || signal.ssi_signo != SIGTERM || cluster->is_draining || !cluster_drain(cluster);
+        !is_known || cluster->is_leaving ||
+        !((signal.ssi_signo == SIGTERM && cluster_drain(cluster)) || cluster_stop(cluster));
 }
 
 /* Starts accepting clients, which have waited in the backlog until there was a topology or, in
@@ -92,8 +93,9 @@ static void run(struct server *server) {
         }
         const uint64_t left_ms = next > now ? (next - now) / 1000000 + 1 : 0;
         const int wait_ms = left_ms < WAIT_MS ? (int)left_ms : WAIT_MS;
-        const int count = epoll_wait(server->epoll, events, EVENTS_MAX,
-                                     server->clients.ready != NULL ? 0 : wait_ms);
+        const int count =
+            epoll_wait(server->epoll, events, EVENTS_MAX,
+                       server->clients.ready != NULL || cluster->is_over ? 0 : wait_ms);
         for (int i = 0; i < count; i++) {
             const int fd = events[i].data.fd;
             if (fd == server->listener) {
@@ -102,15 +104,16 @@ static void run(struct server *server) {
                 take_signal(server);
             } else if (fd == henge_events_fd(cluster->events)) {
                 cluster_changed(cluster);
-            } else if (cluster->topology != NULL && fd == henge_topology_fd(cluster->topology)) {
-                cluster->topology_ns = 0;
             } else if (cluster->transfers != NULL && fd == henge_transfers_fd(cluster->transfers)) {
                 cluster->transfers_ns = 0;
             } else if (server->clients.by_fd[fd] != NULL) {
                 client_ready(server->clients.by_fd[fd],
                              (events[i].events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0);
-            } /* otherwise it is the messenger or the store, which cluster_turn polls */
+            } /* otherwise it is the shard, the messenger or the store, which cluster_turn polls */
         }
+    }
+    if (cluster->is_managed) {
+        clients_turn(&server->clients); /* sends the last replies */
     }
 }
 
@@ -138,7 +141,8 @@ static bool start(struct server *server, size_t members) {
         fprintf(stderr, "kv: %s\n", reason);
         return false;
     }
-    cluster->timeout_ns = setting("KV_TIMEOUT_MS", TIMEOUT_MS) * 1000000;
+    cluster->timeout_ms = (uint32_t)setting("KV_TIMEOUT_MS", TIMEOUT_MS);
+    cluster->stream_bytes_per_s = setting("KV_STREAM_MB", STREAM_MB) << 20;
     sigemptyset(&signals);
     sigaddset(&signals, SIGINT);
     sigaddset(&signals, SIGTERM);
@@ -164,9 +168,10 @@ static bool start(struct server *server, size_t members) {
         !watch(server, henge_events_fd(cluster->events), EPOLLIN) ||
         (cluster->transfers != NULL &&
          !watch(server, henge_transfers_fd(cluster->transfers), EPOLLIN)) ||
-        (cluster->topology != NULL &&
-         !watch(server, henge_topology_fd(cluster->topology), EPOLLIN)) ||
-        !watch(server, henge_messenger_fd(cluster->messenger), EPOLLIN)) {
+        !watch(server,
+               cluster->replica != NULL ? henge_shard_fd(cluster->submitter.shard)
+                                        : henge_messenger_fd(cluster->messenger),
+               EPOLLIN)) {
         return false;
     }
     const struct henge_address address = henge_node_address(cluster->node);
@@ -191,5 +196,8 @@ int main(int argc, char **argv) {
     run(&server);
     /* Leave gracefully, so that the others need not detect a crash. Exiting frees the memory. */
     const enum henge_status status = henge_node_leave(server.cluster.node, LEAVE_MS);
+    if (server.cluster.store.disk != NULL && !server.cluster.has_failed) {
+        disk_close(&server.cluster.store);
+    }
     return (status == HENGE_OK || status == HENGE_TIMEOUT) && !server.cluster.has_failed ? 0 : 1;
 }

@@ -1,12 +1,12 @@
 /* kv.h - the modules of kv, from the bottom up. See README.md for the design and its guarantees.
- * frontend.h has the Redis front end, and managed.h the modules of the managed topology.
+ * frontend.h has the Redis front end, and replicated.h connects it to henge's replica layer.
  *
  * A single thread owns all of these structures. Allocation failure terminates the process, so
  * everything that clients can grow has an explicit limit. */
 #ifndef EXAMPLES_KV_KV_H
 #define EXAMPLES_KV_KV_H
 
-#include "examples/kv/frontend.h"
+#include "examples/kv/replicated.h"
 
 #include <henge/henge.h>
 #include <henge/messenger.h>
@@ -23,7 +23,7 @@ enum { STORE_SHIFT = 44, STORE_BUCKETS = 1 << (64 - STORE_SHIFT), STORE_STRIPES 
  * of arrival order. All processes must have the same byte order. LMDB does not align its values. */
 struct __attribute__((packed)) record {
     /* The version. In gossip mode, a timestamp from cluster_next_time, and the ID of the writing
-     * process to break ties. See managed.h for the other mode. */
+     * process to break ties. Under a managed topology, a struct henge_record_version. */
     uint64_t time, writer;
     uint32_t key_size;
     uint32_t value_size; /* NO_VALUE marks a tombstone */
@@ -48,7 +48,7 @@ static inline const struct record *record_in_buffer(const struct buffer *buffer)
 }
 size_t record_size(const struct record *record);
 bool record_is_newer(const struct record *record, const struct record *other);
-bool record_has_key(const struct record *record, const struct record *key);
+bool record_has_key(const struct record *record, struct slice key);
 /* Returns the record at the start of a received buffer, or NULL if it is truncated. */
 const struct record *record_read(const void *bytes, size_t size);
 void record_append(struct buffer *out, uint64_t time, uint64_t writer, struct slice key,
@@ -59,14 +59,13 @@ struct store_state {
     uint64_t keys;                  /* number of records, excluding tombstones */
     uint64_t bytes;                 /* total size of all records */
     uint64_t log_seed;              /* identifies the log that follows this state */
-    uint64_t disk_id, refill_epoch; /* from henge_topology_status; see topology.c */
+    uint64_t disk_id, refill_epoch; /* as in struct henge_storage_state */
     bool is_managed;                /* the data belongs to a managed topology */
 };
 
 struct store {
     struct store_state state;
-    struct disk *disk;               /* NULL: the records are in `buckets` */
-    struct henge_watchdog *watchdog; /* times the syncs; NULL without a topology */
+    struct disk *disk; /* NULL: the records are in `buckets` */
     /* On disk, changes become durable in numbered batches. In memory, these remain 0. */
     uint64_t open_batch, durable_batch;
     uint64_t changed_in[STORE_STRIPES]; /* by hash: the last batch that may have changed the key */
@@ -78,22 +77,24 @@ struct store {
 enum visit { KEEP, REMOVE, STOP };
 typedef enum visit (*store_visitor)(void *context, uint64_t hash, const struct record *record);
 
-/* Returns the record with the same key as `key`, or NULL. Valid until the store is modified. */
-const struct record *store_find(struct store *store, uint64_t hash, const struct record *key);
+/* Returns the key's record, or NULL. Valid until the store is modified. */
+const struct record *store_find(struct store *store, uint64_t hash, struct slice key);
 /* Copies the record into the store, unless a newer version is already there. Returns false if the
  * store is full. */
 bool store_put(struct store *store, uint64_t hash, const struct record *record);
+/* Erases the key's record, if any, without a tombstone. Returns false if the store is full. */
+bool store_remove(struct store *store, uint64_t hash, struct slice key);
 /* Visits the records whose hashes are in (after, until] in ring order; after == until is all of
  * them. The visitor must not use the store. */
 void store_scan(struct store *store, uint64_t after, uint64_t until, store_visitor visit,
                 void *context);
-size_t store_delete(struct store *store, uint64_t after, uint64_t until); /* returns the count */
-/* Sets a field of store->state, durably. Returns false if the store cannot be written. */
-bool store_save(struct store *store, uint64_t *field, uint64_t value);
-void store_set_flag(struct store *store, bool *flag); /* in store->state, with the next commit */
+void store_delete(struct store *store, uint64_t after, uint64_t until);
+void store_save_state(struct store *store); /* adds store->state to the open batch */
 /* Ends the sync of one batch and starts that of the next. With `waits`, all changes are durable
  * afterwards, unless store->rollbacks has increased. */
 void store_commit(struct store *store, bool waits);
+/* Like store_commit without `waits`, but starts no sync beyond that of `batch`. */
+void store_commit_until(struct store *store, uint64_t batch);
 static inline uint64_t store_last_batch(const struct store *store) { /* that has changes */
     return store->disk == NULL ? 0 : store->open_batch - !store->is_dirty;
 }
@@ -103,23 +104,45 @@ static inline void store_count(struct store *store, const struct record *record,
     store->state.keys += (uint64_t)(record->value_size == NO_VALUE ? 0 : sign);
     store->state.bytes += (uint64_t)(sign * (int64_t)record_size(record));
 }
-const struct record *memory_find(struct store *store, uint64_t hash, const struct record *key);
+const struct record *memory_find(struct store *store, uint64_t hash, struct slice key);
 bool memory_put(struct store *store, uint64_t hash, const struct record *record);
+void memory_remove(struct store *store, uint64_t hash, struct slice key);
 bool memory_scan(struct store *store, uint64_t first, uint64_t last, store_visitor visit,
                  void *context);
 /* Returns a descriptor that is written to when a sync ends. Exits on failure. */
 int disk_open(struct store *store, const char *directory, size_t map_bytes);
-const struct record *disk_find(struct store *store, uint64_t hash, const struct record *key);
+const struct record *disk_find(struct store *store, uint64_t hash, struct slice key);
 bool disk_put(struct store *store, uint64_t hash, const struct record *record);
+bool disk_remove(struct store *store, uint64_t hash, struct slice key);
 bool disk_scan(struct store *store, uint64_t first, uint64_t last, store_visitor visit,
                void *context);
-void disk_commit(struct store *store, bool waits);
+bool disk_finish_sync(struct store *store, bool waits); /* false: it is still in progress */
+void disk_start_sync(struct store *store);              /* of the open batch */
+void disk_close(struct store *store);
+
+/* --- storage.c: the store as a struct henge_storage --- */
+struct storage {
+    struct store *store;
+    struct henge_storage_call *sync; /* in flight, or NULL */
+    uint64_t sync_batch;             /* the batch for which it waits */
+    uint64_t rollbacks;              /* store->rollbacks as far as henge knows */
+    bool has_unsynced;               /* henge has written since its last sync began */
+    struct buffer scratch;
+};
+
+struct henge_storage storage_open(struct storage *storage, struct store *store);
+void storage_poll(struct storage *storage);         /* completes the sync, if it has ended */
+bool storage_is_due(const struct storage *storage); /* the sync has ended, but is not completed */
 
 /* --- log.c: the write-ahead log of disk.c. An int result is 0 or an error number. --- */
 struct log *log_open(const char *path, int *wake_fd_out);   /* NULL: see errno */
 bool log_add(struct log *log, const struct record *record); /* false: the log is full */
-/* Starts to write the added records, timed by the watchdog. One sync at a time. */
-void log_sync(struct log *log, struct henge_watchdog *watchdog);
+bool log_add_removal(struct log *log, struct slice key);
+bool log_has_removals(const struct log *log);
+static inline bool log_is_removal(const struct record *record) {
+    return record->time == 0 && record->writer == 0;
+}
+void log_sync(struct log *log); /* starts to write the added records; one sync at a time */
 int log_finish(struct log *log, bool waits);     /* EINPROGRESS: the sync has not ended */
 int log_restart(struct log *log, uint64_t seed); /* empties the log */
 bool log_is_unused(const struct log *log);       /* the file has never held a record */
@@ -128,28 +151,19 @@ bool log_is_unused(const struct log *log);       /* the file has never held a re
 int log_replay(struct log *log, uint64_t seed, int (*put)(void *, const struct record *),
                void *context);
 
-/* --- messages.c: requests between processes, and the group commit --- */
+/* --- messages.c: gossip mode's requests between processes, and its group commit --- */
 struct cluster;
 
 /* The request header. */
 struct request {
-    union {
-        /* Gossip mode: the sender's cluster_rings. While members join or drain, there is both a
-         * current and a next ring. A member whose rings differ from the sender's rejects the
-         * request, and the sender retries, so all participants agree on the owners. */
-        uint64_t rings;
-        uint64_t token; /* managed topology: the fencing token */
-    };
+    /* The sender's cluster_rings. While members join or drain, there is both a current and a next
+     * ring. A member whose rings differ from the sender's rejects the request, and the sender
+     * retries, so all participants agree on the owners. */
+    uint64_t rings;
     enum request_kind {
         READ = 0, /* quorum.c */
         WRITE,
-        COMPARE,     /* handoff.c */
-        FENCED_READ, /* round.c */
-        FENCED_WRITE,
-        FENCED_FORGET,
-        FORWARD, /* forward.c */
-        LIST,    /* fetch.c */
-        PULL
+        COMPARE /* handoff.c; the higher numbers belong to henge's replica layer */
     } kind;
 };
 
@@ -161,8 +175,7 @@ struct answer {
         REJECTED,        /* not executed: the two members disagree about the topology */
         STORE_FULL       /* the store is full, or its commit has failed */
     } status;
-    /* COMPARE, LIST, PULL: where to continue. WRITE: the timestamp of a newer version from another
-     * writer, or 0. FENCED_READ, FENCED_WRITE: 1 if the member has another version. */
+    /* COMPARE: where to continue. WRITE: the timestamp of a newer version from another writer, or 0. */
     uint64_t next;
 };
 
@@ -170,21 +183,19 @@ struct answer {
  * once, with the reply or, on failure, with NULL and whether the member may have executed it. */
 struct call {
     void (*ended)(struct call *call, const struct answer *answer, size_t size, bool in_doubt);
-    uint64_t id;
-    bool is_cancellable;
 };
 
 /* Sends a request to any member, even this one. `ended` is called by a later messages_turn. */
 void messages_ask(struct cluster *cluster, uint32_t slot, const void *request, size_t size,
                   uint32_t timeout_ms, struct call *call);
-bool messages_cancel(struct cluster *cluster, struct call *call); /* true: `ended` is not called */
-/* Sends a reply without waiting for the commit. */
-void messages_reply(struct cluster *cluster, uint64_t id, const void *reply, size_t size);
-/* Handles messages, commits the store, and returns the time at which to call it again. */
-uint64_t messages_turn(struct cluster *cluster, uint64_t now);
+void messages_take(struct cluster *cluster, const struct henge_message_event *event);
+/* Polls the messenger, unless the replica does. Returns the time at which to call it again. */
+uint64_t messages_poll(struct cluster *cluster, uint64_t now);
+/* Commits the store and releases the replies that awaited it. Returns true if it has sent any. */
+bool messages_turn(struct cluster *cluster);
 
 /* --- cluster.c: the henge node, and the switch from gossip mode to a managed topology --- */
-enum { COPIES_MAX = 3, RETRY_NS = 10 * 1000000, TRANSFERS_MAX = 1024, QUEUE_BUCKETS = 1 << 14 };
+enum { COPIES_MAX = 3, RETRY_NS = 10 * 1000000, TRANSFERS_MAX = 1024 };
 enum { ANSWER_MS = 20000 }; /* gossip mode's request timeout; requests to the dead fail sooner */
 
 #define REPAIR_NS (600 * (uint64_t)1000000000) /* interval of anti-entropy and tombstone sweeps */
@@ -207,28 +218,23 @@ struct handoff {                       /* handoff.c */
     bool is_optional;            /* the peer has weight 0, so it may not be a kv process */
 };
 
-struct sweep { /* tombstones.c */
-    uint64_t after, next_ns;
-    size_t expiries;
-};
-
 struct cluster {
     struct handoff handoff; /* must be first */
     struct henge_node *node;
     struct henge_reader *reader;
     struct henge_events *events;
     struct henge_messenger *messenger;
-    uint32_t self;               /* this member's slot */
+    uint32_t self;            /* this member's slot */
+    uint32_t timeout_ms;      /* of a command */
+    bool is_managed;          /* never returns to false */
+    bool is_leaving;          /* a drain or a graceful stop has begun */
+    bool is_over, has_failed; /* the process must exit; with an error */
+    /* Gossip mode: */
     struct buffer held[2];       /* replies that await a batch of the store, by its parity */
     struct buffer ready, unsent; /* replies to this process; those that await the send queue */
     uint64_t rollbacks;          /* store.rollbacks when held replies were last released */
     uint64_t retry_ns;           /* time of the next retry */
-    uint64_t timeout_ns;         /* of a command */
     uint64_t time, writer;       /* highest timestamp seen; this process's writer ID */
-    bool is_managed;             /* never returns to false */
-    bool is_draining;
-    bool is_over, has_failed; /* the process must exit; with an error */
-    /* Gossip mode: */
     struct henge_transfers *transfers; /* NULL if this process does not serve in gossip mode */
     uint64_t transfers_ns;             /* when to poll the transfers; 0 means now */
     TAILQ_HEAD(operation_list, operation) operations; /* unfinished, oldest first (quorum.c) */
@@ -236,18 +242,10 @@ struct cluster {
     size_t members_wanted;                            /* configured cluster size */
     size_t copies, quorum; /* replicas per key; replies needed for a quorum */
     /* Managed topology: */
-    struct henge_topology *topology;          /* NULL without topology.store */
-    uint64_t topology_ns;                     /* when to poll the topology; 0 means now */
-    uint64_t failed_writes, failing_until_ns; /* store.rollbacks, and the health that follows */
-    struct queue *queues[QUEUE_BUCKETS], *scheduled;
-    LIST_HEAD(queue_list, queue) all_queues;
-    uint32_t replicas; /* owners per key */
-    struct fetch *fetches;
-    bool has_old_records; /* the store has records from before the topology found it empty */
-    struct sweep sweep;
-    struct {
-        size_t fetches_full, fetches_missed, keys_copied, ranges_deleted;
-    } counts;
+    struct henge_replica *replica; /* NULL without topology.store */
+    struct submitter submitter;
+    struct storage storage;
+    uint64_t stream_bytes_per_s; /* initially */
     struct store store;
 };
 
@@ -266,11 +264,15 @@ void cluster_changed(struct cluster *cluster);
 /* Does all pending work, and returns the time at which to call it again. */
 uint64_t cluster_turn(struct cluster *cluster, uint64_t now);
 /* Starts an operation, which any process accepts. See struct engine. */
-void cluster_execute(struct cluster *cluster, enum operation_kind kind, struct slice key,
+bool cluster_execute(struct cluster *cluster, enum operation_kind kind, struct slice key,
                      struct slice value, operation_done done, void *context);
 bool cluster_is_settled(struct cluster *cluster); /* every member has all the keys that it owns */
 /* Starts to hand off this member's keys. Returns false if there is nothing to wait for. */
 bool cluster_drain(struct cluster *cluster);
+/* Starts to hand over this member's primaries. Returns false if there is nothing to wait for. */
+bool cluster_stop(struct cluster *cluster);
+/* Leaves gossip mode if there is a topology. Call it before any work of gossip mode. */
+void cluster_follow_mode(struct cluster *cluster);
 uint64_t cluster_rings(const struct henge_view *view); /* a fingerprint of both rings */
 struct place cluster_find(struct cluster *cluster, uint64_t hash);
 /* Returns whether the member owns the hash in the current or the next ring. */
@@ -296,6 +298,16 @@ void quorum_convert(struct cluster *cluster);
 /* Replica side: reads or writes the local copy. */
 void quorum_answer(struct cluster *cluster, const struct request *request, size_t size,
                    struct buffer *reply);
+
+/* --- placement.c: rejects records that were stored under another ring salt --- */
+/* Call it after henge_replica_create. Fails like managed_open. */
+bool placement_check(struct cluster *cluster, uint32_t replicas, char *reason);
+
+/* --- managed.c: the replica of a managed topology --- */
+/* On failure, returns false with an explanation in `reason`, which has HENGE_REASON_BYTES. */
+bool managed_open(struct cluster *cluster, const struct henge_config *config, char *reason);
+uint64_t managed_turn(struct cluster *cluster, uint64_t now); /* returns when it is due again */
+struct henge_topology_status managed_status(struct cluster *cluster); /* zero without a replica */
 
 /* --- engine.c: executes the front end's commands on a struct cluster --- */
 struct engine engine_of(struct cluster *cluster);

@@ -3,6 +3,9 @@
  * Each batch names the checksum of its predecessor, and the first one names a random seed. So the
  * log restarts by changing the seed and overwriting the file, which is faster than extending it.
  *
+ * A removal is a tombstone of version zero. The checksum of a batch that has one is inverted, so
+ * that versions of kv that predate removals reject the log instead of misreading it.
+ *
  * A torn batch looks like a damaged one, so a header records how far the log has been synced. It is
  * written after each sync and before the replies, but left to the kernel to flush. It is therefore
  * exact after a crash of the process, and may lag after one of the machine. It is never ahead. */
@@ -39,15 +42,20 @@ struct log {
     uint64_t previous;  /* checksum of the last of them */
     struct buffer open; /* the batch to which records are added */
     bool is_syncing;
+    bool has_removals, open_has_removals;
     /* The thread owns these from `start` until `done`. */
     struct buffer syncing;
-    struct henge_watchdog *watchdog;
     int error;
     sem_t start, done;
 };
 
 static uint64_t checksum_of(const struct batch *batch) {
     return henge_ring_hash(&batch->previous, batch->size - sizeof(batch->checksum));
+}
+
+static bool is_intact(const struct batch *batch) {
+    const uint64_t checksum = checksum_of(batch);
+    return batch->checksum == checksum || batch->checksum == ~checksum;
 }
 
 static struct header header_of(uint64_t seed, uint64_t end) {
@@ -71,9 +79,7 @@ static void *write_batches(void *context) {
         while (sem_wait(&log->start) != 0) {
         }
         const size_t size = buffer_size(&log->syncing);
-        henge_watchdog_sync_begin(log->watchdog);
         log->error = write_at(log->fd, buffer_bytes(&log->syncing), size, log->end);
-        henge_watchdog_sync_end(log->watchdog);
         if (log->error == 0) {
             log->error = write_header(log->unsynced_fd, log->seed, log->end + size);
         }
@@ -100,27 +106,48 @@ struct log *log_open(const char *path, int *wake_fd_out) {
     return log;
 }
 
-bool log_add(struct log *log, const struct record *record) {
+/* Returns false if the log has no space for a record of this size. */
+static bool open_batch(struct log *log, size_t more) {
     const size_t size = buffer_size(&log->syncing) + buffer_size(&log->open) + sizeof(struct batch);
-    if (log->end + size + record_size(record) > LOG_BYTES_MAX) {
+    if (log->end + size + more > LOG_BYTES_MAX) {
         return false;
     }
     if (buffer_size(&log->open) == 0) {
         buffer_append(&log->open, &(struct batch){0}, sizeof(struct batch));
     }
+    return true;
+}
+
+bool log_add(struct log *log, const struct record *record) {
+    if (!open_batch(log, record_size(record))) {
+        return false;
+    }
     buffer_append(&log->open, record, record_size(record));
     return true;
 }
 
-void log_sync(struct log *log, struct henge_watchdog *watchdog) {
+bool log_add_removal(struct log *log, struct slice key) {
+    if (!open_batch(log, record_size(&(struct record){.key_size = (uint32_t)key.size}))) {
+        return false;
+    }
+    record_append(&log->open, 0, 0, key, (struct slice){0});
+    log->has_removals = log->open_has_removals = true;
+    return true;
+}
+
+bool log_has_removals(const struct log *log) {
+    return log->has_removals;
+}
+
+void log_sync(struct log *log) {
     const struct buffer empty = log->syncing;
     struct batch *batch = (struct batch *)buffer_bytes(&log->open);
     batch->previous = log->previous;
     batch->size = buffer_size(&log->open);
-    batch->checksum = checksum_of(batch);
+    batch->checksum = log->open_has_removals ? ~checksum_of(batch) : checksum_of(batch);
     log->syncing = log->open;
     log->open = empty;
-    log->watchdog = watchdog;
+    log->open_has_removals = false;
     log->is_syncing = true;
     sem_post(&log->start);
 }
@@ -145,6 +172,7 @@ int log_finish(struct log *log, bool waits) {
 
 static void rewind_log(struct log *log, uint64_t seed) {
     buffer_take(&log->open, buffer_size(&log->open));
+    log->has_removals = log->open_has_removals = false;
     log->end = HEADER_BYTES;
     log->previous = log->seed = seed;
 }
@@ -188,12 +216,13 @@ int log_replay(struct log *log, uint64_t seed, int (*put)(void *, const struct r
         const struct batch *batch = (const struct batch *)(bytes + log->end);
         const struct record *record;
         if (batch->previous != log->previous || batch->size < sizeof(*batch) ||
-            batch->size > (size_t)size - log->end || batch->checksum != checksum_of(batch)) {
+            batch->size > (size_t)size - log->end || !is_intact(batch)) {
             break; /* torn, damaged, or from before the last restart */
         }
         for (size_t at = sizeof(*batch);
              error == 0 && (record = record_read(bytes + log->end + at, batch->size - at)) != NULL;
              at += record_size(record)) {
+            log->has_removals |= log_is_removal(record);
             error = put(context, record);
         }
         log->end += batch->size;

@@ -17,7 +17,7 @@ static struct record *record_of(struct entry *entry) {
 }
 
 /* Returns the link that points to the key's entry, or the one at which it belongs. */
-static struct entry **find(struct store *store, uint64_t hash, const struct record *key) {
+static struct entry **find(struct store *store, uint64_t hash, struct slice key) {
     struct entry **link = &store->buckets[hash >> STORE_SHIFT];
     while (*link != NULL && ((*link)->hash < hash ||
                              ((*link)->hash == hash && !record_has_key(record_of(*link), key)))) {
@@ -37,13 +37,13 @@ static void unlink_entry(struct store *store, struct entry **link) {
     free(entry);
 }
 
-const struct record *memory_find(struct store *store, uint64_t hash, const struct record *key) {
+const struct record *memory_find(struct store *store, uint64_t hash, struct slice key) {
     return record_at(*find(store, hash, key), hash);
 }
 
 bool memory_put(struct store *store, uint64_t hash, const struct record *record) {
     const size_t size = record_size(record);
-    struct entry **link = find(store, hash, record);
+    struct entry **link = find(store, hash, record_key(record));
     const struct record *old = record_at(*link, hash);
     if (old != NULL && !record_is_newer(record, old)) {
         return true;
@@ -61,6 +61,13 @@ bool memory_put(struct store *store, uint64_t hash, const struct record *record)
     *link = entry;
     store_count(store, record, 1);
     return true;
+}
+
+void memory_remove(struct store *store, uint64_t hash, struct slice key) {
+    struct entry **link = find(store, hash, key);
+    if (record_at(*link, hash) != NULL) {
+        unlink_entry(store, link);
+    }
 }
 
 bool memory_scan(struct store *store, uint64_t first, uint64_t last, store_visitor visit,

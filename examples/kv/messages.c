@@ -1,8 +1,8 @@
-/* messages.c - requests between processes, and the group commit.
+/* messages.c - gossip mode's requests between processes, and its group commit.
  *
  * A reply that depends on a change to the store is held until that change is durable. Other
  * replies, such as those to reads of other keys, are sent immediately. */
-#include "examples/kv/managed.h"
+#include "examples/kv/kv.h"
 
 /* The header of a reply in one of the queues. The reply follows, unless the request failed. */
 struct queued {
@@ -18,7 +18,7 @@ static void enqueue(struct buffer *queue, struct call *call, uint64_t id, const 
     buffer_append(queue, reply, size);
 }
 
-void messages_reply(struct cluster *cluster, uint64_t id, const void *reply, size_t size) {
+static void send_reply(struct cluster *cluster, uint64_t id, const void *reply, size_t size) {
     /* Any other error means that the connection has closed, which already failed the request. */
     if (henge_reply(cluster->messenger, id, reply, size) == HENGE_FULL) {
         enqueue(&cluster->unsent, NULL, id, reply, size);
@@ -27,7 +27,7 @@ void messages_reply(struct cluster *cluster, uint64_t id, const void *reply, siz
 
 /* Returns the last batch of the store on which the reply to a request may depend. */
 static uint64_t batch_for(const struct store *store, const struct request *request, size_t size) {
-    const bool has_key = request->kind != COMPARE && request->kind < LIST;
+    const bool has_key = request->kind != COMPARE;
     const struct record *key =
         has_key && store->disk != NULL ? record_read(request + 1, size - sizeof(*request)) : NULL;
     return key != NULL ? store->changed_in[record_hash(key) % STORE_STRIPES]
@@ -40,20 +40,17 @@ static void answer(struct cluster *cluster, uint32_t slot, const struct request 
     static struct buffer reply; /* reused across calls */
     if (request->kind == READ || request->kind == WRITE) {
         quorum_answer(cluster, request, size, &reply);
-    } else if (request->kind == COMPARE) {
-        handoff_answer(cluster, slot, request, size, &reply);
-    } else if (request->kind == LIST || request->kind == PULL) {
-        fetch_answer(cluster, request, size, &reply);
     } else {
-        round_answer(cluster, slot, request, size, &reply);
+        handoff_answer(cluster, slot, request, size, &reply);
     }
-    const uint64_t batch = batch_for(&cluster->store, request, size);
+    /* After the conversion, the reply is a rejection, and the replica commits the store. */
+    const uint64_t batch = cluster->is_managed ? 0 : batch_for(&cluster->store, request, size);
     if (batch > cluster->store.durable_batch) {
         enqueue(&cluster->held[batch % 2], call, id, buffer_bytes(&reply), buffer_size(&reply));
     } else if (call != NULL) {
         enqueue(&cluster->ready, call, id, buffer_bytes(&reply), buffer_size(&reply));
     } else {
-        messages_reply(cluster, id, buffer_bytes(&reply), buffer_size(&reply));
+        send_reply(cluster, id, buffer_bytes(&reply), buffer_size(&reply));
     }
     buffer_take(&reply, buffer_size(&reply));
 }
@@ -67,45 +64,11 @@ void messages_ask(struct cluster *cluster, uint32_t slot, const void *request, s
                                           .payload = request,
                                           .payload_bytes = size,
                                           .context = call};
-    call->is_cancellable = false;
     if (slot == cluster->self) {
         answer(cluster, slot, request, size, call, 0);
-    } else if (henge_request(cluster->messenger, &message, &call->id) == HENGE_OK) {
-        call->is_cancellable = true;
-    } else {
+    } else if (henge_request(cluster->messenger, &message, NULL) != HENGE_OK) {
         enqueue(&cluster->ready, call, 0, NULL, 0);
     }
-}
-
-bool messages_cancel(struct cluster *cluster, struct call *call) {
-    return call->is_cancellable && henge_cancel(cluster->messenger, call->id) == HENGE_OK;
-}
-
-/* Handles pending messenger events, and returns whether there were any. */
-static bool take_events(struct cluster *cluster) {
-    struct henge_message_event event;
-    bool had_any = false;
-    while (henge_messenger_next(cluster->messenger, &event) == HENGE_OK) {
-        const struct request *request = event.payload;
-        had_any = true;
-        if (event.type == HENGE_REQUEST_ENDED) {
-            struct call *call = event.context;
-            const bool is_ok = event.status == HENGE_OK;
-            const bool has_answer = is_ok && event.payload_bytes >= sizeof(struct answer);
-            call->is_cancellable = false;
-            call->ended(call, has_answer ? event.payload : NULL, event.payload_bytes,
-                        is_ok || event.in_doubt);
-        } else if (event.type != HENGE_REQUEST_RECEIVED) {
-            continue;
-        } else if (event.payload_bytes < sizeof(*request)) {
-            henge_reject(cluster->messenger, event.id);
-        } else if (request->kind == FORWARD) {
-            forward_answer(cluster, &event);
-        } else {
-            answer(cluster, event.slot, request, event.payload_bytes, NULL, event.id);
-        }
-    }
-    return had_any;
 }
 
 static struct buffer detach(struct buffer *queue) {
@@ -122,7 +85,7 @@ static void release(struct cluster *cluster, struct buffer replies, bool is_vali
         const struct answer *reply = is_valid ? (const struct answer *)(queued + 1) : &error;
         const size_t size = is_valid ? queued->size : sizeof(error);
         if (queued->call == NULL) {
-            messages_reply(cluster, queued->id, reply, size);
+            send_reply(cluster, queued->id, reply, size);
         } else {
             queued->call->ended(queued->call, queued->size > 0 ? reply : NULL, size, false);
         }
@@ -148,15 +111,42 @@ static bool commit(struct cluster *cluster) {
     return has_any;
 }
 
-uint64_t messages_turn(struct cluster *cluster, uint64_t now) {
+void messages_take(struct cluster *cluster, const struct henge_message_event *event) {
+    const struct request *request = event->payload;
+    if (event->type == HENGE_REQUEST_ENDED) {
+        struct call *call = event->context;
+        const bool is_ok = event->status == HENGE_OK;
+        const bool has_answer = is_ok && event->payload_bytes >= sizeof(struct answer);
+        call->ended(call, has_answer ? event->payload : NULL, event->payload_bytes,
+                    is_ok || event->in_doubt);
+    } else if (event->type == HENGE_MESSAGE_ROOM) {
+        release(cluster, detach(&cluster->unsent), true);
+    } else if (event->type != HENGE_REQUEST_RECEIVED) {
+        return;
+    } else if (event->payload_bytes < sizeof(*request)) {
+        henge_reject(cluster->messenger, event->id);
+    } else if (request->kind > COMPARE) { /* the sender already has a topology */
+        send_reply(cluster, event->id, &(struct answer){.status = REJECTED}, sizeof(struct answer));
+    } else {
+        answer(cluster, event->slot, request, event->payload_bytes, NULL, event->id);
+    }
+}
+
+uint64_t messages_poll(struct cluster *cluster, uint64_t now) {
+    struct henge_message_event event;
     uint64_t next_ns = now;
     cluster->is_over |= henge_messenger_poll(cluster->messenger, now, &next_ns) != HENGE_OK;
-    bool has_worked = take_events(cluster);
-    if (has_worked) { /* HENGE_MESSAGE_ROOM may have been among the events */
-        release(cluster, detach(&cluster->unsent), true);
+    while (henge_messenger_next(cluster->messenger, &event) == HENGE_OK) {
+        messages_take(cluster, &event);
+        next_ns = now; /* poll again to flush what was queued */
     }
-    queues_turn(cluster, false); /* so that forwarded operations share this commit */
-    has_worked |= commit(cluster) || buffer_size(&cluster->ready) > 0;
+    return next_ns;
+}
+
+bool messages_turn(struct cluster *cluster) {
+    const bool has_held = buffer_size(&cluster->held[0]) + buffer_size(&cluster->held[1]) > 0;
+    const bool has_worked =
+        ((!cluster->is_managed || has_held) && commit(cluster)) || buffer_size(&cluster->ready) > 0;
     release(cluster, detach(&cluster->ready), true);
-    return has_worked ? now : next_ns; /* poll again to flush what was queued */
+    return has_worked;
 }

@@ -3,12 +3,14 @@
  * henge rejects a changed ring salt, but cannot always know the one that 0.2.0 was using. The
  * records can tell: a key that was written under its current token has had the same owners since,
  * so this member must be one of them. */
-#include "examples/kv/managed.h"
+#include "examples/kv/kv.h"
 
 #include <stdio.h>
 
 /* A cancelled fetch can leave a few such records, and another salt misplaces far more. */
 enum { PARTS_BITS = 6, PART_RECORDS = 64, MISPLACED_MIN = 4, MISPLACED_SHARE = 16 };
+
+#define MANAGED (UINT64_C(1) << 63) /* the rest of such a version's `time` is its epoch */
 
 struct sample {
     const struct henge_view *view;
@@ -20,7 +22,7 @@ static enum visit examine(void *context, uint64_t hash, const struct record *rec
     struct henge_route route;
     uint64_t token;
     (void)henge_view_primary(sample->view, hash, &token);
-    if (record_epoch(record) >= token &&
+    if (record->time >= (MANAGED | token) &&
         henge_view_route(sample->view, hash, sample->replicas, &route) == HENGE_OK) {
         sample->current++;
         sample->misplaced += !henge_route_has(&route, henge_view_self(sample->view));

@@ -6,7 +6,7 @@
  *
  * The quorum does not shrink with the ring. Otherwise, a partitioned process that sees no other
  * members would acknowledge writes that the others do not have. */
-#include "examples/kv/managed.h"
+#include "examples/kv/kv.h"
 
 #include <stdlib.h>
 
@@ -232,12 +232,13 @@ void quorum_begin(struct cluster *cluster, enum operation_kind kind, struct slic
                   struct slice value, operation_done done, void *context) {
     const struct request request = {.kind = kind == SET ? WRITE : READ};
     struct operation *operation = allocate(sizeof(*operation));
-    *operation = (struct operation){.cluster = cluster,
-                                    .kind = kind,
-                                    .done = done,
-                                    .context = context,
-                                    .hash = henge_ring_hash(key.bytes, key.size),
-                                    .deadline_ns = now_ns() + cluster->timeout_ns};
+    *operation =
+        (struct operation){.cluster = cluster,
+                           .kind = kind,
+                           .done = done,
+                           .context = context,
+                           .hash = henge_ring_hash(key.bytes, key.size),
+                           .deadline_ns = now_ns() + cluster->timeout_ms * UINT64_C(1000000)};
     TAILQ_INSERT_TAIL(&cluster->operations, operation, link);
     buffer_reserve(&operation->message,
                    sizeof(request) + sizeof(struct record) + key.size + value.size + 7);
@@ -277,14 +278,17 @@ static void converted(void *context, const struct result *result) {
 }
 
 void quorum_convert(struct cluster *cluster) {
+    const uint64_t now = now_ns();
     cluster->waiting_count = 0;
-    for (struct operation *operation = TAILQ_FIRST(&cluster->operations); operation != NULL;
-         operation = TAILQ_NEXT(operation, link)) {
+    for (struct operation *operation = TAILQ_FIRST(&cluster->operations), *next; operation != NULL;
+         operation = next) {
         const struct record *record = record_in(&operation->message);
+        const uint64_t left_ns = operation->deadline_ns > now ? operation->deadline_ns - now : 0;
+        next = TAILQ_NEXT(operation, link);
         operation->round++; /* ignore the replies that are still due */
-        queue_add(cluster, operation->kind, record_key(record),
-                  record_value(operation->kind == SET ? record : NULL), converted, operation)
-            ->deadline_ns = operation->deadline_ns;
+        submitter_execute(&cluster->submitter, operation->kind, record_key(record),
+                          record_value(operation->kind == SET ? record : NULL),
+                          (uint32_t)(left_ns / 1000000) + 1, converted, operation);
     }
 }
 
@@ -297,7 +301,7 @@ void quorum_answer(struct cluster *cluster, const struct request *request, size_
     if (record != NULL && cluster->transfers != NULL &&
         request->rings == cluster_find(cluster, 0).rings) {
         const uint64_t hash = record_hash(record);
-        found = store_find(&cluster->store, hash, record);
+        found = store_find(&cluster->store, hash, record_key(record));
         if (request->kind == READ) {
             const bool has_key = henge_transfers_has(cluster->transfers, hash - 1, hash);
             answer.status = has_key ? DONE : DONE_INCOMPLETE;

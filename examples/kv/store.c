@@ -13,9 +13,8 @@ bool record_is_newer(const struct record *record, const struct record *other) {
                                        : record->writer > other->writer;
 }
 
-bool record_has_key(const struct record *record, const struct record *key) {
-    return record->key_size == key->key_size &&
-           memcmp(record->bytes, key->bytes, key->key_size) == 0;
+bool record_has_key(const struct record *record, struct slice key) {
+    return record->key_size == key.size && memcmp(record->bytes, key.bytes, key.size) == 0;
 }
 
 const struct record *record_read(const void *bytes, size_t size) {
@@ -38,12 +37,20 @@ void record_append(struct buffer *out, uint64_t time, uint64_t writer, struct sl
     out->end += size;
 }
 
-const struct record *store_find(struct store *store, uint64_t hash, const struct record *key) {
+const struct record *store_find(struct store *store, uint64_t hash, struct slice key) {
     return store->disk != NULL ? disk_find(store, hash, key) : memory_find(store, hash, key);
 }
 
 bool store_put(struct store *store, uint64_t hash, const struct record *record) {
     return store->disk != NULL ? disk_put(store, hash, record) : memory_put(store, hash, record);
+}
+
+bool store_remove(struct store *store, uint64_t hash, struct slice key) {
+    if (store->disk != NULL) {
+        return disk_remove(store, hash, key);
+    }
+    memory_remove(store, hash, key);
+    return true;
 }
 
 void store_scan(struct store *store, uint64_t after, uint64_t until, store_visitor visit,
@@ -58,37 +65,33 @@ void store_scan(struct store *store, uint64_t after, uint64_t until, store_visit
     }
 }
 
-static enum visit remove_record(void *count, uint64_t hash, const struct record *record) {
+static enum visit remove_record(void *context, uint64_t hash, const struct record *record) {
+    (void)context;
     (void)hash;
     (void)record;
-    ++*(size_t *)count;
     return REMOVE;
 }
 
-size_t store_delete(struct store *store, uint64_t after, uint64_t until) {
-    size_t count = 0;
-    store_scan(store, after, until, remove_record, &count);
-    return count;
+void store_delete(struct store *store, uint64_t after, uint64_t until) {
+    store_scan(store, after, until, remove_record, NULL);
 }
 
-bool store_save(struct store *store, uint64_t *field, uint64_t value) {
-    if (*field != value) {
-        *field = value;
-        store->is_dirty = store->needs_checkpoint = store->disk != NULL;
-        store_commit(store, true);
-    }
-    return *field == value; /* a failed commit restores the previous state */
+void store_save_state(struct store *store) {
+    store->is_dirty = store->needs_checkpoint = store->disk != NULL;
 }
 
-void store_set_flag(struct store *store, bool *flag) {
-    if (!*flag && store->disk != NULL) {
-        store->is_dirty = store->needs_checkpoint = true;
+void store_commit_until(struct store *store, uint64_t batch) {
+    if (batch > store->durable_batch && disk_finish_sync(store, false) &&
+        batch > store->durable_batch) {
+        disk_start_sync(store);
     }
-    *flag = true;
 }
 
 void store_commit(struct store *store, bool waits) {
-    if (store_last_batch(store) > store->durable_batch) {
-        disk_commit(store, waits);
+    const uint64_t batch = store_last_batch(store);
+    store_commit_until(store, batch);
+    while (waits && batch > store->durable_batch) {
+        disk_finish_sync(store, true);
+        store_commit_until(store, batch);
     }
 }

@@ -1,5 +1,6 @@
 /* tests/integration/kv_hurried.c - examples/kv in a hurry: its time of day passes a thousand times
- * faster, and is the same in all processes. */
+ * faster, and is the same in all processes. Under a managed topology, tombstones last 2 s. */
+#include "henge/replica.h"
 #include <stdint.h>
 #include <time.h>
 
@@ -15,4 +16,15 @@ int __wrap_clock_gettime(clockid_t clock, struct timespec *time_out) {
         *time_out = (struct timespec){.tv_sec = us / 1000, .tv_nsec = us % 1000 * 1000000};
     }
     return result;
+}
+
+__typeof__(henge_replica_create) __real_henge_replica_create, __wrap_henge_replica_create;
+
+enum henge_status __wrap_henge_replica_create(struct henge_node *node,
+                                              const struct henge_replica_options *options,
+                                              struct henge_replica **replica_out, char *reason_out,
+                                              size_t reason_bytes) {
+    struct henge_replica_options changed = *options;
+    changed.tombstone_age_s = 2;
+    return __real_henge_replica_create(node, &changed, replica_out, reason_out, reason_bytes);
 }

@@ -1,8 +1,24 @@
 # examples/kv with a data directory, and under a managed topology.
-henge_kv_variant(example_kv_unfenced kv_unfenced.c henge_view_admit)
+
+# Gives a variant of kv a private libhenge, whose calls of each function in ARGN are redirected to
+# __wrap_FUNCTION in `source`. It is linked first, so its symbols take precedence.
+function(henge_kv_wrap_library name source)
+    add_library(${name}_henge SHARED ${source} ${HENGE_OBJECTS})
+    target_include_directories(${name}_henge PRIVATE ${PROJECT_SOURCE_DIR}/include)
+    target_link_libraries(${name}_henge PRIVATE ${HENGE_FOREIGN} Threads::Threads)
+    list(TRANSFORM ARGN PREPEND LINKER:--wrap=)
+    target_link_options(${name}_henge PRIVATE ${ARGN}
+        LINKER:--version-script=${PROJECT_SOURCE_DIR}/cmake/henge.map)
+    get_target_property(links ${name} LINK_LIBRARIES)
+    set_property(TARGET ${name} PROPERTY LINK_LIBRARIES ${name}_henge ${links})
+endfunction()
+
+henge_kv_variant(example_kv_unfenced "")
+henge_kv_wrap_library(example_kv_unfenced kv_unfenced.c henge_view_admit)
 set_target_properties(example_kv_unfenced PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/examples)
-henge_kv_variant(kv_adverse kv_adverse.c henge_ring_hash henge_topology_next pwrite)
+henge_kv_variant(kv_adverse "kv_adverse.c;kv_late_log.c" henge_ring_hash henge_topology_next pwrite)
+henge_kv_wrap_library(kv_adverse kv_adverse.c henge_ring_hash henge_topology_next)
 add_dependencies(integration_tests example_kv example_kv_unfenced kv_adverse kv_hurried)
 
 function(henge_kv_test scenario program)

@@ -1,18 +1,13 @@
-/* tests/integration/kv/kv_adverse.c - linked into examples/kv, so that the hashes of short keys
- * collide, and its log is written late: a reply sent before the sync would precede the write.
- * With KV_IGNORES_FETCHES, it never fetches, so a change that involves it stays in progress. */
+/* tests/integration/kv/kv_adverse.c - linked into examples/kv and its libhenge, so that the hashes of
+ * short keys collide. With KV_IGNORES_FETCHES, it never fetches, so a change that involves it stays
+ * in progress. */
 #include "henge/ring.h"
 #include "henge/topology.h"
 #include <stdlib.h>
-#include <unistd.h>
 
 /* The linker defines these names. NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*) */
 __typeof__(henge_ring_hash) __real_henge_ring_hash, __wrap_henge_ring_hash;
 __typeof__(henge_topology_next) __real_henge_topology_next, __wrap_henge_topology_next;
-ssize_t __real_pwrite(int fd, const void *bytes, size_t size, off_t offset);
-/* Visible, because the linker also finds calls of the sanitizers' shared library. */
-__attribute__((visibility("default"))) ssize_t __wrap_pwrite(int fd, const void *bytes, size_t size,
-                                                             off_t offset);
 
 uint64_t __wrap_henge_ring_hash(const void *key, size_t size) {
     return __real_henge_ring_hash(key, size) & (size < 16 ? (uint64_t)15 << 60 : UINT64_MAX);
@@ -22,10 +17,5 @@ enum henge_status __wrap_henge_topology_next(struct henge_topology *topology,
                                              struct henge_topology_event *event_out) {
     return getenv("KV_IGNORES_FETCHES") != NULL ? HENGE_EMPTY
                                                 : __real_henge_topology_next(topology, event_out);
-}
-
-ssize_t __wrap_pwrite(int fd, const void *bytes, size_t size, off_t offset) {
-    usleep(offset > 0 ? 50000 : 0); /* not for the header */
-    return __real_pwrite(fd, bytes, size, offset);
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl*) */

@@ -1,5 +1,5 @@
-/* tests/integration/kv/kv_unfenced.c - linked into examples/kv to remove its fencing: replicas obey
- * any primary. The nemesis test must find the resulting violations. */
+/* tests/integration/kv/kv_unfenced.c - linked into the libhenge of examples/kv to remove its
+ * fencing: replicas obey any primary. The nemesis test must find the resulting violations. */
 #include "henge/primary.h"
 
 /* The linker defines this name. NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*) */

@@ -422,7 +422,7 @@ def conversion(program, directory):
 
 
 def tombstones(program, directory):
-    """With kv_hurried, where an hour takes 3.6 s: they expire, but not while an owner is down, and
+    """With kv_hurried, where they last 2 s: tombstones expire, but not while an owner is down, and
     a drained member that rejoins with its old data does not bring the keys back."""
     def sizes():
         return {member.info()["store_bytes"] for member in cluster.running()}

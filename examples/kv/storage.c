@@ -1,0 +1,146 @@
+/* storage.c - presents the store to henge's replica layer, as a struct henge_storage.
+ *
+ * Reads and writes complete immediately. A sync completes in storage_poll, once its batch is
+ * durable. The store can roll back between calls, when a commit fails; the next sync reports that. */
+#include "examples/kv/kv.h"
+
+static struct slice key_of(const struct henge_record *record) {
+    return (struct slice){record->key != NULL ? record->key : "", record->key_bytes};
+}
+
+static bool yield(struct henge_storage_call *call, uint64_t hash, const struct record *record) {
+    const struct slice value = record_value(record);
+    return henge_storage_yield(call,
+                               &(struct henge_record){.hash = hash,
+                                                      .version = {record->time, record->writer},
+                                                      .key = record->bytes,
+                                                      .key_bytes = record->key_size,
+                                                      .value = value.bytes,
+                                                      .value_bytes = value.size,
+                                                      .is_deleted = value.bytes == NULL});
+}
+
+static void get(void *context, struct henge_storage_call *call, const struct henge_record *key) {
+    const struct storage *storage = context;
+    const struct record *record = store_find(storage->store, key->hash, key_of(key));
+    if (record != NULL) {
+        yield(call, key->hash, record);
+    }
+    henge_storage_done(call, HENGE_OK);
+}
+
+static enum visit visit_record(void *call, uint64_t hash, const struct record *record) {
+    return yield(call, hash, record) ? KEEP : STOP;
+}
+
+static void scan(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last) {
+    const struct storage *storage = context;
+    store_scan(storage->store, first - 1, last, visit_record, call);
+    henge_storage_done(call, HENGE_OK);
+}
+
+/* --- Writes --- */
+static void write_begin(struct storage *storage) {
+    /* A rollback matters only if it may have discarded one of henge's writes. */
+    if (!storage->has_unsynced && storage->sync == NULL) {
+        storage->rollbacks = storage->store->rollbacks;
+    }
+    storage->has_unsynced = true;
+}
+
+/* A failure tells henge that all unsynced writes may be lost, so it reports the rollbacks too. */
+static void end_call(struct storage *storage, struct henge_storage_call *call, bool is_ok) {
+    if (!is_ok) {
+        storage->rollbacks = storage->store->rollbacks;
+    }
+    henge_storage_done(call, is_ok ? HENGE_OK : HENGE_FULL);
+}
+
+bool storage_is_due(const struct storage *storage) {
+    return storage->sync != NULL && (storage->rollbacks != storage->store->rollbacks ||
+                                     storage->store->durable_batch >= storage->sync_batch);
+}
+
+static void end_sync(struct storage *storage) {
+    if (storage_is_due(storage)) {
+        end_call(storage, storage->sync, storage->rollbacks == storage->store->rollbacks);
+        storage->sync = NULL;
+    }
+}
+
+static void write_end(struct storage *storage, struct henge_storage_call *call, bool is_ok) {
+    end_sync(storage); /* first, in case this write has rolled back what it covers */
+    end_call(storage, call, is_ok);
+}
+
+static void merge(void *context, struct henge_storage_call *call,
+                  const struct henge_record *records, size_t count) {
+    struct storage *storage = context;
+    struct buffer *scratch = &storage->scratch;
+    bool is_ok = true;
+    write_begin(storage);
+    for (const struct henge_record *record = records; is_ok && record < records + count; record++) {
+        const char *value = record->value != NULL ? record->value : "";
+        record_append(scratch, record->version.high, record->version.low, key_of(record),
+                      record->is_deleted ? (struct slice){0}
+                                         : (struct slice){value, record->value_bytes});
+        is_ok = store_put(storage->store, record->hash, record_in_buffer(scratch));
+        buffer_take(scratch, buffer_size(scratch));
+    }
+    write_end(storage, call, is_ok);
+}
+
+static void erase(void *context, struct henge_storage_call *call,
+                  const struct henge_record *records, size_t count) {
+    struct storage *storage = context;
+    bool is_ok = true;
+    write_begin(storage);
+    for (const struct henge_record *record = records; is_ok && record < records + count; record++) {
+        const struct record limit = {.time = record->version.high, .writer = record->version.low};
+        const struct record *found = store_find(storage->store, record->hash, key_of(record));
+        is_ok = found == NULL || record_is_newer(found, &limit) ||
+                store_remove(storage->store, record->hash, key_of(record));
+    }
+    write_end(storage, call, is_ok);
+}
+
+static void save(void *context, struct henge_storage_call *call,
+                 const struct henge_storage_state *state) {
+    struct storage *storage = context;
+    write_begin(storage);
+    storage->store->state.disk_id = state->disk_id;
+    storage->store->state.refill_epoch = state->refill_epoch;
+    store_save_state(storage->store);
+    write_end(storage, call, true);
+}
+
+static void begin_sync(void *context, struct henge_storage_call *call) {
+    struct storage *storage = context;
+    storage->sync = call;
+    storage->sync_batch = store_last_batch(storage->store);
+    storage->has_unsynced = false;
+    storage_poll(storage);
+}
+
+void storage_poll(struct storage *storage) {
+    if (storage->sync != NULL) {
+        store_commit_until(storage->store, storage->sync_batch);
+        end_sync(storage);
+    }
+}
+
+struct henge_storage storage_open(struct storage *storage, struct store *store) {
+    *storage = (struct storage){.store = store};
+    /* kv always has one shard, so the store does not record that. */
+    return (struct henge_storage){.size_bytes = sizeof(struct henge_storage),
+                                  .context = storage,
+                                  .state = {.disk_id = store->state.disk_id,
+                                            .refill_epoch = store->state.refill_epoch,
+                                            .shards = store->state.disk_id != 0},
+                                  .get = get,
+                                  .scan = scan,
+                                  .merge = merge,
+                                  .remove = erase,
+                                  .save = save,
+                                  .sync = begin_sync};
+}
