@@ -5,4 +5,5 @@ henge_room(replica
         monitor.c
         orders.c peers.c primary.c purge.c queue.c repair.c replica.c round.c serve.c shard.c
         source.c stop.c storage.c tasks.c tombstones.c
+        check/driver.c check/expect.c check/rules.c
     LINK topology messenger runtime node io ring base)

@@ -139,6 +139,7 @@ struct scan {
 };
 
 struct henge_storage_call {
+    const struct call_handler *handler; /* first, and NULL: see call_handler.h */
     struct list_link link, completed;
     struct henge_storage_call *next; /* in completed_elsewhere */
     struct henge_shard *shard;

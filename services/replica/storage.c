@@ -3,6 +3,7 @@
  * A completion only queues the call. Its callback runs later in the poll, so the rest of the layer
  * behaves the same whether the engine completes a call immediately or from another thread. */
 #include "base/hash.h"
+#include "services/replica/call_handler.h"
 #include "services/replica/plumbing.h"
 
 enum { LISTING_BYTES_MAX = 1 << 20 }; /* exceeded only by the records of the last hash */
@@ -13,6 +14,7 @@ static struct henge_storage_call *create(struct henge_shard *shard, enum storage
                                          size_t key_bytes, storage_ended *ended, void *owner) {
     struct henge_storage_call *call = blocks_alloc(&shard->blocks, sizeof(*call) + key_bytes);
     if (call != NULL) {
+        call->handler = NULL;
         call->shard = shard;
         call->kind = kind;
         call->number = ++shard->storage.calls_begun;
@@ -95,6 +97,9 @@ static bool yield_to_scan(struct henge_storage_call *call, const struct henge_re
 }
 
 bool henge_storage_yield(struct henge_storage_call *call, const struct henge_record *record) {
+    if (call_handler_of(call) != NULL) {
+        return call_handler_of(call)->yield(call, record);
+    }
     if (call->status != HENGE_OK) {
         return false;
     }
@@ -111,6 +116,10 @@ bool henge_storage_yield(struct henge_storage_call *call, const struct henge_rec
 }
 
 void henge_storage_done(struct henge_storage_call *call, enum henge_status status) {
+    if (call_handler_of(call) != NULL) {
+        call_handler_of(call)->done(call, status);
+        return;
+    }
     struct henge_shard *shard = call->shard;
     if (status != HENGE_OK) {
         call->status = status == HENGE_FULL ? HENGE_FULL : HENGE_SYSTEM;

@@ -1,0 +1,19 @@
+/* services/replica/call_handler.h - lets the checks in check/ make storage calls without a shard.
+ *
+ * Every call that an engine receives begins with a pointer to its handler, which is NULL in a
+ * shard's own calls. Otherwise henge_storage_yield and henge_storage_done pass the call to it. */
+#ifndef SERVICES_REPLICA_CALL_HANDLER_H
+#define SERVICES_REPLICA_CALL_HANDLER_H
+
+#include "henge/storage.h"
+
+struct call_handler {
+    bool (*yield)(void *call, const struct henge_record *record);
+    void (*done)(void *call, enum henge_status status);
+};
+
+static inline const struct call_handler *call_handler_of(const void *call) {
+    return *(const struct call_handler *const *)call;
+}
+
+#endif

@@ -1,0 +1,42 @@
+/* tests/unit/storage_check/engine.h - a storage engine in memory, with one bug of the test's choice.
+ *
+ * A sync copies the records to a simulated disk, which `open` finds by its directory. */
+#ifndef TESTS_UNIT_STORAGE_CHECK_ENGINE_H
+#define TESTS_UNIT_STORAGE_CHECK_ENGINE_H
+
+#include "henge/storage_check.h"
+
+enum completion { COMPLETES_INLINE, COMPLETES_IN_POLL, COMPLETES_ON_THREAD };
+
+enum bug {
+    BUG_NONE,
+    BUG_STATE_UNINITIALIZED,
+    BUG_COMPLETES_TWICE,
+    BUG_NEVER_COMPLETES,
+    BUG_READS_ONLY_SYNCED,
+    BUG_SIGNED_HASHES,
+    BUG_EXCLUSIVE_BOUND,
+    BUG_SCAN_CONTINUES,
+    BUG_IGNORES_KEY,
+    BUG_PAGE_SKIPS,
+    BUG_IGNORES_VERSIONS,
+    BUG_LAST_IN_BATCH_WINS,
+    BUG_REMOVE_LEAVES_TOMBSTONE,
+    BUG_REMOVE_UNGUARDED,
+    BUG_SIGNED_VERSIONS,
+    BUG_REMOVE_NOT_DURABLE,
+    BUG_STATE_TRUNCATED,
+    BUG_SCAN_HIDES_TOMBSTONES,
+    BUG_KEYS_ARE_STRINGS,
+    BUG_EMPTY_IS_DELETED,
+    BUG_16_BIT_LENGTH,
+    BUG_KEEPS_POINTER,
+    BUG_VERSION_BEFORE_VALUE, /* needs COMPLETES_IN_POLL */
+    BUG_SYNC_DOES_NOTHING
+};
+
+/* Returns the hooks of an engine, including `crash`. It discards all earlier engines' disks. */
+struct henge_storage_check engine_hooks(enum completion completion, enum bug bug);
+void engine_free_disks(void);
+
+#endif

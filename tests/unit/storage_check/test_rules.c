@@ -1,0 +1,94 @@
+/* tests/unit/storage_check/test_rules.c - henge_storage_check passes correct engines, and each of
+ * its rules catches a broken one. */
+#include "tests/unit/storage_check/engine.h"
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <string.h>
+
+TestSuite(rules, .fini = engine_free_disks);
+
+static char violations[1 << 14];
+static unsigned reports;
+
+static void collect(void *context, const char *rule, const char *problem) {
+    const size_t used = strlen(violations);
+    (void)context;
+    reports++;
+    if (problem != NULL) {
+        snprintf(violations + used, sizeof(violations) - used, "%s: %s\n", rule, problem);
+    }
+}
+
+static unsigned run(struct henge_storage_check check) {
+    violations[0] = '\0';
+    reports = 0;
+    check.report = collect;
+    return henge_storage_check(&check);
+}
+
+/* The report's line for the rule must contain `words`. */
+static const struct {
+    enum bug bug;
+    const char *rule, *words;
+} CASES[] = {
+    {BUG_STATE_UNINITIALIZED, "a new storage is empty", "is 0x01; expected 0x00"},
+    {BUG_COMPLETES_TWICE, "every call completes exactly once", "a remove was completed twice"},
+    {BUG_READS_ONLY_SYNCED, "reads see completed writes", "yielded nothing; expected version"},
+    {BUG_SIGNED_HASHES, "a scan is in unsigned order of hash", "after a greater hash"},
+    {BUG_EXCLUSIVE_BOUND, "a scan includes both bounds", "a scan of 0..0 skipped"},
+    {BUG_SCAN_CONTINUES, "a scan stops when yield returns false", "had returned false"},
+    {BUG_IGNORES_KEY, "keys may share a hash", "the record of another key"},
+    {BUG_PAGE_SKIPS, "a long scan skips nothing", "skipped key"},
+    {BUG_IGNORES_VERSIONS, "merge keeps the newest version", "after merging an older version"},
+    {BUG_LAST_IN_BATCH_WINS, "a key may occur repeatedly in a merge", "three versions"},
+    {BUG_REMOVE_LEAVES_TOMBSTONE, "remove leaves no trace", "a tombstone; expected nothing"},
+    {BUG_REMOVE_UNGUARDED, "remove spares a newer version", "yielded nothing"},
+    {BUG_SIGNED_VERSIONS, "versions are unsigned 128-bit numbers", "version 0:8000000000000000"},
+    {BUG_REMOVE_NOT_DURABLE, "synced writes survive a reopen", "should not have"},
+    {BUG_STATE_TRUNCATED, "the state is stored", "byte 24"},
+    {BUG_SCAN_HIDES_TOMBSTONES, "tombstones are records", "skipped key"},
+    {BUG_KEYS_ARE_STRINGS, "keys may be empty or binary", "the record of another key"},
+    {BUG_EMPTY_IS_DELETED, "values may be empty or binary", "with the value \"\""},
+    {BUG_16_BIT_LENGTH, "the largest key and value fit", "(1048576 bytes)"},
+    {BUG_KEEPS_POINTER, "arguments are valid only until done", "\\xdd"},
+    {BUG_VERSION_BEFORE_VALUE, "overlapping reads see whole records", "during a merge"},
+    {BUG_SYNC_DOES_NOTHING, "synced writes survive a crash", "yielded nothing"},
+};
+enum { RULES = sizeof(CASES) / sizeof(CASES[0]) };
+
+Test(rules, correct_engines_pass) {
+    for (enum completion how = COMPLETES_INLINE; how <= COMPLETES_ON_THREAD; how++) {
+        cr_assert_eq(run(engine_hooks(how, BUG_NONE)), 0, "%s", violations);
+        cr_assert_eq(reports, RULES);
+    }
+}
+
+Test(rules, each_rule_catches_its_bug) {
+    for (size_t i = 0; i < RULES; i++) {
+        struct henge_storage_check check = engine_hooks(COMPLETES_IN_POLL, CASES[i].bug);
+        check.value_bytes_max = CASES[i].bug == BUG_16_BIT_LENGTH ? 0 : 64;
+        cr_expect_gt(run(check), 0);
+        const char *line = strstr(violations, CASES[i].rule);
+        const char *words = line != NULL ? strstr(line, CASES[i].words) : NULL;
+        cr_expect(words != NULL && words < strchr(line, '\n'), "%s:\n%s", CASES[i].rule,
+                  violations);
+    }
+}
+
+Test(rules, a_call_that_never_completes_ends_the_run) {
+    struct henge_storage_check check = engine_hooks(COMPLETES_INLINE, BUG_NEVER_COMPLETES);
+    check.timeout_ms = 10;
+    cr_assert_eq(run(check), 1);
+    cr_assert_eq(reports, 2);
+    cr_assert_not_null(strstr(violations, "exactly once: a save was not completed within 10 ms"));
+}
+
+Test(rules, unusable_options_are_reported) {
+    struct henge_storage_check check = engine_hooks(COMPLETES_INLINE, BUG_NONE);
+    check.directory = "/dev/null";
+    cr_assert_eq(run(check), RULES);
+    cr_assert_not_null(strstr(violations, "cannot create a directory in /dev/null"));
+    check.close = NULL;
+    cr_assert_eq(run(check), 1);
+    cr_assert_not_null(strstr(violations, "hooks are required"));
+}
