@@ -1,4 +1,5 @@
 """The system under test: kv processes and a three-node etcd, each in its own network namespace."""
+import glob
 import json
 import os
 import re
@@ -110,13 +111,33 @@ class Kv(Process):
     def __init__(self, number, cluster):
         super().__init__(f"n{number}", f"10.0.0.{number}")
         self.cluster = cluster
+        self.may_refuse = None  # a message with which it may exit until the cluster has settled
 
-    def start(self):
+    def start(self, **variables):
         if self.process:
             return
         cluster = self.cluster
         self.spawn([cluster.program, str(CLIENT_PORT), str(cluster.size)],
-                   cluster.environment(self) | cluster.variables)
+                   cluster.environment(self) | cluster.variables | variables)
+
+    def check(self):
+        if self.may_refuse and self.process and self.process.poll() == 1:
+            with open(self.name + ".log") as log:
+                output = log.read().rpartition("--- started")[2]
+            assert self.may_refuse in output, f"{self.name} exited: {output}"
+            self.process = None
+            if "contents aside" in output:
+                self.wipe()
+        elif not self.may_refuse or not self.process or self.process.returncode is not None:
+            super().check()
+
+    def is_stopped(self):
+        """Whether SIGSTOP has reached all of its threads."""
+        def state(path):
+            with open(path) as file:
+                return file.read().rpartition(") ")[2][0]
+        return all(state(path) == "T"
+                   for path in glob.glob(f"/proc/{self.process.pid}/task/*/stat"))
 
     def wipe(self):
         self.kill()
@@ -241,6 +262,9 @@ class Cluster:
         """Returns why the cluster has not settled, or None."""
         for process in self.etcds + self.members:
             process.check()
+        for member in self.members:
+            if member.may_refuse:
+                member.start()
         for member in list(self.leaving):
             if member.process.poll() is None:
                 return f"{member.name} has not finished draining"
@@ -259,3 +283,5 @@ class Cluster:
         for process in self.etcds + self.members:
             process.start()
         until(self.problem)
+        for member in self.members:
+            member.may_refuse = None

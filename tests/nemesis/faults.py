@@ -5,6 +5,7 @@ import signal
 import time
 
 import gray
+import mistakes
 from cluster import Connection, until
 from namespaces import drop, heal
 
@@ -164,6 +165,6 @@ def gray_failure(cluster, dice):
 # An episode has one main fault and up to two others. A wipe or a resize is always the first fault
 # in a settled cluster, so that at most one replica of a range is lost at a time.
 MAIN = [partition, partition, firewall, kill, pause, wipe, cold_start, resize, store_failure,
-        dead_joiners, gray_failure]
-NEED_SETTLED_CLUSTER = [wipe, resize, cold_start, dead_joiners, gray_failure]
+        dead_joiners, gray_failure, *mistakes.ALL]
+NEED_SETTLED_CLUSTER = [wipe, resize, cold_start, dead_joiners, gray_failure, *mistakes.ALL]
 OTHERS = [partition, kill, pause, store_failure]
