@@ -2,8 +2,8 @@
 set(DATA_ORACLE_SOURCES
     application.c data_dir.c faults.c liveness.c main.c member.c network.c safety.c scenario.c
     tally.c trace.c view.c world.c writes.c)
-foreach(name application disks epochs faults fetches history joiners liveness messages mistakes
-        model operator primary replica scenario store)
+foreach(name application disks epochs faults fetches gray gray_check history joiners liveness
+        messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
 foreach(name application clients directed faults history scenario storage)
@@ -94,6 +94,8 @@ if(TARGET mutant_protocol)
             FOREIGN_DISK_VOTES=38
             # The members confirm the stored epoch before every swap.
             CENSUS_SKIPPED=95
+            # A coordinator acts on gray failures.
+            FAULTS_IGNORED=1
             # A token follows from the record, even if the primary goes from A to B and back.
             RETURN_KEEPS_TOKEN=1)
         string(REPLACE "=" ";--seed;" arguments ${known})

@@ -12,7 +12,7 @@ uint32_t failures;
 const char *const failure_names[FAILURE_COUNT] = {
     "lost",   "incomplete", "sources", "api",     "rereplication", "membership",
     "stuck",  "missing",    "surplus", "fetches", "history",       "fencing",
-    "epochs", "tokens",     "moved",   "outcome", "aborted"};
+    "epochs", "tokens",     "moved",   "outcome", "unavailable",   "aborted"};
 
 #define APPEND_ARGUMENTS(text, format)                                                             \
     do {                                                                                           \

@@ -21,6 +21,7 @@ enum failure {
     FAILURE_TOKENS,        /* managed: since_epoch breaks a rule of primary.h */
     FAILURE_MOVED,         /* managed: data moves needlessly */
     FAILURE_OUTCOME,       /* replica: an outcome is late, wrong or a needless failure */
+    FAILURE_UNAVAILABLE,   /* managed: a fault that persists keeps keys unavailable */
     FAILURE_ABORTED,       /* the process crashed or hung */
     FAILURE_COUNT
 };

@@ -8,6 +8,7 @@
 #include "tests/oracle/data/managed/primary.h"
 #include "tests/oracle/data/managed/replica.h"
 #include "tests/oracle/data/managed/store.h"
+#include "tests/oracle/data/managed/gray.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
@@ -51,11 +52,13 @@ static bool open_topology(struct member *member) {
     require(status, "henge_topology_create");
     host->has_lost_data &= host->is_foreign;
     epochs_started(member);
+    gray_open(member);
     return true;
 }
 
 static void close_topology(struct member *member) {
     struct host *host = host_of(member);
+    gray_close(member);
     replica_close(member);
     primary_close(member);
     fetches_close(member);
@@ -211,6 +214,7 @@ static void deliver(struct message *message) {
 static void tick(void) {
     struct message message;
     store_tick();
+    gray_tick();
     for (uint32_t i = 0; i < world.stores_used; i++) {
         if (model_is_serving(&world.members[i])) {
             epochs_observe_view(&world.members[i]);

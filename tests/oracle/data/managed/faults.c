@@ -5,6 +5,7 @@
 #include "tests/oracle/data/managed/mistakes.h"
 #include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/managed/store.h"
+#include "tests/oracle/data/managed/gray.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/tally.h"
 
@@ -287,6 +288,7 @@ const struct fault managed_faults[] = {
     {repair, 2, 1, 30},
     {mistakes_swap_disks, 3, 1, 35},
     {mistakes_change_settings, 2, 1, 25},
+    {gray_inject, 5, 2, 50},
     {NULL, 0, 0, 0},
 };
 
@@ -295,6 +297,7 @@ void managed_faults_end(void) {
     world.network_heals_ms = 0;
     store_faults = (struct store_faults){0};
     model.slow_percent = 0;
+    gray_end_all();
     for (uint32_t i = 0; i < world.stores_used; i++) {
         struct member *member = &world.members[i];
         member->paused_until_ms = member->stalled_until_ms = 0;

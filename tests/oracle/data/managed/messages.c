@@ -1,5 +1,6 @@
 /* tests/oracle/data/managed/messages.c - see messages.h. */
 #include "tests/oracle/data/managed/messages.h"
+#include "tests/oracle/data/managed/gray.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/network.h"
 
@@ -17,8 +18,13 @@ uint64_t messages_new_id(void) {
 void messages_send(const struct message *message) {
     const bool is_local = message->from == message->to;
     const uint32_t loss_percent = world.loss_percent + model.slow_percent / 4;
-    if (count < IN_FLIGHT_MAX && (is_local || (network_connects(message->from, message->to) &&
-                                               !draw_chance(DICE_WRITES, loss_percent)))) {
+    bool is_delivered = is_local || (network_connects(message->from, message->to) &&
+                                     !draw_chance(DICE_WRITES, loss_percent));
+    if (message->type != MESSAGE_REPLY && message->type != MESSAGE_PART) {
+        is_delivered =
+            gray_request(message->from, message->to, message->type == MESSAGE_WRITE, is_delivered);
+    }
+    if (count < IN_FLIGHT_MAX && is_delivered) {
         messages[count] = *message;
         due_ms[count++] = world.now_ms + (is_local ? 0 : model_delay_ms());
     }
@@ -43,7 +49,7 @@ bool messages_take(struct message *message_out) {
         *message_out = messages[cursor];
         messages[cursor] = messages[--count];
         due_ms[cursor] = due_ms[count];
-        if (member_is_responsive(message_out->to)) {
+        if (member_is_responsive(message_out->to) && !gray_is_hung(message_out->to)) {
             return true;
         }
     }

@@ -65,6 +65,16 @@ uint32_t model_slot_of(const struct henge_view *view, const struct member *membe
                : henge_ring_slot_of(henge_view_ring(view, HENGE_RING_NEXT), member->name);
 }
 
+struct member *model_primary(const struct member *observer, uint32_t key) {
+    const struct henge_view *view;
+    henge_reader_begin(observer->reader, &view);
+    const uint32_t slot = henge_view_primary(view, world.keys[key].hash, NULL);
+    struct member *primary =
+        slot != HENGE_NO_SLOT ? &world.members[model_owner_at(view, slot)] : NULL;
+    henge_reader_end(observer->reader);
+    return primary;
+}
+
 uint64_t model_delay_ms(void) {
     const uint64_t bits = draw_u64(DICE_WRITES);
     return 1 + (bits >> 32) % ((uint32_t)bits % 100 < model.slow_percent ? 6000 : 2 * TICK_MS);

@@ -115,6 +115,8 @@ struct henge_roster_member model_roster_entry(const struct member *observer,
 uint32_t model_owner_at(const struct henge_view *view, uint32_t slot);
 /* Returns the member's slot in either ring, or HENGE_NO_SLOT. */
 uint32_t model_slot_of(const struct henge_view *view, const struct member *member);
+/* Returns the key's primary in the observer's view, or NULL. */
+struct member *model_primary(const struct member *observer, uint32_t key);
 /* Returns how long a message or a slow disk write takes. */
 uint64_t model_delay_ms(void);
 

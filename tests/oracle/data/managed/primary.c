@@ -2,6 +2,7 @@
 #include "tests/oracle/data/managed/primary.h"
 #include "tests/oracle/data/managed/epochs.h"
 #include "tests/oracle/data/managed/history.h"
+#include "tests/oracle/data/managed/gray.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/tally.h"
 #include <string.h>
@@ -121,7 +122,7 @@ void primary_submit(uint32_t key, bool is_write) {
         if (operation->is_running && operation->timeout_ms <= world.now_ms) {
             give_up(operation);
         }
-        if (member_is_responsive(member) && !operation->is_running) {
+        if (member_is_responsive(member) && !gray_is_hung(member) && !operation->is_running) {
             henge_reader_begin(member->reader, &view);
             is_started =
                 henge_quorum_begin(view, world.keys[key].hash, &operation->quorum) == HENGE_OK;

@@ -4,6 +4,7 @@
 #include "tests/oracle/data/managed/disks.h"
 #include "tests/oracle/data/managed/epochs.h"
 #include "tests/oracle/data/managed/faults.h"
+#include "tests/oracle/data/managed/gray_check.h"
 #include "tests/oracle/data/managed/history.h"
 #include "tests/oracle/data/managed/joiners.h"
 #include "tests/oracle/data/managed/liveness.h"
@@ -231,8 +232,8 @@ void managed_scenario_run(void) {
         form_foreign_cluster();
     }
     if (managed_form_cluster() && run_round(kinds, 12) && managed_survives_maintenance() &&
-        mistakes_are_survived() && chance(20)) {
-        (void)managed_survives_dead_joiners();
+        mistakes_are_survived() && (!chance(20) || managed_survives_dead_joiners()) && chance(50)) {
+        (void)gray_check();
     }
     member_stop_all();
     store_reset();

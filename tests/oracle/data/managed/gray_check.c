@@ -1,0 +1,168 @@
+/* tests/oracle/data/managed/gray_check.c - see gray_check.h. */
+#include "tests/oracle/data/managed/gray_check.h"
+#include "tests/oracle/data/managed/gray.h"
+#include "tests/oracle/data/managed/liveness.h"
+#include "tests/oracle/data/managed/operator.h"
+#include "tests/oracle/data/managed/primary.h"
+#include "tests/oracle/data/member.h"
+#include "tests/oracle/data/tally.h"
+#include "tests/oracle/data/view.h"
+#include <string.h>
+
+enum {
+    /* A member that has flapped in the earlier faults is marked down up to 16 s later. */
+    FAILOVER_MS = 30000,
+    REPORT_MS = 8000,
+    PERSISTS_MS = 12000, /* longer than evidence is kept */
+    SERVE_MS = 3000
+};
+
+struct trial {
+    enum gray_kind kind;
+    struct member *victim, *other;
+    member_set unhealthy;   /* do not count toward a majority, and serve no clients */
+    member_set may_be_down; /* those, and the ends of a cut link */
+};
+
+static bool is_healthy(const struct trial *trial, const struct member *member) {
+    return !member->is_retired && !set_has(trial->unhealthy, member->index);
+}
+
+static bool is_served(const struct trial *trial, uint32_t key, uint64_t since_ms) {
+    for (const struct member *member = world.members; member < world.members + world.stores_used;
+         member++) {
+        if (!is_healthy(trial, member)) {
+            continue;
+        }
+        const member_set owners = view_owners(member, key).current;
+        const struct member *primary = model_primary(member, key);
+        /* This application commits without the primary's disk, but most cannot. */
+        const bool lacks_disk = trial->kind == GRAY_DISK_HANGS && primary == trial->victim;
+        if (2 * set_count(owners & ~trial->unhealthy) > set_count(owners) &&
+            (primary == NULL || lacks_disk || !gray_connects(member, primary) ||
+             primary_succeeded_ms(key, true) < since_ms)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void check_down_marks(const struct trial *trial) {
+    const struct member *observer = trial->other;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        const struct henge_roster_member entry = model_roster_entry(observer, &world.members[i]);
+        if (!world.members[i].is_retired && !set_has(trial->may_be_down, i) && entry.weight != 0 &&
+            entry.status == HENGE_ROSTER_DOWN) {
+            fail(FAILURE_UNAVAILABLE, "%s is healthy, but is marked down because of %s (%s)",
+                 entry.name, trial->victim->name, gray_names[trial->kind]);
+        }
+    }
+}
+
+static void await_service(const struct trial *trial, uint64_t limit_ms) {
+    const uint64_t start_ms = world.now_ms;
+    for (uint32_t waiting = 1; waiting > 0 && failures == 0; world_run(TICK_MS)) {
+        waiting = 0;
+        check_down_marks(trial);
+        for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
+            if (is_served(trial, key, start_ms)) {
+                continue;
+            }
+            waiting++;
+            primary_submit(key, true);
+            if (world.now_ms - start_ms > limit_ms) {
+                fail(FAILURE_UNAVAILABLE, "key %u stays unavailable because of %s (%s)", key,
+                     trial->victim->name, gray_names[trial->kind]);
+            }
+        }
+    }
+}
+
+static bool names_victim(const struct trial *trial, struct member *member) {
+    static struct henge_condition_state active[HENGE_CONDITIONS_MAX];
+    const bool is_link = trial->kind >= GRAY_TCP_BLOCKED && trial->kind != GRAY_VIEW_PINNED;
+    size_t count;
+    active[0].size_bytes = sizeof(active[0]);
+    member_enter(member);
+    require(henge_conditions_get(member->node, active, HENGE_CONDITIONS_MAX, &count),
+            "henge_conditions_get");
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(active[i].name, is_link ? "links_failing" : "members_stalled") == 0) {
+            return strstr(active[i].cause, trial->victim->name) != NULL;
+        }
+    }
+    return false;
+}
+
+static void check_conditions(const struct trial *trial) {
+    for (struct member *member = world.members; member < world.members + world.stores_used;
+         member++) {
+        if (is_healthy(trial, member) && !names_victim(trial, member)) {
+            fail(FAILURE_UNAVAILABLE, "no condition on %s names %s (%s)", member->name,
+                 trial->victim->name, gray_names[trial->kind]);
+        }
+    }
+}
+
+/* Returns a member that is the primary of some key and is not excluded, or NULL. */
+static struct member *pick_primary(member_set excluded) {
+    const uint32_t first = draw(DICE_SCHEDULE, MANAGED_KEYS);
+    for (uint32_t i = 0; i < MANAGED_KEYS; i++) {
+        struct member *primary = model_primary(operator_informant(), (first + i) % MANAGED_KEYS);
+        if (primary != NULL && !set_has(excluded, primary->index)) {
+            return primary;
+        }
+    }
+    return NULL;
+}
+
+/* A member that still serves some keys is set aside only while the others are healthy. */
+static void inject(struct trial *trial, struct member *third) {
+    const bool is_cut = trial->kind == GRAY_LINK_CUT || trial->kind == GRAY_LINK_CUT_ONE_WAY;
+    trial->unhealthy = is_cut ? 0 : set_of(trial->victim->index);
+    trial->may_be_down = set_of(trial->victim->index) |
+                         (trial->kind == GRAY_LINK_CUT ? set_of(trial->other->index) : 0);
+    gray_begin(trial->victim, trial->kind, trial->other, NEVER);
+    if (trial->kind == GRAY_VIEW_PINNED) { /* a restart changes the tokens of some keys */
+        trial->may_be_down |= set_of(third->index);
+        member_stop(third, STOP_CRASH, world.now_ms);
+        world_run(3000);
+    } else if (trial->kind <= GRAY_TCP_BLOCKED && set_count(operator_staying()) >= 5 &&
+               !model.has_members_without_store && draw_chance(DICE_SCHEDULE, 40)) {
+        tally("faults", "gray failure with a crash");
+        trace(third, "FAULT crash");
+        trial->unhealthy |= set_of(third->index);
+        trial->may_be_down |= trial->unhealthy;
+        member_stop(third, STOP_POWER_LOSS, NEVER);
+    }
+}
+
+bool gray_check(void) {
+    struct trial trial = {.kind = (enum gray_kind)draw(DICE_SCHEDULE, GRAY_KINDS)};
+    struct member *chosen[3];
+    member_set excluded = 0;
+    for (uint32_t i = 0; i < 3; i++) {
+        if (world.parameters.replicas < 3 || (chosen[i] = pick_primary(excluded)) == NULL) {
+            return true;
+        }
+        excluded |= set_of(chosen[i]->index);
+    }
+    if (trial.kind == GRAY_REACHES_ONE && set_count(operator_staying()) == 3) {
+        trial.kind = GRAY_LINK_CUT; /* among three members, that is the same fault */
+    }
+    trial.victim = chosen[0];
+    trial.other = chosen[1];
+    inject(&trial, chosen[2]);
+    await_service(&trial, FAILOVER_MS);
+    world_run(REPORT_MS);
+    check_conditions(&trial);
+    for (const uint64_t end_ms = world.now_ms + PERSISTS_MS; world.now_ms < end_ms;) {
+        await_service(&trial, SERVE_MS);
+        world_run(1000);
+    }
+    tally("available while it persists", gray_names[trial.kind]);
+    trace(NULL, "FAULTS END");
+    gray_end_all();
+    chosen[2]->start_ms = world.now_ms;
+    return failures == 0 && managed_converge();
+}

@@ -1,0 +1,16 @@
+/* tests/oracle/data/managed/gray_check.h - availability while a gray failure persists.
+ *
+ *   1. Within a bounded time, every key whose owners include a healthy, connected majority can be
+ *      written through every member that is not at fault, and it stays that way.
+ *   2. No member is marked down, except those at fault.
+ *   3. Every other member has a condition that names the faulty one. */
+#ifndef TESTS_ORACLE_DATA_MANAGED_GRAY_CHECK_H
+#define TESTS_ORACLE_DATA_MANAGED_GRAY_CHECK_H
+
+#include <stdbool.h>
+
+/* Injects one gray failure into a settled cluster, sometimes with a crash, checks the properties,
+ * and waits for the cluster to settle again. */
+bool gray_check(void);
+
+#endif
