@@ -55,7 +55,9 @@ struct henge_topology_options {
     /* Initialize the topology once this many members own keys, unless the cluster or the store has
      * one. 0: wait for HENGE_CHANGE_INIT. */
     uint32_t init_members;
-    uint32_t replicas; /* owners per key, fixed at initialization: 1..HENGE_ROUTE_OWNERS_MAX (3) */
+    /* Owners per key: 1..HENGE_ROUTE_OWNERS_MAX (3). It is fixed at initialization, which is
+     * refused unless it matches the owners' transfers or, without those, their own option. */
+    uint32_t replicas;
     /* How long a member may be down before its ranges are re-replicated (600000). Keep it above the
      * duration of a reboot. UINT32_MAX: only on request. */
     uint32_t out_after_ms;
@@ -70,8 +72,8 @@ struct henge_topology_options {
      * nor a metadata pair, gets no events and cannot have a store. */
     bool is_observer;
     uint64_t disk_id; /* the status.disk_id that was saved with the application's data; 0: none */
-    /* The application calls henge_topology_confirm_refill. Set it if setting old records aside takes
-     * longer than until the next poll. */
+    /* The application calls henge_topology_confirm_refill. Set it if old records cannot be set
+     * aside before the next poll. */
     bool confirms_refill;
 };
 
@@ -82,7 +84,7 @@ struct henge_topology_options {
  *   HENGE_CORRUPT   The topology file in data_dir is damaged.
  *   HENGE_CONFLICT  data_dir belongs to another cluster than the one that the node has joined. If
  *                   the node joins later, it logs that and admits no requests. Or data_dir does not
- *                   have options.disk_id. Nothing was changed.
+ *                   have options.disk_id, or was used with another ring_salt. Nothing was changed.
  *   HENGE_SYSTEM    data_dir cannot be read or written, or there are no descriptors left.
  *
  * May also return HENGE_FULL, HENGE_STOPPED or HENGE_NO_MEMORY. [may block, for the disk] */
