@@ -12,6 +12,7 @@
 enum {
     /* A member that has flapped in the earlier faults is marked down up to 16 s later. */
     FAILOVER_MS = 30000,
+    CALM_MS = 10000, /* a suspicion from the earlier faults can still cause a down mark */
     REPORT_MS = 8000,
     PERSISTS_MS = 12000, /* longer than evidence is kept */
     SERVE_MS = 3000
@@ -141,6 +142,10 @@ bool gray_check(void) {
     struct trial trial = {.kind = (enum gray_kind)draw(DICE_SCHEDULE, GRAY_KINDS)};
     struct member *chosen[3];
     member_set excluded = 0;
+    world_run(CALM_MS);
+    if (!managed_converge()) {
+        return false;
+    }
     for (uint32_t i = 0; i < 3; i++) {
         if (world.parameters.replicas < 3 || (chosen[i] = pick_primary(excluded)) == NULL) {
             return true;
