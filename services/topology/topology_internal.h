@@ -432,7 +432,7 @@ void survey_refresh(struct henge_topology *topology);
 void survey_clear(struct survey *survey, struct memory *memory);
 
 /* assessment.c; these need a record. */
-/* Updates topology->advice.text. `remedy_out` is the same for a condition, or "" if it is optional. */
+/* Updates topology->advice.text. `remedy_out` is the same, or "" if the step is optional. */
 bool assessment_advise(struct henge_topology *topology, enum henge_store_health store,
                        char remedy_out[HENGE_CONDITION_TEXT_BYTES]);
 /* What the HENGE_CHANGE_LOST among the changes put at risk. */

@@ -1,6 +1,7 @@
 /* Nodes of one runtime over the memory transport: join, lookups, events, metadata, leave. */
 #include "tests/support/nodes.h"
 #include <criterion/criterion.h>
+#include <henge/conditions.h>
 #include <criterion/parameterized.h>
 #include <poll.h>
 #include <stdatomic.h>
@@ -313,12 +314,16 @@ Test(node, prometheus_text_has_every_metric_once, .timeout = 60) {
     static char large[36 * 1024];
     cr_assert_eq(henge_stats_prometheus(a, large, sizeof(large), &bytes), HENGE_OK);
     cr_assert_eq(strlen(large), bytes);
-    cr_assert_lt(bytes, sizeof(large) - 4096);
     /* The released size holds the rest even if each value but the conditions grows by 20 digits. */
     const char *conditions = strstr(large, "# HELP henge_condition");
     const char *topology = strstr(large, "# HELP henge_topology_epoch");
     cr_assert(conditions != NULL && topology > conditions);
-    long worst = topology - large;
+    const char *newer = conditions; /* these yield their space, so they do not count */
+    for (int line = 0; line < 2 + HENGE_CONDITIONS_MAX; line++) {
+        newer = strchr(newer, '\n') + 1;
+    }
+    cr_assert_lt(bytes - (size_t)(topology - newer), sizeof(large) - 4096);
+    long worst = newer - large;
     for (const char *at = large; at < conditions; at = strchr(at, '\n') + 1) {
         worst += *at != '#' ? 20 : 0;
     }
