@@ -86,6 +86,30 @@ def main(directory):
             assert f"{BUILD}/libhenge.so" in maps.read()
 
 
+def changed_salt(directory):
+    """Another salt is rejected, even in the restart that upgrades the cluster."""
+    values = {f"key{number}": "value" for number in range(300)}
+    with Cluster(OLD, directory, 5) as cluster:
+        first = cluster.members[0]
+        first.ask.write(values)
+        cluster.program = NEW
+        for evidence in ("sampled keys", "differs from the topology's"):
+            for member in cluster.members:
+                member.process.send_signal(signal.SIGSTOP)
+            for member in cluster.members:
+                member.stop()
+            done = subprocess.run(first.command(), capture_output=True, text=True, timeout=120,
+                                  env=first.environment() | {"HENGE_RING_SALT": "1" * 32})
+            assert done.returncode == 1 and evidence in done.stderr, done
+            for member in cluster.members:
+                member.spawn()
+            for member in cluster.members:
+                member.read_address()
+                member.connect()
+            cluster.settle()
+            first.ask.check(values)
+
+
 if __name__ == "__main__":
     BUILD = os.path.realpath(sys.argv[1])
     built = subprocess.run([f"{HERE}/released", BUILD, "e68fd72"],
@@ -93,5 +117,6 @@ if __name__ == "__main__":
     if built.returncode != 0:
         sys.exit(built.returncode)
     OLD, NEW = (f"{each}/examples/example_kv" for each in (f"{built.stdout.strip()}/build", BUILD))
-    with tempfile.TemporaryDirectory(prefix="henge-compat.") as scratch:
-        main(scratch)
+    for scenario in (main, changed_salt):
+        with tempfile.TemporaryDirectory(prefix="henge-compat.") as scratch:
+            scenario(scratch)
