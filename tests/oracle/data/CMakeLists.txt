@@ -92,6 +92,13 @@ if(TARGET mutant_protocol)
             # An empty disk, or that of another cluster, has no vote.
             NEW_DISK_UNNOTICED=7 NEW_DISK_UNFENCED=7 EMPTY_DISK_UNRECORDED=34 EMPTY_DISK_VOTES=7
             FOREIGN_DISK_VOTES=38
+            # Nor has one that was swapped or rolled back, but an intact one survives a crash loop.
+            SWAPPED_DISK_VOTES=63 ROLLBACK_UNNOTICED=5 NO_CHECKPOINTS=18 VOTES_BEFORE_VETTING=12
+            CRASH_LOOP_DISCARDS_DISK=23
+            # No setting gives keys other owners without moving their data.
+            SALT_UNCHECKED=18 CONVERSION_UNCHECKED=60
+            # Both rounds of a recovery use one token.
+            RECOVERY_SPANS_TOKENS=4
             # The members confirm the stored epoch before every swap.
             CENSUS_SKIPPED=95
             # A coordinator acts on gray failures.
