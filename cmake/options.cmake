@@ -57,6 +57,10 @@ add_compile_definitions(_GNU_SOURCE)
 if(NOT HENGE_LIBRARY_ONLY)
     add_compile_options(-Wall -Wextra -Wpedantic -Wconversion -Wshadow -Wstrict-prototypes
         -Wmissing-prototypes)
+    if(CMAKE_C_COMPILER_ID MATCHES Clang AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 10)
+        # Integer constants are enumerators here. Clang 19 warns when one meets a double.
+        add_compile_options(-Wno-enum-float-conversion)
+    endif()
 endif()
 if(HENGE_WERROR)
     add_compile_options(-Werror)
