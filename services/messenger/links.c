@@ -33,9 +33,15 @@ static bool probe(struct henge_messenger *messenger, const struct henge_view *vi
     if (slot == HENGE_NO_SLOT || slot == henge_view_self(view) || !henge_view_is_up(view, slot)) {
         return false;
     }
-    if (connection_to(messenger, view, slot, 0, messenger->probed_service, &connection) ==
-            HENGE_OK &&
-        connection->state == CONNECTION_OPEN) {
+    if (connection_to(messenger, view, slot, 0, messenger->probed_service, &connection) !=
+        HENGE_OK) {
+        return true;
+    }
+    if (stream_is_retransmitting(messenger->transport, connection->stream) &&
+        connection->state != CONNECTION_CONNECTING) {
+        /* Under packet loss, TCP backs off for seconds on a path that still works. */
+        (void)connection_to(messenger, view, slot, 0, LINKS_TRIAL_SERVICE, &connection);
+    } else if (connection->state == CONNECTION_OPEN) {
         connection_ping(messenger, connection);
     }
     return true;

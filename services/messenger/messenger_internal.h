@@ -369,6 +369,16 @@ void hints_tick(struct henge_messenger *messenger, uint64_t now_ns);
 
 /* links.c */
 #define LINKS_PROBING_NS (10 * NS_PER_S)
+/* A trial connection only tests whether a member can be reached, and closes before the handshake.
+ * It is filed under a service that a watched messenger never uses. */
+enum { LINKS_TRIAL_SERVICE = HENGE_SERVICE_DAEMON };
+
+static inline bool link_is_trial(const struct henge_messenger *messenger,
+                                 const struct connection *connection) {
+    return connection->service == LINKS_TRIAL_SERVICE &&
+           messenger->settings.service != LINKS_TRIAL_SERVICE;
+}
+
 void links_tick(struct henge_messenger *messenger, uint64_t now_ns);
 
 static inline bool links_are_watched(const struct henge_messenger *messenger) {
@@ -386,7 +396,8 @@ static inline void link_answered(struct henge_messenger *messenger,
 
 static inline void link_failed(struct henge_messenger *messenger,
                                const struct connection *connection) {
-    if (links_are_watched(messenger) && !connection->is_server) {
+    if (links_are_watched(messenger) && !connection->is_server &&
+        !link_is_trial(messenger, connection)) {
         evidence_failed(&messenger->node->evidence, connection->slot);
         messenger->probing_ns = runtime_now_ns(messenger->node->runtime) + LINKS_PROBING_NS;
         messenger->probed_service = connection->service;

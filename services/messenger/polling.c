@@ -28,6 +28,9 @@ static void on_connected(void *context, uint32_t stream, int error) {
         hints_connection_failed(messenger, connection);
         link_failed(messenger, connection);
         connection_closed(messenger, connection);
+    } else if (connection != NULL && link_is_trial(messenger, connection)) {
+        link_answered(messenger, connection);
+        connection_close(messenger, connection, HENGE_GONE);
     } else if (connection != NULL) {
         connection_connected(messenger, connection);
     }
