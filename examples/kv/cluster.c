@@ -115,8 +115,9 @@ bool cluster_stop(struct cluster *cluster) {
     return cluster->is_managed;
 }
 
-/* From here on, this process rejects gossip-mode requests, and the replica admits fenced ones. Since
- * it never does both, no gossip-mode write can reach a quorum after a primary has read one. */
+/* From here on, this process rejects gossip-mode requests, and the replica admits fenced ones.
+ * Since it never does both, no gossip-mode write can reach a quorum after a primary has read
+ * one. */
 static void convert(struct cluster *cluster) {
     cluster->is_managed = true;
     if (cluster->transfers != NULL) {
@@ -147,9 +148,9 @@ void cluster_follow_mode(struct cluster *cluster) {
 
 /* Keeps a later start from serving the data in gossip mode. A rollback clears the flag again. */
 static void mark_data_as_managed(struct store *store) {
-    if (!store->state.is_managed) {
-        store->state.is_managed = true;
-        store_save_state(store);
+    struct store_identity identity = store->state.identity;
+    identity.is_managed = true;
+    if (!store->state.identity.is_managed && store_save(store, &identity)) {
         store_commit(store, true);
     }
 }
@@ -173,6 +174,7 @@ static void gossip_turn(struct cluster *cluster, uint64_t now) {
 
 uint64_t cluster_turn(struct cluster *cluster, uint64_t now) {
     const bool was_managed = cluster->is_managed;
+    store_poll(&cluster->store);
     if (cluster->transfers != NULL) {
         gossip_turn(cluster, now);
     }
@@ -224,8 +226,8 @@ static bool open_transfers(struct cluster *cluster) {
 
 bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t members) {
     const bool has_topology = config->topology_store[0] != '\0';
-    const bool gossips =
-        !cluster->store.state.is_managed && !(has_topology && config->topology_init_members > 0);
+    const bool gossips = !cluster->store.state.identity.is_managed &&
+                         !(has_topology && config->topology_init_members > 0);
     if (!gossips && !has_topology) {
         fprintf(stderr,
                 "kv: cannot start: the data in %s belongs to a managed topology; "

@@ -110,11 +110,6 @@ static void begin(struct cluster *cluster, uint64_t rings) {
     handoff->is_waiting = true;
 }
 
-static enum visit forget_tombstone(void *forget_ns, uint64_t hash, const struct record *record) {
-    (void)hash;
-    return record->value_size == NO_VALUE && record->time <= *(uint64_t *)forget_ns ? REMOVE : KEEP;
-}
-
 static void all_answered(struct cluster *cluster) {
     struct handoff *handoff = &cluster->handoff;
     /* Each write is on `quorum` owners, so any copies - quorum + 1 complete members include one
@@ -135,8 +130,7 @@ static void all_answered(struct cluster *cluster) {
     handoff->transfers_count = 0;
     handoff->compared_ns = wall_ns();
     cluster->transfers_ns = 0; /* poll now to notify the other members */
-    uint64_t forget_ns = wall_ns() - FORGET_NS;
-    store_scan(&cluster->store, 0, 0, forget_tombstone, &forget_ns);
+    store_delete(&cluster->store, 0, 0, &(uint64_t){wall_ns() - FORGET_NS});
 }
 
 /* Stores the records in a reply. Returns false if the store is full. */
@@ -240,7 +234,7 @@ void handoff_turn(struct cluster *cluster) {
             handoff->transfers[handoff->transfers_count++] = event.id;
             must_compare = true;
         } else if (event.type == HENGE_TRANSFER_DELETE) {
-            store_delete(&cluster->store, event.after, event.until);
+            store_delete(&cluster->store, event.after, event.until, NULL);
         }
         cluster->is_over |= event.type == HENGE_TRANSFER_DRAINED;
     }

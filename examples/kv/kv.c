@@ -7,8 +7,8 @@
  * environment variables (henge/config.h). HENGE_DATA_DIR makes the data durable, and
  * HENGE_TOPOLOGY_STORE enables the managed topology.
  *
- * SIGTERM hands the keys off to other members and then leaves. SIGINT hands over only the primaries,
- * for a restart. A second signal leaves immediately. README.md lists the guarantees. */
+ * SIGTERM hands the keys off to other members and then leaves. SIGINT hands over only the
+ * primaries, for a restart. A second signal leaves immediately. README.md lists the guarantees. */
 #include "examples/kv/kv.h"
 
 #include <errno.h>
@@ -66,9 +66,11 @@ static void take_signal(struct server *server) {
     struct signalfd_siginfo signal;
     struct cluster *cluster = &server->cluster;
     const bool is_known = read(server->signals, &signal, sizeof(signal)) == sizeof(signal);
-    /* After a drain or a stop has begun, the process exits once henge reports that it is complete. */
+    /* After a drain or a stop has begun, the process exits once henge reports that it is
+     * complete. */
+    cluster->is_hurried = !is_known || cluster->is_leaving;
     cluster->is_over |=
-        !is_known || cluster->is_leaving ||
+        cluster->is_hurried ||
         !((signal.ssi_signo == SIGTERM && cluster_drain(cluster)) || cluster_stop(cluster));
 }
 
@@ -196,7 +198,8 @@ int main(int argc, char **argv) {
     run(&server);
     /* Leave gracefully, so that the others need not detect a crash. Exiting frees the memory. */
     const enum henge_status status = henge_node_leave(server.cluster.node, LEAVE_MS);
-    if (server.cluster.store.disk != NULL && !server.cluster.has_failed) {
+    if (server.cluster.store.disk != NULL && !server.cluster.has_failed &&
+        !server.cluster.is_hurried) {
         disk_close(&server.cluster.store);
     }
     return (status == HENGE_OK || status == HENGE_TIMEOUT) && !server.cluster.has_failed ? 0 : 1;

@@ -15,7 +15,7 @@
 #include <sys/queue.h>
 #include <sys/types.h>
 
-/* --- store.c: the local copy, in memory (memory.c) or in LMDB (disk.c) --- */
+/* --- store.c: the local copy, in memory (table.c) or on disk (disk.c) --- */
 enum { STORE_SHIFT = 44, STORE_BUCKETS = 1 << (64 - STORE_SHIFT), STORE_STRIPES = 1 << 16 };
 #define NO_VALUE UINT32_MAX
 
@@ -54,30 +54,57 @@ const struct record *record_read(const void *bytes, size_t size);
 void record_append(struct buffer *out, uint64_t time, uint64_t writer, struct slice key,
                    struct slice value);
 
-/* Committed together with the records. */
-struct store_state {
-    uint64_t keys;                  /* number of records, excluding tombstones */
-    uint64_t bytes;                 /* total size of all records */
-    uint64_t log_seed;              /* identifies the log that follows this state */
+struct store_identity {
     uint64_t disk_id, refill_epoch; /* as in struct henge_storage_state */
     bool is_managed;                /* the data belongs to a managed topology */
+    char padding[7];
+};
+
+/* Committed together with the records. */
+struct store_state {
+    uint64_t keys;     /* number of records, excluding tombstones */
+    uint64_t bytes;    /* total size of all records */
+    uint64_t log_seed; /* in kv.lmdb: identifies the segment of the log that follows this state */
+    struct store_identity identity;
+};
+
+static inline void store_count(struct store_state *state, const struct record *record,
+                               int64_t sign) {
+    if (record != NULL) {
+        state->keys += (uint64_t)(record->value_size == NO_VALUE ? 0 : sign);
+        state->bytes += (uint64_t)(sign * (int64_t)record_size(record));
+    }
+}
+
+/* The header that precedes each record of a table. A bucket is a chain of them, sorted by hash. */
+struct entry {
+    struct entry *next;
+    uint64_t hash;
+};
+
+static inline const struct record *entry_record(const struct entry *entry) {
+    return (const struct record *)(entry + 1);
+}
+
+struct table {
+    struct entry *buckets[STORE_BUCKETS]; /* indexed by hash >> STORE_SHIFT */
 };
 
 struct store {
     struct store_state state;
-    struct disk *disk; /* NULL: the records are in `buckets` */
+    struct disk *disk; /* NULL: the records are in tables[0] */
     /* On disk, changes become durable in numbered batches. In memory, these remain 0. */
     uint64_t open_batch, durable_batch;
     uint64_t changed_in[STORE_STRIPES]; /* by hash: the last batch that may have changed the key */
-    bool is_dirty, needs_checkpoint;    /* the open batch has changes; some are not in the log */
+    bool is_dirty;                      /* the open batch has changes */
     uint64_t rollbacks;                 /* how often the undurable batches were discarded */
-    struct entry *buckets[STORE_BUCKETS]; /* indexed by hash >> STORE_SHIFT */
+    struct table tables[2];             /* on disk, the memtables */
 };
 
-enum visit { KEEP, REMOVE, STOP };
+enum visit { KEEP, STOP };
 typedef enum visit (*store_visitor)(void *context, uint64_t hash, const struct record *record);
 
-/* Returns the key's record, or NULL. Valid until the store is modified. */
+/* Returns the key's record, or NULL. Valid until the store is modified or polled. */
 const struct record *store_find(struct store *store, uint64_t hash, struct slice key);
 /* Copies the record into the store, unless a newer version is already there. Returns false if the
  * store is full. */
@@ -88,8 +115,12 @@ bool store_remove(struct store *store, uint64_t hash, struct slice key);
  * them. The visitor must not use the store. */
 void store_scan(struct store *store, uint64_t after, uint64_t until, store_visitor visit,
                 void *context);
-void store_delete(struct store *store, uint64_t after, uint64_t until);
-void store_save_state(struct store *store); /* adds store->state to the open batch */
+/* Erases the records in (after, until]. With `forget_ns`, only the tombstones up to that time. */
+void store_delete(struct store *store, uint64_t after, uint64_t until, const uint64_t *forget_ns);
+bool store_save(struct store *store, const struct store_identity *identity); /* false: it is full */
+/* Returns whether writing a record of this size would block until a checkpoint has made space. */
+bool store_must_wait(struct store *store, size_t bytes);
+void store_poll(struct store *store); /* continues the background work */
 /* Ends the sync of one batch and starts that of the next. With `waits`, all changes are durable
  * afterwards, unless store->rollbacks has increased. */
 void store_commit(struct store *store, bool waits);
@@ -99,26 +130,30 @@ static inline uint64_t store_last_batch(const struct store *store) { /* that has
     return store->disk == NULL ? 0 : store->open_batch - !store->is_dirty;
 }
 
-/* The two backends. A scan covers first..last, and returns false if it was stopped. */
-static inline void store_count(struct store *store, const struct record *record, int64_t sign) {
-    store->state.keys += (uint64_t)(record->value_size == NO_VALUE ? 0 : sign);
-    store->state.bytes += (uint64_t)(sign * (int64_t)record_size(record));
-}
-const struct record *memory_find(struct store *store, uint64_t hash, struct slice key);
-bool memory_put(struct store *store, uint64_t hash, const struct record *record);
-void memory_remove(struct store *store, uint64_t hash, struct slice key);
-bool memory_scan(struct store *store, uint64_t first, uint64_t last, store_visitor visit,
-                 void *context);
-/* Returns a descriptor that is written to when a sync ends. Exits on failure. */
+/* --- table.c: records in memory, by hash. A scan covers first..last; false: it was stopped. --- */
+const struct record *table_find(struct table *table, uint64_t hash, struct slice key);
+/* Replaces the key's record, whatever its version. Returns false if there is no memory. */
+bool table_put(struct table *table, uint64_t hash, const struct record *record);
+void table_remove(struct table *table, uint64_t hash, struct slice key);
+void table_clear(struct table *table);
+/* Includes the records of `older`, which may be NULL, for the keys that `table` lacks. */
+bool table_scan(struct table *table, const struct table *older, uint64_t first, uint64_t last,
+                store_visitor visit, void *context);
+
+/* --- disk.c: the functions of the store, for a process with a data directory --- */
+/* Returns a descriptor that is written to when store_poll has work. Exits on failure. */
 int disk_open(struct store *store, const char *directory, size_t map_bytes);
-const struct record *disk_find(struct store *store, uint64_t hash, struct slice key);
-bool disk_put(struct store *store, uint64_t hash, const struct record *record);
-bool disk_remove(struct store *store, uint64_t hash, struct slice key);
-bool disk_scan(struct store *store, uint64_t first, uint64_t last, store_visitor visit,
+void disk_close(struct store *store); /* leaves files that every version of kv can open */
+const struct record *disk_find(struct disk *disk, uint64_t hash, struct slice key);
+bool disk_scan(struct disk *disk, uint64_t first, uint64_t last, store_visitor visit,
                void *context);
+bool disk_write(struct store *store, uint64_t hash, const struct record *record);
+bool disk_remove(struct store *store, uint64_t hash, struct slice key);
+bool disk_save(struct store *store, const struct store_identity *identity);
+bool disk_must_wait(struct store *store, size_t bytes);
+void disk_poll(struct store *store);
 bool disk_finish_sync(struct store *store, bool waits); /* false: it is still in progress */
 void disk_start_sync(struct store *store);              /* of the open batch */
-void disk_close(struct store *store);
 
 /* --- storage.c: the store as a struct henge_storage --- */
 struct storage {
@@ -127,29 +162,18 @@ struct storage {
     uint64_t sync_batch;             /* the batch for which it waits */
     uint64_t rollbacks;              /* store->rollbacks as far as henge knows */
     bool has_unsynced;               /* henge has written since its last sync began */
+    struct storage_write {
+        struct henge_storage_call *call; /* a merge or a removal that awaits space, or NULL */
+        const struct henge_record *next, *end;
+        uint64_t rollbacks; /* store->rollbacks when it began */
+        bool removes;
+    } write;
     struct buffer scratch;
 };
 
 struct henge_storage storage_open(struct storage *storage, struct store *store);
-void storage_poll(struct storage *storage);         /* completes the sync, if it has ended */
+void storage_poll(struct storage *storage); /* continues the write, and completes the sync */
 bool storage_is_due(const struct storage *storage); /* the sync has ended, but is not completed */
-
-/* --- log.c: the write-ahead log of disk.c. An int result is 0 or an error number. --- */
-struct log *log_open(const char *path, int *wake_fd_out);   /* NULL: see errno */
-bool log_add(struct log *log, const struct record *record); /* false: the log is full */
-bool log_add_removal(struct log *log, struct slice key);
-bool log_has_removals(const struct log *log);
-static inline bool log_is_removal(const struct record *record) {
-    return record->time == 0 && record->writer == 0;
-}
-void log_sync(struct log *log); /* starts to write the added records; one sync at a time */
-int log_finish(struct log *log, bool waits);     /* EINPROGRESS: the sync has not ended */
-int log_restart(struct log *log, uint64_t seed); /* empties the log */
-bool log_is_unused(const struct log *log);       /* the file has never held a record */
-/* Passes each synced record to `put`, and drops the others. EBADMSG: synced records are missing or
- * damaged. ESTALE: the log does not follow the checkpoint that has this seed. */
-int log_replay(struct log *log, uint64_t seed, int (*put)(void *, const struct record *),
-               void *context);
 
 /* --- messages.c: gossip mode's requests between processes, and its group commit --- */
 struct cluster;
@@ -175,7 +199,8 @@ struct answer {
         REJECTED,        /* not executed: the two members disagree about the topology */
         STORE_FULL       /* the store is full, or its commit has failed */
     } status;
-    /* COMPARE: where to continue. WRITE: the timestamp of a newer version from another writer, or 0. */
+    /* COMPARE: where to continue. WRITE: the timestamp of a newer version from another writer, or
+     * 0. */
     uint64_t next;
 };
 
@@ -227,6 +252,7 @@ struct cluster {
     uint32_t self;            /* this member's slot */
     uint32_t timeout_ms;      /* of a command */
     bool is_managed;          /* never returns to false */
+    bool is_hurried;          /* a second signal has arrived */
     bool is_leaving;          /* a drain or a graceful stop has begun */
     bool is_over, has_failed; /* the process must exit; with an error */
     /* Gossip mode: */

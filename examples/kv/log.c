@@ -1,28 +1,36 @@
 /* log.c - the write-ahead log of disk.c: checksummed batches of records, synced by a thread.
  *
- * Each batch names the checksum of its predecessor, and the first one names a random seed. So the
- * log restarts by changing the seed and overwriting the file, which is faster than extending it.
+ *     | header | first area: a segment ...        | second area: a segment ...        |
  *
- * A removal is a tombstone of version zero. The checksum of a batch that has one is inverted, so
- * that versions of kv that predate removals reject the log instead of misreading it.
+ * A segment is the writes between two checkpoints. Segments alternate between the two areas, so one
+ * grows while its predecessor is being checkpointed. Overwriting an area is faster than extending
+ * the file. Each batch names the checksum of the one before it, and the first one names the
+ * segment's seed, so stale batches are never replayed. A seed derives from the last checksum of the
+ * previous segment.
  *
- * A torn batch looks like a damaged one, so a header records how far the log has been synced. It is
- * written after each sync and before the replies, but left to the kernel to flush. It is therefore
- * exact after a crash of the process, and may lag after one of the machine. It is never ahead. */
-#include "examples/kv/kv.h"
+ * A torn batch looks like a damaged one, so the header records how far the log has been synced. It
+ * is written after each sync and before the replies, but is itself synced only when a segment
+ * begins. It is therefore exact after a crash of the process, and may lag within its segment after
+ * one of the machine. It is never ahead.
+ *
+ * The checksum of a batch with control records is inverted, so that the versions of kv that predate
+ * them reject the log instead of misreading it. */
+#include "examples/kv/disk.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
-#include <semaphore.h>
+#include <stdio.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { LOG_BYTES_MAX = 64 * 1024 * 1024 }; /* bounds the time of a replay */
-
-enum { HEADER_BYTES = 4096 }; /* a page that the syncs of batches do not touch */
+enum {
+    HEADER_BYTES = 4096,            /* a page that the syncs of batches do not touch */
+    AREA_BYTES = 256 * 1024 * 1024, /* bounds a memtable, and the time of a replay */
+    FIRST_AREA = HEADER_BYTES,
+    SECOND_AREA = FIRST_AREA + AREA_BYTES,
+    BASIC_LOG_BYTES = 64 * 1024 * 1024 /* as far as the first versions of kv read */
+};
 
 struct header {
     uint64_t checksum; /* of the other fields */
@@ -35,27 +43,27 @@ struct batch {
     uint64_t size; /* including this header, which the records follow */
 };
 
+struct position {
+    uint64_t seed;     /* of the segment */
+    uint64_t previous; /* the checksum of its last batch, or the seed */
+    size_t start, end;
+};
+
 struct log {
-    int fd, unsynced_fd, wake_fd;
-    uint64_t seed;
-    size_t end;         /* of the synced batches */
-    uint64_t previous;  /* checksum of the last of them */
+    int fd, unsynced_fd;
+    char path[HENGE_PATH_BYTES + 16];
+    struct position synced;
+    size_t limit;       /* what lies beyond it was not acknowledged; SIZE_MAX during recovery */
     struct buffer open; /* the batch to which records are added */
-    bool is_syncing;
-    bool has_removals, open_has_removals;
-    /* The thread owns these from `start` until `done`. */
+    bool has_controls, open_has_controls;
+    struct worker worker;
+    /* The worker reads these, and `synced`, during a sync. */
     struct buffer syncing;
-    int error;
-    sem_t start, done;
+    struct position next; /* once the sync has succeeded; equal to `synced` without one */
 };
 
 static uint64_t checksum_of(const struct batch *batch) {
     return henge_ring_hash(&batch->previous, batch->size - sizeof(batch->checksum));
-}
-
-static bool is_intact(const struct batch *batch) {
-    const uint64_t checksum = checksum_of(batch);
-    return batch->checksum == checksum || batch->checksum == ~checksum;
 }
 
 static struct header header_of(uint64_t seed, uint64_t end) {
@@ -63,123 +71,108 @@ static struct header header_of(uint64_t seed, uint64_t end) {
     return (struct header){henge_ring_hash(fields, sizeof(fields)), seed, end};
 }
 
+static struct position segment_at(uint64_t seed, size_t start) {
+    return (struct position){seed, seed, start, start};
+}
+
+static size_t other_area(size_t offset) {
+    return offset < SECOND_AREA ? SECOND_AREA : FIRST_AREA;
+}
+
+static struct position segment_after(const struct position *position) {
+    return segment_at(position->previous * UINT64_C(0x9e3779b97f4a7c15) + 2,
+                      other_area(position->start));
+}
+
 static int write_at(int fd, const void *bytes, size_t size, size_t offset) {
     const ssize_t written = pwrite(fd, bytes, size, (off_t)offset);
     return written < 0 ? errno : (size_t)written < size ? ENOSPC : 0;
 }
 
-static int write_header(int fd, uint64_t seed, uint64_t end) {
-    const struct header header = header_of(seed, end);
+static int write_header(int fd, const struct position *position) {
+    const struct header header = header_of(position->seed, position->end);
     return write_at(fd, &header, sizeof(header), 0);
 }
 
-static void *write_batches(void *context) {
-    struct log *log = context;
-    for (;;) {
-        while (sem_wait(&log->start) != 0) {
-        }
-        const size_t size = buffer_size(&log->syncing);
-        log->error = write_at(log->fd, buffer_bytes(&log->syncing), size, log->end);
-        if (log->error == 0) {
-            log->error = write_header(log->unsynced_fd, log->seed, log->end + size);
-        }
-        sem_post(&log->done);
-        eventfd_write(log->wake_fd, 1);
-    }
-    return NULL;
-}
-
-struct log *log_open(const char *path, int *wake_fd_out) {
+struct log *log_open(const char *path, int wake_fd) {
     struct log *log = allocate(sizeof(*log));
-    pthread_t thread;
+    snprintf(log->path, sizeof(log->path), "%s", path);
     log->fd = open(path, O_RDWR | O_CREAT | O_DSYNC | O_CLOEXEC, 0600);
     log->unsynced_fd = open(path, O_WRONLY | O_CLOEXEC);
-    log->wake_fd = *wake_fd_out = eventfd(0, EFD_CLOEXEC);
-    log->end = LOG_BYTES_MAX; /* until log_replay has found it */
     /* The previous process may have been killed before its last batch was synced. */
-    if (log->fd < 0 || log->unsynced_fd < 0 || log->wake_fd < 0 || fdatasync(log->fd) != 0 ||
-        sem_init(&log->start, 0, 0) != 0 || sem_init(&log->done, 0, 0) != 0 ||
-        (errno = pthread_create(&thread, NULL, write_batches, log)) != 0) {
+    if (log->fd < 0 || log->unsynced_fd < 0 || fdatasync(log->fd) != 0 ||
+        (errno = worker_open(&log->worker, log, wake_fd)) != 0) {
         free(log);
         return NULL;
     }
     return log;
 }
 
-/* Returns false if the log has no space for a record of this size. */
-static bool open_batch(struct log *log, size_t more) {
-    const size_t size = buffer_size(&log->syncing) + buffer_size(&log->open) + sizeof(struct batch);
-    if (log->end + size + more > LOG_BYTES_MAX) {
-        return false;
-    }
+/* --- Writing --- */
+size_t log_bytes(const struct log *log) {
+    return log->next.end - log->next.start + buffer_size(&log->open);
+}
+
+uint64_t log_seed(const struct log *log) {
+    return log->synced.seed;
+}
+
+/* There is always space for an empty batch that seals the segment. */
+bool log_has_space(const struct log *log, size_t bytes) {
+    return log_bytes(log) + bytes + 2 * sizeof(struct batch) < AREA_BYTES;
+}
+
+static void open_batch(struct log *log) {
     if (buffer_size(&log->open) == 0) {
         buffer_append(&log->open, &(struct batch){0}, sizeof(struct batch));
     }
-    return true;
 }
 
-bool log_add(struct log *log, const struct record *record) {
-    if (!open_batch(log, record_size(record))) {
-        return false;
-    }
+void log_add(struct log *log, const struct record *record) {
+    open_batch(log);
     buffer_append(&log->open, record, record_size(record));
-    return true;
+    log->open_has_controls |= record->time == 0;
 }
 
-bool log_add_removal(struct log *log, struct slice key) {
-    if (!open_batch(log, record_size(&(struct record){.key_size = (uint32_t)key.size}))) {
-        return false;
-    }
-    record_append(&log->open, 0, 0, key, (struct slice){0});
-    log->has_removals = log->open_has_removals = true;
-    return true;
+static int write_batch(void *context) {
+    const struct log *log = context;
+    const bool seals = log->next.start != log->synced.start;
+    const int error =
+        write_at(log->fd, buffer_bytes(&log->syncing), buffer_size(&log->syncing), log->synced.end);
+    return error != 0 ? error : write_header(seals ? log->fd : log->unsynced_fd, &log->next);
 }
 
-bool log_has_removals(const struct log *log) {
-    return log->has_removals;
-}
-
-void log_sync(struct log *log) {
+void log_sync(struct log *log, bool seals) {
     const struct buffer empty = log->syncing;
+    open_batch(log);
     struct batch *batch = (struct batch *)buffer_bytes(&log->open);
-    batch->previous = log->previous;
+    batch->previous = log->synced.previous;
     batch->size = buffer_size(&log->open);
-    batch->checksum = log->open_has_removals ? ~checksum_of(batch) : checksum_of(batch);
+    batch->checksum = log->open_has_controls ? ~checksum_of(batch) : checksum_of(batch);
+    log->next.previous = batch->checksum;
+    log->next.end += batch->size;
+    log->next = seals ? segment_after(&log->next) : log->next;
+    log->has_controls |= log->open_has_controls;
+    log->open_has_controls = false;
     log->syncing = log->open;
     log->open = empty;
-    log->open_has_removals = false;
-    log->is_syncing = true;
-    sem_post(&log->start);
+    worker_start(&log->worker, write_batch);
 }
 
 int log_finish(struct log *log, bool waits) {
-    if (!log->is_syncing) {
-        return 0;
+    const int error = worker_finish(&log->worker, waits);
+    if (error != EINPROGRESS) {
+        log->synced = log->next = error == 0 ? log->next : log->synced;
+        log->limit = log->synced.end;
+        buffer_take(&log->syncing, buffer_size(&log->syncing));
     }
-    while ((waits ? sem_wait(&log->done) : sem_trywait(&log->done)) != 0) {
-        if (!waits) {
-            return EINPROGRESS;
-        }
-    }
-    if (log->error == 0) {
-        log->end += buffer_size(&log->syncing);
-        log->previous = ((const struct batch *)buffer_bytes(&log->syncing))->checksum;
-    }
-    buffer_take(&log->syncing, buffer_size(&log->syncing));
-    log->is_syncing = false;
-    return log->error;
-}
-
-static void rewind_log(struct log *log, uint64_t seed) {
-    buffer_take(&log->open, buffer_size(&log->open));
-    log->has_removals = log->open_has_removals = false;
-    log->end = HEADER_BYTES;
-    log->previous = log->seed = seed;
+    return error;
 }
 
 int log_restart(struct log *log, uint64_t seed) {
-    rewind_log(log, seed);
-    return write_header(log->fd, seed, log->end);
+    log->synced = log->next = segment_at(seed, FIRST_AREA);
+    log->has_controls = false;
+    return write_header(log->fd, &log->synced);
 }
 
 bool log_is_unused(const struct log *log) {
@@ -187,47 +180,107 @@ bool log_is_unused(const struct log *log) {
     return fstat(log->fd, &info) == 0 && info.st_size <= HEADER_BYTES;
 }
 
-/* Checks the end that a replay has reached against the header, and brings that up to date. */
-static int check_end(struct log *log) {
-    struct header header = {0};
-    if (pread(log->fd, &header, sizeof(header), 0) < 0) {
-        return errno;
-    }
-    const bool is_current = header.seed == log->seed;
-    if (header.checksum != header_of(header.seed, header.end).checksum ||
-        (is_current && log->end < header.end)) {
-        return EBADMSG;
-    }
-    /* A crash right after a checkpoint leaves the previous seed. */
-    if (!is_current && header.seed + 1 != log->seed) {
-        return ESTALE;
-    }
-    return is_current && log->end == header.end ? 0 : write_header(log->fd, log->seed, log->end);
+bool log_is_basic(const struct log *log) {
+    return !log->has_controls && log->synced.end <= BASIC_LOG_BYTES;
 }
 
-int log_replay(struct log *log, uint64_t seed, int (*put)(void *, const struct record *),
-               void *context) {
-    struct buffer file = {0};
-    const char *bytes = buffer_reserve(&file, log->end + 1);
-    const ssize_t size = pread(log->fd, file.memory, log->end, 0);
-    int error = size < 0 ? errno : 0;
-    rewind_log(log, seed);
-    while (error == 0 && log->end + sizeof(struct batch) <= (size_t)size) {
-        const struct batch *batch = (const struct batch *)(bytes + log->end);
-        const struct record *record;
-        if (batch->previous != log->previous || batch->size < sizeof(*batch) ||
-            batch->size > (size_t)size - log->end || !is_intact(batch)) {
-            break; /* torn, damaged, or from before the last restart */
-        }
-        for (size_t at = sizeof(*batch);
-             error == 0 && (record = record_read(bytes + log->end + at, batch->size - at)) != NULL;
-             at += record_size(record)) {
-            log->has_removals |= log_is_removal(record);
-            error = put(context, record);
-        }
-        log->end += batch->size;
-        log->previous = batch->checksum;
+/* --- Reading --- */
+/* Returns the batch at log->synced, or NULL if it is torn, damaged or from an earlier segment. */
+static const struct batch *read_batch(struct log *log, FILE *file, struct buffer *buffer) {
+    const struct position *at = &log->synced;
+    const size_t limit = log->limit < at->start + AREA_BYTES ? log->limit : at->start + AREA_BYTES;
+    struct batch header;
+    if (at->end >= limit || fread(&header, sizeof(header), 1, file) != 1 ||
+        header.previous != at->previous || header.size < sizeof(header) ||
+        header.size > limit - at->end) {
+        return NULL;
     }
-    buffer_free(&file);
-    return error != 0 ? error : check_end(log);
+    struct batch *batch = (struct batch *)buffer_reserve(buffer, header.size);
+    const size_t size = header.size - sizeof(header);
+    *batch = header;
+    if (fread(batch + 1, 1, size, file) != size) {
+        return NULL;
+    }
+    const uint64_t checksum = checksum_of(batch);
+    log->has_controls |= batch->checksum == ~checksum;
+    return batch->checksum == checksum || batch->checksum == ~checksum ? batch : NULL;
+}
+
+/* Visits the current segment from its start, and leaves log->synced at its end. */
+static int read_segment(struct log *log, log_visitor visit, void *context) {
+    struct position *at = &log->synced;
+    struct buffer buffer = {0};
+    const struct batch *batch;
+    FILE *file = fopen(log->path, "re");
+    if (file == NULL) {
+        return errno;
+    }
+    *at = segment_at(at->seed, at->start);
+    const bool is_placed = fseeko(file, (off_t)at->start, SEEK_SET) == 0;
+    while (is_placed && (batch = read_batch(log, file, &buffer)) != NULL) {
+        const struct record *record;
+        for (size_t offset = sizeof(*batch);
+             (record = record_read((const char *)batch + offset, batch->size - offset)) != NULL;
+             offset += record_size(record)) {
+            visit(context, record);
+        }
+        at->end += batch->size;
+        at->previous = batch->checksum;
+    }
+    const int error = is_placed && !ferror(file) ? 0 : EIO;
+    fclose(file);
+    buffer_free(&buffer);
+    log->next = *at;
+    return error;
+}
+
+static int read_header(const struct log *log, struct header *header) {
+    *header = (struct header){0};
+    if (pread(log->fd, header, sizeof(*header), 0) < 0) {
+        return errno;
+    }
+    return header->checksum == header_of(header->seed, header->end).checksum ? 0 : EBADMSG;
+}
+
+/* Checks the end that a replay has reached, and brings the header up to date. */
+static int check_end(struct log *log, const struct header *header, size_t least) {
+    const struct position *at = &log->synced;
+    log->limit = at->end;
+    if (at->end < least) {
+        return EBADMSG;
+    }
+    return header->seed == at->seed && header->end == at->end ? 0 : write_header(log->fd, at);
+}
+
+int log_replay(struct log *log, log_visitor visit, void *context) {
+    struct header header;
+    buffer_take(&log->open, buffer_size(&log->open));
+    log->open_has_controls = false;
+    int error = read_header(log, &header);
+    error = error != 0 ? error : read_segment(log, visit, context);
+    return error != 0 ? error
+                      : check_end(log, &header, log->limit == SIZE_MAX ? header.end : log->limit);
+}
+
+int log_recover(struct log *log, uint64_t seed, log_visitor visit, void *context) {
+    struct header header;
+    int error = read_header(log, &header);
+    const size_t other = other_area(header.end);
+    /* A crash between a checkpoint and log_restart leaves the seed before it. */
+    const bool is_restarted = header.seed + 1 == seed;
+    log->limit = SIZE_MAX;
+    log->synced = segment_at(seed, is_restarted          ? FIRST_AREA
+                                   : header.seed == seed ? other_area(other)
+                                                         : other);
+    if (error != 0 || (error = read_segment(log, visit, context)) != 0) {
+        return error;
+    }
+    if (header.seed == seed || is_restarted) {
+        return check_end(log, &header, is_restarted ? 0 : header.end);
+    }
+    if (segment_after(&log->synced).seed != header.seed) {
+        return log->synced.end > log->synced.start ? EBADMSG : ESTALE;
+    }
+    log->synced = log->next = segment_after(&log->synced);
+    return 0;
 }

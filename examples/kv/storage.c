@@ -1,7 +1,8 @@
 /* storage.c - presents the store to henge's replica layer, as a struct henge_storage.
  *
- * Reads and writes complete immediately. A sync completes in storage_poll, once its batch is
- * durable. The store can roll back between calls, when a commit fails; the next sync reports that. */
+ * Reads complete immediately, and so do writes unless the log is full. A sync completes in
+ * storage_poll, once its batch is durable. The store can roll back between calls, when a commit
+ * fails; the next sync reports that. */
 #include "examples/kv/kv.h"
 
 static struct slice key_of(const struct henge_record *record) {
@@ -73,56 +74,81 @@ static void write_end(struct storage *storage, struct henge_storage_call *call, 
     end_call(storage, call, is_ok);
 }
 
+static bool merge_record(struct storage *storage, const struct henge_record *record) {
+    struct buffer *scratch = &storage->scratch;
+    const char *value = record->value != NULL ? record->value : "";
+    record_append(scratch, record->version.high, record->version.low, key_of(record),
+                  record->is_deleted ? (struct slice){0}
+                                     : (struct slice){value, record->value_bytes});
+    const bool is_ok = store_put(storage->store, record->hash, record_in_buffer(scratch));
+    buffer_take(scratch, buffer_size(scratch));
+    return is_ok;
+}
+
+static bool remove_record(struct storage *storage, const struct henge_record *record) {
+    const struct record limit = {.time = record->version.high, .writer = record->version.low};
+    const struct record *found = store_find(storage->store, record->hash, key_of(record));
+    return found == NULL || record_is_newer(found, &limit) ||
+           store_remove(storage->store, record->hash, key_of(record));
+}
+
+/* Leaves the call in flight if the log is full. henge then applies backpressure. */
+static void continue_write(struct storage *storage) {
+    struct henge_storage_call *call = storage->write.call;
+    bool is_ok = true;
+    for (; is_ok && storage->write.next < storage->write.end; storage->write.next++) {
+        const struct henge_record *record = storage->write.next;
+        if (store_must_wait(storage->store,
+                            sizeof(struct record) + record->key_bytes + record->value_bytes + 7)) {
+            return;
+        }
+        is_ok =
+            storage->write.removes ? remove_record(storage, record) : merge_record(storage, record);
+    }
+    storage->write.call = NULL;
+    write_end(storage, call, is_ok && storage->write.rollbacks == storage->store->rollbacks);
+}
+
+static void write_records(struct storage *storage, struct henge_storage_call *call,
+                          const struct henge_record *records, size_t count, bool removes) {
+    write_begin(storage);
+    storage->write =
+        (struct storage_write){call, records, records + count, storage->store->rollbacks, removes};
+    continue_write(storage);
+}
+
 static void merge(void *context, struct henge_storage_call *call,
                   const struct henge_record *records, size_t count) {
-    struct storage *storage = context;
-    struct buffer *scratch = &storage->scratch;
-    bool is_ok = true;
-    write_begin(storage);
-    for (const struct henge_record *record = records; is_ok && record < records + count; record++) {
-        const char *value = record->value != NULL ? record->value : "";
-        record_append(scratch, record->version.high, record->version.low, key_of(record),
-                      record->is_deleted ? (struct slice){0}
-                                         : (struct slice){value, record->value_bytes});
-        is_ok = store_put(storage->store, record->hash, record_in_buffer(scratch));
-        buffer_take(scratch, buffer_size(scratch));
-    }
-    write_end(storage, call, is_ok);
+    write_records(context, call, records, count, false);
 }
 
 static void erase(void *context, struct henge_storage_call *call,
                   const struct henge_record *records, size_t count) {
-    struct storage *storage = context;
-    bool is_ok = true;
-    write_begin(storage);
-    for (const struct henge_record *record = records; is_ok && record < records + count; record++) {
-        const struct record limit = {.time = record->version.high, .writer = record->version.low};
-        const struct record *found = store_find(storage->store, record->hash, key_of(record));
-        is_ok = found == NULL || record_is_newer(found, &limit) ||
-                store_remove(storage->store, record->hash, key_of(record));
-    }
-    write_end(storage, call, is_ok);
+    write_records(context, call, records, count, true);
 }
 
 static void save(void *context, struct henge_storage_call *call,
                  const struct henge_storage_state *state) {
     struct storage *storage = context;
+    struct store_identity identity = storage->store->state.identity;
+    identity.disk_id = state->disk_id;
+    identity.refill_epoch = state->refill_epoch;
     write_begin(storage);
-    storage->store->state.disk_id = state->disk_id;
-    storage->store->state.refill_epoch = state->refill_epoch;
-    store_save_state(storage->store);
-    write_end(storage, call, true);
+    write_end(storage, call, store_save(storage->store, &identity));
 }
 
 static void begin_sync(void *context, struct henge_storage_call *call) {
     struct storage *storage = context;
     storage->sync = call;
     storage->sync_batch = store_last_batch(storage->store);
-    storage->has_unsynced = false;
+    storage->has_unsynced = storage->write.call != NULL;
     storage_poll(storage);
 }
 
 void storage_poll(struct storage *storage) {
+    if (storage->write.call != NULL) {
+        continue_write(storage);
+    }
     if (storage->sync != NULL) {
         store_commit_until(storage->store, storage->sync_batch);
         end_sync(storage);
@@ -134,9 +160,9 @@ struct henge_storage storage_open(struct storage *storage, struct store *store) 
     /* kv always has one shard, so the store does not record that. */
     return (struct henge_storage){.size_bytes = sizeof(struct henge_storage),
                                   .context = storage,
-                                  .state = {.disk_id = store->state.disk_id,
-                                            .refill_epoch = store->state.refill_epoch,
-                                            .shards = store->state.disk_id != 0},
+                                  .state = {.disk_id = store->state.identity.disk_id,
+                                            .refill_epoch = store->state.identity.refill_epoch,
+                                            .shards = store->state.identity.disk_id != 0},
                                   .get = get,
                                   .scan = scan,
                                   .merge = merge,

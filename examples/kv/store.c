@@ -3,6 +3,10 @@
 
 #include <string.h>
 
+#define MEMORY_BYTES_MAX ((size_t)1 << 30) /* of all records, without a data directory */
+
+enum { DELETION_PAGE_BYTES = 1024 * 1024 };
+
 size_t record_size(const struct record *record) {
     const size_t value = record->value_size == NO_VALUE ? 0 : record->value_size;
     return (sizeof(*record) + record->key_size + value + 7) & ~(size_t)7;
@@ -38,25 +42,53 @@ void record_append(struct buffer *out, uint64_t time, uint64_t writer, struct sl
 }
 
 const struct record *store_find(struct store *store, uint64_t hash, struct slice key) {
-    return store->disk != NULL ? disk_find(store, hash, key) : memory_find(store, hash, key);
+    return store->disk != NULL ? disk_find(store->disk, hash, key)
+                               : table_find(store->tables, hash, key);
 }
 
 bool store_put(struct store *store, uint64_t hash, const struct record *record) {
-    return store->disk != NULL ? disk_put(store, hash, record) : memory_put(store, hash, record);
+    if (store->disk != NULL) {
+        return record->time != 0 && disk_write(store, hash, record); /* 0 marks a control record */
+    }
+    const struct record *old = table_find(store->tables, hash, record_key(record));
+    struct store_state state = store->state;
+    if (old != NULL && !record_is_newer(record, old)) {
+        return true;
+    }
+    store_count(&state, old, -1);
+    store_count(&state, record, 1);
+    if (state.bytes > MEMORY_BYTES_MAX || !table_put(store->tables, hash, record)) {
+        return false;
+    }
+    store->state = state;
+    return true;
 }
 
 bool store_remove(struct store *store, uint64_t hash, struct slice key) {
     if (store->disk != NULL) {
         return disk_remove(store, hash, key);
     }
-    memory_remove(store, hash, key);
+    store_count(&store->state, table_find(store->tables, hash, key), -1);
+    table_remove(store->tables, hash, key);
     return true;
+}
+
+bool store_save(struct store *store, const struct store_identity *identity) {
+    if (store->disk != NULL) {
+        return disk_save(store, identity);
+    }
+    store->state.identity = *identity;
+    return true;
+}
+
+static bool scan(struct store *store, uint64_t first, uint64_t last, store_visitor visit,
+                 void *context) {
+    return store->disk != NULL ? disk_scan(store->disk, first, last, visit, context)
+                               : table_scan(store->tables, NULL, first, last, visit, context);
 }
 
 void store_scan(struct store *store, uint64_t after, uint64_t until, store_visitor visit,
                 void *context) {
-    bool (*scan)(struct store *, uint64_t, uint64_t, store_visitor, void *) =
-        store->disk != NULL ? disk_scan : memory_scan;
     const uint64_t first = after + 1;
     if (first <= until) {
         scan(store, first, until, visit, context);
@@ -65,19 +97,45 @@ void store_scan(struct store *store, uint64_t after, uint64_t until, store_visit
     }
 }
 
-static enum visit remove_record(void *context, uint64_t hash, const struct record *record) {
-    (void)context;
-    (void)hash;
-    (void)record;
-    return REMOVE;
+/* A scan must not modify the store, so it collects a page of keys, with their hashes as `time`. */
+struct deletion {
+    const uint64_t *forget_ns;
+    struct buffer keys;
+    uint64_t last_hash;
+};
+
+static enum visit collect_key(void *context, uint64_t hash, const struct record *record) {
+    struct deletion *deletion = context;
+    if (deletion->forget_ns == NULL ||
+        (record->value_size == NO_VALUE && record->time <= *deletion->forget_ns)) {
+        record_append(&deletion->keys, hash, 0, record_key(record), (struct slice){0});
+    }
+    deletion->last_hash = hash;
+    return buffer_size(&deletion->keys) < DELETION_PAGE_BYTES ? KEEP : STOP;
 }
 
-void store_delete(struct store *store, uint64_t after, uint64_t until) {
-    store_scan(store, after, until, remove_record, NULL);
+void store_delete(struct store *store, uint64_t after, uint64_t until, const uint64_t *forget_ns) {
+    struct deletion deletion = {.forget_ns = forget_ns};
+    for (bool has_more = true; has_more; after = deletion.last_hash - 1) {
+        const struct record *key;
+        store_scan(store, after, until, collect_key, &deletion);
+        has_more = buffer_size(&deletion.keys) >= DELETION_PAGE_BYTES;
+        while ((key = record_in_buffer(&deletion.keys)) != NULL) {
+            has_more &= store_remove(store, key->time, record_key(key));
+            buffer_take(&deletion.keys, record_size(key));
+        }
+    }
+    buffer_free(&deletion.keys);
 }
 
-void store_save_state(struct store *store) {
-    store->is_dirty = store->needs_checkpoint = store->disk != NULL;
+bool store_must_wait(struct store *store, size_t bytes) {
+    return store->disk != NULL && disk_must_wait(store, bytes);
+}
+
+void store_poll(struct store *store) {
+    if (store->disk != NULL) {
+        disk_poll(store);
+    }
 }
 
 void store_commit_until(struct store *store, uint64_t batch) {

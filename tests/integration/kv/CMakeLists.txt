@@ -28,7 +28,7 @@ function(henge_kv_test scenario program)
 endfunction()
 
 foreach(scenario commands full failover reboot in_memory replacement outage conversion
-        damage foreign old_disk)
+        damage foreign old_disk stop administration backpressure)
     henge_kv_test(${scenario} example_kv)
 endforeach()
 henge_kv_test(durability kv_adverse)
@@ -36,3 +36,14 @@ henge_kv_test(gossip_durability kv_adverse)
 henge_kv_test(leftovers kv_adverse)
 henge_kv_test(tombstones kv_hurried)
 henge_integration_test(kv_clients SCRIPT clients.py ARGUMENTS $<TARGET_FILE:example_kv>)
+
+set(sources buffer.c disk.c log.c store.c table.c tree.c worker.c)
+list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/examples/kv/)
+add_executable(kv_store_model store_model.c ${sources})
+target_include_directories(kv_store_model PRIVATE ${PROJECT_SOURCE_DIR})
+target_link_libraries(kv_store_model PRIVATE henge_shared PkgConfig::LMDB Threads::Threads)
+target_link_options(kv_store_model PRIVATE
+    LINKER:--wrap=henge_ring_hash,--wrap=mdb_txn_commit,--wrap=pwrite)
+add_dependencies(integration_tests kv_store_model)
+add_test(NAME kv_store_model COMMAND kv_store_model)
+henge_register_test(kv_store_model integration 600)

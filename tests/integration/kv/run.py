@@ -446,8 +446,65 @@ def tombstones(program, directory):
         drained.ask.check(dict.fromkeys(values))
 
 
+def stop(program, directory):
+    """SIGINT fails no command on another member, and its own clients get an exact outcome."""
+    with Cluster(program, directory) as cluster:
+        values = {}
+        for member in cluster.members:
+            loads = [Load(each) for each in cluster.members if each is not member]
+            keys = [f"{member.name}-{number}" for number in range(250)]
+            member.ask.socket.sendall("".join(f"set {key} v\r\n" for key in keys).encode())
+            replies = [member.ask.reply()]
+            member.stop(signal.SIGINT)
+            replies += [member.ask.reply() for _ in keys[1:]]
+            assert all(each == "OK" or each.endswith("nothing was changed") for each in replies)
+            values |= {key: "v" if reply == "OK" else None for key, reply in zip(keys, replies)}
+            member.start()
+            cluster.settle()
+            for load in loads:
+                load.await_progress()
+                values |= load.finish()
+            member.ask.check(values)
+
+
+def administration(program, directory):
+    """The streaming budget can be changed, and REPAIR runs a pass."""
+    os.environ["KV_STREAM_MB"] = "7"
+    with Cluster(program, directory) as cluster:
+        first = cluster.members[0]
+        assert first.info()["stream_bytes_per_s"] == 7 << 20
+        for setting in (("stream_mb", 0), ("stream_mb", "x"), ("stream_mb",), ("other", 1)):
+            assert first.ask("config", "set", *setting).startswith("-ERR")
+        assert first.ask("config", "set", "stream_mb", 9) == "OK"
+        assert first.info()["stream_bytes_per_s"] == 9 << 20
+        assert [first.ask("config", "get", "stream_mb"), first.ask.reply(), first.ask.reply()] == \
+            ["*2", "stream_mb", "9"]
+        passes = first.info()["repair_passes"]
+        assert first.ask("repair") == "OK"
+        until(lambda: first.info()["repairs_pending"] and "the repair has not ended")
+        assert first.info()["repair_passes"] > passes
+
+
+def backpressure(program, directory):
+    """More operations than the shard admits wait for their turn, and none fails."""
+    os.environ["KV_TIMEOUT_MS"] = "1000000"
+    with Cluster(program, directory, DATA_DIR="") as cluster:
+        first, *others = cluster.members
+        assert first.ask("set", "k", "v") == "OK"
+        clients = [Client(first.port) for _ in range(70)]
+        for member in others:
+            member.process.send_signal(signal.SIGSTOP)
+        for client in clients:
+            client.socket.sendall(b"exists" + b" k" * 1000 + b"\r\nexists k\r\n")
+        until(lambda: first.info()["operations_rejected"] == 0 and "the shard is not full")
+        for member in others:
+            member.process.send_signal(signal.SIGCONT)
+        assert {(client.reply(), client.reply()) for client in clients} == {(1000, 1)}
+
+
 SCENARIOS = [commands, durability, gossip_durability, full, failover, reboot, in_memory,
-             replacement, outage, conversion, tombstones, damage, foreign, leftovers, old_disk]
+             replacement, outage, conversion, tombstones, damage, foreign, leftovers, old_disk,
+             stop, administration, backpressure]
 
 if __name__ == "__main__":
     chosen = [each for each in SCENARIOS if sys.argv[2:] == [each.__name__]]

@@ -1,0 +1,81 @@
+/* disk.h - the parts of the store of a process with a data directory, from the bottom up.
+ *
+ * disk.c describes how they work together. An int result is 0 or an error number. */
+#ifndef EXAMPLES_KV_DISK_H
+#define EXAMPLES_KV_DISK_H
+
+#include "examples/kv/kv.h"
+
+#include <semaphore.h>
+
+/* The log and the memtables also hold two kinds of control records, whose `time` is 0. */
+enum control { REMOVAL = 0, IDENTITY = 1 }; /* their `writer` */
+
+static inline bool record_is_control(const struct record *record, enum control control) {
+    return record->time == 0 && record->writer == control;
+}
+
+/* --- worker.c: a thread that runs one job at a time for the event loop --- */
+struct worker {
+    int (*job)(void *context);
+    void *context;
+    int wake_fd; /* written to when a job ends */
+    int error;
+    bool is_busy;
+    sem_t start, done;
+};
+
+int worker_open(struct worker *worker, void *context, int wake_fd);
+void worker_start(struct worker *worker, int (*job)(void *context));
+/* Returns the job's result, 0 if there is no job, or EINPROGRESS if it has not ended. */
+int worker_finish(struct worker *worker, bool waits);
+
+/* --- log.c: the write-ahead log --- */
+typedef void (*log_visitor)(void *context, const struct record *record);
+
+struct log *log_open(const char *path, int wake_fd);     /* NULL: see errno */
+bool log_has_space(const struct log *log, size_t bytes); /* for a record of this size */
+void log_add(struct log *log, const struct record *record);
+size_t log_bytes(const struct log *log);  /* of the current segment, including unsynced records */
+uint64_t log_seed(const struct log *log); /* identifies the current segment */
+/* Starts to write the added records. One sync at a time. With `seals`, later records go to a new
+ * segment, which overwrites the previous one. */
+void log_sync(struct log *log, bool seals);
+int log_finish(struct log *log, bool waits);     /* as worker_finish */
+int log_restart(struct log *log, uint64_t seed); /* empties the log */
+bool log_is_unused(const struct log *log);       /* the file has never held a record */
+bool log_is_basic(const struct log *log);        /* every version of kv can read it */
+/* Visits the records of the segment that follows the checkpoint with this seed. If that segment is
+ * sealed, the next one becomes current, and the caller visits it with log_replay. EBADMSG: synced
+ * records are missing or damaged. ESTALE: the log does not follow that checkpoint. */
+int log_recover(struct log *log, uint64_t seed, log_visitor visit, void *context);
+/* Visits the synced records of the current segment, and drops the others. Fails like
+ * log_recover. */
+int log_replay(struct log *log, log_visitor visit, void *context);
+
+/* --- tree.c: the LMDB file. Its functions exit if the file is unusable. --- */
+struct tree *tree_open(const char *directory, size_t map_bytes, struct store_state *state_out);
+/* These exit with an explanation, after tree_open. */
+_Noreturn void files_reject(const char *problem);
+void files_check(int error);
+void files_report(int error); /* explains a failed write, without exiting */
+
+/* The event loop reads a snapshot, which tree_refresh renews. Records are valid until then. */
+const struct record *tree_find(struct tree *tree, uint64_t hash, struct slice key);
+/* Returns the first record at or after *hash, or the next one, and sets *hash to its hash. */
+const struct record *tree_seek(struct tree *tree, uint64_t *hash);
+const struct record *tree_next(struct tree *tree, uint64_t *hash);
+void tree_refresh(struct tree *tree);
+
+/* The progress of writing a memtable to the tree. */
+struct checkpoint {
+    const struct table *table;
+    struct store_state state; /* committed with the last step */
+    size_t bucket;            /* the next one; STORE_BUCKETS once it is complete */
+    size_t step_bytes;
+};
+
+/* Commits one step, on any thread. LMDB may reuse the pages of all but the latest snapshot, so call
+ * tree_refresh after each step, and never during one. */
+int tree_write(struct tree *tree, struct checkpoint *checkpoint);
+#endif

@@ -1,0 +1,274 @@
+/* tests/integration/kv/store_model.c - compares the durable store of examples/kv with a model.
+ *
+ * Each run is a child process, which checks what it has recovered, makes random changes, and then
+ * closes the store or crashes. The map is small, so a checkpoint is usually in progress. Writes to
+ * the log fail at random, and LMDB's commits can be made to fail or to hang. */
+#include "examples/kv/kv.h"
+
+#include <errno.h>
+#include <lmdb.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define CHECK(condition) ((condition) ? (void)0 : fail(#condition, __LINE__))
+
+enum { KEYS = 2000, VALUE_BYTES = 1500, MAP_BYTES = 8 << 20, RUNS = 40, LARGE_BYTES = 16 << 20 };
+
+struct model {
+    uint64_t versions[KEYS]; /* 0: absent. A multiple of 7: a tombstone */
+    uint64_t disk_id;
+};
+
+static struct store store;
+static struct model current, *durable; /* the latter is shared by all runs */
+static char directory[] = "/tmp/henge-kv-store.XXXXXX";
+static char value[LARGE_BYTES];
+static atomic_bool log_fails, commit_fails, commit_hangs;
+static atomic_uint commits_failed;
+
+static void fail(const char *condition, int line) {
+    fprintf(stderr, "store_model.c:%d: failed in %s: %s\n", line, directory, condition);
+    _exit(1);
+}
+
+/* --- Faults. The linker defines the names. NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*) */
+__typeof__(mdb_txn_commit) __real_mdb_txn_commit, __wrap_mdb_txn_commit;
+__typeof__(henge_ring_hash) __real_henge_ring_hash, __wrap_henge_ring_hash;
+ssize_t __real_pwrite(int fd, const void *bytes, size_t size, off_t offset);
+__attribute__((visibility("default"))) ssize_t __wrap_pwrite(int fd, const void *bytes, size_t size,
+                                                             off_t offset);
+
+int __wrap_mdb_txn_commit(MDB_txn *transaction) {
+    while (commit_hangs) {
+        usleep(1000);
+    }
+    if (commit_fails) {
+        commits_failed++;
+        mdb_txn_abort(transaction);
+        return ENOSPC;
+    }
+    return __real_mdb_txn_commit(transaction);
+}
+
+/* Four keys share each hash, and the first and the last hash are in use. */
+uint64_t __wrap_henge_ring_hash(const void *key, size_t size) {
+    uint32_t group;
+    if (size != sizeof(group)) {
+        return __real_henge_ring_hash(key, size);
+    }
+    memcpy(&group, key, size);
+    group /= 4;
+    return group < 2 ? 0 - (uint64_t)group : __real_henge_ring_hash(&group, size);
+}
+
+ssize_t __wrap_pwrite(int fd, const void *bytes, size_t size, off_t offset) {
+    return __real_pwrite(fd, bytes, log_fails && offset > 0 ? size / 2 : size, offset);
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl*) */
+
+uint64_t now_ns(void) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
+/* --- The model --- */
+static uint32_t random_below(uint32_t limit) {
+    return (uint32_t)lrand48() % limit;
+}
+
+static struct slice key_of(const uint32_t *key) {
+    return (struct slice){(const char *)key, sizeof(*key)};
+}
+
+static uint64_t hash_of(uint32_t key) {
+    return henge_ring_hash(&key, sizeof(key));
+}
+
+/* Valid until the next call. */
+static const struct record *record_of(uint32_t key, uint64_t version, size_t size) {
+    static struct buffer buffer;
+    buffer_take(&buffer, buffer_size(&buffer));
+    memset(value, (int)(key + version), size);
+    record_append(&buffer, version, 0, key_of(&key),
+                  version % 7 == 0 ? (struct slice){0} : (struct slice){value, size});
+    return record_in_buffer(&buffer);
+}
+
+static void check_record(uint32_t key, const struct record *record) {
+    const uint64_t version = current.versions[key];
+    const struct record *expected = record_of(key, version, version % VALUE_BYTES);
+    CHECK(version == 0 ? record == NULL
+                       : record != NULL && memcmp(record, expected, record_size(expected)) == 0);
+}
+
+struct listing {
+    uint64_t after, distance;
+    bool has[KEYS];
+    struct store_state totals;
+};
+
+static enum visit list(void *context, uint64_t hash, const struct record *record) {
+    struct listing *listing = context;
+    uint32_t key;
+    memcpy(&key, record->bytes, sizeof(key));
+    CHECK(key < KEYS && !listing->has[key] && hash == hash_of(key));
+    CHECK(hash - listing->after - 1 >= listing->distance);
+    check_record(key, record);
+    listing->distance = hash - listing->after - 1;
+    listing->has[key] = true;
+    store_count(&listing->totals, record, 1);
+    return KEEP;
+}
+
+static bool is_in_range(uint32_t key, uint64_t after, uint64_t until) {
+    return hash_of(key) - after - 1 <= until - after - 1;
+}
+
+static void check_range(uint64_t after, uint64_t until) {
+    struct listing listing = {.after = after};
+    store_scan(&store, after, until, list, &listing);
+    for (uint32_t key = 0; key < KEYS; key++) {
+        CHECK(listing.has[key] == (current.versions[key] != 0 && is_in_range(key, after, until)));
+        check_record(key, store_find(&store, hash_of(key), key_of(&key)));
+    }
+    CHECK(after != until ||
+          (listing.totals.keys == store.state.keys && listing.totals.bytes == store.state.bytes));
+    CHECK(store.state.identity.disk_id == current.disk_id);
+}
+
+/* --- Runs --- */
+static bool change(void) {
+    const uint32_t key = random_below(KEYS);
+    const uint64_t version = 1 + current.versions[key] * 9 / 10 + random_below(10000);
+    const uint32_t choice = random_below(1000);
+    bool is_ok;
+    if (choice == 0) {
+        is_ok = store_save(&store, &(struct store_identity){.disk_id = version});
+        current.disk_id = is_ok ? version : current.disk_id;
+    } else if (choice < 200) {
+        is_ok = store_remove(&store, hash_of(key), key_of(&key));
+        current.versions[key] = is_ok ? 0 : current.versions[key];
+    } else {
+        is_ok = store_put(&store, hash_of(key), record_of(key, version, version % VALUE_BYTES));
+        current.versions[key] =
+            is_ok && version > current.versions[key] ? version : current.versions[key];
+    }
+    return is_ok;
+}
+
+static void change_and_commit(bool may_fail) {
+    const uint64_t rollbacks = store.rollbacks;
+    for (uint32_t i = random_below(400); i > 0; i--) {
+        CHECK(change() || store.rollbacks > 0 || commits_failed > 0);
+    }
+    log_fails = may_fail && random_below(16) == 0;
+    store_commit(&store, true);
+    CHECK(log_fails || store.rollbacks == rollbacks);
+    log_fails = false;
+    if (store.rollbacks == rollbacks) {
+        *durable = current;
+    }
+    current = *durable;
+    store_poll(&store);
+}
+
+static void open_store(size_t map_bytes) {
+    disk_open(&store, directory, map_bytes);
+    current = *durable;
+    check_range(0, 0);
+}
+
+static void run_randomly(void) {
+    const bool may_fail = random_below(3) == 0;
+    open_store(MAP_BYTES);
+    for (uint32_t i = random_below(24); i > 0; i--) {
+        change_and_commit(may_fail);
+        check_range(hash_of(random_below(KEYS)) - random_below(2), hash_of(random_below(KEYS)));
+    }
+    check_range(0, 0);
+    if (random_below(4) == 0) {
+        disk_close(&store);
+    } else {
+        change(); /* and lose it */
+    }
+}
+
+/* A failed checkpoint rejects writes, loses none, and is retried. */
+static void run_with_failing_commits(void) {
+    open_store(MAP_BYTES);
+    commit_fails = true;
+    for (int i = 0; commits_failed == 0 || change(); i++) {
+        CHECK(i < 100000);
+        change_and_commit(false);
+    }
+    check_range(0, 0);
+    commit_fails = false;
+    while (!store_put(&store, hash_of(0), record_of(0, UINT32_MAX, UINT32_MAX % VALUE_BYTES))) {
+        usleep(10000);
+        store_poll(&store);
+    }
+    current.versions[0] = UINT32_MAX;
+    change_and_commit(false);
+}
+
+/* Writes continue during a checkpoint until the log is full, and then wait for it. */
+static void run_with_hanging_commits(void) {
+    const uint32_t key = KEYS;
+    uint64_t version = 1;
+    open_store((size_t)1 << 30);
+    commit_hangs = true;
+    for (; !store_must_wait(&store, LARGE_BYTES + 64); version += 7) {
+        CHECK(store_put(&store, hash_of(key), record_of(key, version, LARGE_BYTES)));
+        store_commit(&store, true);
+    }
+    CHECK(version / 7 > 8);
+    commit_hangs = false;
+    CHECK(store_put(&store, hash_of(key), record_of(key, version, LARGE_BYTES)));
+    CHECK(store_find(&store, hash_of(key), key_of(&key))->time == version);
+    CHECK(store_remove(&store, hash_of(key), key_of(&key)));
+    change_and_commit(false);
+}
+
+static void run_deletion(void) {
+    const uint64_t after = hash_of(100), until = hash_of(200);
+    open_store((size_t)1 << 30);
+    store_delete(&store, after, until, NULL);
+    store_delete(&store, 0, 0, &(uint64_t){UINT64_MAX});
+    for (uint32_t key = 0; key < KEYS; key++) {
+        const bool is_deleted = is_in_range(key, after, until) || current.versions[key] % 7 == 0;
+        current.versions[key] = is_deleted ? 0 : current.versions[key];
+    }
+    check_range(0, 0);
+}
+
+static void run(void (*body)(void), long seed) {
+    int status;
+    const pid_t child = fork();
+    if (child == 0) {
+        srand48(seed);
+        body();
+        _exit(0);
+    }
+    CHECK(child > 0 && waitpid(child, &status, 0) == child && status == 0);
+}
+
+int main(int argc, char **argv) {
+    const long first = argc > 1 ? RUNS * strtol(argv[1], NULL, 10) : 0; /* a seed */
+    durable =
+        mmap(NULL, sizeof(*durable), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    CHECK(durable != MAP_FAILED && mkdtemp(directory) != NULL && chdir(directory) == 0);
+    for (long seed = first; seed < first + RUNS; seed++) {
+        run(seed == first + RUNS / 2 ? run_with_failing_commits : run_randomly, seed);
+    }
+    run(run_with_hanging_commits, first);
+    run(run_deletion, first);
+    CHECK(unlink("kv.lmdb") == 0 && unlink("kv.log") == 0 && rmdir(directory) == 0);
+    return 0;
+}
