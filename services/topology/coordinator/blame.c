@@ -60,7 +60,7 @@ static bool blame_links(const struct survey *survey) {
     return has_memory;
 }
 
-bool blame_assign(struct survey *survey) {
+static bool blame_assign(struct survey *survey) {
     struct peer *const end = survey->peers + survey->count;
     bool has_failing_links = false;
     for (struct peer *peer = survey->peers; peer < end; peer++) {
@@ -80,6 +80,18 @@ bool blame_assign(struct survey *survey) {
         survey->unusable_owners += is_owner && peer->blame >= BLAME_ISOLATED;
         survey->has_older_coordinator |=
             peer_is_live(peer) && peer->report.may_propose && peer->report.ignores_faults;
+    }
+    return true;
+}
+
+bool blame_take_survey(struct memory *memory, const struct coordinator_cluster *cluster,
+                       struct survey *survey_out) {
+    if (!survey_take(memory, cluster, survey_out)) {
+        return false;
+    }
+    if (!blame_assign(survey_out)) {
+        survey_release(survey_out);
+        return false;
     }
     return true;
 }

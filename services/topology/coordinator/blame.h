@@ -9,8 +9,9 @@
 
 #include "services/topology/coordinator/survey.h"
 
-/* Sets `blame` in the survey's peers, and the survey's counts. O(members + reported links). False:
- * no memory. */
-bool blame_assign(struct survey *survey);
+/* As survey_take, and also sets each peer's faults and blame, and the survey's counts.
+ * O(members + reported links). */
+bool blame_take_survey(struct memory *memory, const struct coordinator_cluster *cluster,
+                       struct survey *survey_out);
 
 #endif

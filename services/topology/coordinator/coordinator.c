@@ -7,6 +7,7 @@
  * another has stopped, and an automatic swap with an unknown outcome needs no follow-up. */
 #include "base/clock.h"
 #include "base/log.h"
+#include "services/topology/coordinator/blame.h"
 #include "services/topology/coordinator/coordinator_internal.h"
 #include <stdio.h>
 
@@ -201,7 +202,7 @@ static void run_round(struct coordinator *coordinator, const struct coordinator_
     if (input->store_result != NULL && session->is_in_flight) {
         round.outcome = store_session_complete(session, input->store_result, input->now_ns);
     }
-    if (survey_take(coordinator->memory, &input->cluster, &survey)) {
+    if (blame_take_survey(coordinator->memory, &input->cluster, &survey)) {
         evaluate(coordinator, &round);
         survey_release(&survey);
     } else {

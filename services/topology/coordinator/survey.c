@@ -1,6 +1,5 @@
 /* services/topology/coordinator/survey.c - takes and searches the snapshot of gossip. */
 #include "services/topology/coordinator/survey.h"
-#include "services/topology/coordinator/blame.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,10 +16,6 @@ bool survey_take(struct memory *memory, const struct coordinator_cluster *cluste
     }
     *survey_out = (struct survey){
         .memory = memory, .cluster = cluster, .peers = peers, .count = cluster->peers_count};
-    if (!blame_assign(survey_out)) {
-        survey_release(survey_out);
-        return false;
-    }
     return true;
 }
 
