@@ -10,6 +10,7 @@ if(TARGET henge_static)
     henge_register_test(example_network_check example 120)
 
     add_subdirectory(kv)
+    add_subdirectory(rocks)
     if(TARGET PkgConfig::LMDB) # tested by tests/integration/replica_example.py
         add_executable(example_replica replica.c)
         target_link_libraries(example_replica PRIVATE henge_stores_shared PkgConfig::LMDB)

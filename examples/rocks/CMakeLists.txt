@@ -1,0 +1,17 @@
+# A thread-per-core store on RocksDB, tested by tests/integration/rocks and tests/nemesis.
+pkg_check_modules(ROCKSDB IMPORTED_TARGET GLOBAL rocksdb)
+if(NOT ROCKSDB_FOUND)
+    message(STATUS "Not building examples/rocks, which needs RocksDB (librocksdb-dev)")
+    return()
+endif()
+
+set(front_end buffer.c client.c commands.c replicated.c replies.c resp.c server.c session.c)
+list(TRANSFORM front_end PREPEND ../kv/)
+add_executable(example_rocks engine.c helper.c rocks.c storage.c worker.c ${front_end})
+set_target_properties(example_rocks PROPERTIES
+    RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/..)
+target_include_directories(example_rocks PRIVATE ${PROJECT_SOURCE_DIR})
+target_link_libraries(example_rocks PRIVATE henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)
+if(TARGET henge_jemalloc) # not with sanitizers
+    target_link_libraries(example_rocks PRIVATE PkgConfig::JEMALLOC)
+endif()

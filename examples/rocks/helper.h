@@ -1,0 +1,23 @@
+/* helper.h - a thread that completes slow storage calls, in order, on behalf of one shard. */
+#ifndef EXAMPLES_ROCKS_HELPER_H
+#define EXAMPLES_ROCKS_HELPER_H
+
+#include <henge/storage.h>
+#include <pthread.h>
+
+struct job {
+    enum henge_status (*run)(const struct job *job); /* returns the status of the call */
+    void *context;
+    struct henge_storage_call *call;
+    uint64_t first, last; /* of a scan */
+};
+
+struct helper {
+    pthread_t thread;
+    int pipe[2]; /* the queue of jobs */
+};
+
+bool helper_start(struct helper *helper, const char *name);
+void helper_submit(struct helper *helper, struct job job);
+void helper_stop(struct helper *helper); /* runs the remaining jobs first */
+#endif

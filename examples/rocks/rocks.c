@@ -1,0 +1,163 @@
+/* rocks.c - a thread-per-core key-value store on RocksDB, replicated by henge.
+ *
+ * It has the command line, the environment and the signals of examples/kv under a managed topology.
+ * KV_SHARDS is the number of worker threads. This file starts and stops the process. */
+#include "examples/rocks/rocks.h"
+
+#include "examples/rocks/storage.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { JOIN_MS = 10000, LEAVE_MS = 1000, LAST_REPLIES_S = 2, EVENTS_KEPT = 16, FETCHES_MAX = 32 };
+enum { READERS_PER_SHARD = 3 }; /* two for henge, and one for the worker */
+
+static bool configure(struct member *member, struct henge_config *config, char *reason) {
+    member->shards = (uint32_t)server_setting("KV_SHARDS", 1, HENGE_SHARDS_MAX);
+    member->timeout_ms = server_timeout_ms();
+    if (!server_configure(config, reason)) {
+        return false;
+    }
+    if (config->data_dir[0] == '\0' || config->topology_store[0] == '\0') {
+        snprintf(reason, HENGE_REASON_BYTES, "set HENGE_DATA_DIR and HENGE_TOPOLOGY_STORE");
+        return false;
+    }
+    config->readers_max += READERS_PER_SHARD * member->shards;
+    struct rlimit files; /* RocksDB's files and the shards' connections add up */
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
+        files.rlim_cur = files.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &files);
+    }
+    return true;
+}
+
+/* Gives each worker its own listener on the same port. The kernel spreads the connections. */
+static bool create_workers(struct member *member, const struct henge_config *config, char *reason) {
+    for (uint32_t i = 0; i < member->shards; i++) {
+        struct worker *worker = member->workers[i] = allocate(sizeof(*worker));
+        worker->member = member;
+        worker->clients.engine = engine_of(worker);
+        worker->epoll = epoll_create1(EPOLL_CLOEXEC);
+        worker->listener =
+            server_listen(config, &member->port, i == 0 ? FIRST_LISTENER : FURTHER_LISTENER);
+        if (worker->listener < 0) {
+            snprintf(reason, HENGE_REASON_BYTES, "cannot listen on port %u: %s", member->port,
+                     strerror(errno));
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool open_storages(struct member *member, const struct henge_config *config, char *reason) {
+    char path[sizeof(config->data_dir) + 32];
+    (void)mkdir(config->data_dir, 0700); /* if this fails, RocksDB explains why */
+    for (uint32_t i = 0; i < member->shards; i++) {
+        snprintf(path, sizeof(path), "%s/shard-%u", config->data_dir, i);
+        if (!storage_open(path, member->shards, &member->storages[i])) {
+            snprintf(reason, HENGE_REASON_BYTES,
+                     "cannot open shard-%u. If it is damaged, move the contents of the data "
+                     "directory aside, and the member refills from the others",
+                     i);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool open_replica(struct member *member, const struct henge_config *config, char *reason) {
+    static const struct henge_log log = {
+        .size_bytes = sizeof(log), .level = HENGE_LOG_WARN, .write = henge_log_to_stderr};
+    const struct henge_runtime_options runtime = {.size_bytes = sizeof(runtime), .log = &log};
+    struct henge_topology_store store;
+    struct henge_topology_options topology = {.size_bytes = sizeof(topology),
+                                              .fetches_max = FETCHES_MAX};
+    const struct henge_replica_options options = {.size_bytes = sizeof(options),
+                                                  .storages = member->storages,
+                                                  .shards = member->shards,
+                                                  .topology = &topology,
+                                                  .update = replicated_update,
+                                                  .key_bytes_max = RESP_VALUE_MAX,
+                                                  .value_bytes_max = RESP_VALUE_MAX,
+                                                  .stream_bytes_per_s = server_stream_rate()};
+    /* If no seed responds in time, the node logs that and keeps retrying. */
+    const enum henge_status status =
+        henge_open(config, &runtime, JOIN_MS, &member->node, reason, HENGE_REASON_BYTES);
+    return (status == HENGE_OK || status == HENGE_TIMEOUT) &&
+           henge_topology_configure(config, &topology, &store, reason, HENGE_REASON_BYTES) ==
+               HENGE_OK &&
+           henge_replica_create(member->node, &options, &member->replica, reason,
+                                HENGE_REASON_BYTES) == HENGE_OK;
+}
+
+static void *run_thread(void *worker) {
+    (void)worker_run(worker); /* worker 0 gets the same status */
+    return NULL;
+}
+
+static bool start_workers(struct member *member, char *reason) {
+    const int epoll = member->workers[0]->epoll;
+    bool is_ok = henge_events_subscribe(member->node, 1 << HENGE_NAME_CONFLICT, EVENTS_KEPT,
+                                        &member->events) == HENGE_OK &&
+                 server_watch(epoll, henge_events_fd(member->events), EPOLLIN) &&
+                 server_watch(epoll, member->signals, EPOLLIN) && server_maintain(member->node);
+    member->info.name = henge_node_name(member->node);
+    for (uint32_t i = 0; is_ok && i < member->shards; i++) {
+        struct worker *worker = member->workers[i];
+        worker->submitter.shard = henge_replica_shard(member->replica, i);
+        is_ok = henge_reader_create(member->node, "rocks", &worker->reader) == HENGE_OK &&
+                server_watch(worker->epoll, henge_shard_fd(worker->submitter.shard), EPOLLIN) &&
+                (i == 0 || pthread_create(&worker->thread, NULL, run_thread, worker) == 0);
+    }
+    if (!is_ok) {
+        snprintf(reason, HENGE_REASON_BYTES, "out of threads or descriptors; lower KV_SHARDS");
+    }
+    return is_ok;
+}
+
+/* Lets the other workers send their last replies, but does not wait for one that hangs. */
+static void join_workers(const struct member *member) {
+    const struct timespec deadline = {.tv_sec = time(NULL) + LAST_REPLIES_S};
+    for (uint32_t i = 1; i < member->shards; i++) {
+        (void)pthread_timedjoin_np(member->workers[i]->thread, NULL, &deadline);
+    }
+}
+
+/* The process exits without closing the databases. Everything acknowledged is already synced, and
+ * closing would block for as long as a disk hangs. */
+int main(int argc, char **argv) {
+    static struct member member = {.info_lock = PTHREAD_MUTEX_INITIALIZER};
+    struct henge_config config;
+    char reason[HENGE_REASON_BYTES] = "see the log for details";
+    size_t members; /* only kv's gossip mode needs it */
+    if (!server_parse_arguments(argc, argv, &member.port, &members)) {
+        fprintf(stderr, "usage: HENGE_NAME=rocks-1 HENGE_INSECURE=yes HENGE_DATA_DIR=DIRECTORY "
+                        "HENGE_TOPOLOGY_STORE=URL rocks PORT\n");
+        return 2;
+    }
+    member.signals = server_take_over_signals();
+    if (!configure(&member, &config, reason) || !create_workers(&member, &config, reason) ||
+        !open_storages(&member, &config, reason) || !open_replica(&member, &config, reason) ||
+        !start_workers(&member, reason)) {
+        fprintf(stderr, "rocks: cannot start: %s\n", reason);
+        _exit(1);
+    }
+    server_announce_node(member.node);
+    const enum henge_status status = worker_run(member.workers[0]);
+    const bool has_failed = status != HENGE_OK && status != HENGE_STOPPED;
+    if (has_failed) {
+        fprintf(stderr, "rocks: %s\n", henge_replica_reason(member.replica));
+    }
+    if (status != HENGE_OK) {
+        join_workers(&member);
+    }
+    /* Leave gracefully, so that the others need not detect a crash. */
+    const enum henge_status left = henge_node_leave(member.node, LEAVE_MS);
+    _exit((left == HENGE_OK || left == HENGE_TIMEOUT) && !has_failed ? 0 : 1);
+}

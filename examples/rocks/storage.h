@@ -1,0 +1,20 @@
+/* storage.h - one shard's records in a RocksDB database, as a struct henge_storage.
+ *
+ * The shard's thread runs the callbacks. Syncs, scans and writes that would block complete on two helper
+ * threads, which belong to this storage alone. */
+#ifndef EXAMPLES_ROCKS_STORAGE_H
+#define EXAMPLES_ROCKS_STORAGE_H
+
+#include <henge/storage.h>
+
+struct storage_totals {
+    uint64_t keys;  /* excluding tombstones */
+    uint64_t bytes; /* of all keys and values, before compression */
+};
+
+/* Opens or creates the database, which gets 1/shards of the memory and descriptors. On failure,
+ * prints the reason and returns false. The other functions take storage_out->context. */
+bool storage_open(const char *directory, uint32_t shards, struct henge_storage *storage_out);
+void storage_close(void *context);                   /* waits for the calls in flight */
+struct storage_totals storage_totals(void *context); /* any thread */
+#endif

@@ -1,0 +1,94 @@
+#!/usr/bin/env python3
+"""run.py PROGRAM: what examples/rocks does with a wrong start, a full disk and a damaged log."""
+import glob
+import os
+import signal
+import subprocess
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "..", "nemesis")]
+
+from cluster import CLIENT_PORT, PATIENCE_S, Cluster, Connection, engine, until  # noqa: E402
+from namespaces import create_bridge, isolated, require_namespaces, shell  # noqa: E402
+
+KEYS = 200
+
+
+def refuses(member, message, **variables):
+    environment = member.cluster.environment(member) | member.variables | variables
+    result = subprocess.run(["ip", "netns", "exec", member.name, member.program, str(CLIENT_PORT)],
+                            env=os.environ | environment, text=True, capture_output=True,
+                            timeout=PATIENCE_S)
+    assert result.returncode != 0 and message in result.stderr, result
+
+
+def write_all(member, value):
+    connection = Connection(member.host, PATIENCE_S)
+    for number in range(KEYS):
+        until(lambda: connection.ask(f"SET k{number} {value}") != ("+", "OK") and "SET fails")
+
+
+def check_all(member, value):
+    connection = Connection(member.host, PATIENCE_S)
+    for number in range(KEYS):
+        until(lambda: connection.ask(f"GET k{number}")[0] != "$" and "GET fails")
+        assert connection.ask(f"GET k{number}") == ("$", value)
+
+
+def wrong_starts(cluster, member):
+    refuses(member, "Address already in use")
+    member.signal(signal.SIGINT)
+    member.await_exit()
+    refuses(member, "KV_SHARDS must be", KV_SHARDS="129")
+    refuses(member, "HENGE_DATA_DIR", HENGE_DATA_DIR="")
+    for shards in ("1", "3"):
+        refuses(member, "shard", KV_SHARDS=shards)
+    cluster.settle()
+    until(lambda: member.info()["db0"] != f"keys={KEYS}" and "the member lacks keys")
+
+
+def full_disk(cluster, member):
+    """The others keep serving, and the member catches up after a restart."""
+    subprocess.run(f"cat /dev/zero >{member.name}/filler", shell=True, capture_output=True)
+    write_all(cluster.members[1], "b" * 1000)
+    until(lambda: member.info()["storage_errors"] == "0" and "the disk has not filled up")
+    check_all(cluster.members[1], "b" * 1000)
+    member.kill()
+    refuses(member, "No space left")
+    os.remove(f"{member.name}/filler")
+    cluster.settle()
+    check_all(member, "b" * 1000)
+
+
+def damaged_log(cluster, member):
+    write_all(member, "c" * 1000)
+    until(lambda: max(map(os.path.getsize, glob.glob(f"{member.name}/shard-0/*.log"))) < 40000
+          and "the writes have not reached the log")
+    member.kill()
+    with open(max(glob.glob(f"{member.name}/shard-0/*.log"), key=os.path.getsize), "r+b") as log:
+        log.seek(5000)
+        log.write(b"damaged!")
+    refuses(member, "Corruption")
+
+
+def main():
+    program = engine(sys.argv[1] + ":2")
+    if os.getpid() != 1:
+        require_namespaces()
+        os.execvp("unshare", isolated(sys.executable, *sys.argv))
+    create_bridge()
+    cluster = Cluster([program], None, 3, "lan")
+    member = cluster.members[0]
+    shell(f"mount -t tmpfs -o size=16m none {member.name}")
+    try:
+        cluster.settle()
+        write_all(member, "a")
+        for scenario in (wrong_starts, full_disk, damaged_log):
+            print(scenario.__name__, flush=True)
+            scenario(cluster, member)
+    finally:
+        shell("tail -n 15 n*.log")
+
+
+main()
