@@ -1,4 +1,5 @@
-# Linearizability of examples/kv under faults. CI runs one short seed; see run.py for longer runs.
+# Linearizability of examples/kv and examples/rocks under faults. CI runs one short seed; see run.py
+# for longer runs.
 henge_check_test(check_linearizability_checker SCRIPT test_linearizability.py)
 if(TARGET example_kv_unfenced)
     if(HENGE_SANITIZE STREQUAL "") # a sanitizer's runtime must be the first library
@@ -10,8 +11,13 @@ if(TARGET example_kv_unfenced)
             TIMEOUT 900)
         henge_waits(40 gray_failover)
     endif()
+    set(engines $<TARGET_FILE:example_kv>)
+    if(TARGET example_rocks)
+        set(rocks $<TARGET_FILE:example_rocks>)
+        list(APPEND engines ${rocks}:1 ${rocks}:2 ${rocks}:4)
+    endif()
     henge_integration_test(nemesis SCRIPT run.py
-        ARGUMENTS $<TARGET_FILE:example_kv> ${hangs} --seconds 40 TIMEOUT 900)
+        ARGUMENTS ${engines} ${hangs} --seconds 40 TIMEOUT 900)
     henge_waits(60 nemesis)
     if(HENGE_SANITIZE STREQUAL "")
         # Stops at the first violation, which usually takes one or two episodes.

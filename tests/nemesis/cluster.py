@@ -1,4 +1,7 @@
-"""The system under test: kv processes and a three-node etcd, each in its own network namespace."""
+"""The system under test: kv processes and a three-node etcd, each in its own network namespace.
+
+Any executable can take the place of kv if it has kv's command line, environment, signals, commands
+and INFO fields. See "Nemesis test" in docs/testing.md."""
 import glob
 import json
 import os
@@ -15,6 +18,12 @@ from namespaces import create_host
 PATIENCE_S = 180
 CLIENT_PORT = 7001
 DOWN_NOTE = r"(?:down|failing|stalled|disk hung|view pinned|unreachable): ([^;]*)"
+
+
+def engine(text):
+    """Parses PROGRAM[:SHARDS] into the executable and the variables that it needs."""
+    program, shards = re.fullmatch(r"(.*?)(?::(\d+))?", text).groups()
+    return os.path.abspath(program), {"KV_SHARDS": shards} if shards else {}
 
 
 def until(problem):
@@ -111,14 +120,22 @@ class Kv(Process):
     def __init__(self, number, cluster):
         super().__init__(f"n{number}", f"10.0.0.{number}")
         self.cluster = cluster
+        self.program, self.variables = cluster.engines[(number - 1) % len(cluster.engines)]
         self.may_refuse = None  # a message with which it may exit until the cluster has settled
 
     def start(self, **variables):
         if self.process:
             return
         cluster = self.cluster
-        self.spawn([cluster.program, str(CLIENT_PORT), str(cluster.size)],
-                   cluster.environment(self) | cluster.variables | variables)
+        self.spawn([self.program, str(CLIENT_PORT), str(cluster.size)],
+                   cluster.environment(self) | cluster.variables | self.variables | variables)
+
+    def await_exit(self, may_be_killed=False):
+        """Waits for the end of a graceful stop, which SIGINT begins."""
+        code = self.process.wait(PATIENCE_S)
+        assert code == 0 or (may_be_killed and code == -signal.SIGKILL), \
+            f"{self.name} exited with {code} after SIGINT"
+        self.process = None
 
     def check(self):
         if self.may_refuse and self.process and self.process.poll() == 1:
@@ -126,7 +143,7 @@ class Kv(Process):
                 output = log.read().rpartition("--- started")[2]
             assert self.may_refuse in output, f"{self.name} exited: {output}"
             self.process = None
-            if "contents aside" in output:
+            if " aside" in output:
                 self.wipe()
         elif not self.may_refuse or not self.process or self.process.returncode is not None:
             super().check()
@@ -200,8 +217,10 @@ class Monitor(Process):
 
 
 class Cluster:
-    def __init__(self, program, tools, size, preset):
-        self.program, self.size, self.preset, self.created = program, size, preset, size
+    def __init__(self, engines, tools, size, preset):
+        """`engines` is an executable, or results of engine(), which the members take in turn."""
+        self.engines = [(engines, {})] if isinstance(engines, str) else engines
+        self.size, self.preset, self.created = size, preset, size
         self.etcds = [Etcd(name, host) for name, host in Etcd.HOSTS.items()]
         self.members = [Kv(number + 1, self) for number in range(size)]
         self.leaving = []

@@ -62,6 +62,26 @@ def kill(cluster, dice):
         victim.start()
 
 
+def graceful_stop(cluster, dice):
+    """The members hand over their primaries and exit, unless they are killed before that."""
+    victims = dice.sample(cluster.members, dice.choice([1, 1, 2]))
+    is_interrupted = dice.random() < 0.3
+    for victim in victims:
+        victim.signal(signal.SIGINT)
+    if is_interrupted:
+        time.sleep(dice.uniform(0, 0.1))
+        for victim in victims:
+            victim.signal(signal.SIGKILL)
+    for victim in victims:
+        victim.await_exit(may_be_killed=is_interrupted)
+    is_quick = dice.random() < 0.5
+    for victim in victims if is_quick else []:
+        victim.start()
+    yield "interrupted by SIGKILL" if is_interrupted else "to completion"
+    for victim in victims:
+        victim.start()
+
+
 def pause(cluster, dice):
     victims = dice.sample(cluster.members + cluster.leaving, dice.choice([1, 1, 2]))
     for victim in victims:
@@ -165,6 +185,7 @@ def gray_failure(cluster, dice):
 # An episode has one main fault and up to two others. A wipe or a resize is always the first fault
 # in a settled cluster, so that at most one replica of a range is lost at a time.
 MAIN = [partition, partition, firewall, kill, pause, wipe, cold_start, resize, store_failure,
-        dead_joiners, gray_failure, *mistakes.ALL]
-NEED_SETTLED_CLUSTER = [wipe, resize, cold_start, dead_joiners, gray_failure, *mistakes.ALL]
+        dead_joiners, gray_failure, graceful_stop, *mistakes.ALL]
+NEED_SETTLED_CLUSTER = [wipe, resize, cold_start, dead_joiners, gray_failure, graceful_stop,
+                        *mistakes.ALL]
 OTHERS = [partition, kill, pause, store_failure]

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs kv under a managed topology with a real etcd, injects faults, and checks the clients'
+"""Runs kv and compatible engines with a real etcd, injects faults, and checks the clients'
 history for linearizability and lost writes. The seed determines the faults, but not the timing.
 
 Exit codes: 0 passed, 1 failed, 2 invalid usage, 77 network namespaces are not available."""
@@ -18,16 +18,19 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import faults  # noqa: E402
 from clients import HOT_KEYS, Client, Workload  # noqa: E402
-from cluster import Cluster, Connection, until  # noqa: E402
+from cluster import Cluster, Connection, engine, until  # noqa: E402
 from linearizability import violations  # noqa: E402
 from namespaces import create_bridge, isolated, require_namespaces  # noqa: E402
 
 
 def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("program", type=os.path.abspath, help="the kv binary")
+    parser.add_argument("engines", type=engine, nargs="+", metavar="PROGRAM[:SHARDS]",
+                        help="kv or a compatible executable, and its KV_SHARDS; the members, "
+                             "including those that join later, take these in turn")
     parser.add_argument("--tools", type=os.path.abspath,
-                        help="the directory of henge and henged (../tools, seen from kv)")
+                        help="the directory of henge and henged (../tools, seen from the "
+                             "first program)")
     parser.add_argument("--hangs", type=os.path.abspath,
                         help="libhangs.so, without which no disk or thread is made to hang")
     parser.add_argument("--members", type=int, default=5)
@@ -42,7 +45,8 @@ def parse_arguments():
     parser.add_argument("--expect-violation", action="store_true",
                         help="stop at the first violation, and fail if there is none")
     options = parser.parse_args()
-    options.tools = options.tools or os.path.join(os.path.dirname(options.program), "..", "tools")
+    first_program = options.engines[0][0]
+    options.tools = options.tools or os.path.join(os.path.dirname(first_program), "..", "tools")
     return options
 
 
@@ -86,10 +90,13 @@ def read_everything(cluster, workload):
 
 
 def run(options, workload):
-    cluster = Cluster(options.program, options.tools, options.members, options.preset)
+    cluster = Cluster(options.engines, options.tools, options.members, options.preset)
     if options.hangs:
         cluster.variables["LD_PRELOAD"] = options.hangs
     cluster.settle()
+    for member in cluster.members:
+        print(f"{member.name}: {os.path.basename(member.program)}, "
+              f"shards: {member.info().get('shards', 1)}", flush=True)
     clients = [Client(number, options.seed, cluster, workload)
                for number in range(HOT_KEYS * options.members)]
     for client in clients:
