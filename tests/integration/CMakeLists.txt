@@ -145,3 +145,7 @@ if(TARGET example_replica)
     add_dependencies(integration_tests example_replica)
     henge_waits(5 replica_example)
 endif()
+
+if(TARGET example_rocks)
+    add_subdirectory(rocks)
+endif()

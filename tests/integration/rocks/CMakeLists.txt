@@ -1,0 +1,14 @@
+# examples/rocks. tests/nemesis runs it under faults, in one cluster with kv.
+set(rocks ${PROJECT_SOURCE_DIR}/examples/rocks)
+add_dependencies(integration_tests example_rocks)
+henge_integration_test(rocks_storage_check
+    SOURCES storage_check.c ${rocks}/storage.c ${rocks}/helper.c ${rocks}/../kv/buffer.c
+    LINK henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)
+henge_integration_test(rocks_failures SCRIPT run.py ARGUMENTS $<TARGET_FILE:example_rocks>)
+henge_waits(20 rocks_failures)
+if(TARGET example_kv)
+    henge_integration_test(rolling_restart SCRIPT ${PROJECT_SOURCE_DIR}/bench/growth/run
+        ARGUMENTS $<TARGET_FILE:example_kv> $<TARGET_FILE:example_rocks>:2
+            $<TARGET_FILE:example_rocks>:4 --restart --rate 100)
+    henge_waits(20 rolling_restart)
+endif()
