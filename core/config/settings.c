@@ -144,7 +144,7 @@ static const struct setting settings[] = {
            "Capacity of the member table. Set it to twice the planned cluster size on all "
            "nodes, because a full table rejects members that others accept. Raising it "
            "raises the bound on memory use."),
-    NUMBER("readers_max", readers_max, 1, 65534, ALWAYS(64),
+    NUMBER("readers_max", readers_max, 1, 65534, ALWAYS(320),
            "Maximum number of reader handles across all nodes of the runtime. Raise it if "
            "more threads look up keys, since each needs its own; every handle costs a little "
            "memory."),

@@ -127,7 +127,8 @@ struct henge_config {
     /* members_max: 2..65534 (8192). Set it to about twice the planned cluster size on all nodes. A
      * full table rejects members that other nodes accept. */
     uint32_t members_max;
-    uint32_t readers_max; /* readers_max: 1..65534 (64) readers across all nodes of the runtime */
+    uint32_t
+        readers_max; /* readers_max: 1..65534 (320) readers across all of the runtime's nodes */
     /* receive_buffers: 64..32768 (1024), a power of two, with a minimum of 16 for each of
      * nodes_max. Raise it if bursts are dropped; it costs memory. */
     uint32_t receive_buffers;

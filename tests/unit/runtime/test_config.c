@@ -17,7 +17,7 @@ static const struct number_key {
     {"realtime_priority", 0, 99, 0},
     {"nodes_max", 1, 16384, 16},
     {"members_max", 2, 65534, 8192},
-    {"readers_max", 1, 65534, 64},
+    {"readers_max", 1, 65534, 320},
     {"receive_buffers", 64, 32768, 1024},
     {"live_views_max", 2, 64, 8},
     {"random_seed", 0, UINT64_MAX, 0},
