@@ -175,11 +175,10 @@ static bool try_all(struct adapter_loop *loop) {
             try_endpoint(loop, i);
         }
     }
-    const bool has_streams = transport->streams_open > 0 || transport->tcp != NULL;
-    for (uint32_t i = 0; has_streams && i < transport->settings.streams_max;
-         i = proactor_next_slot(transport, i)) {
-        struct proactor_stream *stream = &transport->streams[i];
-        if (stream->state != STREAM_FREE && stream->pending != 0) {
+    for (uint32_t i = 0; i < transport->settings.endpoints_max; i++) {
+        const struct list_link *streams = &transport->endpoints[i].streams;
+        for (struct list_link *link = streams->next; link != streams; link = link->next) {
+            struct proactor_stream *stream = LIST_ITEM(link, struct proactor_stream, sibling);
             proactor_stream_try(transport, stream, stream->pending);
         }
     }
