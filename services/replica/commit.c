@@ -20,6 +20,7 @@ struct batch {
     struct list_link link;
     enum batch_kind kind;
     uint64_t hold;
+    bool has_tombstones;
     enum henge_status status;   /* a sync has failed while the batch was being applied */
     struct byte_buffer records; /* struct henge_record, without pointers until it is applied */
     struct byte_buffer bytes;   /* their keys and values, or the state */
@@ -48,6 +49,7 @@ static struct batch *batch_create(struct henge_shard *shard) {
     }
     batch->kind = BATCH_WAIT;
     batch->status = HENGE_OK;
+    batch->has_tombstones = false;
     list_insert_last(&commit->queued, &batch->link);
     return batch;
 }
@@ -87,7 +89,7 @@ bool commit_add(struct henge_shard *shard, struct batch *batch, const struct hen
     struct bytes_writer writer = bytes_writer_of(bytes, size);
     bytes_put(&writer, record->key, record->key_bytes);
     bytes_put(&writer, record->value, record->value_bytes);
-    shard->commit.may_have_tombstones |= record->is_deleted && batch->kind == BATCH_MERGE;
+    batch->has_tombstones |= record->is_deleted && batch->kind == BATCH_MERGE;
     return true;
 }
 
@@ -141,7 +143,7 @@ static void answer_all(struct henge_shard *shard, struct list_link *list,
 static void fail_unsynced(struct henge_shard *shard, enum henge_status status) {
     struct commit *commit = &shard->commit;
     commit->failures++;
-    commit->is_dirty = true;
+    commit->is_dirty = commit->may_have_tombstones = true;
     if (commit->applying != NULL) {
         commit->applying->status = status;
     }
@@ -165,6 +167,8 @@ static void write_ended(struct henge_shard *shard, struct henge_storage_call *ca
     const enum henge_status status = call->status != HENGE_OK ? call->status : batch->status;
     commit->applying = NULL;
     commit->is_dirty = true;
+    /* Not earlier, or a sweep that began in between would miss them and clear the flag. */
+    commit->may_have_tombstones |= batch->has_tombstones;
     applied(shard, batch);
     if (status != HENGE_OK) {
         fail_unsynced(shard, status);

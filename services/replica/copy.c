@@ -171,7 +171,7 @@ static void merged(struct henge_shard *shard, void *owner, const struct answer *
 
 /* If the member has lost the range, the records would land after it has been dropped. */
 static bool has_lost_range(const struct henge_shard *shard, const struct copy *copy) {
-    return copy->options.is_repair &&
+    return copy->options.is_repair && !MUTANT(REPAIRS_LOST_RANGE) &&
            shard->view->topology->record.rings_epoch != copy->rings_epoch;
 }
 

@@ -120,8 +120,9 @@ static bool may_write(const struct queue *queue) {
 static void review(struct henge_shard *shard, struct queue *queue) {
     const bool is_forward = queue->state == QUEUE_FORWARDING;
     uint64_t token = 0;
-    if (henge_view_primary(shard->view, queue->hash, &token) == queue->primary &&
-        (is_forward || token == queue->quorum.since_epoch)) {
+    if ((henge_view_primary(shard->view, queue->hash, &token) == queue->primary &&
+         (is_forward || token == queue->quorum.since_epoch)) ||
+        (queue->state == QUEUE_READING && MUTANT(RECOVERY_CHANGES_TOKEN))) {
         queue->epoch = shard->epoch;
         return;
     }

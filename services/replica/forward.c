@@ -98,12 +98,21 @@ static void forwarded(struct henge_shard *shard, void *owner, const struct answe
     }
 }
 
+/* The primary gives a whole batch the earliest of its cutoffs, so they have to be similar. */
+static bool has_similar_cutoff(const struct henge_shard *shard, const struct operation *first,
+                               const struct operation *operation) {
+    const uint64_t margin_ns = (time_later(first->cutoff_ns, shard->now_ns) - shard->now_ns) / 4;
+    return operation->cutoff_ns + margin_ns >= first->cutoff_ns &&
+           operation->cutoff_ns <= first->cutoff_ns + margin_ns;
+}
+
 void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary) {
     struct byte_buffer body = {0};
     uint32_t count = 0;
     queue->batch_last = NULL;
     for (struct operation *operation = queue->first;
-         operation != NULL && body.size < BATCH_BYTES && count++ < BATCH_OPERATIONS;
+         operation != NULL && body.size < BATCH_BYTES && count < BATCH_OPERATIONS &&
+         has_similar_cutoff(shard, queue->first, operation);
          operation = operation->next) {
         const bool is_update = operation->kind == HENGE_OP_UPDATE;
         const struct henge_record record = {.version.high = (uint64_t)operation->kind +
@@ -116,6 +125,7 @@ void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_l
             break;
         }
         queue->batch_last = operation;
+        count++;
     }
     const struct request request = {.kind = REQUEST_FORWARD,
                                     .body = body.bytes,

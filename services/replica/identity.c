@@ -40,8 +40,8 @@ enum henge_status identity_check(struct henge_replica *replica,
         return HENGE_CONFLICT;
     }
     options->disk_id = saved->disk_id;
-    options->is_empty |= saved->disk_id == 0;
-    options->confirms_refill = true;
+    options->is_empty |= saved->disk_id == 0 && !MUTANT(EMPTY_STORAGE_TRUSTED);
+    options->confirms_refill = !MUTANT(REFILL_UNCONFIRMED);
     return HENGE_OK;
 }
 

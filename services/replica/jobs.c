@@ -78,7 +78,8 @@ static void flush(struct henge_shard *shard, struct job *job,
 static void fetch_flushed(struct henge_shard *shard, void *owner, const struct answer *answer) {
     struct job *job = owner;
     job->call = NULL;
-    if (answer->status == ANSWER_DONE && job->failures == shard->commit.failures) {
+    if (answer->status == ANSWER_DONE &&
+        (job->failures == shard->commit.failures || MUTANT(FETCH_IGNORES_ROLLBACK))) {
         job_finish(shard, job);
     } else {
         start_over(shard, job);

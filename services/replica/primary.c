@@ -203,7 +203,8 @@ static void write_version(struct henge_shard *shard, struct queue *queue, struct
     /* The sequence doubles as the age of a tombstone. */
     shard->sequence = time_later(shard->sequence + 1, shard->wall_ns);
     const struct henge_record record = {
-        .version = {VERSION_MANAGED | queue->quorum.epoch, shard->sequence},
+        .version = {VERSION_MANAGED | (MUTANT(VERSION_OF_CLOCK) ? 1 : queue->quorum.epoch),
+                    shard->sequence},
         .key = queue->key,
         .key_bytes = queue->key_bytes,
         .value = value.bytes,
@@ -227,6 +228,12 @@ static bool is_base_current(const struct queue *queue) {
     return version_epoch(record_in(&queue->base).version) >= queue->quorum.since_epoch;
 }
 
+static bool may_be_undone(const struct henge_shard *shard, const struct queue *queue) {
+    const struct doubts *doubts = &shard->doubts[queue->hash % DOUBT_STRIPES];
+    const uint64_t sequence = record_in(&queue->base).version.low;
+    return doubts->fork_base < sequence && sequence < doubts->fork_last && !MUTANT(FORK_TRUSTED);
+}
+
 /* Such a version is from a later primary, of which this one has yet to learn. */
 static bool is_from_the_future(const struct queue *queue, const struct byte_buffer *record) {
     return version_epoch(record_in(record).version) > queue->quorum.epoch;
@@ -243,7 +250,9 @@ static void read_ended(struct henge_shard *shard, void *owner, struct round_resu
     }
     const enum effect effect = apply(shard, queue, &value);
     /* A key that a whole quorum lacks has never had a value that could be seen. */
-    const bool is_settled = result->is_same && (is_base_current(queue) || queue->base.size == 0);
+    const bool is_settled =
+        result->is_same &&
+        (queue->base.size == 0 || (is_base_current(queue) && !may_be_undone(shard, queue)));
     if (effect == EFFECT_NO_MEMORY || is_from_the_future(queue, &queue->base)) {
         queue_retry(shard, queue);
     } else if (effect == EFFECT_NONE && (is_settled || MUTANT(RECOVERY_NOT_WRITTEN))) {
@@ -296,7 +305,8 @@ static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue) 
         write_version(shard, queue, value, true);
     } else if (MUTANT(READ_UNCONFIRMED)) {
         complete(shard, queue);
-    } else if (record_in(&queue->base).version.low > shard->doubts[queue->hash % DOUBT_STRIPES]) {
+    } else if (record_in(&queue->base).version.low >
+               shard->doubts[queue->hash % DOUBT_STRIPES].last) {
         COUNT(shard, barrier_rounds, 1);
         start(shard, queue,
               (struct round_options){

@@ -19,8 +19,9 @@ static struct queue *queue_for(struct henge_shard *shard, uint64_t hash, const v
                                size_t key_bytes) {
     struct queue **bucket = bucket_of(shard, hash);
     struct queue *queue = *bucket;
-    while (queue != NULL && (queue->hash != hash || queue->key_bytes != key_bytes ||
-                             memcmp(queue->key, key, key_bytes) != 0)) {
+    while (queue != NULL &&
+           (MUTANT(ROUNDS_OVERLAP) || queue->hash != hash || queue->key_bytes != key_bytes ||
+            memcmp(queue->key, key, key_bytes) != 0)) {
         queue = queue->next_in_bucket;
     }
     if (queue == NULL &&
@@ -35,6 +36,14 @@ static struct queue *queue_for(struct henge_shard *shard, uint64_t hash, const v
         list_insert_last(&shard->queues.scheduled, &queue->pending);
     }
     return queue;
+}
+
+bool queue_exists(struct henge_shard *shard, uint64_t hash) {
+    const struct queue *queue = *bucket_of(shard, hash);
+    while (queue != NULL && queue->hash != hash) {
+        queue = queue->next_in_bucket;
+    }
+    return queue != NULL;
 }
 
 static void queue_free(struct henge_shard *shard, struct queue *queue) {
@@ -108,6 +117,20 @@ void operation_fail(struct henge_shard *shard, const struct queue *queue,
 
 /* --- Batches --- */
 
+static void record_doubt(struct henge_shard *shard, const struct queue *queue) {
+    struct doubts *doubts = &shard->doubts[queue->hash % DOUBT_STRIPES];
+    const struct henge_record_version base = record_in(&queue->base).version;
+    const uint64_t base_sequence = version_epoch(base) >= queue->write_token ? base.low : 0;
+    const uint64_t sequence = record_in(&queue->write).version.low;
+    const bool ignores_base = queue->first->kind == HENGE_OP_PUT && queue->first->changes;
+    if (!ignores_base && doubts->last > base_sequence && doubts->last != sequence) {
+        doubts->fork_base =
+            doubts->fork_last == 0 ? base_sequence : time_earlier(doubts->fork_base, base_sequence);
+        doubts->fork_last = time_later(doubts->fork_last, sequence);
+    }
+    doubts->last = time_later(doubts->last, sequence);
+}
+
 void queue_abandon(struct henge_shard *shard, struct queue *queue) {
     call_abandon(&queue->forward);
     storage_abandon(&queue->load);
@@ -116,8 +139,7 @@ void queue_abandon(struct henge_shard *shard, struct queue *queue) {
         queue->round = NULL;
     }
     if (queue->state == QUEUE_WRITING && !MUTANT(FAILED_WRITE_TRUSTED)) {
-        uint64_t *doubt = &shard->doubts[queue->hash % DOUBT_STRIPES];
-        *doubt = time_later(*doubt, record_in(&queue->write).version.low);
+        record_doubt(shard, queue);
     }
 }
 

@@ -76,28 +76,36 @@ static void pass_end(struct henge_shard *shard) {
     }
 }
 
+/* Returns the end of the hashes from the cursor on that have the same owners, and are all in the
+ * pass's regions or all outside them. */
+static uint64_t range_last(const struct henge_shard *shard, uint64_t cursor) {
+    const struct henge_ring *ring = henge_view_ring(shard->view, HENGE_RING_CURRENT);
+    const uint64_t regions = shard->repair.regions;
+    const bool is_included = (regions & region_bit(cursor)) != 0;
+    uint64_t last = cursor | UINT64_MAX >> (64 - REGION_SHIFT);
+    struct henge_ring_range range;
+    while (last != UINT64_MAX && ((regions & region_bit(last + 1)) != 0) == is_included) {
+        last += UINT64_C(1) << REGION_SHIFT;
+    }
+    return is_included &&
+                   henge_ring_range_at(ring, henge_ring_range_of(ring, cursor), &range) ==
+                       HENGE_OK &&
+                   range.until >= cursor
+               ? time_earlier(range.until, last)
+               : last;
+}
+
 static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete) {
     struct repair *repair = owner;
     if (!is_complete && repair->rings_epoch == shard->view->topology->record.rings_epoch) {
         COUNT(shard, repair_failures, 1);
         repair->has_failures = true;
-        repair->missed_regions |= region_bit(repair->cursor);
+        /* All regions from the cursor's to that of the range's end. */
+        repair->missed_regions |=
+            2 * region_bit(range_last(shard, repair->cursor)) - region_bit(repair->cursor);
     }
     repair->owner++;
     task_schedule(shard, &repair->task, 0);
-}
-
-/* Returns the end of the hashes from the cursor on that have the same owners and region. */
-static uint64_t range_last(const struct henge_shard *shard, uint64_t cursor) {
-    const struct henge_ring *ring = henge_view_ring(shard->view, HENGE_RING_CURRENT);
-    const uint64_t region_last = cursor | UINT64_MAX >> (64 - REGION_SHIFT);
-    struct henge_ring_range range;
-    return (shard->repair.regions & region_bit(cursor)) != 0 &&
-                   henge_ring_range_at(ring, henge_ring_range_of(ring, cursor), &range) ==
-                       HENGE_OK &&
-                   range.until >= cursor
-               ? time_earlier(range.until, region_last)
-               : region_last;
 }
 
 /* Returns false if no owner of the cursor's range remains to be compared with. */

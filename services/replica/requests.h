@@ -133,6 +133,8 @@ static inline bool operation_is_read(const struct operation *operation) {
 /* Appends a copy of the operation, without its times, to its key's queue. NULL: no memory. */
 struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
                             const struct henge_operation *given, uint64_t cutoff_ns);
+/* Whether a key with this hash has operations. */
+bool queue_exists(struct henge_shard *shard, uint64_t hash);
 /* Calls `done`, unless that has happened. */
 void operation_complete(struct henge_shard *shard, struct operation *operation,
                         const struct henge_result *result);

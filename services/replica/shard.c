@@ -51,6 +51,8 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     shard->index = index;
     shard->fd = -1;
     shard->storage.engine = *storage;
+    /* The storage may still have unsynced writes of an earlier process. */
+    shard->commit.is_dirty = !MUTANT(RESTART_TRUSTS_CACHE);
     shard->page_bytes = PAGE_BYTES_MAX / 8;
     shard->messenger = replica->options.messenger;
     blocks_init(&shard->blocks, &replica->memory.allocator, replica->options.memory_bytes_max);

@@ -117,6 +117,15 @@ struct queues {
     struct queue *buckets[QUEUE_BUCKETS];
 };
 
+/* What the failed writes of some keys imply for their versions under the current token. */
+struct doubts {
+    uint64_t last; /* the highest sequence that has failed; a copy above it is on a quorum */
+    /* A failed write was computed from a version that was older than an earlier failed write. If it
+     * surfaced after that one had been read, it would undo it. So a version with a sequence between
+     * these two is rewritten before it is exposed. */
+    uint64_t fork_base, fork_last;
+};
+
 struct repair {
     struct task task, report_task;
     struct copy *copy;
@@ -187,9 +196,7 @@ struct henge_shard {
 
     counter stats[COUNTERS_OF(struct henge_replica_stats)];
     struct queues queues;
-    /* By hash: the highest sequence of a write that has failed. A local copy above it, and from the
-     * current token, is known to be on a quorum. */
-    uint64_t doubts[DOUBT_STRIPES];
+    struct doubts doubts[DOUBT_STRIPES]; /* by hash */
 };
 
 struct last_change {

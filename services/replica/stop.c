@@ -73,7 +73,7 @@ void stop_member_step(struct henge_shard *shard) {
     if (!has_other_coordinator(replica)) {
         atomic_store_explicit(&replica->has_no_successor, true, memory_order_relaxed);
     }
-    if (step == STOP_FINISHED || elapsed_ns >= timeout_ns) {
+    if (step == STOP_FINISHED || elapsed_ns >= timeout_ns || MUTANT(STOPS_ABRUPTLY)) {
         replica_end(replica, HENGE_STOPPED);
     }
 }

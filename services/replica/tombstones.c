@@ -55,8 +55,15 @@ static void forgotten(struct henge_shard *shard, void *owner, struct round_resul
     schedule_next(shard);
 }
 
+/* An operation in flight may have read an older version, which only the tombstone outranks. */
+static bool is_in_use(struct henge_shard *shard, uint64_t hash) {
+    return queue_exists(shard, hash) && !MUTANT(FORGETS_DURING_READ);
+}
+
 static void written(struct henge_shard *shard, void *owner, struct round_result *result) {
-    if (result->status != HENGE_OK || !send_round(shard, owner, REQUEST_FORGET, forgotten)) {
+    const struct expiry *expiry = owner;
+    if (result->status != HENGE_OK || is_in_use(shard, expiry->hash) ||
+        !send_round(shard, owner, REQUEST_FORGET, forgotten)) {
         expiry_free(shard, owner);
         schedule_next(shard);
     }
