@@ -13,6 +13,7 @@
 #include "tests/oracle/data/tally.h"
 #include <getopt.h>
 #include <inttypes.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -201,6 +202,10 @@ int main(int argc, char **argv) {
         perror("data_oracle: cannot set up shared memory or a temporary directory");
         return 2;
     }
+#ifdef M_MMAP_THRESHOLD /* A restarted member reuses memory, instead of faulting in new pages. */
+    mallopt(M_MMAP_THRESHOLD, 32 << 20);
+    mallopt(M_TRIM_THRESHOLD, 1 << 30);
+#endif
     setvbuf(stdout, NULL, _IOLBF, 0); /* keeps the trace up to a crash */
     world.directory = directory;
     const bool has_passed = run_seeds(&options, argv[0], result);

@@ -47,8 +47,8 @@ void member_add(uint32_t index, uint64_t delay_ms) {
 /* --- Starting --- */
 
 static uint64_t wall_ms(void *context) {
-    (void)context;
-    return world_wall_ms();
+    const struct member *member = context;
+    return world_wall_ms() + member->clock_ahead_ms;
 }
 
 static void log_line(void *context, enum henge_log_level level, const char *line) {
@@ -107,7 +107,7 @@ static void configure(const struct member *member, struct henge_config *config) 
 static void start(struct member *member) {
     const struct henge_transport_adapter adapter = network_adapter(member);
     const struct henge_clock clock = {
-        .size_bytes = sizeof(clock), .wall_ms = wall_ms, .is_simulated = true};
+        .size_bytes = sizeof(clock), .context = member, .wall_ms = wall_ms, .is_simulated = true};
     const struct henge_log log = {.size_bytes = sizeof(log),
                                   .context = member,
                                   .level = tracing.is_debug ? HENGE_LOG_DEBUG : HENGE_LOG_INFO,
@@ -187,12 +187,14 @@ void member_stop_all(void) {
 
 static void poll_runtime(struct member *member) {
     const uint64_t now_ns = world_now_ns();
+    /* An application with messengers polls the runtime in its own loop. */
+    const int polls_max = world.mode->has_messengers && member->is_open ? 1 : POLLS_MAX;
     int polls = 0;
     world.current = member;
     do {
         require(henge_runtime_poll(member->runtime, now_ns, &member->runtime_due_ns),
                 "henge_runtime_poll");
-    } while (member->runtime_due_ns <= now_ns && ++polls < POLLS_MAX);
+    } while (member->runtime_due_ns <= now_ns && ++polls < polls_max);
 }
 
 void member_enter(struct member *member) {
@@ -248,13 +250,15 @@ static void run(struct member *member) {
     if (is_application_due(member)) {
         const uint64_t rounds = member->rounds;
         world.mode->run(member);
-        if (member->runtime == NULL) {
+        if (member->runtime != NULL) {
+            trace_view(member);
+        }
+        if (world.mode->has_messengers) {
             return;
         }
-        trace_view(member);
         check_descriptors(member);
         /* A blocking call has run the runtime, which may now be due earlier. */
-        if (member->rounds != rounds && !world.mode->has_messengers) {
+        if (member->rounds != rounds) {
             member->runtime_due_ns = 0;
         }
     }

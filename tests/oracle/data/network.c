@@ -75,7 +75,8 @@ static int datagram_send(void *context, int endpoint, const struct henge_address
     const uint32_t host = (uint32_t)to->port - NETWORK_FIRST_PORT;
     (void)endpoint;
     if (host >= MEMBERS_MAX || !ports[host].is_open || ports[host].queued == QUEUED_MAX ||
-        !has_link(sender->index, host) || sender->state == MEMBER_DOWN ||
+        !has_link(sender->index, host) || set_has(world.deaf, host) ||
+        sender->state == MEMBER_DOWN ||
         (world.loss_percent > 0 && draw(DICE_NETWORK, 100) < world.loss_percent)) {
         return 0;
     }
@@ -201,6 +202,9 @@ static int stream_read(void *context, int stream, void *room, size_t room_bytes)
     }
     if (end->is_reset) {
         return -ECONNRESET;
+    }
+    if (set_has(world.delayed[ends[stream ^ 1].host], end->host)) {
+        return -EAGAIN;
     }
     if (end->due_ms > world.now_ms) {
         uint64_t *due_ms = &ports[end->host].stream_due_ms;

@@ -82,6 +82,7 @@ struct member {
     enum member_state state;
     uint32_t weight; /* in its configuration */
     uint32_t starts, extra_endpoints;
+    uint32_t clock_ahead_ms; /* of its wall clock */
     bool has_data_dir;
     bool is_open;        /* its application is running */
     bool is_powered_off; /* connections to it time out instead of being refused */
@@ -147,6 +148,8 @@ struct world {
 
     member_set blocked[MEMBERS_MAX]; /* destinations that a member's packets do not reach */
     member_set firewalled;           /* their streams stall, but their datagrams arrive */
+    member_set deaf;                 /* they receive no datagrams */
+    member_set delayed[MEMBERS_MAX]; /* destinations for which a member's streams are held up */
     uint32_t loss_percent;
     uint32_t slow_streams_percent; /* of the writes to an idle stream are delayed */
     uint64_t network_heals_ms;

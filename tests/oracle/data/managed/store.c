@@ -45,7 +45,7 @@ static uint32_t add_swap(uint32_t proposer, const struct henge_store_request *re
     swaps[swaps_count] =
         (struct swap){.proposer = proposer,
                       .base = clients[proposer].known,
-                      .wall_ms = world_wall_ms(),
+                      .wall_ms = world_wall_ms() + world.members[proposer].clock_ahead_ms,
                       .due_ms = world.now_ms + 1,
                       .record = memcpy(record, request->record, request->record_bytes),
                       .bytes = request->record_bytes};

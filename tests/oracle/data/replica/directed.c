@@ -1,5 +1,333 @@
-/* tests/oracle/data/replica/directed.c - see directed.h. */
+/* tests/oracle/data/replica/directed.c - see directed.h. CMakeLists.txt names the mutants that each
+ * scenario catches. */
 #include "tests/oracle/data/replica/directed.h"
-#include <stddef.h>
+#include "tests/oracle/data/managed/disks.h"
+#include "tests/oracle/data/managed/store.h"
+#include "tests/oracle/data/member.h"
+#include "tests/oracle/data/network.h"
+#include "tests/oracle/data/replica/application.h"
+#include "tests/oracle/data/replica/stage.h"
+#include "tests/oracle/data/view.h"
 
-const struct directed directed_scenarios[] = {{NULL, 0, NULL}};
+enum { AUDIT_MS = MANAGED_KEYS * TICK_MS }; /* in which every key's durability is checked */
+
+static const struct copy nothing;
+
+static void pause_owners(void (*pause)(const struct member *, enum call_kind),
+                         enum call_kind kind) {
+    pause(stage.first, kind);
+    pause(stage.second, kind);
+    pause(stage.third, kind);
+}
+
+static void resume_owners(void) {
+    stage_resume(stage.first);
+    stage_resume(stage.second);
+    stage_resume(stage.third);
+}
+
+static bool is_fetching(const struct member *member) {
+    return member->is_open && process_stats(member).fetches_running > 0;
+}
+
+/* --- A deposed primary --- */
+
+static void deposed_primary(void) {
+    stage_depose_secretly();
+    stage_hold_streams(stage.second, stage.first);
+    stage_execute(stage.second, ACTION_APPEND, 0);
+    stage_execute(stage.first, ACTION_GET, SHORT_TIMEOUT_MS);
+    stage_execute(stage.first, ACTION_APPEND, SHORT_TIMEOUT_MS);
+}
+
+/* A read arrives while the answers to an earlier barrier are on their way. */
+static void late_barrier(void) {
+    stage_deafen();
+    world_run(draw(DICE_SCHEDULE, 2200));
+    stage_hold_streams(stage.second, stage.first);
+    stage_hold_streams(stage.third, stage.first);
+    stage_execute(stage.first, ACTION_GET, 2 * TICK_MS);
+    STAGE_AWAIT(stage_primary(stage.second) == stage.second);
+    stage_execute(stage.second, ACTION_PUT, 0);
+    stage_begin(stage.first, ACTION_GET, 0);
+    stage_release_streams();
+    world_run(500);
+}
+
+/* The next primary's disk is still applying a write of the last one. */
+static void slow_write(void) {
+    stage_hold_streams(stage.first, stage.third);
+    stage_pause_effects(stage.second, CALL_MERGE);
+    stage_begin(stage.first, ACTION_PUT, 0);
+    stage_depose_secretly();
+    stage_begin(stage.second, ACTION_GET, 0);
+    world_run(400);
+    stage_resume(stage.second);
+    world_run(500);
+}
+
+/* The primary moves away and back while its round waits for one vote. */
+static void away_and_back(void) {
+    const bool is_swapped = draw_chance(DICE_SCHEDULE, 50);
+    struct member *slow = is_swapped ? stage.second : stage.third;
+    struct member *lost = is_swapped ? stage.third : stage.second;
+    stage_hold_streams(slow, stage.first);
+    stage_hold_streams(stage.first, lost);
+    stage_begin(stage.first, ACTION_APPEND, 30000);
+    network_reset_streams(lost);
+    world.delayed[stage.first->index] = 0;
+    stage_depose_secretly();
+    stage_execute(stage.second, ACTION_APPEND, 0);
+    stage_execute(stage.second, ACTION_APPEND, 0);
+    stage_restore();
+    STAGE_AWAIT(stage_primary(stage.first) != stage.first);
+    slow->paused_until_ms = world.now_ms + draw(DICE_SCHEDULE, 2) * 2500;
+    STAGE_AWAIT(stage_primary(stage.first) == stage.first);
+    world_run(draw(DICE_SCHEDULE, 2000));
+}
+
+/* The same, for the first round of a recovery. */
+static void away_and_back_in_recovery(void) {
+    stage_erase();
+    away_and_back();
+}
+
+/* --- Failed writes --- */
+
+static void unsynced_read(void) {
+    pause_owners(stage_pause_effects, CALL_SYNC);
+    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
+    stage_begin(stage.first, ACTION_GET, 0);
+    world_run(AUDIT_MS);
+}
+
+/* Two updates of the same value time out. The first is read before the second lands. */
+static void forked_writes(void) {
+    pause_owners(stage_pause_effects, CALL_MERGE);
+    stage_execute(stage.first, ACTION_APPEND, SHORT_TIMEOUT_MS);
+    stage_execute(stage.first, ACTION_APPEND, SHORT_TIMEOUT_MS);
+    pause_owners(stage_pause_completions, CALL_MERGE);
+    world_run(2 * TICK_MS);
+    stage_begin(stage.first, ACTION_GET, 0);
+    world_run(4 * TICK_MS);
+}
+
+/* --- Deleted keys --- */
+
+static void missed_delete(void) {
+    member_stop(stage.third, STOP_CRASH, NEVER);
+    stage_execute(stage.first, ACTION_DELETE, 0);
+    world_run(3000);
+    stage_reboot(stage.third);
+    world_run(2000);
+    stage_repair(stage.first);
+    world_run(2000);
+}
+
+/* A repair has read the old value, and delivers it after the tombstone is due for collection. */
+static void slow_copy(void) {
+    stage_plant(stage.third, nothing);
+    stage_pause_completions(stage.first, CALL_GET);
+    stage_repair(stage.third);
+    STAGE_AWAIT(storage_postpone(stage.first, CALL_GET, 0) > 0);
+    world_run(2 * TICK_MS);
+    (void)storage_postpone(stage.first, CALL_GET, 2400);
+    stage_resume(stage.first);
+    stage_execute(stage.first, ACTION_DELETE, 0);
+    world_run(3000);
+    stage_repair(stage.first);
+    world_run(2000);
+}
+
+/* The same for a new primary that has missed the delete, and is loading its own copy. */
+static void slow_load(void) {
+    stage_execute(stage.first, ACTION_DELETE, 0);
+    const uint64_t expiry_ms = world.now_ms + replica_settings.tombstone_age_s * 1000;
+    stage_reboot(stage.first);
+    STAGE_AWAIT(model_status(stage.first).is_settled && model_status(stage.first).is_ready);
+    stage_plant(stage.first, stage.original);
+    STAGE_AWAIT(world.now_ms >= expiry_ms);
+    stage_pause_completions(stage.first, CALL_GET);
+    stage_begin(stage.first, ACTION_GET, 0);
+    stage_repair(stage.first);
+    world_run(2400);
+}
+
+/* Only the first owner has the tombstone when the second one refills. */
+static void refilled_tombstone(void) {
+    stage_execute(stage.first, ACTION_DELETE, 0);
+    world_run(4 * TICK_MS);
+    stage_plant(stage.third, stage.original);
+    member_stop(stage.second, STOP_CRASH, NEVER);
+    disks_wipe(stage.second, true);
+    stage_reboot(stage.second);
+    STAGE_AWAIT(model_status(stage.second).is_settled && model_status(stage.second).is_ready);
+    member_stop(stage.first, STOP_CRASH, NEVER);
+    STAGE_AWAIT(stage_primary(stage.second) == stage.second);
+}
+
+/* A backup has the deleted key, and the storage is slow to tell whether it is empty. */
+static void restored_backup(void) {
+    stage_erase();
+    member_stop(stage.third, STOP_CRASH, NEVER);
+    disks_wipe(stage.third, true);
+    host_of(stage.third)->disk[STAGE_KEY] = stage.original;
+    stage_pause_effects(stage.third, CALL_SCAN);
+    stage_reboot(stage.third);
+    STAGE_AWAIT(model_status(stage.third).refill_epoch != 0);
+    world_run(300);
+    stage_hold_streams(stage.second, stage.first);
+    stage_begin(stage.first, ACTION_GET, 0);
+    stage_release_streams();
+    stage_resume(stage.third);
+    world_run(4000);
+    stage_repair(stage.first);
+    world_run(2000);
+}
+
+/* --- Moving ranges --- */
+
+/* The new owner still has the deleted key from an earlier ownership. */
+static void leftovers(void) {
+    stage_erase();
+    stage_plant(stage.outsider, stage.original);
+    stage_pause_effects(stage.outsider, CALL_SCAN);
+    stage_drain(stage.second);
+    world_run(300);
+    if (draw_chance(DICE_SCHEDULE, 50)) { /* The read leaves a new tombstone. */
+        stage_hold_streams(stage.third, stage.first);
+        stage_begin(stage.first, ACTION_GET, 0);
+        stage_release_streams();
+    }
+    stage_resume(stage.outsider);
+    STAGE_AWAIT(stage_is_owner(stage.outsider, stage.first));
+    stage_repair(stage.first);
+    world_run(2000);
+}
+
+/* A write reaches the new owner before it drops its leftovers, and the sources after its fetch. */
+static void write_before_drop(void) {
+    stage_pause_effects(stage.outsider, CALL_SCAN);
+    stage_drain(stage.second);
+    world_run(300);
+    stage_hold_streams(stage.first, stage.third);
+    pause_owners(stage_pause_effects, CALL_MERGE);
+    stage_begin(stage.first, ACTION_PUT, 0);
+    network_reset_streams(stage.third);
+    stage_release_streams();
+    stage_resume(stage.outsider);
+    STAGE_AWAIT(!is_fetching(stage.outsider));
+    resume_owners();
+    world_run(4 * TICK_MS);
+    stage_pause_effects(stage.third, CALL_MERGE);
+    stage_pause_effects(stage.outsider, CALL_MERGE);
+    world_run(AUDIT_MS + 500);
+}
+
+/* A restarted member is slow to drop the ranges that it does not own, and then gains one. */
+static void late_drop(void) {
+    stage_plant(stage.third, nothing);
+    stage_pause_effects(stage.outsider, CALL_SCAN);
+    stage_reboot(stage.outsider);
+    world_run(1000);
+    (void)storage_postpone(stage.outsider, CALL_SCAN, 1800);
+    stage_resume(stage.outsider);
+    stage_drain(stage.second);
+    world_run(2000 + AUDIT_MS);
+}
+
+/* The answer to a repair arrives after the member has dropped the range. */
+static void late_repair(void) {
+    stage_plant(stage.third, nothing);
+    stage_pause_completions(stage.first, CALL_GET);
+    stage_repair(stage.third);
+    STAGE_AWAIT(storage_postpone(stage.first, CALL_GET, 0) > 0);
+    stage_hold_streams(stage.first, stage.third);
+    stage_resume(stage.first);
+    stage_drain(stage.third);
+    STAGE_AWAIT(!stage_is_owner(stage.third, stage.third));
+    world_run(2000);
+}
+
+/* Two owners do not learn of a change, and commit a write after the new owner has fetched. */
+static void lagging_sources(void) {
+    world.deaf = store_faults.unreachable =
+        set_of(stage.first->index) | set_of(stage.second->index);
+    world.network_heals_ms = world.now_ms + 60000;
+    host_of(stage.second)->is_leaving = true;
+    stage.second->should_drain = true;
+    stage.second->poll_due_ns = 0;
+    STAGE_AWAIT(view_owners(stage.third, STAGE_KEY).next !=
+                view_owners(stage.first, STAGE_KEY).next);
+    world_run(1000);
+    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        stage_pause_effects(&world.members[i], CALL_MERGE);
+    }
+    world_run(AUDIT_MS + 500);
+}
+
+/* --- Refills --- */
+
+static void wipe_second(void) {
+    stage_plant(stage.third, nothing);
+    member_stop(stage.second, STOP_CRASH, NEVER);
+    disks_wipe(stage.second, true);
+    stage_pause_effects(stage.first, CALL_SCAN);
+    stage_reboot(stage.second);
+    STAGE_AWAIT(is_fetching(stage.second));
+    world_run(300);
+}
+
+/* The process exits with a fetched record in the page cache, where its successor finds it. */
+static void cached_refill(void) {
+    wipe_second();
+    stage_pause_effects(stage.second, CALL_SYNC);
+    stage_resume(stage.first);
+    STAGE_AWAIT(storage_is_dirty(stage.second, STAGE_KEY));
+    process_of(stage.second)->cache_fate = CACHE_KEPT;
+    stage_reboot(stage.second);
+    stage_resume(stage.second);
+    world_run(4000 + AUDIT_MS);
+}
+
+/* A fetch finds a newer version that is not synced, and which the storage then rolls back. */
+static void rolled_back_refill(void) {
+    stage_pause_effects(stage.third, CALL_MERGE);
+    wipe_second();
+    stage_pause_effects(stage.second, CALL_SYNC);
+    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
+    network_reset_streams(stage.second);
+    world_run(500);
+    storage_discard(stage.second);
+    stage_resume(stage.second);
+    world_run(2 * TICK_MS);
+    stage_resume(stage.first);
+    world_run(2000 + AUDIT_MS);
+}
+
+#define SCENARIO(name, members, tombstone_age_s)                                                   \
+    { #name, members, tombstone_age_s, name }
+
+const struct directed directed_scenarios[] = {
+    SCENARIO(deposed_primary, 3, 1),
+    SCENARIO(late_barrier, 3, 1),
+    SCENARIO(slow_write, 3, 1),
+    SCENARIO(away_and_back, 3, 1),
+    SCENARIO(away_and_back_in_recovery, 3, 1),
+    SCENARIO(unsynced_read, 3, 1),
+    SCENARIO(forked_writes, 3, 1),
+    SCENARIO(missed_delete, 3, 1),
+    SCENARIO(slow_copy, 3, 1),
+    SCENARIO(slow_load, 3, 6),
+    SCENARIO(refilled_tombstone, 3, 6),
+    SCENARIO(restored_backup, 3, 1),
+    SCENARIO(leftovers, 4, 1),
+    SCENARIO(write_before_drop, 4, 1),
+    SCENARIO(late_drop, 4, 1),
+    SCENARIO(late_repair, 4, 1),
+    SCENARIO(lagging_sources, 5, 1),
+    SCENARIO(cached_refill, 3, 1),
+    SCENARIO(rolled_back_refill, 3, 1),
+    {NULL, 0, 0, NULL},
+};

@@ -4,11 +4,11 @@
 
 #include <stdint.h>
 
-/* Runs in a healthy cluster with three replicas and no other clients. The seed varies the timing,
- * and the usual checks apply. The table ends with an empty entry. */
+/* Runs on the stage of stage.h. The seed varies the ring, the shards and the timing, and the
+ * usual checks apply. The table ends with an empty entry. */
 struct directed {
     const char *name;
-    uint32_t members;
+    uint32_t members, tombstone_age_s;
     void (*run)(void);
 };
 

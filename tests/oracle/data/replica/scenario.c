@@ -12,12 +12,13 @@
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/directed.h"
 #include "tests/oracle/data/replica/faults.h"
+#include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
 #include <string.h>
 
-enum { PATIENCE_MS = 60000, CHECK_MS = 250, REPAIRS_MAX = 3 };
+enum { PATIENCE_MS = 60000, CHECK_MS = 250, REPAIRS_MAX = 3, SKEW_MS_MAX = 8000 };
 
 static const struct directed *directed;
 
@@ -46,6 +47,14 @@ static void choose_settings(void) {
         world.parameters.replicas = 3;
         model.out_after_ms = chosen->repair_interval_s = UINT32_MAX;
         model.has_members_without_store = false;
+        world.parameters.zones = 0;
+        world.parameters.keep_ms = 200;
+        chosen->tombstone_age_s = directed->tombstone_age_s;
+        chosen->stream_bytes_per_s = 0;
+    }
+    for (uint32_t i = 0, is_skewed = directed == NULL && roll(4) == 0; i < STORES_MAX && is_skewed;
+         i++) {
+        world.members[i].clock_ahead_ms = roll(SKEW_MS_MAX);
     }
     for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
         world.keys[key].hash =
@@ -206,7 +215,8 @@ static void check_quiescence(void) {
         check_identical(key);
     }
     /* A tombstone that its primary has already forgotten takes a repair to be collected. */
-    const uint32_t limit_ms = replica_settings.tombstone_age_s * 1200 + 1000;
+    const uint32_t limit_ms =
+        replica_settings.tombstone_age_s * 1200 + 1000 + SKEW_MS_MAX / REPAIRS_MAX;
     for (uint32_t i = 0; i < REPAIRS_MAX && !await(has_no_tombstones, limit_ms); i++) {
         repair_all();
     }
@@ -233,9 +243,8 @@ static bool survives_random_schedule(void) {
 static bool survives_directed_schedule(void) {
     world.takes_writes = false;
     (void)await(is_idle, PATIENCE_MS);
-    directed->run();
+    stage_play(directed->run);
     replica_faults_end();
-    world.takes_writes = true;
     return converges();
 }
 

@@ -5,7 +5,6 @@
 #include <string.h>
 
 enum { CALLS_MAX = 1024, VALUES_MAX = 1 << 17 };
-enum kind { CALL_GET, CALL_SCAN, CALL_MERGE, CALL_REMOVE, CALL_SAVE, CALL_SYNC };
 
 /* What has been written since the last sync. */
 struct cache {
@@ -25,7 +24,7 @@ struct engine {
 struct pending {
     struct henge_storage_call *call;
     struct engine *engine;
-    enum kind kind;
+    enum call_kind kind;
     enum henge_status status;
     bool has_effect; /* yet to come */
     uint64_t due_ms, first, last;
@@ -248,6 +247,10 @@ static void complete(const struct pending *pending) {
 
 static uint64_t hung_until_ms(const struct pending *pending) {
     const struct storage_faults *faults = &storage_faults[pending->engine->member];
+    if (set_has(pending->has_effect ? faults->paused_effects : faults->paused_completions,
+                pending->kind)) {
+        return world.now_ms + 1;
+    }
     return pending->kind == CALL_SYNC && faults->syncs_hung_until_ms > faults->hung_until_ms
                ? faults->syncs_hung_until_ms
                : faults->hung_until_ms;
@@ -276,13 +279,14 @@ static void begin(struct pending pending) {
     } else if (faults->full_until_ms > world.now_ms && pending.kind == CALL_MERGE) {
         pending.status = HENGE_FULL;
     }
-    if (device->is_synchronous && hung_until_ms(&pending) <= world.now_ms) {
+    pending.has_effect = true;
+    if (device->is_synchronous && faults->paused_completions == 0 &&
+        hung_until_ms(&pending) <= world.now_ms) {
         take_effect(&pending);
         complete(&pending);
         return;
     }
     require(device->count < CALLS_MAX ? HENGE_OK : HENGE_FULL, "the model storage");
-    pending.has_effect = true;
     pending.due_ms = world.now_ms + delay_ms();
     device->calls[device->count++] = pending;
 }
@@ -317,6 +321,29 @@ uint64_t storage_due_ms(const struct member *member) {
         due_ms = due_ms_of(&device->calls[i]) < due_ms ? due_ms_of(&device->calls[i]) : due_ms;
     }
     return due_ms;
+}
+
+uint32_t storage_postpone(const struct member *member, enum call_kind kind, uint64_t ms) {
+    struct device *device = &devices[member->index];
+    uint32_t count = 0;
+    for (struct pending *pending = device->calls; pending < device->calls + device->count;
+         pending++) {
+        pending->due_ms = pending->kind == kind ? world.now_ms + ms : pending->due_ms;
+        count += pending->kind == kind;
+    }
+    return count;
+}
+
+bool storage_is_dirty(const struct member *member, uint32_t key) {
+    const struct engine *engines = devices[member->index].engines;
+    return set_has(engines[henge_shard_of(world.keys[key].hash, engines->shards)].cache.keys, key);
+}
+
+void storage_discard(const struct member *member) {
+    for (uint32_t i = 0; i < SHARDS_MAX; i++) {
+        devices[member->index].engines[i].cache.keys = 0;
+        devices[member->index].engines[i].is_sync_spoiled = true;
+    }
 }
 
 /* --- The callbacks --- */

@@ -11,11 +11,14 @@
 
 enum { VALUE_BYTES_MAX = 3000 };
 
+enum call_kind { CALL_GET, CALL_SCAN, CALL_MERGE, CALL_REMOVE, CALL_SAVE, CALL_SYNC };
+
 struct storage_faults {
     uint64_t hung_until_ms, syncs_hung_until_ms;
     uint64_t failing_until_ms;
     uint32_t failing_percent;
-    uint64_t full_until_ms; /* merges fail */
+    uint64_t full_until_ms;                      /* merges fail */
+    uint32_t paused_effects, paused_completions; /* a bit for each enum call_kind */
 };
 
 extern struct storage_faults storage_faults[STORES_MAX];
@@ -44,6 +47,13 @@ void storage_close(const struct member *member, bool keeps_cache);
 bool storage_run(const struct member *member);
 /* When storage_run has work next, on the model's clock. */
 uint64_t storage_due_ms(const struct member *member);
+
+/* Delays the next step of each call of this kind that is in flight. Returns their number. */
+uint32_t storage_postpone(const struct member *member, enum call_kind kind, uint64_t ms);
+/* Whether the key has a write that is not synced. */
+bool storage_is_dirty(const struct member *member, uint32_t key);
+/* Discards all unsynced writes, which fails the syncs in flight. Each dirty shard must have one. */
+void storage_discard(const struct member *member);
 
 /* A result has exposed this value, so it or a later version must be durable from now on. */
 void storage_expose(uint32_t key, uint32_t value);

@@ -1,0 +1,59 @@
+/* tests/oracle/data/replica/stage.h - the vocabulary of directed.c: one key in a healthy, quiet
+ * cluster with three replicas, and precise faults. They last until they are undone, or until the
+ * scenario ends. */
+#ifndef TESTS_ORACLE_DATA_REPLICA_STAGE_H
+#define TESTS_ORACLE_DATA_REPLICA_STAGE_H
+
+#include "tests/oracle/data/replica/storage.h"
+
+enum { STAGE_KEY = 4, SHORT_TIMEOUT_MS = 300 };
+
+/* The key's owners at the start, in order, and a member that does not own it, if there is one. */
+struct stage {
+    struct member *first, *second, *third, *outsider;
+    struct copy original; /* the key's copy at the start */
+};
+
+extern struct stage stage;
+
+/* Deletes all other keys, runs the scenario, ends its faults and reads the key on every member. */
+void stage_play(void (*scenario)(void));
+
+/* A scenario that has missed its moment goes on, and merely tests something else. */
+#define STAGE_AWAIT(condition)                                                                     \
+    for (uint32_t waited_ms = 0; waited_ms < 15000 && !(condition); waited_ms += TICK_MS) {        \
+        world_run(TICK_MS);                                                                        \
+    }
+
+/* Submits an operation on the key, and lets it get going. */
+void stage_begin(struct member *member, enum action action, uint32_t timeout_ms);
+/* The same, but waits for its result. */
+void stage_execute(struct member *member, enum action action, uint32_t timeout_ms);
+/* Deletes the key, and waits until the members that are running have no tombstone. */
+void stage_erase(void);
+bool stage_is_stored(const struct member *member);
+/* Replaces the member's copy, as if it had missed a write or had yet to drop the key. */
+void stage_plant(const struct member *member, struct copy copy);
+
+/* The key's primary in the member's view, or NULL. */
+struct member *stage_primary(const struct member *observer);
+/* Makes the others replace the first owner as the primary, of which it does not learn. */
+void stage_depose_secretly(void);
+/* The first half of that. */
+void stage_deafen(void);
+/* Undoes it. */
+void stage_restore(void);
+/* Takes an owner out of the ring but leaves it running, so that the outsider gains the key. */
+void stage_drain(struct member *member);
+bool stage_is_owner(const struct member *member, const struct member *observer);
+void stage_reboot(struct member *member);
+void stage_repair(struct member *member);
+
+void stage_hold_streams(const struct member *from, const struct member *to);
+void stage_release_streams(void);
+/* Each of these replaces the member's earlier pauses. */
+void stage_pause_effects(const struct member *member, enum call_kind kind);
+void stage_pause_completions(const struct member *member, enum call_kind kind);
+void stage_resume(const struct member *member);
+
+#endif
