@@ -1,0 +1,364 @@
+/* tests/support/replicas.c - see replicas.h. */
+#include "tests/support/replicas.h"
+#include "base/clock.h"
+#include "tests/support/nodes.h"
+#include <ftw.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+enum { TICK_MS = 10, POLLS_PER_TICK = 16, RECORD_BYTES = 1 << 16 };
+
+struct replicas replicas;
+
+static char directory[] = "/tmp/henge-replicas-XXXXXX";
+static struct {
+    uint32_t revision;
+    size_t size;
+    uint8_t record[RECORD_BYTES], copies[REPLICAS_MEMBERS][RECORD_BYTES];
+} store;
+
+void replicas_require(bool is_true, const char *what) {
+    if (!is_true) {
+        fprintf(stderr, "replicas: false at %.2f s: %s\n", (double)replicas.now_ms / 1000, what);
+        abort();
+    }
+}
+
+/* --- The storage --- */
+
+static size_t bucket_of(uint64_t hash) {
+    return (size_t)(hash >> (64 - TABLE_BUCKET_BITS));
+}
+
+static bool has_key(const struct row *row, const struct henge_record *key) {
+    return row != NULL && row->record.hash == key->hash &&
+           row->record.key_bytes == key->key_bytes &&
+           (key->key_bytes == 0 || memcmp(row->bytes, key->key, key->key_bytes) == 0);
+}
+
+/* Returns the link to the key's row, or to where it belongs. */
+static struct row **place_of(struct table *table, const struct henge_record *key) {
+    struct row **link = &table->buckets[bucket_of(key->hash)];
+    while (*link != NULL && (*link)->record.hash <= key->hash && !has_key(*link, key)) {
+        link = &(*link)->next;
+    }
+    return link;
+}
+
+static void unlink_row(struct table *table, struct row **link) {
+    struct row *row = *link;
+    *link = row->next;
+    table->count--;
+    free(row);
+}
+
+static void merge_one(struct table *table, const struct henge_record *record) {
+    struct row **link = place_of(table, record);
+    if (has_key(*link, record)) {
+        if (!henge_record_version_is_newer(record->version, (*link)->record.version)) {
+            return;
+        }
+        unlink_row(table, link);
+    }
+    struct row *row = malloc(sizeof(*row) + record->key_bytes + record->value_bytes);
+    replicas_require(row != NULL, "memory");
+    row->next = *link;
+    row->record = *record;
+    row->record.key = memcpy(row->bytes, record->key, record->key_bytes);
+    row->record.value = memcpy(row->bytes + record->key_bytes, record->value, record->value_bytes);
+    *link = row;
+    table->count++;
+}
+
+static void get(void *table, struct henge_storage_call *call, const struct henge_record *key) {
+    const struct row *row = *place_of(table, key);
+    if (has_key(row, key)) {
+        (void)henge_storage_yield(call, &row->record);
+    }
+    henge_storage_done(call, HENGE_OK);
+}
+
+static void scan(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last) {
+    const struct table *table = context;
+    bool wants_more = true;
+    for (size_t i = bucket_of(first); i <= bucket_of(last) && wants_more; i++) {
+        for (const struct row *row = table->buckets[i]; row != NULL && wants_more;
+             row = row->next) {
+            wants_more = row->record.hash < first || row->record.hash > last ||
+                         henge_storage_yield(call, &row->record);
+        }
+    }
+    henge_storage_done(call, HENGE_OK);
+}
+
+static void merge(void *context, struct henge_storage_call *call,
+                  const struct henge_record *records, size_t count) {
+    struct table *table = context;
+    for (size_t i = 0; i < count && !table->is_full; i++) {
+        merge_one(table, &records[i]);
+    }
+    henge_storage_done(call, table->is_full ? HENGE_FULL : HENGE_OK);
+}
+
+static void erase(void *table, struct henge_storage_call *call, const struct henge_record *records,
+                  size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        struct row **link = place_of(table, &records[i]);
+        if (has_key(*link, &records[i]) &&
+            !henge_record_version_is_newer((*link)->record.version, records[i].version)) {
+            unlink_row(table, link);
+        }
+    }
+    henge_storage_done(call, HENGE_OK);
+}
+
+static void save(void *table, struct henge_storage_call *call,
+                 const struct henge_storage_state *state) {
+    ((struct table *)table)->state = *state;
+    henge_storage_done(call, HENGE_OK);
+}
+
+static void synchronize(void *context, struct henge_storage_call *call) {
+    struct table *table = context;
+    table->held_sync = table->holds_syncs ? call : NULL;
+    if (!table->holds_syncs) {
+        henge_storage_done(call, HENGE_OK);
+    }
+}
+
+static struct table *table_of(uint32_t index, struct henge_record *key) {
+    const struct replica_member *member = &replicas.members[index];
+    key->hash = henge_ring_hash(key->key, key->key_bytes);
+    return &member->tables[henge_shard_of(key->hash, member->shards)];
+}
+
+void replicas_store(uint32_t index, struct henge_record record) {
+    struct table *table = table_of(index, &record);
+    merge_one(table, &record);
+}
+
+const struct henge_record *replicas_find(uint32_t index, const void *key, size_t key_bytes) {
+    struct henge_record wanted = {.key = key, .key_bytes = key_bytes};
+    struct table *table = table_of(index, &wanted);
+    const struct row *row = *place_of(table, &wanted);
+    return has_key(row, &wanted) ? &row->record : NULL;
+}
+
+void replicas_lose(uint32_t index, const void *key, size_t key_bytes) {
+    struct henge_record wanted = {.key = key, .key_bytes = key_bytes};
+    struct table *table = table_of(index, &wanted);
+    struct row **link = place_of(table, &wanted);
+    replicas_require(has_key(*link, &wanted), "the key to lose is stored");
+    unlink_row(table, link);
+}
+
+void replicas_lose_all(uint32_t index) {
+    const struct replica_member *member = &replicas.members[index];
+    for (struct table *table = member->tables; table < member->tables + member->shards; table++) {
+        for (size_t i = 0; table->count > 0; i += table->buckets[i] == NULL) {
+            if (table->buckets[i] != NULL) {
+                unlink_row(table, &table->buckets[i]);
+            }
+        }
+    }
+}
+
+uint64_t replicas_count(uint32_t index) {
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < replicas.members[index].shards; i++) {
+        count += replicas.members[index].tables[i].count;
+    }
+    return count;
+}
+
+/* --- The topology store --- */
+
+static void store_begin(void *context, const struct henge_store_request *request) {
+    struct replica_member *member = context;
+    struct henge_store_result *result = &member->store_result;
+    *result = (struct henge_store_result){.status = store.size > 0 ? HENGE_OK : HENGE_NOT_FOUND};
+    if (!request->is_swap) {
+        result->record = memcpy(store.copies[member - replicas.members], store.record, store.size);
+        result->record_bytes = store.size;
+    } else if (strtoul(request->revision, NULL, 10) == store.revision) {
+        store.size = request->record_bytes;
+        memcpy(store.record, request->record, store.size);
+        store.revision++;
+        result->status = HENGE_OK;
+    } else {
+        result->status = HENGE_STALE;
+    }
+    if (result->status == HENGE_OK) {
+        snprintf(result->revision, sizeof(result->revision), "%u", store.revision);
+    }
+}
+
+static bool store_take_result(void *member, struct henge_store_result *result_out) {
+    *result_out = ((struct replica_member *)member)->store_result;
+    return true;
+}
+
+/* --- Members --- */
+
+static uint64_t wall_ms(void *context) {
+    (void)context;
+    return UINT64_C(1000000000000) + replicas.now_ms;
+}
+
+void replicas_begin(void) {
+    const struct henge_clock clock = {
+        .size_bytes = sizeof(clock), .wall_ms = wall_ms, .is_simulated = true};
+    const struct henge_log log = {.size_bytes = sizeof(log)};
+    const struct henge_runtime_options options = {
+        .size_bytes = sizeof(options), .log = &log, .clock = &clock};
+    replicas.config = nodes_config("replicas", 0);
+    replicas.config.random_seed = 1;
+    replicas.config.vnodes = 8;
+    replicas.copies = 3;
+    replicas.now_ms = 1000;
+    replicas_require(mkdtemp(directory) != NULL &&
+                         henge_runtime_create(&replicas.config, &options, &replicas.runtime, NULL,
+                                              0) == HENGE_OK &&
+                         henge_runtime_start(replicas.runtime) == HENGE_OK,
+                     "the runtime starts");
+    replicas_run(TICK_MS);
+}
+
+struct replica_member *replicas_add(uint32_t index, uint32_t shards) {
+    struct replica_member *member = &replicas.members[index];
+    struct henge_config config = replicas.config;
+    char name[16];
+    snprintf(name, sizeof(name), "m%u", index);
+    snprintf(config.data_dir, sizeof(config.data_dir), "%s/%s", directory, name);
+    member->shards = shards;
+    member->tables = calloc(shards, sizeof(struct table));
+    replicas_require(member->tables != NULL && mkdir(config.data_dir, 0700) == 0, "a new disk");
+    for (uint32_t i = 0; i < shards; i++) {
+        member->storages[i] = (struct henge_storage){sizeof(struct henge_storage),
+                                                     &member->tables[i],
+                                                     {0},
+                                                     get,
+                                                     scan,
+                                                     merge,
+                                                     erase,
+                                                     save,
+                                                     synchronize};
+    }
+    member->node = nodes_start(replicas.runtime, &config, name, replicas.members[0].node);
+    return member;
+}
+
+enum henge_status replicas_open(struct replica_member *member, uint32_t shards) {
+    const struct henge_topology_store callbacks = {.size_bytes = sizeof(callbacks),
+                                                   .context = member,
+                                                   .name = "memory",
+                                                   .fd = -1,
+                                                   .begin = store_begin,
+                                                   .take_result = store_take_result};
+    const struct henge_topology_options topology = {.size_bytes = sizeof(topology),
+                                                    .store = &callbacks,
+                                                    .init_members = replicas.init_members,
+                                                    .replicas = replicas.copies,
+                                                    .keep_ms = 1000};
+    struct henge_replica_options options = replicas.options;
+    options.size_bytes = sizeof(options);
+    options.storages = member->storages;
+    options.shards = shards;
+    options.topology = &topology;
+    for (uint32_t i = 0; i < member->shards; i++) {
+        member->storages[i].state = ((struct table *)member->storages[i].context)->state;
+    }
+    return henge_replica_create(member->node, &options, &member->replica, member->reason,
+                                sizeof(member->reason));
+}
+
+void replicas_close(struct replica_member *member) {
+    if (member->replica != NULL) {
+        henge_replica_destroy(member->replica);
+        member->replica = NULL;
+    }
+}
+
+void replicas_form(uint32_t count, const uint32_t *shards) {
+    replicas.init_members = count;
+    for (uint32_t i = 0; i < count; i++) {
+        struct replica_member *member = replicas_add(i, shards[i]);
+        replicas_require(replicas_open(member, shards[i]) == HENGE_OK, member->reason);
+    }
+    REPLICAS_AWAIT(replicas_are_settled());
+}
+
+static int remove_path(const char *path, const struct stat *info, int type, struct FTW *walk) {
+    (void)info, (void)type, (void)walk;
+    return remove(path);
+}
+
+void replicas_end(void) {
+    for (uint32_t i = 0; i < REPLICAS_MEMBERS; i++) {
+        if (replicas.members[i].node != NULL) {
+            replicas_close(&replicas.members[i]);
+            henge_node_destroy(replicas.members[i].node);
+            replicas_lose_all(i);
+            free(replicas.members[i].tables);
+        }
+    }
+    henge_runtime_destroy(replicas.runtime);
+    (void)nftw(directory, remove_path, 4, FTW_DEPTH | FTW_PHYS);
+}
+
+/* --- Time --- */
+
+static uint64_t poll_member(struct replica_member *member, uint64_t now_ns) {
+    uint64_t due_ns = TIME_NEVER;
+    for (uint32_t i = 0; member->replica != NULL && i < member->shards; i++) {
+        struct table *table = &member->tables[i];
+        uint64_t next_ns;
+        if (table->held_sync != NULL) {
+            synchronize(table, table->held_sync);
+        }
+        replicas_require(
+            henge_shard_poll(henge_replica_shard(member->replica, i), now_ns, &next_ns) == HENGE_OK,
+            "the replica runs");
+        due_ns = time_earlier(due_ns, next_ns);
+    }
+    return due_ns;
+}
+
+void replicas_run(uint64_t ms) {
+    for (const uint64_t end_ms = replicas.now_ms + ms; replicas.now_ms < end_ms;) {
+        replicas.now_ms += TICK_MS;
+        const uint64_t now_ns = replicas.now_ms * NS_PER_MS;
+        uint64_t due_ns = 0;
+        for (uint32_t i = 0; i < POLLS_PER_TICK && due_ns <= now_ns; i++) {
+            uint64_t shards_ns = TIME_NEVER;
+            for (uint32_t j = 0; j < REPLICAS_MEMBERS; j++) {
+                shards_ns = time_earlier(shards_ns, poll_member(&replicas.members[j], now_ns));
+            }
+            replicas_require(henge_runtime_poll(replicas.runtime, now_ns, &due_ns) == HENGE_OK,
+                             "the runtime runs");
+            due_ns = time_earlier(due_ns, shards_ns);
+        }
+    }
+}
+
+bool replicas_are_settled(void) {
+    uint32_t running = 0, smallest = REPLICAS_MEMBERS;
+    for (uint32_t i = 0; i < REPLICAS_MEMBERS; i++) {
+        struct henge_topology_status status = {.size_bytes = sizeof(status)};
+        if (replicas.members[i].replica != NULL) {
+            henge_topology_status(henge_replica_topology(replicas.members[i].replica), &status);
+            const uint32_t members = status.is_settled && status.is_ready ? status.members : 0;
+            smallest = members < smallest ? members : smallest;
+            running++;
+        }
+    }
+    return smallest == running;
+}
+
+struct henge_replica_stats replicas_stats(uint32_t index) {
+    struct henge_replica_stats stats = {.size_bytes = sizeof(stats)};
+    henge_replica_stats(replicas.members[index].replica, &stats);
+    return stats;
+}

@@ -1,0 +1,76 @@
+/* tests/support/replicas.h - a cluster of henge/replica.h on one thread, in simulated time, with
+ * storages in memory. A process has one. Whatever fails unexpectedly aborts it. */
+#ifndef TESTS_SUPPORT_REPLICAS_H
+#define TESTS_SUPPORT_REPLICAS_H
+
+#include "henge/henge.h"
+#include "henge/replica.h"
+
+enum { REPLICAS_MEMBERS = 4, TABLE_BUCKET_BITS = 12 };
+
+struct row {
+    struct row *next; /* in order of hash */
+    struct henge_record record;
+    uint8_t bytes[];
+};
+
+/* One shard's storage. It completes every call immediately, except for a sync that it holds. */
+struct table {
+    struct henge_storage_state state;
+    bool is_full, holds_syncs;
+    struct henge_storage_call *held_sync;
+    uint64_t count;
+    struct row *buckets[1 << TABLE_BUCKET_BITS];
+};
+
+struct replica_member {
+    struct henge_node *node;
+    struct henge_replica *replica; /* NULL: it is not running */
+    uint32_t shards;
+    struct table *tables;
+    struct henge_storage storages[HENGE_SHARDS_MAX];
+    struct henge_store_result store_result;
+    char reason[HENGE_REASON_BYTES];
+};
+
+struct replicas {
+    struct henge_config config;
+    struct henge_replica_options options; /* for the next start */
+    uint32_t init_members, copies;
+    struct henge_runtime *runtime;
+    uint64_t now_ms;
+    struct replica_member members[REPLICAS_MEMBERS];
+};
+
+extern struct replicas replicas;
+
+/* Creates the runtime. No member runs yet. */
+void replicas_begin(void);
+/* Starts members with these numbers of shards, and waits until the topology has settled. */
+void replicas_form(uint32_t count, const uint32_t *shards);
+void replicas_end(void);
+
+/* Gives a member empty storages, and starts its node. */
+struct replica_member *replicas_add(uint32_t index, uint32_t shards);
+/* Creates the replica on the first `shards` of member->storages, with the states of their tables. */
+enum henge_status replicas_open(struct replica_member *member, uint32_t shards);
+void replicas_close(struct replica_member *member);
+
+void replicas_run(uint64_t ms);
+bool replicas_are_settled(void);
+#define REPLICAS_AWAIT(condition)                                                                  \
+    for (uint32_t waited = 0; !(condition); waited++) {                                            \
+        replicas_require(waited < 12000, #condition);                                              \
+        replicas_run(10);                                                                          \
+    }
+void replicas_require(bool is_true, const char *what);
+struct henge_replica_stats replicas_stats(uint32_t index);
+
+/* These access a member's storages behind its back. The record's hash is ignored. */
+void replicas_store(uint32_t index, struct henge_record record);
+const struct henge_record *replicas_find(uint32_t index, const void *key, size_t key_bytes);
+void replicas_lose(uint32_t index, const void *key, size_t key_bytes);
+void replicas_lose_all(uint32_t index);
+uint64_t replicas_count(uint32_t index);
+
+#endif

@@ -1,0 +1,173 @@
+/* Repair and moving ranges, with more keys than fit in a page. */
+#include "tests/support/replicas.h"
+#include <criterion/criterion.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+TestSuite(streaming, .init = replicas_begin, .fini = replicas_end);
+
+static uint32_t keys_per_hash = 1;
+
+/* A key is a number of four bytes. */
+uint64_t __real_henge_ring_hash(const void *key, size_t key_bytes);
+uint64_t __wrap_henge_ring_hash(const void *key, size_t key_bytes);
+uint64_t __wrap_henge_ring_hash(const void *key, size_t key_bytes) {
+    uint32_t number;
+    if (key_bytes != sizeof(number)) {
+        return __real_henge_ring_hash(key, key_bytes);
+    }
+    memcpy(&number, key, sizeof(number));
+    number /= keys_per_hash;
+    return __real_henge_ring_hash(&number, sizeof(number));
+}
+
+static void store(uint32_t member, uint32_t key, uint64_t version, size_t value_bytes) {
+    static const uint8_t value[1000];
+    replicas_store(member, (struct henge_record){.version = {1, version},
+                                                 .key = &key,
+                                                 .key_bytes = sizeof(key),
+                                                 .value = value,
+                                                 .value_bytes = value_bytes});
+}
+
+static void load(uint32_t keys, size_t value_bytes) {
+    for (uint32_t i = 0; i < 3 * keys; i++) {
+        store(i / keys, i % keys, 1, value_bytes);
+    }
+}
+
+/* Returns the bytes that all members have sent for it. */
+static uint64_t repair(uint32_t member) {
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < 3; i++) {
+        bytes -= replicas_stats(i).stream_bytes_sent;
+    }
+    henge_replica_repair(replicas.members[member].replica);
+    REPLICAS_AWAIT(replicas_stats(member).repairs_pending == 0);
+    for (uint32_t i = 0; i < 3; i++) {
+        bytes += replicas_stats(i).stream_bytes_sent;
+    }
+    return bytes;
+}
+
+static void expect_identical(uint32_t keys) {
+    uint32_t different = 0;
+    for (uint32_t key = 0; key < keys; key++) {
+        const struct henge_record *own = replicas_find(0, &key, sizeof(key));
+        const struct henge_record *other = replicas_find(1, &key, sizeof(key));
+        different += own == NULL || own->version.low != other->version.low ||
+                     own->value_bytes != other->value_bytes;
+    }
+    cr_expect_eq(different, 0);
+}
+
+Test(streaming, repair_sends_bytes_in_proportion_to_the_difference) {
+    enum { KEYS = 100000, VALUE_BYTES = 100, DATA_BYTES = KEYS * (4 + VALUE_BYTES) };
+    static const uint32_t losses[] = {0, KEYS / 10000, KEYS / 100};
+    uint64_t sent[3];
+    replicas_form(3, (uint32_t[]){2, 1, 4});
+    load(KEYS, VALUE_BYTES);
+    for (uint32_t i = 0; i < 3; i++) {
+        const uint64_t repaired = replicas_stats(0).records_repaired;
+        for (uint32_t key = 0; key < losses[i]; key++) {
+            replicas_lose(0, &key, sizeof(key));
+        }
+        sent[i] = repair(0);
+        cr_expect_eq(replicas_count(0), KEYS);
+        cr_expect_eq(replicas_stats(0).records_repaired - repaired, losses[i]);
+        printf("repair of %u lost keys out of %d (%d bytes): %" PRIu64 " bytes sent\n", losses[i],
+               KEYS, DATA_BYTES, sent[i]);
+        /* A lost key costs its value, its neighbors' versions and at most its page's digests. */
+        cr_expect(sent[i] <= sent[0] + losses[i] * (losses[i] < 100 ? 2500 : 1000));
+    }
+    expect_identical(KEYS);
+    cr_expect(sent[0] < DATA_BYTES / 200 && sent[0] < sent[1] && 10 * sent[1] < sent[2]);
+    cr_expect_eq(replicas_stats(0).read_rounds + replicas_stats(0).repair_failures, 0);
+}
+
+Test(streaming, repair_replaces_old_versions) {
+    enum { KEYS = 5000 };
+    replicas_form(3, (uint32_t[]){1, 3, 2});
+    load(KEYS, 10);
+    for (uint32_t key = 0; key < KEYS; key += 100) {
+        store(1, key, 2, 20);
+    }
+    (void)repair(0);
+    expect_identical(KEYS);
+    cr_expect_eq(replicas_stats(0).records_repaired, KEYS / 100);
+}
+
+static uint64_t count_all(void) {
+    return replicas_count(0) + replicas_count(1) + replicas_count(2) + replicas_count(3);
+}
+
+/* Every page ends among keys with one hash, and with the larger number one hash exceeds a page. */
+static void move_colliding_keys(uint32_t count) {
+    enum { KEYS = 30000 };
+    keys_per_hash = count;
+    replicas_form(3, (uint32_t[]){1, 1, 2});
+    load(KEYS, 10);
+    for (uint32_t key = 0; key < KEYS; key += 7) {
+        replicas_lose(0, &key, sizeof(key));
+    }
+    (void)repair(0);
+    expect_identical(KEYS);
+    cr_assert_eq(replicas_open(replicas_add(3, 1), 1), HENGE_OK);
+    REPLICAS_AWAIT(replicas_are_settled());
+    replicas_run(3000);
+    cr_expect(replicas_count(3) > 0 && count_all() == 3 * KEYS, "%" PRIu64, count_all());
+}
+
+Test(streaming, keys_with_one_hash_stay_together) {
+    enum { KEYS_PER_HASH = 37 };
+    replicas.config.vnodes = 1;
+    move_colliding_keys(KEYS_PER_HASH);
+}
+
+Test(streaming, more_keys_with_one_hash_than_fit_in_a_page) {
+    move_colliding_keys(1100);
+}
+
+/* Returns the bytes per second that the new member receives. */
+static uint64_t measure_rate(uint64_t budget) {
+    enum { SECONDS = 4 };
+    henge_replica_set_stream_rate(replicas.members[3].replica, budget);
+    replicas_run(1000);
+    const uint64_t before = replicas_stats(3).stream_bytes_received;
+    replicas_run(SECONDS * 1000);
+    cr_assert(!replicas_are_settled());
+    return (replicas_stats(3).stream_bytes_received - before) / SECONDS;
+}
+
+Test(streaming, a_join_follows_the_budget) {
+    enum { KEYS = 20000, BUDGET = 500000 };
+    replicas_form(3, (uint32_t[]){1, 2, 4});
+    load(KEYS, 1000);
+    replicas.options.stream_bytes_per_s = BUDGET;
+    cr_assert_eq(replicas_open(replicas_add(3, 2), 2), HENGE_OK);
+    REPLICAS_AWAIT(replicas_stats(3).records_fetched > 0);
+    for (uint64_t budget = BUDGET; budget <= 2 * BUDGET; budget *= 2) {
+        const uint64_t rate = measure_rate(budget);
+        cr_expect(rate >= budget / 10 * 9 && rate <= budget / 10 * 11, "%" PRIu64 " of %" PRIu64,
+                  rate, budget);
+    }
+    henge_replica_set_stream_rate(replicas.members[3].replica, 0);
+    REPLICAS_AWAIT(replicas_are_settled() && count_all() == 3 * KEYS);
+}
+
+Test(streaming, a_source_follows_its_budget) {
+    enum { KEYS = 4000, BUDGET = 500000 };
+    replicas.copies = 2;
+    replicas_form(2, (uint32_t[]){1, 2});
+    for (uint32_t key = 0; key < KEYS; key++) {
+        store(1, key, 1, 1000);
+    }
+    henge_replica_set_stream_rate(replicas.members[1].replica, BUDGET);
+    const uint64_t begun_ms = replicas.now_ms;
+    henge_replica_repair(replicas.members[0].replica);
+    REPLICAS_AWAIT(replicas_stats(0).repairs_pending == 0);
+    const uint64_t rate = replicas_stats(1).stream_bytes_sent * 1000 / (replicas.now_ms - begun_ms);
+    cr_expect(rate <= BUDGET / 10 * 11, "%" PRIu64, rate);
+    expect_identical(KEYS);
+}
