@@ -17,7 +17,8 @@ henge_kv_variant(example_kv_unfenced "")
 henge_kv_wrap_library(example_kv_unfenced kv_unfenced.c henge_view_admit)
 set_target_properties(example_kv_unfenced PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/examples)
-henge_kv_variant(kv_adverse "kv_adverse.c;kv_late_log.c" henge_ring_hash henge_topology_next pwrite)
+henge_kv_variant(kv_adverse "kv_adverse.c;kv_slow_disk.c"
+    henge_ring_hash henge_topology_next mdb_txn_commit pwrite)
 henge_kv_wrap_library(kv_adverse kv_adverse.c henge_ring_hash henge_topology_next)
 add_dependencies(integration_tests example_kv example_kv_unfenced kv_adverse kv_hurried)
 
@@ -34,6 +35,7 @@ endforeach()
 henge_kv_test(durability kv_adverse)
 henge_kv_test(gossip_durability kv_adverse)
 henge_kv_test(leftovers kv_adverse)
+henge_kv_test(full_log kv_adverse)
 henge_kv_test(tombstones kv_hurried)
 henge_integration_test(kv_clients SCRIPT clients.py ARGUMENTS $<TARGET_FILE:example_kv>)
 

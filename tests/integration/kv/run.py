@@ -503,9 +503,36 @@ def backpressure(program, directory):
         assert {(client.reply(), client.reply()) for client in clients} == {(1000, 1)}
 
 
+def full_log(program, directory):
+    """With kv_adverse: a checkpoint that hangs blocks no read, and writes only once the log is
+    full. They then wait, and a crash during the checkpoint loses none."""
+    def write(keys):
+        for key in keys:
+            assert writer("set", key, value) == "OK"
+
+    hold, value = Path(directory, "hold"), "v" * 2**24
+    os.environ.update(KV_HOLD=str(hold), KV_TIMEOUT_MS="1000000")
+    with Cluster(program, directory, size=1, TOPOLOGY_STALL_MS=0) as cluster, \
+            ThreadPoolExecutor() as pool:
+        member = cluster.members[0]
+        writer = Client(member.port)
+        hold.touch()
+        write(["first"] + ["second"] * 18)  # 4 end the first segment, and 15 fit in the next
+        member.ask.write({"small": "v"})
+        rounds = member.info()["write_rounds"]
+        waiting = pool.submit(write, ["last"])
+        until(lambda: member.info()["write_rounds"] == rounds and "the write has not begun")
+        assert member.ask("get", "small") == "v" and member.ask("dbsize") == 3
+        hold.unlink()
+        waiting.result()
+        cluster.crash_and_restart()
+        assert member.ask("dbsize") == 4
+        member.ask.check({"first": value, "small": "v", "last": value})
+
+
 SCENARIOS = [commands, durability, gossip_durability, full, failover, reboot, in_memory,
              replacement, outage, conversion, tombstones, damage, foreign, leftovers, old_disk,
-             stop, administration, backpressure]
+             stop, administration, backpressure, full_log]
 
 if __name__ == "__main__":
     chosen = [each for each in SCENARIOS if sys.argv[2:] == [each.__name__]]

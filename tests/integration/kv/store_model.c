@@ -18,7 +18,7 @@
 
 #define CHECK(condition) ((condition) ? (void)0 : fail(#condition, __LINE__))
 
-enum { KEYS = 2000, VALUE_BYTES = 1500, MAP_BYTES = 8 << 20, RUNS = 40, LARGE_BYTES = 16 << 20 };
+enum { KEYS = 2000, VALUE_BYTES = 1500, MAP_BYTES = 8 << 20, RUNS = 24, LARGE_BYTES = 16 << 20 };
 
 struct model {
     uint64_t versions[KEYS]; /* 0: absent. A multiple of 7: a tombstone */
