@@ -115,12 +115,14 @@ void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_l
          has_similar_cutoff(shard, queue->first, operation);
          operation = operation->next) {
         const bool is_update = operation->kind == HENGE_OP_UPDATE;
-        const struct henge_record record = {.version.high = (uint64_t)operation->kind +
-                                                            (is_update ? operation->command : 0),
-                                            .key = queue->key,
-                                            .key_bytes = queue->key_bytes,
-                                            .value = operation->argument,
-                                            .value_bytes = operation->argument_bytes};
+        /* A legacy primary executes a delete by storing its argument, so that is a tombstone. */
+        const struct henge_record record = {
+            .version.high = (uint64_t)operation->kind + (is_update ? operation->command : 0),
+            .key = queue->key,
+            .key_bytes = queue->key_bytes,
+            .value = operation->argument,
+            .value_bytes = operation->argument_bytes,
+            .is_deleted = !is_update && operation->kind != HENGE_OP_PUT};
         if (!wire_put_record(&shard->blocks, &body, &record)) {
             break;
         }
