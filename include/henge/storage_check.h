@@ -1,8 +1,10 @@
-/* henge/storage_check.h - conformance tests for the contract in henge/storage.h.
+/* henge/storage_check.h - tests for a storage engine: conformance to henge/storage.h, and a
+ * deterministic simulation of a cluster.
  *
  *     const struct henge_storage_check check = {
  *         .size_bytes = sizeof(check), .open = my_open, .close = my_close};
- *     return henge_storage_check(&check) == 0 ? 0 : 1;
+ *     const struct henge_simulation simulation = {.size_bytes = sizeof(simulation), .seed = 1};
+ *     return henge_storage_check(&check) + henge_storage_simulate(&check, &simulation, NULL) != 0;
  *
  * The checks are part of libhenge and are meant for an application's test suite. The engine may
  * complete its calls immediately, from its `poll` hook or on other threads. All hooks and storage
@@ -11,7 +13,8 @@
 #ifndef HENGE_STORAGE_CHECK_H
 #define HENGE_STORAGE_CHECK_H
 
-#include <henge/storage.h>
+#include <henge/replica.h>
+#include <henge/runtime.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -20,10 +23,10 @@ extern "C" {
 /* Only `open` and `close` are required. A field of 0 has its default. */
 struct henge_storage_check {
     size_t size_bytes;
-    void *context; /* the first argument of `open` and `report` */
+    void *context; /* the first argument of `open`, `report`, `update` and `choose` */
 
     /* Opens the storage in an existing directory, and fills in *storage_out, including its `state`.
-     * The storage is new if the directory is empty. */
+     * The storage is new if the directory is empty. A simulation keeps several open. */
     enum henge_status (*open)(void *context, const char *directory,
                               struct henge_storage *storage_out);
     /* Closes a storage, whose `context` is the argument. It need not sync. A call is in flight only
@@ -49,6 +52,43 @@ struct henge_storage_check {
 /* Checks each rule on a new storage, and returns the number of violated rules. A call that times out
  * ends the run. The rule about crashes is skipped without a `crash` hook. Any thread. [may block] */
 HENGE_PUBLIC unsigned henge_storage_check(const struct henge_storage_check *check);
+
+/* --- Simulation --- */
+
+/* A field of 0 has its default. */
+struct henge_simulation {
+    size_t size_bytes;
+    uint64_t seed;
+    uint32_t duration_s; /* of the faults, in simulated time (60) */
+    /* Optional, as in struct henge_replica_options. Some of the operations are then updates. */
+    uint32_t (*update)(void *context, struct henge_update *update);
+    /* Optional. May change the kind, command and value of an operation before it is submitted, as a
+     * function of `random`. The value must stay valid until the next call. By default, the command
+     * is 0, and values and arguments are decimal numbers. */
+    void (*choose)(void *context, uint64_t random, struct henge_operation *operation);
+    /* Optional. Receives the members' logs, and each fault and operation at HENGE_LOG_INFO. */
+    const struct henge_log *log;
+};
+
+struct henge_simulation_stats {
+    size_t size_bytes;
+    uint64_t trace; /* a hash of all operations, faults and storage calls, and their times */
+    uint64_t operations_done, operations_not_executed, operations_in_doubt;
+    uint64_t crashes, partitions, pauses;
+};
+
+/* Runs four members on this engine, in simulated time and without sockets. Clients submit random
+ * operations while members crash, pause and are partitioned, and storage calls are delayed and
+ * reordered. A crash loses unsynced writes: through the `crash` hook, or else by undoing some of
+ * them. At the end, all members crash and restart, and every key is read.
+ *
+ * Reports one rule, and returns 0 if the cluster recovered and all results were linearizable, and 1
+ * otherwise. The engine receives one call at a time, so a seed repeats its run exactly, even if the
+ * engine has threads. `stats_out` may be NULL; otherwise set its size_bytes. Any thread that has no
+ * runtime with `threads = 0`. [may block] */
+HENGE_PUBLIC unsigned henge_storage_simulate(const struct henge_storage_check *check,
+                                             const struct henge_simulation *simulation,
+                                             struct henge_simulation_stats *stats_out);
 
 #ifdef __cplusplus
 }

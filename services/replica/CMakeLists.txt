@@ -5,5 +5,6 @@ henge_room(replica
         monitor.c
         orders.c peers.c primary.c purge.c queue.c repair.c replica.c round.c serve.c shard.c
         source.c stop.c storage.c tasks.c tombstones.c
-        check/driver.c check/expect.c check/rules.c
+        check/clients.c check/disk.c check/driver.c check/expect.c check/history.c check/network.c
+        check/rules.c check/simulate.c check/world.c
     LINK topology messenger runtime node io ring base)

@@ -1,11 +1,11 @@
-/* services/replica/call_handler.h - lets the checks in check/ make storage calls without a shard.
+/* services/replica/call_handler.h - lets the checks in check/ call the application without a shard.
  *
  * Every call that an engine receives begins with a pointer to its handler, which is NULL in a
  * shard's own calls. Otherwise henge_storage_yield and henge_storage_done pass the call to it. */
 #ifndef SERVICES_REPLICA_CALL_HANDLER_H
 #define SERVICES_REPLICA_CALL_HANDLER_H
 
-#include "henge/storage.h"
+#include "henge/replica.h"
 
 struct call_handler {
     bool (*yield)(void *call, const struct henge_record *record);
@@ -15,5 +15,14 @@ struct call_handler {
 static inline const struct call_handler *call_handler_of(const void *call) {
     return *(const struct call_handler *const *)call;
 }
+
+/* The same for the update function. */
+enum update_action { UPDATE_SET, UPDATE_DELETE, UPDATE_REPLY };
+
+struct update_call {
+    struct henge_update input; /* first */
+    void (*act)(struct update_call *call, enum update_action action, const void *bytes,
+                size_t size);
+};
 
 #endif

@@ -11,6 +11,7 @@
  * otherwise a READ round. If an owner differs, or the base is from an earlier token, the base is
  * rewritten under a new version, so that no failed write can supersede it later. All rounds of one
  * attempt use the same token. */
+#include "services/replica/call_handler.h"
 #include "services/replica/requests.h"
 
 struct value {
@@ -21,7 +22,7 @@ struct value {
 /* --- The update function --- */
 
 struct update {
-    struct henge_update input; /* first */
+    struct update_call call; /* first */
     struct henge_shard *shard;
     struct operation *operation;
     enum { UPDATE_KEEPS = 0, UPDATE_SETS, UPDATE_DELETES } effect;
@@ -40,38 +41,52 @@ static void update_copy(struct update *update, struct byte_buffer *to, const voi
     byte_buffer_move(blocks, to, &copy);
 }
 
-void henge_update_set(struct henge_update *input, const void *value, size_t value_bytes) {
-    struct update *update = (struct update *)input;
-    update_copy(update, &update->operation->value, value, value_bytes);
-    update->effect = UPDATE_SETS;
+static void update_act(struct update_call *call, enum update_action action, const void *bytes,
+                       size_t size) {
+    struct update *update = (struct update *)call;
+    if (action == UPDATE_SET) {
+        update_copy(update, &update->operation->value, bytes, size);
+        update->effect = UPDATE_SETS;
+    } else if (action == UPDATE_DELETE) {
+        update->effect = UPDATE_DELETES;
+    } else {
+        update_copy(update, &update->operation->reply, bytes, size);
+    }
 }
 
-void henge_update_delete(struct henge_update *input) {
-    ((struct update *)input)->effect = UPDATE_DELETES;
+void henge_update_set(struct henge_update *update, const void *value, size_t value_bytes) {
+    struct update_call *call = (struct update_call *)update;
+    call->act(call, UPDATE_SET, value, value_bytes);
 }
 
-void henge_update_reply(struct henge_update *input, const void *reply, size_t reply_bytes) {
-    struct update *update = (struct update *)input;
-    update_copy(update, &update->operation->reply, reply, reply_bytes);
+void henge_update_delete(struct henge_update *update) {
+    struct update_call *call = (struct update_call *)update;
+    call->act(call, UPDATE_DELETE, NULL, 0);
+}
+
+void henge_update_reply(struct henge_update *update, const void *reply, size_t reply_bytes) {
+    struct update_call *call = (struct update_call *)update;
+    call->act(call, UPDATE_REPLY, reply, reply_bytes);
 }
 
 static enum henge_status run_update(struct henge_shard *shard, const struct queue *queue,
                                     struct operation *operation, struct value *value) {
     const struct henge_replica_options *options = &shard->replica->options;
-    struct update update = {.input = {.command = operation->command,
-                                      .argument = operation->argument,
-                                      .argument_bytes = operation->argument_bytes,
-                                      .key = queue->key,
-                                      .key_bytes = queue->key_bytes,
-                                      .value = value->bytes,
-                                      .value_bytes = value->size},
+    struct update update = {.call.act = update_act,
+                            .call.input = {.command = operation->command,
+                                           .argument = operation->argument,
+                                           .argument_bytes = operation->argument_bytes,
+                                           .key = queue->key,
+                                           .key_bytes = queue->key_bytes,
+                                           .value = value->bytes,
+                                           .value_bytes = value->size},
                             .shard = shard,
                             .operation = operation};
     if (options->update == NULL) {
         return HENGE_UNSUPPORTED;
     }
     byte_buffer_free(&shard->blocks, &operation->reply);
-    operation->result.code = options->update(options->context, &update.input);
+    operation->result.code = options->update(options->context, &update.call.input);
     if (update.status != HENGE_OK) {
         return update.status;
     }

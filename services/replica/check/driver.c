@@ -55,6 +55,28 @@ static struct henge_record record_copy(struct arena *arena, struct henge_record 
     return record;
 }
 
+/* --- Temporary directories --- */
+
+bool directory_create(char path_out[PATH_MAX], const char *parent) {
+    (void)snprintf(path_out, PATH_MAX, "%s/henge-storage-XXXXXX", parent);
+    if (mkdtemp(path_out) == NULL) {
+        path_out[0] = '\0';
+    }
+    return path_out[0] != '\0';
+}
+
+static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *walk) {
+    (void)status, (void)type, (void)walk;
+    (void)remove(path);
+    return 0;
+}
+
+void directory_remove(const char *path) {
+    if (path[0] != '\0') {
+        (void)nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+    }
+}
+
 /* --- Opening and closing --- */
 
 static void report_on_stderr(void *context, const char *rule, const char *problem) {
@@ -104,11 +126,9 @@ void driver_init(struct driver *driver, const struct henge_storage_check *check)
     *driver = (struct driver){.check = check};
     pthread_mutex_init(&driver->lock, NULL);
     pthread_cond_init(&driver->completed, NULL);
-    (void)snprintf(driver->directory, PATH_MAX, "%s/henge-storage-XXXXXX", check->directory);
-    if (mkdtemp(driver->directory) == NULL) {
+    if (!directory_create(driver->directory, check->directory)) {
         driver_fail(driver, "cannot create a directory in %s: %s", check->directory,
                     strerror(errno));
-        driver->directory[0] = '\0';
     }
 }
 
@@ -137,17 +157,9 @@ void driver_close(struct driver *driver, void (*hook)(void *engine)) {
     }
 }
 
-static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *walk) {
-    (void)status, (void)type, (void)walk;
-    (void)remove(path);
-    return 0;
-}
-
 void driver_destroy(struct driver *driver) {
     driver_close(driver, driver->check->close);
-    if (driver->directory[0] != '\0') {
-        (void)nftw(driver->directory, remove_entry, 8, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
-    }
+    directory_remove(driver->directory);
     arena_free(&driver->arena);
     pthread_cond_destroy(&driver->completed);
     pthread_mutex_destroy(&driver->lock);

@@ -71,6 +71,11 @@ struct driver {
 const char *check_options_read(const struct henge_storage_check *given,
                                struct henge_storage_check *check_out);
 
+/* Creates an empty directory in `parent`. After a failure, the path is empty and errno is set. */
+bool directory_create(char path_out[PATH_MAX], const char *parent);
+/* Removes such a directory with its contents. */
+void directory_remove(const char *path);
+
 /* Creates an empty directory, in which driver_open opens the storage. */
 void driver_init(struct driver *driver, const struct henge_storage_check *check);
 void driver_open(struct driver *driver);

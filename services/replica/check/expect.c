@@ -4,13 +4,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { KEY_BYTES = 16, SHOWN_BYTES = 12 };
+enum { KEY_BYTES = 16 };
 
-struct bytes_text {
-    char chars[4 * SHOWN_BYTES + 32];
-};
-
-static struct bytes_text bytes_text(const uint8_t *bytes, size_t size) {
+struct bytes_text bytes_text(const uint8_t *bytes, size_t size) {
     struct bytes_text text = {"\""};
     size_t used = 1;
     for (size_t i = 0; i < size && i < SHOWN_BYTES; i++) {

@@ -8,6 +8,15 @@
 
 #define TOP_BIT (UINT64_C(1) << 63)
 
+enum { SHOWN_BYTES = 12 };
+
+struct bytes_text {
+    char chars[4 * SHOWN_BYTES + 32];
+};
+
+/* Quotes the first bytes, for a message. */
+struct bytes_text bytes_text(const uint8_t *bytes, size_t size);
+
 struct record_text {
     char chars[200];
 };

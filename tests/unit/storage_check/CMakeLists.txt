@@ -1,10 +1,12 @@
 # The tests that henge/storage_check.h offers to the author of an engine.
-henge_unit_test(test_storage_check SOURCES engine.c test_rules.c LINK replica)
+henge_unit_test(test_storage_check SOURCES engine.c test_rules.c test_simulation.c LINK replica)
 
 if(TARGET PkgConfig::LMDB)
     add_executable(example_replica_check example.c)
     target_link_libraries(example_replica_check PRIVATE henge_stores_shared PkgConfig::LMDB)
-    target_compile_options(example_replica_check PRIVATE -Wno-unused-parameter)
+    target_compile_options(example_replica_check PRIVATE -Wno-unused-parameter
+        -Wno-missing-prototypes -Dmain=example_main
+        "SHELL:-include ${PROJECT_SOURCE_DIR}/examples/replica.c")
     add_dependencies(unit_tests example_replica_check)
     add_test(NAME example_replica_check COMMAND example_replica_check)
     henge_register_test(example_replica_check unit 300)

@@ -138,6 +138,8 @@ static void run(struct engine *engine, const struct job *job) {
         memcpy(&engine->memory.state, job->state,
                bug == BUG_STATE_TRUNCATED ? offsetof(struct henge_storage_state, unused)
                                           : sizeof(*job->state));
+    } else if (job->kind == CALL_SYNC && bug == BUG_SYNC_OMITS_RECORDS) {
+        engine->disk.state = engine->memory.state;
     } else if (job->kind == CALL_SYNC && bug != BUG_SYNC_DOES_NOTHING &&
                (engine->has_merged || bug != BUG_REMOVE_NOT_DURABLE)) {
         table_copy(&engine->disk, &engine->memory);

@@ -32,7 +32,8 @@ enum bug {
     BUG_16_BIT_LENGTH,
     BUG_KEEPS_POINTER,
     BUG_VERSION_BEFORE_VALUE, /* needs COMPLETES_IN_POLL */
-    BUG_SYNC_DOES_NOTHING
+    BUG_SYNC_DOES_NOTHING,
+    BUG_SYNC_OMITS_RECORDS
 };
 
 /* Returns the hooks of an engine, including `crash`. It discards all earlier engines' disks. */

@@ -1,0 +1,118 @@
+/* services/replica/check/clients.c - see clients.h. */
+#include "services/replica/check/clients.h"
+#include <stdio.h>
+
+/* The search is exponential in the number of operations that overlap or are in doubt. */
+enum { UNRESOLVED_MAX = 5, IN_DOUBT_MAX = 3 };
+
+static void complete(void *context, const struct henge_result *result) {
+    struct entry *entry = context;
+    struct history *history = entry->history;
+    struct world *world = history->world;
+    if (entry->ended != 0) {
+        world_fail(world, "an operation completed twice: %s", entry_text(entry).chars);
+        return;
+    }
+    entry->ended = ++history->events;
+    entry->result = *result;
+    if (result->value != NULL) {
+        entry->result.value = arena_copy(&world->arena, result->value, result->value_bytes);
+    }
+    history->in_flight--;
+    history->in_doubt += result->outcome == HENGE_IN_DOUBT;
+    world->stats.operations_done += result->outcome == HENGE_DONE;
+    world->stats.operations_not_executed += result->outcome == HENGE_NOT_EXECUTED;
+    world->stats.operations_in_doubt += result->outcome == HENGE_IN_DOUBT;
+    world_note(world, "%s", entry_text(entry).chars);
+}
+
+static void submit(struct history *history, struct henge_operation operation,
+                   struct henge_shard *shard, uint32_t member) {
+    struct world *world = history->world;
+    struct entry *entry = &history->entries[history->count++];
+    operation.size_bytes = sizeof(operation);
+    operation.key = history->key;
+    operation.key_bytes = strlen(history->key);
+    operation.value = arena_copy(&world->arena, operation.value, operation.value_bytes);
+    operation.done = complete;
+    operation.context = entry;
+    *entry = (struct entry){.history = history,
+                            .operation = operation,
+                            .member = member,
+                            .submitted_ms = world->now_ms,
+                            .began = ++history->events};
+    history->in_flight++;
+    const enum henge_status status = henge_shard_submit(shard, &operation);
+    if (status != HENGE_OK) {
+        history->count--;
+        history->in_flight--;
+        world_fail(world, "cannot submit an operation: %s", henge_status_text(status));
+    }
+}
+
+void clients_submit(struct clients *clients, struct henge_shard *shard, uint32_t member) {
+    static const enum henge_operation_kind kinds[] = {
+        HENGE_OP_GET, HENGE_OP_GET,    HENGE_OP_GET,    HENGE_OP_EXISTS, HENGE_OP_PUT,
+        HENGE_OP_PUT, HENGE_OP_DELETE, HENGE_OP_UPDATE, HENGE_OP_UPDATE, HENGE_OP_UPDATE};
+    struct world *world = clients->world;
+    struct history **active = &clients->active[world_draw(world, ACTIVE_KEYS)];
+    /* The last entry is for the final read. */
+    if (*active == NULL || (*active)->count == HISTORY_ENTRIES_MAX - 1 ||
+        (*active)->in_doubt >= IN_DOUBT_MAX) {
+        *active = arena_alloc(&world->arena, sizeof(**active));
+        (*active)->next = clients->histories;
+        (*active)->world = world;
+        (void)snprintf((*active)->key, sizeof((*active)->key), "key%u", clients->keys_created++);
+        clients->histories = *active;
+    }
+    if ((*active)->in_flight + (*active)->in_doubt >= UNRESOLVED_MAX) {
+        return;
+    }
+    char value[16];
+    struct henge_operation operation = {
+        .size_bytes = sizeof(operation),
+        .kind = kinds[world_draw(world, sizeof(kinds) / sizeof(kinds[0]))]};
+    if (operation.kind == HENGE_OP_UPDATE && world->options.update == NULL) {
+        operation.kind = HENGE_OP_PUT;
+    }
+    if (operation.kind == HENGE_OP_PUT || operation.kind == HENGE_OP_UPDATE) {
+        operation.value = value;
+        operation.value_bytes =
+            (size_t)snprintf(value, sizeof(value), "%u", ++clients->values_created);
+    }
+    if (world->options.choose != NULL) {
+        world->options.choose(world->check.context, random_u64(&world->random), &operation);
+    }
+    submit(*active, operation, shard, member);
+}
+
+const char *clients_read_all(struct clients *clients, struct henge_shard *shard, uint32_t member) {
+    const char *unread = NULL;
+    for (struct history *history = clients->histories; history != NULL; history = history->next) {
+        if (history->has_final_read && history->in_flight == 0) {
+            if (history->entries[history->count - 1].result.outcome == HENGE_DONE) {
+                continue;
+            }
+            history->count--; /* the retry takes its entry */
+        }
+        if (history->in_flight == 0) {
+            history->has_final_read = true;
+            submit(history, (struct henge_operation){.kind = HENGE_OP_GET}, shard, member);
+        }
+        unread = history->key;
+    }
+    return unread;
+}
+
+void clients_abandon(struct clients *clients, uint32_t member) {
+    for (struct history *history = clients->histories; history != NULL; history = history->next) {
+        for (uint32_t i = 0; i < history->count; i++) {
+            struct entry *entry = &history->entries[i];
+            const bool is_read = entry->operation.kind <= HENGE_OP_EXISTS;
+            if (entry->ended == 0 && entry->member == member) {
+                complete(entry, &(struct henge_result){.outcome = is_read ? HENGE_NOT_EXECUTED
+                                                                          : HENGE_IN_DOUBT});
+            }
+        }
+    }
+}

@@ -1,0 +1,26 @@
+/* services/replica/check/clients.h - submits random operations, and records their results.
+ *
+ * A few keys are in use at a time. Each is replaced by a new one before its history gets too long to
+ * check, and is read once more at the end. */
+#ifndef SERVICES_REPLICA_CHECK_CLIENTS_H
+#define SERVICES_REPLICA_CHECK_CLIENTS_H
+
+#include "services/replica/check/history.h"
+
+enum { ACTIVE_KEYS = 12 };
+
+struct clients {
+    struct world *world;
+    struct history *histories; /* of all keys */
+    struct history *active[ACTIVE_KEYS];
+    unsigned keys_created, values_created;
+};
+
+void clients_submit(struct clients *clients, struct henge_shard *shard, uint32_t member);
+/* Starts the final read of each key that needs one. Returns a key that has had none yet, or NULL.
+ * No other operation may be in flight. */
+const char *clients_read_all(struct clients *clients, struct henge_shard *shard, uint32_t member);
+/* The member has crashed, which leaves its operations in doubt. */
+void clients_abandon(struct clients *clients, uint32_t member);
+
+#endif
