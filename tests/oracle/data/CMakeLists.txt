@@ -56,6 +56,7 @@ if(TARGET mutant_protocol)
     foreach(room runtime transfers topology replica)
         get_target_property(sources ${room} SOURCES)
         get_target_property(folder ${room} SOURCE_DIR)
+        list(FILTER sources EXCLUDE REGEX "^check/") # has no mutants
         list(TRANSFORM sources PREPEND ${folder}/)
         target_sources(data_oracle_mutants PRIVATE ${sources})
     endforeach()
