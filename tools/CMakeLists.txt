@@ -24,15 +24,15 @@ henge_tool_parts(henge_command
     henge/evict.c henge/find_daemon.c henge/info.c henge/keygen.c henge/keys.c henge/lookup.c henge/members.c henge/programs.c henge/request.c
     henge/ring.c henge/ring_diff.c henge/ring_plan.c henge/status.c henge/table.c henge/top.c
     henge/top_screen.c henge/topology.c henge/topology_show.c henge/verbs.c henge/wait.c)
-henge_tool_parts(ring_plan henged/ring_load.c henged/ring_plan.c)
-henge_tool_parts(henged_log henged/log.c)
+henge_tool_parts(ring_plan admin/json/ring_load.c admin/json/ring_plan.c)
+henge_tool_parts(henged_log admin/log.c)
 henge_tool_parts(henged_settings
-    henged/flags.c henged/handler_options.c henged/option.c henged/option_origin.c henged/options.c)
+    henged/flags.c admin/settings/handler_options.c admin/settings/option.c admin/settings/option_origin.c henged/options.c)
 henge_tool_parts(henged_parts
-    control/connection.c control/server.c henged/background_join.c henged/event_feed.c
-    henged/event_history.c henged/event_log.c henged/former_members.c henged/json_info.c
-    henged/handler_process.c henged/handlers.c
-    henged/json_view.c henged/node_changes.c henged/worker.c)
+    control/connection.c control/server.c admin/background_join.c admin/events/event_feed.c
+    admin/events/event_history.c admin/events/event_log.c admin/events/former_members.c admin/json/json_info.c
+    admin/events/handler_process.c admin/events/handlers.c
+    admin/json/json_view.c admin/requests/node_changes.c admin/worker.c)
 
 # henge sends JSON to a daemon. It needs the library only for rings that are saved in files.
 add_executable(henge henge/henge.c)
@@ -43,11 +43,11 @@ install(TARGETS henge RUNTIME COMPONENT programs)
 
 if(TARGET henge_static)
     add_executable(henged henged/lint.c henged/listen_check.c henged/preflight.c
-        henged/broadcast_request.c henged/ring_report.c
-        henged/messages.c henged/config_request.c henged/henged.c henged/own_node.c
-        henged/json_conditions.c henged/known_members.c henged/watchdog.c
-        henged/down_sample.c henged/metrics_text.c henged/own_topology.c henged/json_topology.c
-        henged/key_requests.c henged/reload.c henged/remote.c henged/requests.c henged/service.c henged/web_page.c http/listen.c)
+        admin/requests/broadcast_request.c admin/json/ring_report.c
+        admin/requests/messages.c admin/requests/config_request.c henged/henged.c henged/own_node.c
+        admin/json/json_conditions.c admin/events/known_members.c henged/watchdog.c
+        admin/requests/down_sample.c admin/requests/metrics_text.c admin/requests/own_topology.c admin/json/json_topology.c
+        admin/requests/key_requests.c henged/reload.c admin/requests/remote.c admin/requests/requests.c henged/service.c admin/web_page.c http/listen.c)
     henge_tool_settings(henged)
     target_link_libraries(henged PRIVATE henged_parts henged_settings henged_log ring_plan tools_common
         henge_stores_static henge_static Threads::Threads)

@@ -1,13 +1,13 @@
-/* tests/fuzz/daemon.c - see daemon.h. It stands in for tools/henged/worker.c. */
+/* tests/fuzz/daemon.c - see daemon.h. It stands in for tools/admin/worker.c. */
 #include "tests/fuzz/daemon.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/hosts.h"
 #include "tools/common/json_tools.h"
-#include "tools/henged/log.h"
+#include "tools/admin/log.h"
 #include "tools/henged/reload.h"
 
 static struct henged_options options;
-static struct daemon the_daemon;
+static struct henge_admin the_daemon;
 static struct worker_context context;
 static json_t *later_reply;
 static uint64_t later_client;
@@ -47,7 +47,7 @@ bool worker_submit(struct worker *worker, uint64_t client, worker_function *run,
 void worker_maintain(struct worker *worker) {
 }
 
-static void daemon_end(struct daemon *daemon) {
+static void daemon_end(struct henge_admin *daemon) {
     background_join_end(&context.join);
     remote_close(&daemon->remote);
     henge_messenger_destroy(daemon->messenger);
@@ -56,18 +56,18 @@ static void daemon_end(struct daemon *daemon) {
     hosts_end();
 }
 
-static void daemon_begin(struct daemon *daemon) {
+static void daemon_begin(struct henge_admin *daemon) {
     static char words[][16] = {"henged", "--insecure", "--name=h0", "--control=s"};
     char *arguments[] = {words[0], words[1], words[2], words[3], NULL};
     const struct control_handler handler = {.context = daemon, .handle = request_handle};
     struct reason reason;
     ASSERT(henged_options_parse(4, arguments, &options) == HENGED_GO_ON);
-    henged_log_change(HENGE_LOG_ERROR, false);
+    admin_log_change(HENGE_LOG_ERROR, false);
     hosts_begin(1);
     ASSERT(host_start(0) == HENGE_OK && host_start(1) == HENGE_OK);
     options.config = hosts[0].config;
-    *daemon =
-        (struct daemon){.options = &options, .runtime = hosts[0].runtime, .node = hosts[0].node};
+    *daemon = (struct henge_admin){
+        .options = &options, .runtime = hosts[0].runtime, .node = hosts[0].node};
     ASSERT(henge_reader_create(daemon->node, "fuzz", &daemon->reader) == HENGE_OK);
     ASSERT(host_join(0, 1, 1000) == HENGE_OK);
     hosts_run(200);
@@ -78,7 +78,7 @@ static void daemon_begin(struct daemon *daemon) {
     background_join_init(&context.join, daemon->node, reload_init(&options));
 }
 
-struct daemon *daemon_get(void) {
+struct henge_admin *daemon_get(void) {
     if (is_changed || the_daemon.remote.caller != NULL) {
         daemon_end(&the_daemon);
         the_daemon.node = NULL;

@@ -3,10 +3,10 @@
 #ifndef TESTS_FUZZ_DAEMON_H
 #define TESTS_FUZZ_DAEMON_H
 
-#include "tools/henged/daemon.h"
+#include "tools/admin/admin.h"
 
 /* The one of the last input, unless that has changed it. It listens on "socket". */
-struct daemon *daemon_get(void);
+struct henge_admin *daemon_get(void);
 /* The reply, at once. `client` as for request_handle. */
 json_t *daemon_ask(uint64_t client, const json_t *request);
 /* One turn of the control server, which does not wait. */

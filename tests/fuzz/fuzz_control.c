@@ -14,7 +14,7 @@ static void reply_check(json_t *reply) {
 static void over_the_socket(const uint8_t *data, size_t size) {
     static char line[1 << 20];
     const struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "socket"};
-    const struct daemon *daemon = daemon_get();
+    const struct henge_admin *daemon = daemon_get();
     const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0);
     size_t bytes = 0;
     ASSERT(connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0);

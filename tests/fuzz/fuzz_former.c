@@ -1,14 +1,14 @@
 /* The input as NAME.former, henged's list of the members that are gone. */
 #include "tests/fuzz/fuzz.h"
 #include "tools/common/json_tools.h"
-#include "tools/henged/former_members.h"
-#include "tools/henged/log.h"
+#include "tools/admin/events/former_members.h"
+#include "tools/admin/log.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static const struct henge_config config = {.name = "n", .data_dir = "."};
     static struct former_members former;
     size_t bytes;
-    henged_log_change(HENGE_LOG_ERROR, false);
+    admin_log_change(HENGE_LOG_ERROR, false);
     file_put("n.former", data, size);
     former.count = 0;
     former_members_open(&former, &config);

@@ -18,8 +18,8 @@
  *                 [all_replicas true]         a managed topology's replicas take the place of count
  *     ring        [ranges true], [saved true] saved: the bytes of henge_ring_save in hexadecimal;
  *                                             left out if the reply would be too long
- *                 [placement_of member]       see henged/ring_report.h
- *     plan        [count], [add], [remove], [weights]: see henged/ring_plan.h
+ *                 [placement_of member]       see admin/json/ring_report.h
+ *     plan        [count], [add], [remove], [weights]: see admin/json/ring_plan.h
  *     events      [count], [follow true]      the last ones. follow: {"ok":true,"following":true}
  *                                             first, then one event per line until the client
  *                                             closes the connection
@@ -37,11 +37,11 @@
  *     keys                                    the fingerprints of the keys
  *     keys install  secret {key, [ring_salt]}, [timeout_ms]; "secret" is never logged
  *     keys use, keys remove  fingerprint, [timeout_ms]
- *     topology                                see henged/json_topology.h
+ *     topology                                see admin/json/json_topology.h
  *     topology history
  *     topology plan, topology change  changes [{kind, [name], [new_name], [weight]}], [if_epoch],
  *                 [timeout_ms]                the kinds are the commands of `henge topology`
- *     on          member, request, [timeout_ms]  the reply of that member: henged/remote.h
+ *     on          member, request, [timeout_ms]  the reply of that member: admin/requests/remote.h
  *
  * A reply may hold a "hint": a sentence that says why the answer may be out of date (this node is
  * alone, cut off, or no longer a member), and what to do about it. */

@@ -3,7 +3,7 @@
  *
  * A command parses its options with command_parse, sends a request with command_ask, and prints the
  * reply with command_show. A new command is a file of its own, a row in the table of henge.c with
- * its declaration in verbs.h, and a handler in henged/requests.c. */
+ * its declaration in verbs.h, and a handler in admin/requests/requests.c. */
 #ifndef TOOLS_HENGE_COMMAND_H
 #define TOOLS_HENGE_COMMAND_H
 

@@ -13,7 +13,7 @@ struct subject {
     const json_t *member;    /* its record; NULL if the daemon has none */
     const json_t *former;    /* NULL unless it is dead, has left or was evicted */
     const json_t *owner;     /* its entry in the current ring; NULL if it owns no keys */
-    const json_t *placement; /* henged/ring_report.h; NULL if the daemon is older */
+    const json_t *placement; /* admin/json/ring_report.h; NULL if the daemon is older */
     bool is_live;
 };
 

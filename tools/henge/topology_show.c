@@ -1,4 +1,4 @@
-/* topology_show.c - a managed topology as text. henged/json_topology.h describes the documents. */
+/* topology_show.c - a managed topology as text. admin/json/json_topology.h describes the documents. */
 #include "tools/common/json_tools.h"
 #include "tools/henge/show.h"
 #include "tools/henge/table.h"

@@ -1,7 +1,7 @@
 /* lint.c - see lint.h. */
 #include "tools/henged/lint.h"
 #include "tools/common/utf8.h"
-#include "tools/henged/log.h"
+#include "tools/admin/log.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>
@@ -49,8 +49,8 @@ static void value_lint(const struct henged_options *options, size_t index, const
     }
     char *shown = utf8_reveal(value);
     (void)henged_option_origin(options, index, origin);
-    henged_log(HENGE_LOG_WARN, "%s: %s: \"%.200s\" %s", origin, henged_option_describe(index)->key,
-               shown != NULL ? shown : "", suspicion);
+    admin_log(HENGE_LOG_WARN, "%s: %s: \"%.200s\" %s", origin, henged_option_describe(index)->key,
+              shown != NULL ? shown : "", suspicion);
     free(shown);
 }
 
@@ -106,10 +106,9 @@ static void variable_warn(const char *name) {
         henged_variable_name(key, nearest);
     }
     char *shown = utf8_reveal(name);
-    henged_log(HENGE_LOG_WARN, "environment: %s is not a setting and is ignored; %s%s%s",
-               shown != NULL ? shown : "",
-               key != NULL ? "did you mean " : "see 'henged --help-all'", nearest,
-               key != NULL ? "?" : "");
+    admin_log(HENGE_LOG_WARN, "environment: %s is not a setting and is ignored; %s%s%s",
+              shown != NULL ? shown : "", key != NULL ? "did you mean " : "see 'henged --help-all'",
+              nearest, key != NULL ? "?" : "");
     free(shown);
 }
 

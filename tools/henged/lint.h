@@ -4,7 +4,7 @@
 #ifndef TOOLS_HENGED_LINT_H
 #define TOOLS_HENGED_LINT_H
 
-#include "tools/henged/option.h"
+#include "tools/admin/settings/option.h"
 
 /* Logs one warning per finding. Secrets and the values of unknown variables are never logged. */
 void lint_values(const struct henged_options *options);

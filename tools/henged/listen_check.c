@@ -1,6 +1,6 @@
 /* listen_check.c - see listen_check.h. */
 #include "tools/henged/listen_check.h"
-#include "tools/henged/log.h"
+#include "tools/admin/log.h"
 #include "tools/http/listen.h"
 
 #include <ifaddrs.h>
@@ -100,10 +100,10 @@ static void privilege_warn(const char *key, uint16_t port) {
     const unsigned long first = sysctl_read("/proc/sys/net/ipv4/ip_unprivileged_port_start", 1024);
     if (port != 0 && port < first && syscall(SYS_capget, &header, sets) == 0 &&
         (sets[0].effective & 1u << CAP_NET_BIND_SERVICE) == 0) {
-        henged_log(HENGE_LOG_WARN,
-                   "%s: port %u requires CAP_NET_BIND_SERVICE, which this process lacks; grant it "
-                   "or use a port from %lu up",
-                   key, port, first);
+        admin_log(HENGE_LOG_WARN,
+                  "%s: port %u requires CAP_NET_BIND_SERVICE, which this process lacks; grant it "
+                  "or use a port from %lu up",
+                  key, port, first);
     }
 }
 
@@ -115,9 +115,9 @@ void listen_check_warn(const struct henged_options *options) {
     }
     privilege_warn("http", http.port);
     if (!is_available(&http)) {
-        henged_log(HENGE_LOG_WARN,
-                   "http: no interface of this host has the address %s; henged will not start "
-                   "until one does",
-                   options->http);
+        admin_log(HENGE_LOG_WARN,
+                  "http: no interface of this host has the address %s; henged will not start "
+                  "until one does",
+                  options->http);
     }
 }

@@ -4,7 +4,7 @@
 #define TOOLS_HENGED_LISTEN_CHECK_H
 
 #include "tools/common/reason.h"
-#include "tools/henged/option.h"
+#include "tools/admin/settings/option.h"
 
 /* Returns false if `http` and `bind` need the same TCP address. */
 bool listen_check_overlap(const struct henged_options *options, struct reason *reason);

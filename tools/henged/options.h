@@ -9,7 +9,7 @@
 #ifndef TOOLS_HENGED_OPTIONS_H
 #define TOOLS_HENGED_OPTIONS_H
 
-#include "tools/henged/option.h"
+#include "tools/admin/settings/option.h"
 
 #include <stdbool.h>
 #include <stddef.h>

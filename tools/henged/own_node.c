@@ -1,9 +1,9 @@
-/* own_node.c - the node that henged runs, with all that belongs to it; see daemon.h. Blocks only
+/* own_node.c - the node that henged runs, with all that belongs to it; see admin.h. Blocks only
  * while it starts and stops. */
-#include "tools/henged/daemon.h"
-#include "tools/henged/log.h"
+#include "tools/admin/admin.h"
+#include "tools/admin/log.h"
 #include "tools/henged/reload.h"
-#include "tools/henged/worker.h"
+#include "tools/admin/worker.h"
 
 #include <string.h>
 
@@ -39,25 +39,25 @@ void own_node_heap_trim(void) {
 static int failed(const char *what, enum henge_status status, const char *reason) {
     do {
         const int bytes = (int)strcspn(reason, "\n");
-        henged_log(HENGE_LOG_ERROR, "%s: %s%s%.*s", what, henge_status_text(status),
-                   bytes > 0 ? ": " : "", bytes, reason);
+        admin_log(HENGE_LOG_ERROR, "%s: %s%s%.*s", what, henge_status_text(status),
+                  bytes > 0 ? ": " : "", bytes, reason);
         reason += bytes + (reason[bytes] == '\n');
     } while (reason[0] != '\0');
     return status == HENGE_INVALID ? HENGED_EXIT_USAGE : HENGED_EXIT_FAILURE;
 }
 
-static int runtime_open(struct daemon *daemon) {
-    const struct henge_config *config = &daemon->options->config;
+static int runtime_open(struct henge_admin *admin) {
+    const struct henge_config *config = &admin->options->config;
     char reason[HENGE_REASON_BYTES] = "";
     const struct henge_log log = {
-        .size_bytes = sizeof(log), .level = HENGE_LOG_DEBUG, .write = henged_log_hook};
+        .size_bytes = sizeof(log), .level = HENGE_LOG_DEBUG, .write = admin_log_hook};
     const struct henge_runtime_options options = {.size_bytes = sizeof(options), .log = &log};
     enum henge_status status =
-        henge_runtime_create(config, &options, &daemon->runtime, reason, sizeof(reason));
+        henge_runtime_create(config, &options, &admin->runtime, reason, sizeof(reason));
     if (status != HENGE_OK) {
         return failed("cannot create the runtime", status, reason);
     }
-    status = henge_runtime_start(daemon->runtime);
+    status = henge_runtime_start(admin->runtime);
     if (status != HENGE_OK) {
         return failed("cannot start the runtime", status, "");
     }
@@ -66,95 +66,94 @@ static int runtime_open(struct daemon *daemon) {
 
 /* The store is checked first, so that a bad URL leaves data_dir untouched. Unusable TLS files fail
  * only the validation: a member works without its store, and the files can be repaired in place. */
-static int prepare(struct daemon *daemon) {
+static int prepare(struct henge_admin *admin) {
     char reason[HENGE_REASON_BYTES] = "";
-    const struct henge_config *config = &daemon->options->config;
+    const struct henge_config *config = &admin->options->config;
     enum henge_status status = own_topology_validate(config, reason, sizeof(reason));
-    if (status == HENGE_OK && daemon->options->validate) {
+    if (status == HENGE_OK && admin->options->validate) {
         status = henge_store_validate(config, reason, sizeof(reason));
     }
-    return status == HENGE_OK ? runtime_open(daemon)
+    return status == HENGE_OK ? runtime_open(admin)
                               : failed("cannot open topology.store", status, reason);
 }
 
-int own_node_validate(struct daemon *daemon) {
+int own_node_validate(struct henge_admin *admin) {
     char reason[HENGE_REASON_BYTES] = "";
-    const int code = prepare(daemon);
+    const int code = prepare(admin);
     if (code != HENGED_GO_ON) {
         return code;
     }
     const enum henge_status status =
-        henge_node_check(daemon->runtime, &daemon->options->config, reason, sizeof(reason));
+        henge_node_check(admin->runtime, &admin->options->config, reason, sizeof(reason));
     return status == HENGE_OK ? HENGED_GO_ON : failed("cannot create the node", status, reason);
 }
 
-int own_node_open(struct daemon *daemon) {
+int own_node_open(struct henge_admin *admin) {
     char reason[HENGE_REASON_BYTES] = "";
-    const int code = prepare(daemon);
+    const int code = prepare(admin);
     if (code != HENGED_GO_ON) {
         return code;
     }
-    enum henge_status status = henge_node_create(daemon->runtime, &daemon->options->config,
-                                                 &daemon->node, reason, sizeof(reason));
+    enum henge_status status = henge_node_create(admin->runtime, &admin->options->config,
+                                                 &admin->node, reason, sizeof(reason));
     if (status != HENGE_OK) {
         return failed("cannot create the node", status, reason);
     }
-    status = henge_reader_create(daemon->node, "henged", &daemon->reader);
+    status = henge_reader_create(admin->node, "henged", &admin->reader);
     if (status != HENGE_OK) {
         return failed("cannot create a reader", status, "");
     }
-    status = own_topology_open(&daemon->topology, daemon->node, &daemon->options->config, reason,
+    status = own_topology_open(&admin->topology, admin->node, &admin->options->config, reason,
                                sizeof(reason));
     if (status != HENGE_OK) {
         return failed("cannot create the topology", status, reason);
     }
-    former_members_restore(&daemon->former, daemon->node);
-    known_members_open(&daemon->known, &daemon->options->config, daemon->node, &daemon->former);
+    former_members_restore(&admin->former, admin->node);
+    known_members_open(&admin->known, &admin->options->config, admin->node, &admin->former);
     /* The worker waits for joins and leaves and reports them; the library logs conditions. */
     const uint32_t outcomes =
         1u << HENGE_JOIN_ENDED | 1u << HENGE_LEAVE_ENDED | 1u << HENGE_CONDITIONS_CHANGED;
-    status = henge_events_subscribe(daemon->node, HENGE_EVENTS_ALL & ~outcomes, EVENTS_CAPACITY,
-                                    &daemon->events);
+    status = henge_events_subscribe(admin->node, HENGE_EVENTS_ALL & ~outcomes, EVENTS_CAPACITY,
+                                    &admin->events);
     if (status != HENGE_OK) {
         return failed("cannot subscribe to events", status, "");
     }
-    messages_open(daemon);
-    daemon->worker = worker_start(daemon->node, reload_init(daemon->options));
-    if (daemon->worker == NULL) {
+    messages_open(admin);
+    admin->worker = worker_start(admin->node, reload_init(admin->options));
+    if (admin->worker == NULL) {
         return failed("cannot start the worker thread", HENGE_SYSTEM, "");
     }
     return HENGED_GO_ON;
 }
 
-void own_node_close(struct daemon *daemon, bool with_leave) {
-    bool has_left = daemon->worker != NULL && worker_stop(daemon->worker);
-    if (daemon->node != NULL && with_leave && !has_left) {
-        enum henge_status status = henge_node_leave(daemon->node, STOP_LEAVE_MS);
+void own_node_close(struct henge_admin *admin, bool with_leave) {
+    bool has_left = admin->worker != NULL && worker_stop(admin->worker);
+    if (admin->node != NULL && with_leave && !has_left) {
+        enum henge_status status = henge_node_leave(admin->node, STOP_LEAVE_MS);
         if (status == HENGE_OK) {
-            henged_log(HENGE_LOG_INFO, "left the cluster");
+            admin_log(HENGE_LOG_INFO, "left the cluster");
         } else if (status == HENGE_TIMEOUT) {
-            henged_log(HENGE_LOG_WARN,
-                       "left the cluster, but no member acknowledged it; the others "
-                       "may treat this as a crash");
+            admin_log(HENGE_LOG_WARN, "left the cluster, but no member acknowledged it; the others "
+                                      "may treat this as a crash");
         } else {
-            henged_log(HENGE_LOG_WARN, "cannot leave the cluster: %s", henge_status_text(status));
+            admin_log(HENGE_LOG_WARN, "cannot leave the cluster: %s", henge_status_text(status));
         }
     }
-    if (daemon->events != NULL) {
-        henge_events_unsubscribe(daemon->events);
+    if (admin->events != NULL) {
+        henge_events_unsubscribe(admin->events);
     }
-    own_topology_close(&daemon->topology);
-    remote_close(&daemon->remote);
-    if (daemon->messenger != NULL) {
-        henge_messenger_destroy(daemon->messenger);
+    own_topology_close(&admin->topology);
+    remote_close(&admin->remote);
+    if (admin->messenger != NULL) {
+        henge_messenger_destroy(admin->messenger);
     }
-    if (daemon->reader != NULL) {
-        henge_reader_destroy(daemon->reader);
+    if (admin->reader != NULL) {
+        henge_reader_destroy(admin->reader);
     }
-    if (daemon->node != NULL) {
-        henge_node_destroy(daemon->node);
+    if (admin->node != NULL) {
+        henge_node_destroy(admin->node);
     }
-    if (daemon->runtime != NULL) {
-        henge_runtime_destroy(daemon->runtime);
+    if (admin->runtime != NULL) {
+        henge_runtime_destroy(admin->runtime);
     }
 }

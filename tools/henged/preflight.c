@@ -2,9 +2,9 @@
 #include "tools/henged/preflight.h"
 #include "tools/control/server.h"
 #include "tools/henged/listen_check.h"
-#include "tools/henged/log.h"
+#include "tools/admin/log.h"
 #include "tools/henged/service.h"
-#include "tools/henged/web_page.h"
+#include "tools/admin/web_page.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -52,11 +52,11 @@ bool preflight_run(const struct henged_options *options) {
     struct reason reason;
     bool is_ok = service_raise_fd_limit(DESCRIPTORS_MIN, DESCRIPTORS_WANTED);
     if (!control_check(options, &reason)) {
-        henged_log(HENGE_LOG_ERROR, "control: %s", reason.text);
+        admin_log(HENGE_LOG_ERROR, "control: %s", reason.text);
         is_ok = false;
     }
     if (!web_page_validate(options, &reason) || !listen_check_overlap(options, &reason)) {
-        henged_log(HENGE_LOG_ERROR, "http: %s", reason.text);
+        admin_log(HENGE_LOG_ERROR, "http: %s", reason.text);
         is_ok = false;
     }
     if (options->validate) { /* a real start reports these when it binds */

@@ -4,7 +4,7 @@
 #ifndef TOOLS_HENGED_PREFLIGHT_H
 #define TOOLS_HENGED_PREFLIGHT_H
 
-#include "tools/henged/option.h"
+#include "tools/admin/settings/option.h"
 
 /* Returns false after logging every problem. Raises this process's open file limit if needed. */
 bool preflight_run(const struct henged_options *options);

@@ -3,7 +3,7 @@
 #include "tools/common/json_tools.h"
 #include "tools/control/protocol.h"
 #include "tools/henged/lint.h"
-#include "tools/henged/log.h"
+#include "tools/admin/log.h"
 
 #include <pthread.h>
 #include <string.h>
@@ -32,7 +32,7 @@ static json_t *lines_log(enum henge_log_level level, char *lines) {
     json_t *list = json_array();
     for (char *rest = lines, *line; (line = strsep(&rest, "\n")) != NULL;) {
         if (line[0] != '\0') {
-            henged_log(level, "settings: %s", line);
+            admin_log(level, "settings: %s", line);
             json_append_text(list, line);
         }
     }
@@ -42,7 +42,7 @@ static json_t *lines_log(enum henge_log_level level, char *lines) {
 static json_t *refused(char *reasons) {
     json_t *error = control_error("invalid", "the settings are invalid; nothing has changed");
     json_put(error, "details", lines_log(HENGE_LOG_ERROR, reasons));
-    henged_log(HENGE_LOG_ERROR, "settings: nothing has changed");
+    admin_log(HENGE_LOG_ERROR, "settings: nothing has changed");
     return error;
 }
 
@@ -68,11 +68,11 @@ static void compare(const struct henged_options *fresh, const char *key, json_t 
         json_put_text(change, "before", before);
         json_put_text(change, "after", after);
         (void)json_array_append_new(changed, change);
-        henged_log(HENGE_LOG_INFO, "settings: %s: %s -> %s", key, shown(before), shown(after));
+        admin_log(HENGE_LOG_INFO, "settings: %s: %s -> %s", key, shown(before), shown(after));
     } else if (strcmp(key, "control") == 0 || strcmp(key, "http") == 0) {
         snprintf(line, sizeof(line), "%s: %.100s -> %.100s needs a restart", key, shown(before),
                  shown(after));
-        henged_log(HENGE_LOG_WARN, "settings: %s", line);
+        admin_log(HENGE_LOG_WARN, "settings: %s", line);
         json_append_text(needs_restart, line);
     }
 }
@@ -123,13 +123,13 @@ json_t *change_reload(struct worker_context *context, const json_t *request) {
         compare(&fresh, row->key, changed, needs_restart);
     }
     if (json_array_size(changed) == 0 && json_array_size(needs_restart) == 0) {
-        henged_log(HENGE_LOG_INFO, "settings: nothing has changed");
+        admin_log(HENGE_LOG_INFO, "settings: nothing has changed");
     }
     pthread_mutex_lock(&lock);
     henged_options_adopt(&in_force, &fresh);
     is_new = true;
     pthread_mutex_unlock(&lock);
-    henged_log_change(in_force.log_level, in_force.log_as_json);
+    admin_log_change(in_force.log_level, in_force.log_as_json);
     explicit_bzero(&fresh.config, sizeof(fresh.config)); /* it has a copy of the key */
     if (is_changed(changed, "join")) {
         join_again(context);

@@ -1,7 +1,7 @@
 /* service.c - see service.h. */
 #include "tools/henged/service.h"
 #include "tools/common/clock.h"
-#include "tools/henged/log.h"
+#include "tools/admin/log.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,7 +20,7 @@
 bool service_raise_fd_limit(unsigned needed, unsigned wanted) {
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
-        henged_log(HENGE_LOG_ERROR, "getrlimit: %s", strerror(errno));
+        admin_log(HENGE_LOG_ERROR, "getrlimit: %s", strerror(errno));
         return false;
     }
     if (limit.rlim_cur >= wanted) {
@@ -32,10 +32,10 @@ bool service_raise_fd_limit(unsigned needed, unsigned wanted) {
             return true;
         }
     }
-    henged_log(HENGE_LOG_ERROR,
-               "too few file descriptors: the limit on open files (RLIMIT_NOFILE, `ulimit -n`) is "
-               "%llu, but henged needs %u",
-               (unsigned long long)limit.rlim_max, needed);
+    admin_log(HENGE_LOG_ERROR,
+              "too few file descriptors: the limit on open files (RLIMIT_NOFILE, `ulimit -n`) is "
+              "%llu, but henged needs %u",
+              (unsigned long long)limit.rlim_max, needed);
     return false;
 }
 
@@ -51,7 +51,7 @@ static void notify(const char *message) {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     size_t path_bytes = strlen(path);
     if ((path[0] != '/' && path[0] != '@') || path_bytes >= sizeof(address.sun_path)) {
-        henged_log(HENGE_LOG_WARN, "NOTIFY_SOCKET is not a socket address: %s", path);
+        admin_log(HENGE_LOG_WARN, "NOTIFY_SOCKET is not a socket address: %s", path);
         return;
     }
     memcpy(address.sun_path, path, path_bytes);
@@ -62,7 +62,7 @@ static void notify(const char *message) {
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || sendto(fd, message, strlen(message), MSG_NOSIGNAL | MSG_DONTWAIT,
                          (const struct sockaddr *)&address, bytes) < 0) {
-        henged_log(HENGE_LOG_WARN, "cannot notify %s: %s", path, strerror(errno));
+        admin_log(HENGE_LOG_WARN, "cannot notify %s: %s", path, strerror(errno));
     }
     if (fd >= 0) {
         close(fd);
@@ -76,7 +76,7 @@ void service_ready(int ready_fd, const char *status_text) {
     if (ready_fd >= 0) {
         static const char line[] = "ready\n";
         if (write(ready_fd, line, sizeof(line) - 1) != (ssize_t)(sizeof(line) - 1)) {
-            henged_log(HENGE_LOG_WARN, "cannot write to the ready descriptor: %s", strerror(errno));
+            admin_log(HENGE_LOG_WARN, "cannot write to the ready descriptor: %s", strerror(errno));
         }
         close(ready_fd);
     }
@@ -130,7 +130,7 @@ int service_signals_open(void) {
         fd = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
     }
     if (fd < 0) {
-        henged_log(HENGE_LOG_ERROR, "signalfd: %s", strerror(errno));
+        admin_log(HENGE_LOG_ERROR, "signalfd: %s", strerror(errno));
     }
     return fd;
 }
@@ -190,13 +190,13 @@ enum service_order service_order_take(int signal_fd) {
         return SERVICE_GO_ON;
     }
     if (info.ssi_signo == SIGHUP && !is_terminal_gone()) {
-        henged_log(HENGE_LOG_INFO, "SIGHUP: reloading the settings");
+        admin_log(HENGE_LOG_INFO, "SIGHUP: reloading the settings");
         return SERVICE_RELOAD;
     }
     second_signal_allow();
-    henged_log(HENGE_LOG_INFO, "%s: leaving the cluster; send SIGTERM again to exit immediately",
-               info.ssi_signo == SIGHUP   ? "the terminal was closed"
-               : info.ssi_signo == SIGINT ? "SIGINT"
-                                          : "SIGTERM");
+    admin_log(HENGE_LOG_INFO, "%s: leaving the cluster; send SIGTERM again to exit immediately",
+              info.ssi_signo == SIGHUP   ? "the terminal was closed"
+              : info.ssi_signo == SIGINT ? "SIGINT"
+                                         : "SIGTERM");
     return SERVICE_STOP;
 }

@@ -1,6 +1,6 @@
 /* watchdog.c - see watchdog.h. */
 #include "tools/henged/watchdog.h"
-#include "tools/henged/log.h"
+#include "tools/admin/log.h"
 #include "tools/henged/service.h"
 
 #include <stdlib.h>
@@ -55,10 +55,10 @@ void watchdog_check(struct watchdog *watchdog, struct henge_node *node, uint64_t
         watchdog->turns_detector = stats.turns_detector;
         watchdog->misses = 0;
     } else if (++watchdog->misses == MISSES_LOGGED) {
-        henged_log(HENGE_LOG_ERROR,
-                   "watchdog: the %s loop has stalled; the service manager will restart henged "
-                   "unless it resumes",
-                   stalled);
+        admin_log(HENGE_LOG_ERROR,
+                  "watchdog: the %s loop has stalled; the service manager will restart henged "
+                  "unless it resumes",
+                  stalled);
     }
     /* An idle thread sleeps indefinitely, which would look like a stall. */
     henge_runtime_wake(henge_node_runtime(node));

@@ -1,7 +1,7 @@
 /* What an event changes in the daemon: the former members and the log. */
 #include "tests/unit/tools/fake_library.h"
-#include "tools/henged/daemon.h"
-#include "tools/henged/log.h"
+#include "tools/admin/admin.h"
+#include "tools/admin/log.h"
 #include "tools/common/json_tools.h"
 
 #include <criterion/criterion.h>
@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-static struct daemon daemon_; /* daemon is a function of libc */
+static struct henge_admin daemon_; /* daemon is a function of libc */
 static char directory[] = "/tmp/henge-feed-XXXXXX";
 
 static enum control_next handle(void *context, uint64_t client, const json_t *request,
@@ -29,7 +29,7 @@ static void setup(void) {
     snprintf(path, sizeof(path), "%s/s", directory);
     daemon_.server = control_server_open(path, &handler, &reason);
     cr_assert_not_null(daemon_.server, "%s", reason.text);
-    henged_log_init(HENGE_LOG_ERROR, false);
+    admin_log_init(HENGE_LOG_ERROR, false);
     event_log_init(&daemon_.event_log);
 }
 

@@ -1,6 +1,6 @@
 /* The log lines about members: one per event, and a summary when there are many. */
-#include "tools/henged/event_log.h"
-#include "tools/henged/log.h"
+#include "tools/admin/events/event_log.h"
+#include "tools/admin/log.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -20,7 +20,7 @@ static void log_begin(bool as_json) {
     cr_assert_geq(file, 0);
     unlink(path);
     cr_assert_eq(dup2(file, STDERR_FILENO), STDERR_FILENO);
-    henged_log_init(HENGE_LOG_INFO, as_json);
+    admin_log_init(HENGE_LOG_INFO, as_json);
     event_log_init(&event_log);
 }
 

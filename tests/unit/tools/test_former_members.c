@@ -1,5 +1,5 @@
 /* The list of former members. */
-#include "tools/henged/former_members.h"
+#include "tools/admin/events/former_members.h"
 #include "tools/common/json_tools.h"
 
 #include <criterion/criterion.h>

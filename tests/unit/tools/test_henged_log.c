@@ -1,5 +1,5 @@
 /* A reader of the log that has stopped must not block the daemon. */
-#include "tools/henged/log.h"
+#include "tools/admin/log.h"
 
 #include <criterion/criterion.h>
 #include <fcntl.h>
@@ -31,14 +31,14 @@ static int terminal_nearly_full(int *screen_out) {
     return terminal;
 }
 
-Test(henged_log, a_stopped_terminal_does_not_block_logging, .timeout = 60) {
+Test(admin_log, a_stopped_terminal_does_not_block_logging, .timeout = 60) {
     static char line[1500], shown[1 << 16];
     int screen;
     memset(line, 'y', sizeof(line) - 1);
     cr_assert_eq(dup2(terminal_nearly_full(&screen), STDERR_FILENO), STDERR_FILENO);
-    henged_log_init(HENGE_LOG_INFO, false);
+    admin_log_init(HENGE_LOG_INFO, false);
     for (int i = 0; i < 100; i++) {
-        henged_log(HENGE_LOG_INFO, "%s", line);
+        admin_log(HENGE_LOG_INFO, "%s", line);
     }
     size_t used = 0;
     for (int i = 0; i < 10000 && !strstr(shown, "lines lost before"); i++) {
@@ -48,7 +48,7 @@ Test(henged_log, a_stopped_terminal_does_not_block_logging, .timeout = 60) {
             used += (size_t)bytes;
             shown[used] = '\0';
         }
-        henged_log(HENGE_LOG_INFO, "read again");
+        admin_log(HENGE_LOG_INFO, "read again");
         usleep(1000);
     }
     cr_assert(strstr(shown, "lines lost before"));

@@ -1,10 +1,10 @@
 /* Requests that change the node, and joining in the background, both in the worker's thread. */
 #include "tests/unit/tools/fake_library.h"
 #include "tools/common/clock.h"
-#include "tools/henged/log.h"
+#include "tools/admin/log.h"
 #include "tools/common/json_tools.h"
-#include "tools/henged/node_changes.h"
-#include "tools/henged/worker.h"
+#include "tools/admin/requests/node_changes.h"
+#include "tools/admin/worker.h"
 
 #include <criterion/criterion.h>
 #include <poll.h>
@@ -17,7 +17,7 @@ static const struct henge_config with_seed = {
     .bind = "127.0.0.1:1", .seeds = {"127.0.0.1:2"}, .seeds_count = 1};
 
 static void setup(void) {
-    henged_log_init(HENGE_LOG_ERROR, false);
+    admin_log_init(HENGE_LOG_ERROR, false);
 }
 TestSuite(worker, .init = setup);
 

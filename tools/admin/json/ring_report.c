@@ -1,0 +1,109 @@
+/* ring_report.c - see ring_report.h. */
+#include "tools/admin/json/ring_report.h"
+#include "tools/common/json_tools.h"
+#include "tools/admin/json/json_view.h"
+#include "tools/admin/json/ring_load.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* An installed ring may name members that this node has never seen. */
+static uint32_t slot_find(const struct henge_view *view, const struct henge_ring *ring,
+                          const char *name) {
+    struct henge_member member;
+    const char *listed = henge_members_find(view, name, &member) == HENGE_OK
+                             ? henge_ring_name(ring, member.slot)
+                             : NULL;
+    return listed != NULL && strcmp(listed, name) == 0 ? member.slot
+                                                       : henge_ring_slot_of(ring, name);
+}
+
+enum henge_status ring_report_load(json_t *document, const struct henge_view *view,
+                                   uint32_t replicas) {
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    const uint64_t installed = henge_view_installed_version(view);
+    struct ring_load load;
+    const enum henge_status status = ring_load_measure(ring, replicas, &load);
+    if (status == HENGE_OK) {
+        size_t index;
+        json_t *entry;
+        json_array_foreach(json_object_get(document, "members"), index, entry) {
+            const uint32_t slot = slot_find(view, ring, json_text(entry, "name", ""));
+            json_put(entry, "replica_share", json_real(ring_load_of(&load, slot).replica_share));
+            json_put(entry, "replica_load", json_real(ring_load_ratio(&load, slot)));
+        }
+        /* An installed ring has its own zones, which may differ from the advertised ones. */
+        struct henge_member fullest;
+        const bool has_zone =
+            installed == 0 && henge_members_by_slot(view, load.fullest, &fullest) == HENGE_OK;
+        json_put_u64(document, "installed_version", installed);
+        json_put_u64(document, "replicas", load.replicas);
+        ring_load_put_balance(document, &load, has_zone ? fullest.zone : NULL);
+    }
+    ring_load_release(&load);
+    return status;
+}
+
+/* [{"role"}] for each role that has a dedicated ring. */
+static json_t *roles_list(const struct henge_view *view, const struct henge_config *config) {
+    char roles[HENGE_RING_ROLES_BYTES];
+    json_t *list = json_array();
+    snprintf(roles, sizeof(roles), "%s", config->ring_roles);
+    for (char *rest = roles, *role; (role = strsep(&rest, ",")) != NULL;) {
+        if (henge_view_ring_of_role(view, role, HENGE_RING_CURRENT) != NULL) {
+            json_t *entry = json_object();
+            json_put_text(entry, "role", role);
+            (void)json_array_append_new(list, entry);
+        }
+    }
+    return list;
+}
+
+static json_t *share_json(const struct henge_ring *ring, const char *name) {
+    const uint32_t slot = ring != NULL ? henge_ring_slot_of(ring, name) : HENGE_NO_SLOT;
+    return json_real(slot != HENGE_NO_SLOT ? henge_ring_ownership(ring, slot) : 0);
+}
+
+json_t *ring_report_member(const struct henge_view *view, const struct henge_config *config,
+                           const char *name) {
+    json_t *report = json_object();
+    json_t *roles = roles_list(view, config);
+    struct henge_member member;
+    size_t index;
+    json_t *entry;
+    if (henge_members_find(view, name, &member) == HENGE_OK) {
+        json_put(report, "record", json_member(&member));
+    }
+    json_put(report, "next_share", share_json(henge_view_ring(view, HENGE_RING_NEXT), name));
+    json_put_u64(report, "removal_delay_ms", config->ring_removal_delay_ms);
+    json_array_foreach(roles, index, entry) {
+        const char *role = json_text(entry, "role", "");
+        json_put(entry, "share",
+                 share_json(henge_view_ring_of_role(view, role, HENGE_RING_CURRENT), name));
+        json_put(entry, "next_share",
+                 share_json(henge_view_ring_of_role(view, role, HENGE_RING_NEXT), name));
+    }
+    json_put(report, "roles", roles);
+    return report;
+}
+
+void ring_report_key(json_t *document, const struct henge_view *view,
+                     const struct henge_config *config, uint64_t hash, size_t count) {
+    json_t *roles = roles_list(view, config);
+    size_t index;
+    json_t *entry;
+    json_array_foreach(roles, index, entry) {
+        const struct henge_ring *ring =
+            henge_view_ring_of_role(view, json_text(entry, "role", ""), HENGE_RING_CURRENT);
+        json_t *owners = json_array();
+        struct henge_route route;
+        if (ring != NULL && henge_ring_owners(ring, hash, count, &route) == HENGE_OK) {
+            for (uint32_t i = 0; i < route.owners_count; i++) {
+                json_append_text(owners, henge_ring_name(ring, route.owners[i].slot));
+            }
+        }
+        json_put(entry, "owners", owners);
+    }
+    json_put_u64(document, "installed_version", henge_view_installed_version(view));
+    json_put(document, "roles", roles);
+}

@@ -1,0 +1,263 @@
+/* own_topology.c - see own_topology.h. */
+#include "tools/admin/requests/own_topology.h"
+#include "tools/common/clock.h"
+#include "tools/common/json_tools.h"
+#include "tools/control/protocol.h"
+#include "tools/admin/json/json_topology.h"
+#include "tools/admin/log.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { NS_PER_MS = 1000000, RETRY_MS = 100, TIMEOUT_MAX_MS = 60000 };
+
+/* ---- life cycle ---- */
+
+enum henge_status own_topology_validate(const struct henge_config *config, char *reason_out,
+                                        size_t reason_bytes) {
+    struct henge_topology_store store;
+    struct henge_topology_options options = {.size_bytes = sizeof(options)};
+    if (config->topology_store[0] == '\0' && config->topology_init_members != 0) {
+        admin_log(HENGE_LOG_WARN, "topology.init_members is ignored without topology.store");
+    }
+    const enum henge_status status =
+        henge_topology_configure(config, &options, &store, reason_out, reason_bytes);
+    if (status == HENGE_OK && store.close != NULL) {
+        store.close(store.context);
+    }
+    return status;
+}
+
+enum henge_status own_topology_open(struct own_topology *own, struct henge_node *node,
+                                    const struct henge_config *config, char *reason_out,
+                                    size_t reason_bytes) {
+    struct henge_topology_store store = {0};
+    *own = (struct own_topology){.node = node, .config = config, .due_ms = UINT64_MAX};
+    if (config->topology_store[0] == '\0') {
+        return HENGE_OK;
+    }
+    struct henge_topology_options options = {.size_bytes = sizeof(options), .has_no_data = true};
+    const enum henge_status status =
+        henge_topology_configure(config, &options, &store, reason_out, reason_bytes);
+    own->has_store = options.store != NULL;
+    own->due_ms = 0;
+    return status != HENGE_OK
+               ? status
+               : henge_topology_create(node, &options, &own->topology, reason_out, reason_bytes);
+}
+
+void own_topology_close(struct own_topology *own) {
+    if (own->topology != NULL) {
+        henge_topology_destroy(own->topology);
+    }
+    json_decref(own->reply);
+    *own = (struct own_topology){.due_ms = UINT64_MAX};
+}
+
+void own_topology_observe(struct own_topology *own) {
+    static const struct henge_topology_options options = {.size_bytes = sizeof(options),
+                                                          .is_observer = true};
+    char reason[HENGE_REASON_BYTES] = "";
+    if (own->topology != NULL) {
+        return;
+    }
+    const enum henge_status status =
+        henge_topology_create(own->node, &options, &own->topology, reason, sizeof(reason));
+    if (status == HENGE_OK) {
+        (void)own_topology_turn(own, clock_ms()); /* an observer has no change to answer */
+    } else {
+        own->topology = NULL;
+        admin_log(HENGE_LOG_WARN, "cannot observe the topology: %s: %s", henge_status_text(status),
+                  reason);
+    }
+}
+
+int own_topology_fd(const struct own_topology *own) {
+    return own->topology != NULL ? henge_topology_fd(own->topology) : -1;
+}
+
+/* ---- changes ---- */
+
+struct change_list {
+    struct henge_change changes[CONTROL_CHANGES_MAX];
+    size_t count;
+};
+
+static bool kind_parse(const char *text, enum henge_change_kind *kind_out) {
+    static const char *const kinds[] = {
+        [HENGE_CHANGE_INIT] = "init",       [HENGE_CHANGE_JOIN] = "in",
+        [HENGE_CHANGE_DRAIN] = "drain",     [HENGE_CHANGE_WEIGHT] = "weight",
+        [HENGE_CHANGE_OUT] = "out",         [HENGE_CHANGE_REPLACE] = "replace",
+        [HENGE_CHANGE_ABORT] = "abort",     [HENGE_CHANGE_HOLD] = "hold",
+        [HENGE_CHANGE_RELEASE] = "release", [HENGE_CHANGE_RECOVER] = "recover",
+        [HENGE_CHANGE_LOST] = "lost"};
+    for (size_t kind = 0; kind < sizeof(kinds) / sizeof(kinds[0]); kind++) {
+        if (strcmp(kinds[kind], text) == 0) {
+            *kind_out = (enum henge_change_kind)kind;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns an error, or NULL. The names point into the request. */
+static json_t *changes_parse(const json_t *request, struct change_list *list) {
+    const json_t *changes = json_object_get(request, "changes");
+    const json_t *if_epoch = json_object_get(request, "if_epoch");
+    list->count = json_array_size(changes);
+    if (list->count == 0 || list->count > CONTROL_CHANGES_MAX) {
+        return control_error("invalid", "changes must be a list of 1 to %d objects",
+                             CONTROL_CHANGES_MAX);
+    }
+    /* Ignoring it would make the change unconditional. */
+    if (if_epoch != NULL && json_integer_value(if_epoch) < 1) {
+        return control_error("invalid", "if_epoch must be a positive integer");
+    }
+    for (size_t i = 0; i < list->count; i++) {
+        const json_t *object = json_array_get(changes, i);
+        const int64_t weight = json_number(object, "weight", -1);
+        struct henge_change *change = &list->changes[i];
+        *change = (struct henge_change){.size_bytes = sizeof(*change),
+                                        .name = json_text(object, "name", NULL),
+                                        .new_name = json_text(object, "new_name", NULL)};
+        if (!kind_parse(json_text(object, "kind", ""), &change->kind)) {
+            return control_error("invalid", "change %zu has an unknown kind", i + 1);
+        }
+        if (change->kind == HENGE_CHANGE_WEIGHT && (weight < 0 || weight > UINT16_MAX)) {
+            return control_error("invalid", "change %zu has no valid weight", i + 1);
+        }
+        change->weight = change->kind == HENGE_CHANGE_WEIGHT ? (uint32_t)weight : 0;
+    }
+    return NULL;
+}
+
+static json_t *failure(enum henge_status status, const char *reason) {
+    const char *text = henge_status_text(status);
+    return control_error(text, "%s", reason[0] != '\0' ? reason : text);
+}
+
+/* Returns {"epoch","plan"}, or an error. */
+static json_t *plan_reply(struct own_topology *own, const struct change_list *list) {
+    struct henge_topology_plan plan = {.size_bytes = sizeof(plan)};
+    char reason[HENGE_REASON_BYTES] = "";
+    const enum henge_status status = henge_topology_plan(own->topology, list->changes, list->count,
+                                                         &plan, reason, sizeof(reason));
+    if (status != HENGE_OK) {
+        return failure(status, reason);
+    }
+    return json_pack("{sI s{sI sI sf sI sf sf}}", "epoch", (json_int_t)plan.epoch, "plan", "epoch",
+                     (json_int_t)plan.epoch, "ranges", (json_int_t)plan.ranges, "copies",
+                     plan.copies, "receivers", (json_int_t)plan.receivers, "may_lose_writes",
+                     plan.may_lose_writes, "loses_all_data", plan.loses_all_data);
+}
+
+json_t *own_topology_plan(struct own_topology *own, const json_t *request) {
+    struct change_list list;
+    struct henge_topology_status status = {.size_bytes = sizeof(status)};
+    const uint64_t if_epoch = (uint64_t)json_number(request, "if_epoch", 0);
+    json_t *error = changes_parse(request, &list);
+    if (error != NULL) {
+        return error;
+    }
+    henge_topology_status(own->topology, &status);
+    if (if_epoch != 0 && if_epoch != status.epoch) {
+        return control_error(henge_status_text(HENGE_STALE),
+                             "the epoch is %" PRIu64 ", not %" PRIu64
+                             "; 'henge topology history' shows what has changed",
+                             status.epoch, if_epoch);
+    }
+    return plan_reply(own, &list);
+}
+
+static json_t *no_store_error(const struct own_topology *own) {
+    char names[STORE_MEMBERS_MAX * (HENGE_NAME_BYTES + 2)] = "";
+    json_t *members = json_topology_store_members(own->topology);
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const size_t used = strlen(names);
+        snprintf(names + used, sizeof(names) - used, "%s%s", i > 0 ? ", " : "",
+                 json_string_value(json_array_get(members, i)));
+    }
+    json_t *error = control_error(
+        henge_status_text(HENGE_UNSUPPORTED),
+        "%s has no topology store, so it cannot make changes; %s%s", henge_node_name(own->node),
+        names[0] != '\0' ? "set topology.store here, or run this on a henged that has one. Members "
+                           "with a store: "
+                         : "no live member has one. Set topology.store and restart henged",
+        names);
+    json_put(error, "store_members", members);
+    return error;
+}
+
+json_t *own_topology_change(struct own_topology *own, uint64_t client, const json_t *request) {
+    struct change_list list;
+    char reason[HENGE_REASON_BYTES] = "";
+    uint64_t id;
+    const int64_t timeout_ms = json_number(request, "timeout_ms", 0);
+    json_t *error = changes_parse(request, &list);
+    if (error != NULL) {
+        return error;
+    }
+    if (timeout_ms < 0 || timeout_ms > TIMEOUT_MAX_MS) {
+        return control_error("invalid", "timeout_ms must be at most %d", TIMEOUT_MAX_MS);
+    }
+    if (!own->has_store) {
+        return no_store_error(own);
+    }
+    const enum henge_status status = henge_topology_change(
+        own->topology, (uint64_t)json_number(request, "if_epoch", 0), list.changes, list.count,
+        (uint32_t)timeout_ms, &id, reason, sizeof(reason));
+    if (status != HENGE_OK) {
+        return failure(status, reason);
+    }
+    char *text = json_dumps(request, JSON_COMPACT | JSON_ENSURE_ASCII);
+    admin_log(HENGE_LOG_INFO, "control call %.400s: started",
+              text != NULL ? text : "topology change");
+    free(text);
+    /* The store decides, so a plan that fails on this node's epoch is only left out. */
+    own->reply = plan_reply(own, &list);
+    if (json_object_get(own->reply, "error") != NULL) {
+        (void)json_object_clear(own->reply);
+    }
+    own->client = client;
+    own->due_ms = 0;
+    return NULL;
+}
+
+static json_t *change_end(struct own_topology *own, const struct henge_topology_event *event) {
+    json_t *reply = own->reply;
+    own->reply = NULL;
+    if (event->status != HENGE_OK) {
+        json_decref(reply);
+        reply = failure(event->status, event->reason);
+        admin_log(HENGE_LOG_WARN, "topology change: %s", json_text(reply, "error", "failed"));
+        return reply;
+    }
+    json_put_u64(reply, "epoch", event->epoch);
+    json_put_bool(reply, "ok", true);
+    return reply;
+}
+
+json_t *own_topology_turn(struct own_topology *own, uint64_t now_ms) {
+    struct henge_topology_event event;
+    json_t *reply = NULL;
+    uint64_t next_ns;
+    own->due_ms = UINT64_MAX;
+    if (own->topology == NULL) {
+        return NULL;
+    }
+    if (henge_topology_poll(own->topology, now_ms * NS_PER_MS, &next_ns) != HENGE_OK) {
+        own->due_ms = now_ms + RETRY_MS;
+        return NULL;
+    }
+    /* Rounded up, or the loop would spin for the rest of the millisecond. */
+    own->due_ms = next_ns / NS_PER_MS + (next_ns % NS_PER_MS != 0);
+    while (henge_topology_next(own->topology, &event) == HENGE_OK) {
+        if (event.type == HENGE_TOPOLOGY_CHANGE_ENDED) {
+            reply = change_end(own, &event);
+        } else if (event.type == HENGE_TOPOLOGY_DRAINED) {
+            admin_log(HENGE_LOG_INFO, "drained: this member owns no keys and can be stopped");
+        }
+    }
+    return reply;
+}

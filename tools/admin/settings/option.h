@@ -1,0 +1,94 @@
+/* option.h - one of henged's settings, whether the library's or its own: its row in the tables, its
+ * value as text, and who gave it. options.h reads them all. */
+#ifndef TOOLS_ADMIN_SETTINGS_OPTION_H
+#define TOOLS_ADMIN_SETTINGS_OPTION_H
+
+#include "tools/control/path.h"
+#include "tools/henged/flags.h"
+#include "tools/admin/settings/handler_options.h"
+
+#include <henge/address.h>
+#include <henge/config.h>
+#include <henge/runtime.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+
+/* Who gave a setting, as a set: `join` and `meta` may have several sources. */
+enum { FROM_FILE = 1, FROM_ENVIRONMENT = 2, FROM_FLAG = 4, ORIGINS_MAX = 128 };
+
+struct origin {
+    uint8_t sources; /* 0: nobody */
+    uint16_t line;   /* of the file */
+};
+
+/* What other members may ask of this daemon. */
+enum remote_access { REMOTE_READ = 0, REMOTE_CHANGE, REMOTE_NONE, REMOTE_ACCESS_COUNT };
+
+struct henged_options {
+    struct henge_config config;
+    char control[CONTROL_PATH_BYTES]; /* path of the control socket */
+    bool is_control_default;          /* nobody named one: its directory may have to be made */
+    enum henge_log_level log_level;
+    bool log_as_json;
+    enum remote_access remote;
+    char http[HENGE_ADDRESS_TEXT_BYTES]; /* where the web page is served; "": nowhere */
+    int ready_fd;                        /* -1: none */
+    int conflict_exit_code;
+    bool print_config;
+    struct handler_options handlers;
+    bool validate;
+    const char *file;                   /* NULL: none */
+    struct origin origins[ORIGINS_MAX]; /* henge_config_describe's order, then henged's own */
+};
+
+/* ---- the tables ---- */
+
+/* What henged has beside the rows of henge_config_describe; ended by a row without a key. */
+extern const struct henge_config_key henged_own_settings[];
+
+/* The setting of henged's own that was typed, or that a mistyped key most resembles. NULL: neither;
+ * the key is rather one of the library's. */
+const char *henged_own_key_find(const char *typed);
+bool henged_option_is_own(const char *key);
+
+/* The library's settings, then henged's own. NULL after the last. */
+const struct henge_config_key *henged_option_describe(size_t index);
+/* Whether a reload changes it. */
+bool henged_option_can_change(const char *key);
+bool henged_option_is_secret(const char *key);
+
+/* ---- values ---- */
+
+/* The largest value is `join`, with all seeds. */
+enum { OPTION_BYTES = HENGE_SEEDS_MAX * HENGE_ENDPOINT_BYTES + HENGE_METADATA_BYTES };
+
+/* On HENGE_INVALID `reason_out` says what is wanted. */
+enum henge_status henged_option_set(struct henged_options *options, const char *key,
+                                    const char *value, char *reason_out, size_t reason_bytes);
+/* As text; "set" or "unset" for a secret. */
+void henged_option_get(const struct henged_options *options, const char *key,
+                       char value_out[OPTION_BYTES]);
+
+/* Prints all settings as a file that --config takes; secrets as a comment. */
+void henged_options_print(const struct henged_options *options, FILE *out);
+
+/* ---- who gave a setting ---- */
+
+enum { ORIGIN_BYTES = 512 };
+
+/* `source` is one of FROM_FILE, FROM_ENVIRONMENT and FROM_FLAG; `typed` a key in any spelling. */
+void henged_origin_note(struct henged_options *options, const char *typed, unsigned source);
+/* "file", "environment", "flag" or "default". text_out says more: "henged.conf:3", "HENGE_ZONE",
+ * "--zone". */
+const char *henged_option_origin(const struct henged_options *options, size_t index,
+                                 char text_out[ORIGIN_BYTES]);
+
+/* "probe.period_ms" -> "HENGE_PROBE_PERIOD_MS" */
+void henged_variable_name(const char *key, char name_out[FLAG_NAME_BYTES]);
+
+/* Anything else, as a pipe, can be read only once. A file that is not there counts as regular:
+ * whoever reads it reports it. */
+bool henged_is_regular(const char *path);
+
+#endif
