@@ -18,7 +18,7 @@ henge_tool_parts(tools_common
 henge_tool_parts(control_client control/client.c)
 henge_tool_parts(henge_command
     henge/cluster/commands.c henge/cluster/directory.c henge/cluster/options.c
-    henge/cluster/processes.c henge/cluster/status.c henge/cluster/up.c
+    henge/cluster/processes.c henge/cluster/status.c henge/cluster/up.c henge/labeled.c
     henge/changes.c henge/check.c henge/config.c henge/command.c henge/completion.c henge/events.c henge/explain.c
     henge/explain_member.c
     henge/evict.c henge/find_daemon.c henge/info.c henge/keygen.c henge/keys.c henge/lookup.c henge/members.c henge/programs.c henge/request.c

@@ -115,12 +115,19 @@ static bool has_enough_reporters(const struct henge_node *node, const struct rec
 /* Returns the peer of a failing link, or NULL if something else explains the failures. */
 static const struct record *peer_of(const struct henge_node *node, const struct link_watch *watch) {
     const struct henge_view *view = atomic_load_explicit(&node->gossip->view, memory_order_relaxed);
-    struct henge_member member;
-    if (!watch->is_active || henge_members_by_slot(view, watch->slot, &member) != HENGE_OK ||
-        member.is_self || member.status > (watch->is_reported ? HENGE_SUSPECT : HENGE_ALIVE)) {
+    if (!watch->is_active || watch->slot >= view->slots || watch->slot == view->self_slot ||
+        view->index_by_slot[watch->slot] == 0) {
         return NULL;
     }
-    return (fault_report_of(member.record).flags & FAULTS_HUNG) == 0 ? member.record : NULL;
+    const struct view_member *peer = view_member_at(view, view->index_by_slot[watch->slot] - 1U);
+    const struct live_status_entry live = live_status_read(view->live_status, peer->slot);
+    const int status = live_status_is_of(live.state, peer->record->held_generation)
+                           ? (int)live_status_status(live.state)
+                           : (int)peer->status;
+    if (status > (watch->is_reported ? HENGE_SUSPECT : HENGE_ALIVE)) {
+        return NULL;
+    }
+    return (fault_report_of(peer->record).flags & FAULTS_HUNG) == 0 ? peer->record : NULL;
 }
 
 /* `has_contact`: some member has answered since the previous sample. */

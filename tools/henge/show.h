@@ -42,7 +42,7 @@ void show_summary(const json_t *document, FILE *out); /* status.c: its first fou
 
 /* topology_show.c. Returns the number of lines, which is 0 if `topology` is NULL. */
 size_t show_topology_summary(const json_t *topology, FILE *out);
-/* status.c. Prints the next step, if there is one, and returns the number of lines. */
+/* topology_show.c. Prints the next step, if there is one, and returns the number of lines. */
 size_t show_topology_advice(const json_t *topology, FILE *out);
 /* topology_show.c. Prints what the plan of a change that declares members lost puts at risk. */
 void show_topology_loss(const json_t *plan, FILE *out);

@@ -2,6 +2,7 @@
 #include "tools/common/health.h"
 #include "tools/common/json_tools.h"
 #include "tools/henge/command.h"
+#include "tools/henge/labeled.h"
 #include "tools/henge/show.h"
 #include "tools/henge/table.h"
 #include "tools/henge/verbs.h"
@@ -9,53 +10,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { WIDTH = 80, ZONES_SHOWN = 6, NAMES_SHOWN = 3, LABEL_WIDTH = 11 };
-
-/* A quoted command counts as one word, so that it can be copied from one line. */
-static size_t word_length(const char *text) {
-    const char *quote =
-        strncmp(text, "'henge ", strlen("'henge ")) == 0 ? strchr(text + 1, '\'') : NULL;
-    const size_t skipped = quote != NULL ? (size_t)(quote - text) : 0;
-    return skipped + strcspn(text + skipped, " ");
-}
-
-/* Prints a text behind a label in lines of at most WIDTH columns, unless a word is longer.
- * Returns the number of lines. */
-static size_t wrapped_print(const char *text, FILE *out) {
-    size_t lines = 1;
-    size_t column = LABEL_WIDTH;
-    while (*text != '\0') {
-        const size_t word = word_length(text);
-        const bool is_first = column == LABEL_WIDTH;
-        if (!is_first && column + 1 + word > WIDTH) {
-            lines++;
-            column = LABEL_WIDTH;
-            fprintf(out, "\n%*s", LABEL_WIDTH, "");
-        } else if (!is_first) {
-            column++;
-            fputc(' ', out);
-        }
-        fwrite(text, 1, word, out);
-        column += word;
-        text += word;
-        text += strspn(text, " ");
-    }
-    fputc('\n', out);
-    return lines;
-}
-
-static void label_print(const char *label, FILE *out) {
-    fprintf(out, "%-*s", LABEL_WIDTH, label);
-}
-
-size_t show_topology_advice(const json_t *topology, FILE *out) {
-    const char *advice = json_text(topology, "advice", "");
-    if (advice[0] == '\0') {
-        return 0;
-    }
-    label_print("next step", out);
-    return wrapped_print(advice, out);
-}
+enum { ZONES_SHOWN = 6, NAMES_SHOWN = 3 };
 
 static void self_print(const json_t *self, FILE *out) {
     const char *zone = json_text(self, "zone", "");

@@ -1,5 +1,6 @@
 /* topology_show.c - a managed topology as text. admin/json/json_topology.h describes the documents. */
 #include "tools/common/json_tools.h"
+#include "tools/henge/labeled.h"
 #include "tools/henge/show.h"
 #include "tools/henge/table.h"
 
@@ -187,6 +188,15 @@ static void roster_print(const json_t *members, size_t rows_max, FILE *out) {
     if (rows < count) {
         fprintf(out, "and %zu more\n", count - rows);
     }
+}
+
+size_t show_topology_advice(const json_t *topology, FILE *out) {
+    const char *advice = json_text(topology, "advice", "");
+    if (advice[0] == '\0') {
+        return 0;
+    }
+    label_print("next step", out);
+    return wrapped_print(advice, out);
 }
 
 void show_topology_screen(const json_t *document, size_t lines, FILE *out) {
