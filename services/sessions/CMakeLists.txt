@@ -1,4 +1,4 @@
 # Sessions that follow their owner: reads views through include/henge, as an application does.
 henge_room(sessions
     SOURCES owners.c session_table.c sessions.c
-    LINK runtime base)
+    LINK runtime node base)
