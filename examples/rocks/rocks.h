@@ -1,7 +1,7 @@
 /* rocks.h - a member and its worker threads. See README.md for the design.
  *
- * Each worker owns one shard, its storage, a listener and the clients that it has accepted. Worker 0
- * is the main thread, and also handles signals and the topology. */
+ * Each worker owns one shard, its storage, a listener and the clients that it has accepted. Worker
+ * 0 is the main thread, and also handles signals and the topology. */
 #ifndef EXAMPLES_ROCKS_ROCKS_H
 #define EXAMPLES_ROCKS_ROCKS_H
 
@@ -45,8 +45,8 @@ struct server_info engine_current_info(struct member *member); /* on worker 0 */
 uint64_t engine_refresh_info(struct member *member, uint64_t now);
 
 /* --- worker.c: the event loop --- */
-/* Runs until the replica stops, and returns the reason. Worker 0 returns HENGE_OK if the process has
- * to exit without waiting for that. */
+/* Runs until the replica stops, and returns the reason. Worker 0 returns HENGE_OK if the process
+ * has to exit without waiting for that. */
 enum henge_status worker_run(struct worker *worker);
 uint64_t now_ns(void);
 #endif

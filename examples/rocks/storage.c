@@ -284,7 +284,8 @@ static void put_record(struct storage *storage, const struct henge_record *recor
     count(storage, record, &header, 1);
 }
 
-/* henge has one write in flight per storage, so nothing intervenes between a lookup and the write. */
+/* henge has one write in flight per storage, so nothing intervenes between a lookup and the
+ * write. */
 static void merge(void *context, struct henge_storage_call *call,
                   const struct henge_record *records, size_t records_count) {
     struct storage *storage = context;

@@ -1,7 +1,7 @@
 /* storage.h - one shard's records in a RocksDB database, as a struct henge_storage.
  *
- * The shard's thread runs the callbacks. Syncs, scans and writes that would block complete on two helper
- * threads, which belong to this storage alone. */
+ * The shard's thread runs the callbacks. Syncs, scans and writes that would block complete on two
+ * helper threads, which belong to this storage alone. */
 #ifndef EXAMPLES_ROCKS_STORAGE_H
 #define EXAMPLES_ROCKS_STORAGE_H
 

@@ -49,8 +49,9 @@ struct henge_storage_check {
     uint32_t timeout_ms;      /* for one call, in real time (30000) */
 };
 
-/* Checks each rule on a new storage, and returns the number of violated rules. A call that times out
- * ends the run. The rule about crashes is skipped without a `crash` hook. Any thread. [may block] */
+/* Checks each rule on a new storage, and returns the number of violated rules. A call that times
+ * out ends the run. The rule about crashes is skipped without a `crash` hook. Any thread. [may
+ * block] */
 HENGE_PUBLIC unsigned henge_storage_check(const struct henge_storage_check *check);
 
 /* --- Simulation --- */

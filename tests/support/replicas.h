@@ -52,7 +52,8 @@ void replicas_end(void);
 
 /* Gives a member empty storages, and starts its node. */
 struct replica_member *replicas_add(uint32_t index, uint32_t shards);
-/* Creates the replica on the first `shards` of member->storages, with the states of their tables. */
+/* Creates the replica on the first `shards` of member->storages, with the states of their
+ * tables. */
 enum henge_status replicas_open(struct replica_member *member, uint32_t shards);
 void replicas_close(struct replica_member *member);
 

@@ -1,7 +1,7 @@
 /* services/replica/check/clients.h - submits random operations, and records their results.
  *
- * A few keys are in use at a time. Each is replaced by a new one before its history gets too long to
- * check, and is read once more at the end. */
+ * A few keys are in use at a time. Each is replaced by a new one before its history gets too long
+ * to check, and is read once more at the end. */
 #ifndef SERVICES_REPLICA_CHECK_CLIENTS_H
 #define SERVICES_REPLICA_CHECK_CLIENTS_H
 

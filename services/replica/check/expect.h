@@ -1,4 +1,5 @@
-/* services/replica/check/expect.h - builds records, and compares a storage with what it should hold.
+/* services/replica/check/expect.h - builds records, and compares a storage with what it should
+ * hold.
  *
  * A mismatch becomes the driver's problem. `when` completes its message, as in "after a reopen". */
 #ifndef SERVICES_REPLICA_CHECK_EXPECT_H

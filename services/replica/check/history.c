@@ -1,8 +1,8 @@
 /* services/replica/check/history.c - see history.h.
  *
- * A depth-first search for a valid order (Wing and Gong, "Testing and verifying concurrent objects",
- * 1993), which skips the states that it has visited (Lowe, "Testing for linearizability", 2017). An
- * operation in doubt may take effect at any time after it began, or never. */
+ * A depth-first search for a valid order (Wing and Gong, "Testing and verifying concurrent
+ * objects", 1993), which skips the states that it has visited (Lowe, "Testing for linearizability",
+ * 2017). An operation in doubt may take effect at any time after it began, or never. */
 #include "services/replica/check/history.h"
 #include "services/replica/check/expect.h"
 #include <inttypes.h>

@@ -1,6 +1,7 @@
 /* services/replica/check/simulate.c - henge_storage_simulate: the members, faults and main loop.
  *
- * Each member is a runtime without threads, a node and a replica, all used through the public API. */
+ * Each member is a runtime without threads, a node and a replica, all used through the public
+ * API. */
 #include "base/caller_struct.h"
 #include "base/clock.h"
 #include "henge/henge.h"

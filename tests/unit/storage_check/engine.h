@@ -1,4 +1,5 @@
-/* tests/unit/storage_check/engine.h - a storage engine in memory, with one bug of the test's choice.
+/* tests/unit/storage_check/engine.h - a storage engine in memory, with one bug of the test's
+ * choice.
  *
  * A sync copies the records to a simulated disk, which `open` finds by its directory. */
 #ifndef TESTS_UNIT_STORAGE_CHECK_ENGINE_H

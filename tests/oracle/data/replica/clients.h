@@ -6,8 +6,8 @@
 
 extern bool clients_expect_success; /* of the operations that begin now */
 
-/* Submits an operation to a shard of a serving member. 0 is the default timeout. Returns NULL if the
- * member is stopping. */
+/* Submits an operation to a shard of a serving member. 0 is the default timeout. Returns NULL if
+ * the member is stopping. */
 const struct client_operation *clients_submit(struct member *member, uint32_t shard, uint32_t key,
                                               enum action action, uint32_t timeout_ms);
 /* Checks the deadlines and, while world.takes_writes, submits random operations. */
