@@ -25,14 +25,14 @@ henge_tool_parts(henge_command
     henge/ring.c henge/ring_diff.c henge/ring_plan.c henge/status.c henge/table.c henge/top.c
     henge/top_screen.c henge/topology.c henge/topology_show.c henge/verbs.c henge/wait.c)
 henge_tool_parts(ring_plan admin/json/ring_load.c admin/json/ring_plan.c)
-henge_tool_parts(henged_log admin/log.c)
+henge_tool_parts(henged_log admin/support/log.c)
 henge_tool_parts(henged_settings
     henged/flags.c admin/settings/handler_options.c admin/settings/option.c admin/settings/option_origin.c henged/options.c)
 henge_tool_parts(henged_parts
-    control/connection.c control/server.c admin/background_join.c admin/events/event_feed.c
+    control/connection.c control/server.c admin/support/background_join.c admin/event_feed.c
     admin/events/event_history.c admin/events/event_log.c admin/events/former_members.c admin/json/json_info.c
     admin/events/handler_process.c admin/events/handlers.c
-    admin/json/json_view.c admin/requests/node_changes.c admin/worker.c)
+    admin/json/json_view.c admin/requests/node_changes.c admin/support/worker.c)
 
 # henge sends JSON to a daemon. It needs the library only for rings that are saved in files.
 add_executable(henge henge/henge.c)
@@ -47,7 +47,7 @@ if(TARGET henge_static)
         admin/requests/messages.c admin/requests/config_request.c henged/henged.c henged/own_node.c
         admin/json/json_conditions.c admin/events/known_members.c henged/watchdog.c
         admin/requests/down_sample.c admin/requests/metrics_text.c admin/requests/own_topology.c admin/json/json_topology.c
-        admin/requests/key_requests.c henged/reload.c admin/requests/remote.c admin/requests/requests.c henged/service.c admin/web_page.c http/listen.c)
+        admin/requests/key_requests.c henged/reload.c admin/requests/remote.c admin/requests/requests.c henged/service.c admin/support/web_page.c http/listen.c)
     henge_tool_settings(henged)
     target_link_libraries(henged PRIVATE henged_parts henged_settings henged_log ring_plan tools_common
         henge_stores_static henge_static Threads::Threads)

@@ -1,9 +1,9 @@
-/* tests/fuzz/daemon.c - see daemon.h. It stands in for tools/admin/worker.c. */
+/* tests/fuzz/daemon.c - see daemon.h. It stands in for tools/admin/support/worker.c. */
 #include "tests/fuzz/daemon.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/hosts.h"
 #include "tools/common/json_tools.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 #include "tools/henged/reload.h"
 
 static struct henged_options options;

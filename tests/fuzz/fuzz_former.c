@@ -2,7 +2,7 @@
 #include "tests/fuzz/fuzz.h"
 #include "tools/common/json_tools.h"
 #include "tools/admin/events/former_members.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static const struct henge_config config = {.name = "n", .data_dir = "."};

@@ -1,4 +1,4 @@
-/* topology_show.c - a managed topology as text. admin/json/json_topology.h describes the documents. */
+/* topology_show.c - a managed topology as text, from the documents of json_topology.h. */
 #include "tools/common/json_tools.h"
 #include "tools/henge/labeled.h"
 #include "tools/henge/show.h"

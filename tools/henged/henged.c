@@ -2,13 +2,13 @@
  * never waits for the library between start and stop: calls that may block run in the worker's
  * thread. */
 #include "tools/common/clock.h"
-#include "tools/admin/admin.h"
+#include "tools/admin/requests/state.h"
 #include "tools/henged/lint.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 #include "tools/henged/preflight.h"
 #include "tools/henged/reload.h"
 #include "tools/henged/service.h"
-#include "tools/admin/worker.h"
+#include "tools/admin/support/worker.h"
 
 #include <errno.h>
 #include <libgen.h>

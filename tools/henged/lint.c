@@ -1,7 +1,7 @@
 /* lint.c - see lint.h. */
 #include "tools/henged/lint.h"
 #include "tools/common/utf8.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>

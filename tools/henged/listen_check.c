@@ -1,6 +1,6 @@
 /* listen_check.c - see listen_check.h. */
 #include "tools/henged/listen_check.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 #include "tools/http/listen.h"
 
 #include <ifaddrs.h>

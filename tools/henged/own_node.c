@@ -1,9 +1,9 @@
-/* own_node.c - the node that henged runs, with all that belongs to it; see admin.h. Blocks only
+/* own_node.c - the node that henged runs, with all that belongs to it; see state.h. Blocks only
  * while it starts and stops. */
-#include "tools/admin/admin.h"
-#include "tools/admin/log.h"
+#include "tools/admin/requests/state.h"
+#include "tools/admin/support/log.h"
 #include "tools/henged/reload.h"
-#include "tools/admin/worker.h"
+#include "tools/admin/support/worker.h"
 
 #include <string.h>
 

@@ -2,9 +2,9 @@
 #include "tools/henged/preflight.h"
 #include "tools/control/server.h"
 #include "tools/henged/listen_check.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 #include "tools/henged/service.h"
-#include "tools/admin/web_page.h"
+#include "tools/admin/support/web_page.h"
 
 #include <errno.h>
 #include <fcntl.h>

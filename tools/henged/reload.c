@@ -3,7 +3,7 @@
 #include "tools/common/json_tools.h"
 #include "tools/control/protocol.h"
 #include "tools/henged/lint.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 
 #include <pthread.h>
 #include <string.h>

@@ -7,7 +7,7 @@
 #define TOOLS_HENGED_RELOAD_H
 
 #include "tools/henged/options.h"
-#include "tools/admin/worker.h"
+#include "tools/admin/support/worker.h"
 
 /* Before the worker starts. Returns the settings for its thread, which stay valid and change with
  * each reload. */

@@ -1,7 +1,7 @@
 /* What an event changes in the daemon: the former members and the log. */
 #include "tests/unit/tools/fake_library.h"
-#include "tools/admin/admin.h"
-#include "tools/admin/log.h"
+#include "tools/admin/requests/state.h"
+#include "tools/admin/support/log.h"
 #include "tools/common/json_tools.h"
 
 #include <criterion/criterion.h>

@@ -1,6 +1,6 @@
 /* event_log.c - see event_log.h. */
 #include "tools/admin/events/event_log.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 #include "tools/common/json_tools.h"
 #include "tools/admin/json/json_view.h"
 

@@ -1,7 +1,7 @@
 /* former_members.c - see former_members.h. */
 #include "tools/admin/events/former_members.h"
 #include "tools/common/json_tools.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #include "tools/common/clock.h"
 #include "tools/common/json_tools.h"
 #include "tools/admin/events/handler_process.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 
 #include <inttypes.h>
 #include <pthread.h>

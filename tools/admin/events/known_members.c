@@ -1,7 +1,7 @@
 /* known_members.c - see known_members.h. */
 #include "tools/admin/events/known_members.h"
 #include "tools/common/json_tools.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 #include "tools/common/clock.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
-/* broadcast_request.c - sends the text of `henge broadcast` to all members. See admin.h. */
+/* broadcast_request.c - sends the text of `henge broadcast` to all members. See state.h. */
 #include "tools/common/json_tools.h"
-#include "tools/admin/admin.h"
+#include "tools/admin/requests/state.h"
 #include "tools/admin/requests/node_changes.h"
 
 #include <string.h>

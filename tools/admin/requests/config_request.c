@@ -1,6 +1,6 @@
 /* config_request.c - the request `config`: the settings in force, and who gave each. */
 #include "tools/common/json_tools.h"
-#include "tools/admin/admin.h"
+#include "tools/admin/requests/state.h"
 #include "tools/henged/flags.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
-/* key_requests.c - `henge keys`: lists and changes the keys of the cluster. See admin.h. */
+/* key_requests.c - `henge keys`: lists and changes the keys of the cluster. See state.h. */
 #include "tools/common/json_tools.h"
-#include "tools/admin/admin.h"
+#include "tools/admin/requests/state.h"
 #include "tools/admin/requests/node_changes.h"
 
 #include <stdlib.h>

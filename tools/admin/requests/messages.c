@@ -1,10 +1,10 @@
 /* messages.c - the daemon's messenger: logs the broadcasts that arrive, and serves the requests of
- * other daemons. See admin.h. */
+ * other daemons. See state.h. */
 #include "tools/common/clock.h"
 #include "tools/common/json_tools.h"
 #include "tools/common/utf8.h"
-#include "tools/admin/admin.h"
-#include "tools/admin/log.h"
+#include "tools/admin/requests/state.h"
+#include "tools/admin/support/log.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #ifndef TOOLS_ADMIN_REQUESTS_NODE_CHANGES_H
 #define TOOLS_ADMIN_REQUESTS_NODE_CHANGES_H
 
-#include "tools/admin/worker.h"
+#include "tools/admin/support/worker.h"
 
 worker_function change_join, change_leave, change_set_meta, change_set_weight, change_evict,
     change_set_health, change_drain, change_activate;

@@ -4,7 +4,7 @@
 #include "tools/common/json_tools.h"
 #include "tools/control/protocol.h"
 #include "tools/admin/json/json_topology.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -10,7 +10,7 @@
 #define TOOLS_ADMIN_REQUESTS_REMOTE_H
 
 #include "tools/control/server.h"
-#include "tools/admin/worker.h"
+#include "tools/admin/support/worker.h"
 
 enum { REMOTE_CALLS_MAX = 16 }; /* at a time, in each direction */
 

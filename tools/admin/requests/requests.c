@@ -5,7 +5,7 @@
  * sends the reply to the client later. */
 #include "tools/common/clock.h"
 #include "tools/common/json_tools.h"
-#include "tools/admin/admin.h"
+#include "tools/admin/requests/state.h"
 #include "tools/admin/json/json_conditions.h"
 #include "tools/admin/json/json_topology.h"
 #include "tools/admin/json/json_view.h"

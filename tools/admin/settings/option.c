@@ -1,6 +1,6 @@
 /* option.c - see option.h. */
 #include "tools/admin/settings/option.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 
 #include <string.h>
 #include <strings.h>

@@ -1,7 +1,7 @@
-/* admin.h - the parts of a running henged. Owned by the main thread; the worker has a thread of
+/* state.h - the parts of a running henged. Owned by the main thread; the worker has a thread of
  * its own and is called through worker.h. */
-#ifndef TOOLS_ADMIN_ADMIN_H
-#define TOOLS_ADMIN_ADMIN_H
+#ifndef TOOLS_ADMIN_REQUESTS_STATE_H
+#define TOOLS_ADMIN_REQUESTS_STATE_H
 
 #include "tools/control/server.h"
 #include "tools/admin/events/event_history.h"
@@ -13,7 +13,7 @@
 #include "tools/admin/requests/own_topology.h"
 #include "tools/admin/requests/remote.h"
 #include "tools/henged/watchdog.h"
-#include "tools/admin/web_page.h"
+#include "tools/admin/support/web_page.h"
 
 #include <henge/henge.h>
 

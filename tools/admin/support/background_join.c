@@ -1,7 +1,7 @@
 /* background_join.c - see background_join.h. */
-#include "tools/admin/background_join.h"
+#include "tools/admin/support/background_join.h"
 #include "tools/common/clock.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 
 #include <arpa/inet.h>
 #include <netdb.h>

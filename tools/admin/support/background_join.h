@@ -3,8 +3,8 @@
  *
  * The seeds are those of the configuration and, in turn with them, those of a `henge join` that was
  * not answered in time. Owned by the worker's thread, except background_join_is_alone. */
-#ifndef TOOLS_ADMIN_BACKGROUND_JOIN_H
-#define TOOLS_ADMIN_BACKGROUND_JOIN_H
+#ifndef TOOLS_ADMIN_SUPPORT_BACKGROUND_JOIN_H
+#define TOOLS_ADMIN_SUPPORT_BACKGROUND_JOIN_H
 
 #include <henge/henge.h>
 #include <jansson.h>

@@ -1,10 +1,10 @@
 /* worker.c - see worker.h. The lock guards the jobs and the file. It is never held during a library
  * call. */
-#include "tools/admin/worker.h"
+#include "tools/admin/support/worker.h"
 #include "tools/common/atomic_file.h"
 #include "tools/common/clock.h"
 #include "tools/common/json_tools.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 
 #include <errno.h>
 #include <pthread.h>

@@ -2,8 +2,8 @@
  *
  * Writing never blocks: a line that finds the pipe or the terminal full is dropped and counted. Any
  * thread may log once main has called admin_log_init, before it starts the first thread. */
-#ifndef TOOLS_ADMIN_LOG_H
-#define TOOLS_ADMIN_LOG_H
+#ifndef TOOLS_ADMIN_SUPPORT_LOG_H
+#define TOOLS_ADMIN_SUPPORT_LOG_H
 
 #include <henge/runtime.h>
 #include <jansson.h>

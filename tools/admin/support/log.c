@@ -1,5 +1,5 @@
 /* log.c - see log.h. */
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 #include "tools/common/json_tools.h"
 #include "tools/common/clock.h"
 #include "tools/common/utf8.h"

@@ -6,10 +6,10 @@
  * (henge_node_maintain, after 1, 2, 4, ... and at last every 16 seconds), and writes one file.
  *
  * The main thread owns a worker and calls all of these functions. */
-#ifndef TOOLS_ADMIN_WORKER_H
-#define TOOLS_ADMIN_WORKER_H
+#ifndef TOOLS_ADMIN_SUPPORT_WORKER_H
+#define TOOLS_ADMIN_SUPPORT_WORKER_H
 
-#include "tools/admin/background_join.h"
+#include "tools/admin/support/background_join.h"
 
 #include <henge/henge.h>
 #include <jansson.h>

@@ -2,8 +2,8 @@
  *
  * henged opens the socket, so that a wrong address is reported when it starts. The process that
  * reads from the network gets the socket and no secret: its environment is empty but for PATH. */
-#ifndef TOOLS_ADMIN_WEB_PAGE_H
-#define TOOLS_ADMIN_WEB_PAGE_H
+#ifndef TOOLS_ADMIN_SUPPORT_WEB_PAGE_H
+#define TOOLS_ADMIN_SUPPORT_WEB_PAGE_H
 
 #include "tools/common/reason.h"
 #include "tools/henged/options.h"

@@ -2,7 +2,7 @@
  * members, and the clients that follow events. */
 #include "tools/common/clock.h"
 #include "tools/common/json_tools.h"
-#include "tools/admin/admin.h"
+#include "tools/admin/requests/state.h"
 #include "tools/admin/json/json_view.h"
 
 #include <stdlib.h>

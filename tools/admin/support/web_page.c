@@ -1,8 +1,8 @@
 /* web_page.c - see web_page.h. */
-#include "tools/admin/web_page.h"
+#include "tools/admin/support/web_page.h"
 #include "tools/common/clock.h"
 #include "tools/common/sibling.h"
-#include "tools/admin/log.h"
+#include "tools/admin/support/log.h"
 #include "tools/http/listen.h"
 
 #include <errno.h>
