@@ -82,7 +82,7 @@ static void get(void *table, struct henge_storage_call *call, const struct henge
 
 static void scan(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last) {
     const struct table *table = context;
-    bool wants_more = true;
+    bool wants_more = !table->fails_scans;
     for (size_t i = bucket_of(first); i <= bucket_of(last) && wants_more; i++) {
         for (const struct row *row = table->buckets[i]; row != NULL && wants_more;
              row = row->next) {
@@ -90,7 +90,7 @@ static void scan(void *context, struct henge_storage_call *call, uint64_t first,
                          henge_storage_yield(call, &row->record);
         }
     }
-    henge_storage_done(call, HENGE_OK);
+    henge_storage_done(call, table->fails_scans ? HENGE_SYSTEM : HENGE_OK);
 }
 
 static void merge(void *context, struct henge_storage_call *call,

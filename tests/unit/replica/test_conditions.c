@@ -1,0 +1,82 @@
+/* The conditions that a replica raises, and that they clear once the cause is gone. */
+#include "tests/support/replicas.h"
+#include <criterion/criterion.h>
+#include <string.h>
+
+TestSuite(conditions, .init = replicas_begin, .fini = replicas_end);
+
+/* Whether the member has the condition, with this text in its cause. */
+static bool has(uint32_t member, const char *name, const char *text) {
+    struct henge_condition_state active[HENGE_CONDITIONS_MAX] = {{.size_bytes = sizeof(active[0])}};
+    size_t count;
+    cr_assert_eq(
+        henge_conditions_get(replicas.members[member].node, active, HENGE_CONDITIONS_MAX, &count),
+        HENGE_OK);
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(active[i].name, name) == 0 && strstr(active[i].cause, text) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void ignore(void *context, const struct henge_result *result) {
+    (void)context;
+    (void)result;
+}
+
+/* Writes through member 0 for a while. */
+static void write_for(uint32_t seconds) {
+    for (uint32_t key = 0; key < 4 * seconds; key++) {
+        const struct henge_operation put = {.size_bytes = sizeof(put),
+                                            .kind = HENGE_OP_PUT,
+                                            .key = &key,
+                                            .key_bytes = sizeof(key),
+                                            .done = ignore};
+        cr_assert_eq(henge_shard_submit(henge_replica_shard(replicas.members[0].replica, 0), &put),
+                     HENGE_OK);
+        replicas_run(250);
+    }
+}
+
+static void set_tables(bool is_full, bool fails_scans) {
+    for (uint32_t i = 0; i < 3; i++) {
+        replicas.members[i].tables[0].is_full = is_full;
+        replicas.members[i].tables[0].fails_scans = fails_scans;
+    }
+}
+
+Test(conditions, full_disks) {
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    write_for(20);
+    cr_assert(!has(0, "storage_failing", "") && !has(0, "operations_failing", ""));
+    set_tables(true, false);
+    write_for(20);
+    cr_expect(has(0, "storage_failing", "is full") && has(2, "storage_failing", "is full"));
+    cr_expect(has(0, "operations_failing", "keep failing") && !has(2, "operations_failing", ""));
+    set_tables(false, false);
+    REPLICAS_AWAIT(!has(0, "storage_failing", "") && !has(0, "operations_failing", ""));
+}
+
+Test(conditions, a_fetch_from_sources_that_fail) {
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    write_for(5);
+    set_tables(false, true);
+    cr_assert_eq(replicas_open(replicas_add(3, 1), 1), HENGE_OK);
+    REPLICAS_AWAIT(has(3, "fetch_stalled", ""));
+    cr_expect(has(1, "storage_failing", "reports errors") && !has(3, "storage_failing", ""));
+    set_tables(false, false);
+    REPLICAS_AWAIT(!has(3, "fetch_stalled", "") && replicas_are_settled());
+}
+
+Test(conditions, a_repair_that_cannot_compare) {
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    write_for(5);
+    set_tables(false, true);
+    for (uint32_t i = 0; i < 3; i++) {
+        henge_replica_repair(replicas.members[i].replica);
+    }
+    REPLICAS_AWAIT(has(0, "repair_incomplete", "") || has(1, "repair_incomplete", ""));
+    set_tables(false, false);
+    REPLICAS_AWAIT(!has(0, "repair_incomplete", "") && !has(1, "repair_incomplete", ""));
+}
