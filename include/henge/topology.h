@@ -290,6 +290,12 @@ struct henge_topology_status {
     uint32_t unrecorded;      /* members whose failure or restart the epoch does not reflect */
     /* The safest next step that works in this state, for people; "" if there is none. */
     const char *advice;
+    /* What the change in progress has copied. Only henge/replica.h counts bytes, so this is 0 if a
+     * receiver has made progress without it. */
+    uint64_t moved_bytes;
+    /* An estimate of the time until that change switches, from its slowest receiver's average rate.
+     * It assumes that the wall clocks agree. 0: it is too early to tell, or the change is blocked. */
+    uint64_t remaining_ms;
 };
 
 enum henge_roster_status { HENGE_ROSTER_UP = 0, HENGE_ROSTER_CATCHING_UP, HENGE_ROSTER_DOWN };
@@ -317,7 +323,8 @@ struct henge_roster_member {
     bool is_fetching;
     double progress; /* of its fetches, 0..1 */
     enum henge_presence presence;
-    bool is_in_other_zone; /* it advertises another zone than `zone` */
+    bool is_in_other_zone;  /* it advertises another zone than `zone` */
+    uint64_t fetched_bytes; /* behind `progress`, while it is_fetching; 0: unknown */
 };
 
 struct henge_history_entry {

@@ -28,9 +28,10 @@ struct copy;
 struct copy_options {
     uint32_t source; /* a slot */
     uint64_t first, last;
-    uint64_t epoch;        /* that the source must have adopted */
-    uint64_t missed_since; /* as in the FETCH */
-    bool is_repair;        /* it fails if the rings change */
+    uint64_t epoch;                   /* that the source must have adopted */
+    uint64_t missed_since;            /* as in the FETCH */
+    bool is_repair;                   /* it fails if the rings change */
+    _Atomic uint64_t *received_bytes; /* is added to, unless NULL */
     void (*ended)(struct henge_shard *shard, void *owner, bool is_complete);
     void *owner;
 };
@@ -78,6 +79,7 @@ struct order {
     struct henge_storage_state state;
     /* Relaxed, and followed by a change of orders_version or of `unfinished`. */
     _Atomic bool is_cancelled, has_failed, has_records;
+    _Atomic uint64_t received_bytes;
     _Atomic uint32_t unfinished; /* shards; release and acquire */
 };
 

@@ -135,6 +135,9 @@ static void account(struct henge_shard *shard, struct copy *copy, const struct a
     copy->charged = 0;
     counter_add(&shard->pages_done, answer->status == ANSWER_DONE);
     COUNT(shard, stream_bytes_received, answer->status != ANSWER_NONE ? bytes : 0);
+    if (answer->status == ANSWER_DONE && copy->options.received_bytes != NULL) {
+        atomic_fetch_add_explicit(copy->options.received_bytes, bytes, memory_order_relaxed);
+    }
     if (answer->status == ANSWER_NONE) { /* one value may need longer than that */
         const bool has_timed_out = 2 * elapsed_ns >= copy->timeout_ms * NS_PER_MS;
         copy->timeout_ms <<= has_timed_out && copy->timeout_ms < TIMEOUT_MS_MAX;

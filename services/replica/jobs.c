@@ -103,6 +103,7 @@ static void fetch_continue(struct henge_shard *shard, struct task *task) {
                                          .last = job->last,
                                          .epoch = event->epoch,
                                          .missed_since = event->missed_since,
+                                         .received_bytes = &job->order->received_bytes,
                                          .ended = copy_ended,
                                          .owner = job};
     struct copy **copy = &job->copies[job->source];

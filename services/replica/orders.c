@@ -2,6 +2,7 @@
  *
  * Only shard 0 modifies the list, so it reads it without the lock. */
 #include "services/replica/background.h"
+#include "services/topology/extensions.h"
 
 static void announce(struct henge_replica *replica) {
     counter_add(&replica->orders_version, 1);
@@ -62,7 +63,9 @@ bool orders_collect(struct henge_replica *replica) {
         }
         if (order->kind == ORDER_FETCH &&
             !atomic_load_explicit(&order->is_cancelled, memory_order_relaxed) &&
-            henge_topology_arrived(replica->member.topology, order->event.id) == HENGE_NO_MEMORY) {
+            topology_arrived(replica->member.topology, order->event.id,
+                             atomic_load_explicit(&order->received_bytes, memory_order_relaxed)) ==
+                HENGE_NO_MEMORY) {
             atomic_store_explicit(&replica->has_finished_orders, true, memory_order_relaxed);
         } else {
             order_free(replica, order);

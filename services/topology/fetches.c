@@ -10,6 +10,7 @@
  * Only fetches_max fetches are open at a time. One that waits for dead sources would keep its place
  * forever, so it is started last and gives way to any fetch that can make progress. */
 #include "base/hash.h"
+#include "services/topology/extensions.h"
 #include "services/topology/topology_internal.h"
 
 /* A full copy is split at least 64 ways, for parallelism and to make its progress visible. */
@@ -403,7 +404,7 @@ bool fetches_next_in(struct henge_topology *topology, enum fetch_state state,
     return false;
 }
 
-enum henge_status henge_topology_arrived(struct henge_topology *topology, uint64_t id) {
+enum henge_status topology_arrived(struct henge_topology *topology, uint64_t id, uint64_t bytes) {
     for (uint32_t i = 0; i < topology->options.fetches_max; i++) {
         struct fetch *fetch = &topology->fetches[i];
         if (fetch->state != FETCH_RUNNING || fetch->event.id != id) {
@@ -418,8 +419,13 @@ enum henge_status henge_topology_arrived(struct henge_topology *topology, uint64
         }
         fetch->state = FETCH_UNUSED;
         topology->jobs[fetch->kind].arrivals++;
+        topology->jobs[fetch->kind].bytes += bytes;
         wake_now(topology);
         return HENGE_OK;
     }
     return HENGE_NOT_FOUND;
+}
+
+enum henge_status henge_topology_arrived(struct henge_topology *topology, uint64_t id) {
+    return topology_arrived(topology, id, 0);
 }

@@ -22,6 +22,19 @@ static void report_limits(const struct henge_config *config, uint32_t limits[LIM
     limits[LIMIT_MEMBERS] = config->members_max < MEMBERS_MAX_DEFAULT ? config->members_max : 0;
 }
 
+static enum henge_status advertise(struct henge_topology *topology, const char *text) {
+    if (strcmp(text, topology->report_text) == 0) {
+        return HENGE_OK;
+    }
+    const enum henge_status status =
+        henge_node_set_metadata(topology->node, TOPOLOGY_REPORT_KEY, text[0] != '\0' ? text : NULL);
+    if (status == HENGE_OK) {
+        memcpy(topology->report_text, text, strlen(text) + 1);
+        wake_now(topology); /* this member's coordinator has new input */
+    }
+    return status;
+}
+
 enum henge_status report_publish(struct henge_topology *topology) {
     const struct readiness *readiness = &topology->readiness;
     struct topology_report *report = &topology->report;
@@ -39,16 +52,14 @@ enum henge_status report_publish(struct henge_topology *topology) {
          topology->now_ns - readiness->failed_ns < SAVE_PATIENCE_NS)) {
         topology_report_write(report, text);
     }
-    if (strcmp(text, topology->report_text) == 0) {
-        return HENGE_OK;
+    const enum henge_status status = advertise(topology, text);
+    if (status != HENGE_FULL || (report->gained_bytes | report->recovered_bytes) == 0) {
+        return status;
     }
-    const enum henge_status status =
-        henge_node_set_metadata(topology->node, TOPOLOGY_REPORT_KEY, text[0] != '\0' ? text : NULL);
-    if (status == HENGE_OK) {
-        memcpy(topology->report_text, text, sizeof(text));
-        wake_now(topology); /* this member's coordinator has new input */
-    }
-    return status;
+    /* The byte counts must not keep an arrival out of metadata that is nearly full. */
+    report->gained_bytes = report->recovered_bytes = 0;
+    topology_report_write(report, text);
+    return advertise(topology, text);
 }
 
 void topology_withdraw(struct henge_topology *topology) {
@@ -72,6 +83,9 @@ static void report_progress(struct henge_topology *topology) {
     }
     if (share <= 0 || topology->now_ns >= topology->progress_ns) {
         topology->report.progress = share > 0 ? (uint8_t)(100 * arrived / share) : 0;
+        topology->report.gained_bytes = topology->jobs[JOB_GAIN].bytes;
+        topology->report.recovered_bytes =
+            share > 0 ? topology->jobs[JOB_REFILL].bytes + topology->jobs[JOB_CATCH_UP].bytes : 0;
         topology->progress_ns =
             topology->now_ns + NS_PER_S + topology->record->members_count * PROGRESS_NS_PER_MEMBER;
     }

@@ -6,6 +6,10 @@
 #include "services/topology/topology_internal.h"
 #include <stdio.h>
 
+/* An estimate from less than this would mostly measure the start-up delay. */
+#define ESTIMATE_PROGRESS_MIN 0.03
+enum { ESTIMATE_ELAPSED_MS_MIN = 2000 };
+
 const char *henge_store_health_text(enum henge_store_health health) {
     static const char *const texts[] = {"unknown", "ok",          "unreachable",  "denied",
                                         "corrupt", "foreign",     "behind",       "full",
@@ -91,6 +95,38 @@ static void member_survey(const struct henge_topology *topology, uint32_t index)
         (survey->gain > 0 && report.arrived_epoch != topology->record->change_epoch) ||
         (is_recovering && report.caught_up_epoch != member->status_epoch);
     survey->progress = survey->is_fetching ? report.progress / 100.0 : 1;
+    /* Without progress, the counts may still be those of the previous change. */
+    survey->gained_bytes = survey->gain > 0 && survey->progress > 0 ? report.gained_bytes : 0;
+    survey->recovered_bytes = is_recovering && survey->progress > 0 ? report.recovered_bytes : 0;
+}
+
+static void transfer_survey(struct survey *survey) {
+    bool is_counted = true;
+    survey->least_progress = 1;
+    for (uint32_t i = 0; i < survey->record.members_count; i++) {
+        const struct survey_member *member = &survey->members[i];
+        const double progress = member->is_blocking ? 0 : member->progress;
+        if (member->is_waited_for && progress < survey->least_progress) {
+            survey->least_progress = progress;
+        }
+        is_counted &= member->gain <= 0 || member->progress <= 0 || member->gained_bytes > 0;
+        survey->status.moved_bytes += member->gained_bytes;
+    }
+    survey->status.moved_bytes = is_counted ? survey->status.moved_bytes : 0;
+}
+
+/* Receivers fetch concurrently, so the change lasts as long as the slowest one. */
+static uint64_t remaining_ms_of(const struct survey *survey, uint64_t wall_ms) {
+    const struct topology_record *record = &survey->record;
+    const double progress = survey->least_progress;
+    for (uint32_t i = 0; i < record->history_count && progress >= ESTIMATE_PROGRESS_MIN; i++) {
+        const struct topology_history *entry = &record->history[i];
+        if (entry->epoch == record->change_epoch && wall_ms > entry->time_ms &&
+            wall_ms - entry->time_ms >= ESTIMATE_ELAPSED_MS_MIN) {
+            return (uint64_t)((double)(wall_ms - entry->time_ms) * (1 - progress) / progress);
+        }
+    }
+    return 0;
 }
 
 static void roster_survey(const struct henge_topology *topology,
@@ -140,6 +176,7 @@ void survey_refresh(struct henge_topology *topology) {
     survey->status = (struct henge_topology_status){.size_bytes = sizeof(survey->status)};
     if (topology->record != NULL) {
         roster_survey(topology, &survey->status);
+        transfer_survey(survey);
     }
     const char *coordinator = coordinator_find(&cluster, &report);
     (void)snprintf(survey->coordinator, sizeof(survey->coordinator), "%s",
@@ -169,6 +206,9 @@ void henge_topology_status(struct henge_topology *topology,
     status.is_ready = readiness->run_epoch != 0 && readiness->ready_epoch >= status.epoch;
     status.coordinator = survey->coordinator;
     status.advice = topology->advice.text;
+    if (status.change_epoch != 0 && has_node(topology)) {
+        status.remaining_ms = remaining_ms_of(survey, runtime_wall_ms(topology->node->runtime));
+    }
     status.disk_id = readiness->identity.disk_id;
     status.refill_epoch = readiness->refill_epoch;
     status.store_reason = steering->health == status.store ? steering->store_reason : "";
@@ -184,6 +224,7 @@ enum henge_status henge_topology_member_at(struct henge_topology *topology, size
         return HENGE_NOT_FOUND;
     }
     const struct topology_member *recorded = &survey->record.members[index];
+    const struct survey_member *surveyed = &survey->members[index];
     const struct henge_roster_member member = {
         .size_bytes = sizeof(member),
         .name = recorded->name,
@@ -195,10 +236,12 @@ enum henge_status henge_topology_member_at(struct henge_topology *topology, size
         .status_epoch = recorded->status_epoch,
         .is_empty = recorded->is_empty,
         .is_lost = recorded->is_lost,
-        .is_fetching = survey->members[index].is_fetching,
-        .progress = survey->members[index].progress,
-        .presence = survey->members[index].presence,
-        .is_in_other_zone = survey->members[index].is_in_other_zone};
+        .is_fetching = surveyed->is_fetching,
+        .progress = surveyed->progress,
+        .presence = surveyed->presence,
+        .is_in_other_zone = surveyed->is_in_other_zone,
+        .fetched_bytes =
+            surveyed->is_fetching ? surveyed->gained_bytes + surveyed->recovered_bytes : 0};
     caller_struct_write(member_out, CALLER_STRUCT_FIRST_BYTES(struct henge_roster_member, progress),
                         &member, sizeof(member));
     return HENGE_OK;

@@ -112,8 +112,8 @@ struct job {
      * done, being fetched, or without enough sources. */
     enum outlook pass;
     uint64_t plan_from;
-    uint64_t arrivals;
-    bool has_displaced; /* one of its fetches has given way, and must be planned again */
+    uint64_t arrivals, bytes; /* of the fetches that have arrived */
+    bool has_displaced;       /* one of its fetches has given way, and must be planned again */
     bool lacks_sources;
     bool is_reported;
 };
@@ -179,12 +179,14 @@ struct survey {
     struct survey_member {
         double gain; /* its pending ranges, as a fraction of all hashes */
         double progress;
+        uint64_t gained_bytes, recovered_bytes; /* as in its report, if that is current */
         enum henge_presence presence;
         bool is_in_other_zone;
         bool is_fetching, has_fault;
         bool is_blocking;   /* it is waited for, and fetching will not change that */
         bool is_waited_for; /* by the change in progress */
     } * members;            /* by roster index */
+    double least_progress;  /* among those that are waited for; 0 if one of them is blocking */
     struct henge_topology_status status;
     char coordinator[HENGE_NAME_BYTES];
 };

@@ -3,7 +3,8 @@
  *     henge.topology = CLUSTER DISK RUN PREVIOUS_RUN ARRIVED CAUGHT_UP PROGRESS FLAGS STORE [FORK]
  *
  * Optional parts follow if they fit: " +SYNCED" or, in gossip mode, " #DIGEST". A member that has
- * lowered a memory limit appends " =BYTES,POINTS,MEMBERS", always last.
+ * lowered a memory limit appends " =BYTES,POINTS,MEMBERS". The byte counts " *GAINED" and
+ * " ~RECOVERED" come last, because they are only displayed.
  *
  * The fields are hexadecimal numbers, and a reader ignores any that follow. Every change of a
  * report is gossiped to all members, so a member paces those that come with every epoch. Any
@@ -48,6 +49,8 @@ struct topology_report {
     uint64_t caught_up_epoch; /* the status_epoch for which it has caught up or refilled */
     uint64_t fork_epoch;      /* the last epoch of which it has seen two versions, or 0 */
     uint64_t synced_epoch;    /* one that this run has synced to a complete disk, or 0 */
+    uint64_t gained_bytes;    /* fetched for the change in progress; 0 if it does not count them */
+    uint64_t recovered_bytes; /* the same, for catching up and refilling */
     uint32_t digest;          /* in gossip mode: of the ring that transfers have saved */
     uint8_t replicas;         /* in gossip mode: the application's option, or 0 */
     uint8_t progress;         /* of its fetches, 0..100 */

@@ -35,6 +35,24 @@ Test(report, survives_encoding_and_rejects_malformed_text) {
     }
 }
 
+Test(report, byte_counts_leave_the_other_parts_intact) {
+    const struct topology_report full = {.disk_id = 1,
+                                         .run = 2,
+                                         .synced_epoch = 7,
+                                         .limits = {0, 10, 11, 12},
+                                         .gained_bytes = 0xabc,
+                                         .recovered_bytes = 0xdef};
+    char text[TOPOLOGY_REPORT_BYTES];
+    struct topology_report report;
+    topology_report_write(&full, text);
+    cr_expect_str_eq(text, "0 1 2 0 0 0 0 0 0 +7 =a,b,c *abc ~def");
+    cr_assert(topology_report_read(text, &report));
+    cr_expect(report.gained_bytes == 0xabc && report.recovered_bytes == 0xdef);
+    cr_expect(report.synced_epoch == 7 && report.limits[LIMIT_MEMBERS] == 12);
+    cr_assert(topology_report_read("0 1 2 0 0 0 0 0 0 *abc", &report));
+    cr_expect(report.fork_epoch == 0 && report.gained_bytes == 0xabc);
+}
+
 Test(members, init_is_refused_until_every_member_can_follow) {
     world_begin(4, 1);
     world_run(3000);

@@ -29,6 +29,7 @@ Test(managed_changes, a_joining_member_fetches_and_the_others_delete_later) {
     fleet_start(fleet, 3);
     FLEET_AWAIT(fleet, fleet_status(fleet, 0).progress > 0);
     cr_expect(fleet_status(fleet, 0).waiting_for == 1 && fleet_roster(fleet, 0, 3).is_fetching);
+    cr_expect_eq(fleet_status(fleet, 0).moved_bytes, 0, "this application counts no bytes");
     cr_expect(fleet_write(fleet, 2) == FLEET_KEYS / 2);
     cr_expect(fleet->members[3].fetches[0].sources_needed == 2);
     fleet->members[3].fetches_left = UINT32_MAX;

@@ -171,3 +171,55 @@ Test(streaming, a_source_follows_its_budget) {
     cr_expect(rate <= BUDGET / 10 * 11, "%" PRIu64, rate);
     expect_identical(KEYS);
 }
+
+static struct henge_topology_status status_of(uint32_t member) {
+    struct henge_topology_status status = {.size_bytes = sizeof(status)};
+    henge_topology_status(henge_replica_topology(replicas.members[member].replica), &status);
+    return status;
+}
+
+static void join_slowly(void) {
+    replicas.options.stream_bytes_per_s = 256 << 10;
+    replicas_form(3, (uint32_t[]){1, 1, 2});
+    load(8000, 1000);
+    cr_assert_eq(replicas_open(replicas_add(3, 2), 2), HENGE_OK);
+}
+
+Test(streaming, other_members_see_the_bytes_of_a_join_and_when_it_will_end) {
+    struct henge_roster_member joiner = {.size_bytes = sizeof(joiner)};
+    join_slowly();
+    REPLICAS_AWAIT(status_of(1).change_epoch != 0);
+    cr_expect(status_of(1).moved_bytes == 0 && status_of(1).remaining_ms == 0);
+    REPLICAS_AWAIT(status_of(1).progress >= 0.5);
+    const struct henge_topology_status half = status_of(1);
+    const uint64_t half_ms = replicas.now_ms;
+    const uint64_t received = replicas_stats(3).stream_bytes_received;
+    cr_expect(half.moved_bytes <= received && half.moved_bytes > received / 4 * 3,
+              "%" PRIu64 " of %" PRIu64, half.moved_bytes, received);
+    cr_assert_eq(
+        henge_topology_member_at(henge_replica_topology(replicas.members[1].replica), 3, &joiner),
+        HENGE_OK);
+    cr_expect_eq(joiner.fetched_bytes, half.moved_bytes);
+    REPLICAS_AWAIT(status_of(1).change_epoch == 0);
+    const uint64_t actual_ms = replicas.now_ms - half_ms;
+    cr_expect(half.remaining_ms > actual_ms / 2 && half.remaining_ms < actual_ms * 2,
+              "estimated %" PRIu64 " ms, took %" PRIu64, half.remaining_ms, actual_ms);
+    cr_expect(status_of(1).moved_bytes == 0 && status_of(1).remaining_ms == 0);
+}
+
+Test(streaming, a_join_completes_if_the_metadata_has_no_space_for_its_bytes) {
+    char filler[HENGE_METADATA_BYTES] = "";
+    join_slowly();
+    REPLICAS_AWAIT(status_of(1).change_epoch != 0);
+    replicas_run(100);
+    struct henge_node *node = replicas.members[3].node;
+    size_t length = 0;
+    do {
+        filler[length++] = 'x';
+    } while (henge_node_set_metadata(node, "filler", filler) == HENGE_OK);
+    filler[length - 5] = '\0'; /* enough for the other fields to grow */
+    cr_assert_eq(henge_node_set_metadata(node, "filler", filler), HENGE_OK);
+    REPLICAS_AWAIT(status_of(1).progress >= 0.5);
+    cr_expect_eq(status_of(1).moved_bytes, 0);
+    REPLICAS_AWAIT(replicas_are_settled());
+}
