@@ -115,6 +115,22 @@ henge_topology_poll(struct henge_topology *topology, uint64_t now_ns, uint64_t *
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_topology_confirm_refill(struct henge_topology *topology, uint64_t refill_epoch);
 
+/* Lets another thread use the topology: makes the descriptor readable, and waits until the next
+ * poll has run `function`, which may read the status, make plans and request changes. The result of
+ * such a change is not delivered to the polling thread. A later call's function gets it from
+ * henge_topology_next, which yields no other events there. Any thread but the polling one, as long
+ * as the topology is not being destroyed.
+ *
+ *   HENGE_TIMEOUT  No poll began the function within timeout_ms, and none will.
+ *   HENGE_BUSY     Another thread's call is waiting.
+ *   HENGE_STOPPED  The node has been destroyed.
+ *
+ * [may block] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_topology_call(struct henge_topology *topology,
+                    void (*function)(void *context, struct henge_topology *topology), void *context,
+                    uint32_t timeout_ms);
+
 /* --- Events ---
  *
  * FETCH and DELETE remove versions by `drop_before`, so they can be carried out late and on any

@@ -2,6 +2,6 @@
 henge_room(topology
     SOURCES
         advice.c affected_ranges.c assessment.c
-        availability.c fetches.c health.c holdings.c identity.c journal.c member_file.c placement.c
+        availability.c calls.c fetches.c health.c holdings.c identity.c journal.c member_file.c placement.c
         poll.c primaries.c readiness.c status.c steering.c topology.c
     LINK coordinator transfers runtime node io ring base)

@@ -236,6 +236,7 @@ enum henge_status henge_topology_poll(struct henge_topology *topology, uint64_t 
         view_leave(topology);
         node_exit(topology->node);
     }
+    calls_step(topology);
     *next_ns_out = topology->next_ns > now_ns ? topology->next_ns : now_ns;
     topology->next_ns = status == HENGE_OK ? topology->next_ns : 0;
     return status;

@@ -233,6 +233,9 @@ static bool next_release(struct henge_topology *topology, struct henge_topology_
 enum henge_status henge_topology_next(struct henge_topology *topology,
                                       struct henge_topology_event *event_out) {
     struct steering *steering = &topology->steering;
+    if (topology->calls.is_running) {
+        return calls_next(&topology->calls, event_out);
+    }
     if (steering->has_change_ended) {
         *event_out = steering->change_ended;
         steering->has_change_ended = false;

@@ -19,6 +19,7 @@
  *     assessment.c   the facts behind the next step, which advice.c chooses
  *     journal.c      logs epochs, and what blocks progress
  *     health.c       inputs of the node's metrics and conditions
+ *     calls.c        runs the functions of other threads
  *     poll.c         henge_topology_poll and the report
  *     topology.c     the other public functions
  *
@@ -206,6 +207,15 @@ struct advice {
     uint64_t logged_hash;
 };
 
+struct calls {
+    _Atomic(struct topology_call *) pending; /* the only field that other threads use */
+    bool is_running;
+    uint64_t change_id; /* of the last change that a call has requested */
+    bool has_change_ended;
+    struct henge_topology_event change_ended;
+    char change_reason[HENGE_REASON_BYTES];
+};
+
 struct henge_topology {
     struct memory memory;
     struct henge_node *node;
@@ -245,6 +255,7 @@ struct henge_topology {
     struct survey survey;
     struct advice advice;
     struct journal journal;
+    struct calls calls;
     uint64_t health_ns; /* when health.c samples the members' reports next */
     uint64_t availability_ns, availability_version; /* the same, and the last peers_version */
 };
@@ -326,6 +337,10 @@ static inline void log_problem(struct henge_topology *topology, struct log_pace 
         log_write(log_of(topology), level, "%s: %s", topology->node->config.name, text);
     }
 }
+
+/* calls.c */
+void calls_step(struct henge_topology *topology);
+enum henge_status calls_next(struct calls *calls, struct henge_topology_event *event_out);
 
 /* identity.c */
 void identity_begin_run(struct henge_topology *topology);
