@@ -14,7 +14,8 @@ endfunction()
 
 henge_tool_parts(tools_common
     common/atomic_file.c common/clock.c common/health.c common/json_tools.c common/reason.c
-    common/legacy_conditions.c common/sibling.c common/utf8.c control/path.c control/protocol.c)
+    common/legacy_conditions.c common/sibling.c common/topology_words.c
+    common/utf8.c control/path.c control/protocol.c)
 henge_tool_parts(control_client control/client.c)
 henge_tool_parts(henge_command
     henge/cluster/commands.c henge/cluster/directory.c henge/cluster/options.c

@@ -46,9 +46,6 @@ size_t show_topology_summary(const json_t *topology, FILE *out);
 size_t show_topology_advice(const json_t *topology, FILE *out);
 /* topology_show.c. Prints what the plan of a change that declares members lost puts at risk. */
 void show_topology_loss(const json_t *plan, FILE *out);
-/* "joining, fetching 40%", or "". Returns text_out. */
-enum { NOTES_BYTES = 160 };
-const char *topology_member_notes(const json_t *member, char text_out[NOTES_BYTES]);
 
 /* members.c: the cells of two columns. Both return text_out, or a constant. */
 enum { CELL_BYTES = 64 };

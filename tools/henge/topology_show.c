@@ -1,5 +1,6 @@
 /* topology_show.c - a managed topology as text, from the documents of json_topology.h. */
 #include "tools/common/json_tools.h"
+#include "tools/common/topology_words.h"
 #include "tools/henge/labeled.h"
 #include "tools/henge/show.h"
 #include "tools/henge/table.h"
@@ -11,12 +12,6 @@ enum { NAMES_SHOWN = 3 };
 
 static const char *plural(int64_t count) {
     return count == 1 ? "" : "s";
-}
-
-/* Rounded down, so that 100% means that nothing is left. 0.29 * 100 is just below 29. */
-static int percent_of(const json_t *object) {
-    const double progress = json_fraction(object, "progress", 0);
-    return progress >= 1 ? 100 : progress > 0 ? (int)(progress * 100 + 1e-9) : 0;
 }
 
 static void down_print(const json_t *topology, FILE *out) {
@@ -60,14 +55,20 @@ static size_t change_print(const json_t *topology, FILE *out) {
     fputs("change     ", out);
     if (json_is_object(change)) {
         fprintf(out, "since epoch %" PRId64 ": %d%% done, waiting for %" PRId64 " member%s%s",
-                json_number(change, "epoch", 0), percent_of(change), waiting_for,
+                json_number(change, "epoch", 0), topology_percent(change), waiting_for,
                 plural(waiting_for), queued > 0 ? "; " : "");
     }
     if (queued > 0) {
         fprintf(out, "%" PRId64 " queued", queued);
     }
     fputc('\n', out);
-    return 1;
+    const char *description = json_text(change, "description", "");
+    const char *transfer = json_text(change, "transfer", "");
+    if (description[0] == '\0') {
+        return 1;
+    }
+    fprintf(out, "           %s%s%s\n", description, transfer[0] != '\0' ? ": " : "", transfer);
+    return 2;
 }
 
 size_t show_topology_summary(const json_t *topology, FILE *out) {
@@ -92,59 +93,6 @@ size_t show_topology_summary(const json_t *topology, FILE *out) {
     return lines + 1;
 }
 
-/* What the change in progress means for the member, or NULL. */
-static const char *movement_of(const json_t *member) {
-    const int64_t weight = json_number(member, "weight", 0);
-    const int64_t next = json_number(member, "next_weight", 0);
-    if (weight == next) {
-        return weight == 0 ? "out" : NULL;
-    }
-    return weight == 0 ? "joining" : next == 0 ? "leaving" : "changing weight";
-}
-
-/* What gossip says about the member that its status does not, or NULL. */
-static const char *discrepancy_of(const json_t *member) {
-    static const struct {
-        const char *presence, *note;
-        bool is_implied_by_down;
-    } all[] = {{"suspect", "suspected", true},
-               {"gone", "unreachable (not recorded)", true},
-               {"silent", "not reporting", false},
-               {"restarted", "restarted (not recorded)", false},
-               {"other_disk", "on another disk (not recorded)", false}};
-    const bool is_down = strcmp(json_text(member, "status", ""), "DOWN") == 0;
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
-        if (strcmp(json_text(member, "presence", ""), all[i].presence) == 0) {
-            return is_down && all[i].is_implied_by_down ? NULL : all[i].note;
-        }
-    }
-    return NULL;
-}
-
-const char *topology_member_notes(const json_t *member, char text_out[NOTES_BYTES]) {
-    const char *tokens_of = json_text(member, "tokens_of", "");
-    const bool has_own_tokens =
-        tokens_of[0] == '\0' || strcmp(tokens_of, json_text(member, "name", "")) == 0;
-    char fetching[32], tokens[96];
-    snprintf(fetching, sizeof(fetching), "fetching %d%%", percent_of(member));
-    snprintf(tokens, sizeof(tokens), "tokens of %.63s", tokens_of);
-    const char *const notes[] = {movement_of(member),
-                                 discrepancy_of(member),
-                                 json_flag(member, "is_in_other_zone") ? "in another zone" : NULL,
-                                 json_flag(member, "is_fetching") ? fetching : NULL,
-                                 json_flag(member, "is_empty") ? "empty disk" : NULL,
-                                 json_flag(member, "is_lost") ? "declared lost" : NULL,
-                                 has_own_tokens ? NULL : tokens};
-    text_out[0] = '\0';
-    for (size_t i = 0; i < sizeof(notes) / sizeof(notes[0]); i++) {
-        const size_t used = strlen(text_out);
-        if (notes[i] != NULL) {
-            snprintf(text_out + used, NOTES_BYTES - used, "%s%s", used > 0 ? ", " : "", notes[i]);
-        }
-    }
-    return text_out;
-}
-
 static void member_add(struct table *table, const json_t *member) {
     const int64_t weight = json_number(member, "weight", 0);
     const int64_t next = json_number(member, "next_weight", 0);
@@ -162,9 +110,9 @@ static void member_add(struct table *table, const json_t *member) {
 }
 
 static bool is_quiet(const json_t *member) {
-    return strcmp(json_text(member, "status", ""), "UP") == 0 && movement_of(member) == NULL &&
-           !json_flag(member, "is_fetching") && discrepancy_of(member) == NULL &&
-           !json_flag(member, "is_in_other_zone");
+    return strcmp(json_text(member, "status", ""), "UP") == 0 &&
+           topology_member_movement(member) == NULL && !json_flag(member, "is_fetching") &&
+           topology_member_discrepancy(member) == NULL && !json_flag(member, "is_in_other_zone");
 }
 
 /* If not all members fit, those that are down or moving data come first. */
@@ -216,7 +164,8 @@ void show_topology(const json_t *document, FILE *out) {
 }
 
 void show_topology_history(const json_t *document, FILE *out) {
-    static const char *const headings[] = {">EPOCH", "TIME", "PROPOSER", "CHANGE", NULL};
+    static const char *const headings[] = {">EPOCH", "TIME",        "PROPOSER",
+                                           "CHANGE", "DESCRIPTION", NULL};
     const json_t *history = json_object_get(document, "history");
     size_t index;
     const json_t *entry;
@@ -230,6 +179,7 @@ void show_topology_history(const json_t *document, FILE *out) {
         table_cell(table, "%.19sZ", json_text(entry, "time", "?"));
         table_cell(table, "%s", json_text(entry, "proposer", "?"));
         table_cell(table, "%s", json_text(entry, "summary", ""));
+        table_cell(table, "%s", json_text(entry, "description", ""));
     }
     (void)table_finish(table, out);
 }

@@ -95,6 +95,16 @@ static struct answer ring_answer(const struct site *site, const struct query *qu
     return pass_on(site, request_of("ring"));
 }
 
+static struct answer topology_answer(const struct site *site, const struct query *query) {
+    (void)query;
+    return pass_on(site, request_of("topology"));
+}
+
+static struct answer epochs_answer(const struct site *site, const struct query *query) {
+    (void)query;
+    return pass_on(site, request_of("topology history"));
+}
+
 /* Not a number: 0, for which a lookup is refused with the range, and no event is listed. */
 static void count_put(json_t *request, const struct query *query) {
     if (query->count != NULL) {
@@ -222,12 +232,19 @@ static const struct route {
     const char *path;
     route_function *answer;
 } routes[] = {
-    {"/api/status", status_answer},   {"/api/info", info_answer},
-    {"/api/members", members_answer}, {"/api/ring", ring_answer},
-    {"/api/events", events_answer},   {"/api/lookup", lookup_answer},
-    {"/api/circle", circle_answer},   {"/api/history", history_answer},
-    {"/metrics", metrics_answer},     {"/healthz", health_answer},
+    {"/api/status", status_answer},
+    {"/api/info", info_answer},
+    {"/api/members", members_answer},
+    {"/api/ring", ring_answer},
+    {"/api/events", events_answer},
+    {"/api/lookup", lookup_answer},
+    {"/api/circle", circle_answer},
+    {"/api/history", history_answer},
+    {"/metrics", metrics_answer},
+    {"/healthz", health_answer},
     {"/readyz", ready_answer},
+    {"/api/topology", topology_answer},
+    {"/api/topology/history", epochs_answer},
 };
 
 struct answer site_answer(const struct site *site, const char *path, const struct query *query) {

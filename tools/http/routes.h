@@ -2,6 +2,7 @@
  *
  *     /                       the page; its files are in page/
  *     /api/status, info, members, ring        as `henge status --json` and so on
+ *     /api/topology, topology/history         as `henge topology show --json` and `history --json`
  *     /api/events?count=N                     the last events; without a count, all that are kept
  *     /api/lookup?key=K&count=N               as `henge lookup K -n N --explain --json`
  *     /api/circle                             the ring as a picture: circle.h

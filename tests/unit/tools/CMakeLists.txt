@@ -10,6 +10,7 @@ henge_unit_test(test_henge
         test_ring_diff.c
         test_show.c
         test_table.c
+        test_topology_words.c
         test_utf8.c
     LINK henge_command control_client tools_common runtime Threads::Threads)
 henge_unit_test(test_henged

@@ -243,6 +243,18 @@ static void show_topology_in_eleven_lines(const json_t *document, FILE *out) {
     show_topology_screen(document, 11, out);
 }
 
+Test(show, a_change_is_described_with_its_bytes_and_estimate) {
+    char *text =
+        shown(show_topology,
+              "{\"is_managed\":true,\"change\":{\"epoch\":8,\"description\":\"c is joining\","
+              "\"transfer\":\"2.0 KiB moved, about 5 s left\"},\"members\":[{\"name\":\"c\","
+              "\"next_weight\":1,\"is_fetching\":true,\"progress\":0.5,\"fetched_bytes\":2048}]}");
+    cr_expect(strstr(text, "\n           c is joining: 2.0 KiB moved, about 5 s left\n") != NULL,
+              "%s", text);
+    cr_expect(strstr(text, "joining, fetching 50% (2.0 KiB)\n") != NULL, "%s", text);
+    free(text);
+}
+
 Test(show, a_topology_on_a_small_screen_has_the_members_that_move_data) {
     char *text = shown(
         show_topology_in_eleven_lines,

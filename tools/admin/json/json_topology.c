@@ -1,6 +1,7 @@
 /* json_topology.c - see json_topology.h. */
 #include "tools/admin/json/json_topology.h"
 #include "tools/common/json_tools.h"
+#include "tools/common/topology_words.h"
 
 #include <string.h>
 
@@ -20,12 +21,61 @@ static json_t *down_names(struct henge_topology *topology, uint32_t down) {
     return names;
 }
 
-static json_t *change_json(const struct henge_topology_status *status) {
+/* The library reports 0 for a quantity that it does not know. */
+static json_t *known_or_null(uint64_t quantity) {
+    return quantity != 0 ? json_integer((json_int_t)quantity) : json_null();
+}
+
+static json_t *member_json(const struct henge_roster_member *member) {
+    static const char *const statuses[] = {[HENGE_ROSTER_UP] = "UP",
+                                           [HENGE_ROSTER_CATCHING_UP] = "CATCHING_UP",
+                                           [HENGE_ROSTER_DOWN] = "DOWN"};
+    static const char *const presences[] = {
+        [HENGE_PRESENCE_RECORDED] = "recorded",   [HENGE_PRESENCE_SUSPECT] = "suspect",
+        [HENGE_PRESENCE_GONE] = "gone",           [HENGE_PRESENCE_SILENT] = "silent",
+        [HENGE_PRESENCE_RESTARTED] = "restarted", [HENGE_PRESENCE_OTHER_DISK] = "other_disk"};
+    char notes[NOTES_BYTES];
+    json_t *object = json_object();
+    json_put_text(object, "name", member->name);
+    json_put_text(object, "zone", member->zone);
+    json_put_text(object, "tokens_of", member->tokens_of);
+    json_put_u64(object, "weight", member->weight);
+    json_put_u64(object, "next_weight", member->next_weight);
+    json_put_text(object, "status", statuses[member->status]);
+    json_put_u64(object, "status_epoch", member->status_epoch);
+    json_put_bool(object, "is_empty", member->is_empty);
+    json_put_bool(object, "is_lost", member->is_lost);
+    json_put_bool(object, "is_fetching", member->is_fetching);
+    json_put(object, "progress", json_real(member->progress));
+    json_put_text(object, "presence", presences[member->presence]);
+    json_put_bool(object, "is_in_other_zone", member->is_in_other_zone);
+    json_put(object, "fetched_bytes", known_or_null(member->fetched_bytes));
+    json_put_text(object, "notes", topology_member_notes(object, notes));
+    return object;
+}
+
+static json_t *change_json(struct henge_topology *topology,
+                           const struct henge_topology_status *status) {
+    struct henge_roster_member member = {.size_bytes = sizeof(member)};
+    char text[DESCRIPTION_BYTES];
     if (status->change_epoch == 0) {
         return json_null();
     }
-    return json_pack("{sI sf sI}", "epoch", (json_int_t)status->change_epoch, "progress",
-                     status->progress, "waiting_for", (json_int_t)status->waiting_for);
+    json_t *moving = json_array();
+    for (size_t i = 0; henge_topology_member_at(topology, i, &member) == HENGE_OK; i++) {
+        if (member.weight != member.next_weight) {
+            (void)json_array_append_new(moving, member_json(&member));
+        }
+    }
+    topology_describe_change(moving, text);
+    json_decref(moving);
+    json_t *change = json_pack("{sI sf sI}", "epoch", (json_int_t)status->change_epoch, "progress",
+                               status->progress, "waiting_for", (json_int_t)status->waiting_for);
+    json_put_text(change, "description", text);
+    json_put(change, "moved_bytes", known_or_null(status->moved_bytes));
+    json_put(change, "remaining_ms", known_or_null(status->remaining_ms));
+    json_put_text(change, "transfer", topology_describe_transfer(change, text));
+    return change;
 }
 
 json_t *json_topology_summary(struct henge_topology *topology) {
@@ -42,7 +92,7 @@ json_t *json_topology_summary(struct henge_topology *topology) {
     json_put_u64(document, "empty", status.empty);
     json_put_u64(document, "unrecorded", status.unrecorded);
     json_put(document, "down_members", down_names(topology, status.down));
-    json_put(document, "change", change_json(&status));
+    json_put(document, "change", change_json(topology, &status));
     json_put_u64(document, "queued", status.queued);
     json_put_bool(document, "is_held", status.is_held);
     json_put_bool(document, "is_ready", status.is_ready);
@@ -52,31 +102,6 @@ json_t *json_topology_summary(struct henge_topology *topology) {
     json_put_text(document, "coordinator", status.coordinator);
     json_put_text(document, "advice", status.advice);
     return document;
-}
-
-static json_t *member_json(const struct henge_roster_member *member) {
-    static const char *const statuses[] = {[HENGE_ROSTER_UP] = "UP",
-                                           [HENGE_ROSTER_CATCHING_UP] = "CATCHING_UP",
-                                           [HENGE_ROSTER_DOWN] = "DOWN"};
-    static const char *const presences[] = {
-        [HENGE_PRESENCE_RECORDED] = "recorded",   [HENGE_PRESENCE_SUSPECT] = "suspect",
-        [HENGE_PRESENCE_GONE] = "gone",           [HENGE_PRESENCE_SILENT] = "silent",
-        [HENGE_PRESENCE_RESTARTED] = "restarted", [HENGE_PRESENCE_OTHER_DISK] = "other_disk"};
-    json_t *object = json_object();
-    json_put_text(object, "name", member->name);
-    json_put_text(object, "zone", member->zone);
-    json_put_text(object, "tokens_of", member->tokens_of);
-    json_put_u64(object, "weight", member->weight);
-    json_put_u64(object, "next_weight", member->next_weight);
-    json_put_text(object, "status", statuses[member->status]);
-    json_put_u64(object, "status_epoch", member->status_epoch);
-    json_put_bool(object, "is_empty", member->is_empty);
-    json_put_bool(object, "is_lost", member->is_lost);
-    json_put_bool(object, "is_fetching", member->is_fetching);
-    json_put(object, "progress", json_real(member->progress));
-    json_put_text(object, "presence", presences[member->presence]);
-    json_put_bool(object, "is_in_other_zone", member->is_in_other_zone);
-    return object;
 }
 
 json_t *json_topology(struct henge_topology *topology) {
@@ -144,7 +169,24 @@ void json_put_roster(json_t *ring, struct henge_topology *topology) {
     json_decref(by_name);
 }
 
+/* The current owners, as keys. NULL with a single replica, because nothing fails over then. */
+static json_t *owners_of(struct henge_topology *topology) {
+    struct henge_topology_status status = {.size_bytes = sizeof(status)};
+    struct henge_roster_member member = {.size_bytes = sizeof(member)};
+    henge_topology_status(topology, &status);
+    json_t *owners = status.replicas > 1 ? json_object() : NULL;
+    for (size_t i = 0; owners != NULL && henge_topology_member_at(topology, i, &member) == HENGE_OK;
+         i++) {
+        if (member.weight > 0) {
+            json_put_bool(owners, member.name, true);
+        }
+    }
+    return owners;
+}
+
 json_t *json_topology_history(struct henge_topology *topology) {
+    char description[DESCRIPTION_BYTES];
+    json_t *owners = owners_of(topology);
     struct henge_history_entry entry = {.size_bytes = sizeof(entry)};
     json_t *document = json_object();
     json_t *history = json_array();
@@ -155,8 +197,11 @@ json_t *json_topology_history(struct henge_topology *topology) {
         json_put_u64(object, "time_ms", entry.time_ms);
         json_put_text(object, "proposer", entry.proposer);
         json_put_text(object, "summary", entry.summary);
+        topology_describe_epoch(entry.summary, owners, description);
+        json_put_text(object, "description", description);
         (void)json_array_insert_new(history, 0, object);
     }
+    json_decref(owners);
     json_put(document, "history", history);
     return document;
 }

@@ -10,15 +10,16 @@
  *  "coordinator","unrecorded","advice"}
  *
  * "down_members" has the first ten names.
- * "change" is null or {"epoch","progress","waiting_for"}. */
+ * "change" is null or {"epoch","progress","waiting_for","description","moved_bytes",
+ * "remaining_ms","transfer"}. The two quantities are null if unknown; "transfer" has them in words. */
 json_t *json_topology_summary(struct henge_topology *topology);
 
 /* The summary with "store_members" and the roster, "members". */
 json_t *json_topology(struct henge_topology *topology);
 
 /* {"name","zone","tokens_of","weight","next_weight","status","status_epoch","is_empty","is_lost",
- *  "is_fetching","progress","presence","is_in_other_zone"}, or NULL if the roster has no such
- *  member. */
+ *  "is_fetching","progress","presence","is_in_other_zone","fetched_bytes","notes"}, or NULL if the
+ *  roster has no such member. */
 json_t *json_topology_member(struct henge_topology *topology, const char *name);
 
 /* The names of the first few live members that have a store. */
@@ -33,7 +34,7 @@ void json_put_primary(json_t *lookup, const struct henge_view *view, uint64_t ha
  * which may differ from what they advertise. */
 void json_put_roster(json_t *ring, struct henge_topology *topology);
 
-/* {"history": [{"epoch","time","time_ms","proposer","summary"}]}, oldest first. */
+/* {"history": [{"epoch","time","time_ms","proposer","summary","description"}]}, oldest first. */
 json_t *json_topology_history(struct henge_topology *topology);
 
 #endif

@@ -4,7 +4,10 @@
 #include "tools/admin/json/json_view.h"
 #include "tools/admin/json/ring_load.h"
 
+#include <henge/primary.h>
+
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* An installed ring may name members that this node has never seen. */
@@ -16,6 +19,55 @@ static uint32_t slot_find(const struct henge_view *view, const struct henge_ring
                              : NULL;
     return listed != NULL && strcmp(listed, name) == 0 ? member.slot
                                                        : henge_ring_slot_of(ring, name);
+}
+
+/* Gives each of the "members" the share of the keys for which it is the primary in this epoch. */
+static enum henge_status primaries_put(json_t *document, const struct henge_view *view) {
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
+    struct henge_ring_range range;
+    size_t index;
+    json_t *entry;
+    double *shares = calloc((size_t)HENGE_NO_SLOT + 1, sizeof(*shares));
+    if (shares == NULL) {
+        return HENGE_NO_MEMORY;
+    }
+    for (size_t i = 0; henge_ring_range_at(ring, i, &range) == HENGE_OK; i++) {
+        const uint64_t width = range.until - range.after;
+        shares[henge_view_primary(view, range.until, NULL)] +=
+            width == 0 && i == 0 ? 1.0 : (double)width * 0x1p-64;
+    }
+    json_array_foreach(json_object_get(document, "members"), index, entry) {
+        const uint32_t slot = slot_find(view, ring, json_text(entry, "name", ""));
+        json_put(entry, "primary_share", json_real(slot != HENGE_NO_SLOT ? shares[slot] : 0));
+    }
+    free(shares);
+    return HENGE_OK;
+}
+
+/* A joiner is not among the "members", so these are listed separately. */
+static enum henge_status next_replicas_put(json_t *document, const struct henge_view *view,
+                                           uint32_t replicas) {
+    const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_NEXT);
+    struct ring_load load;
+    const enum henge_status status = ring_load_measure(ring, replicas, &load);
+    json_t *shares = json_object();
+    for (uint32_t slot = 0; status == HENGE_OK && slot < load.slots; slot++) {
+        const struct slot_load own = ring_load_of(&load, slot);
+        if (own.points > 0) {
+            json_put(shares, henge_ring_name(ring, slot), json_real(own.replica_share));
+        }
+    }
+    json_put(document, "next_replica_shares", shares);
+    ring_load_release(&load);
+    return status;
+}
+
+static enum henge_status managed_put(json_t *document, const struct henge_view *view,
+                                     uint32_t replicas) {
+    const bool is_changing = henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_CURRENT)) !=
+                             henge_ring_fingerprint(henge_view_ring(view, HENGE_RING_NEXT));
+    const enum henge_status status = primaries_put(document, view);
+    return status == HENGE_OK && is_changing ? next_replicas_put(document, view, replicas) : status;
 }
 
 enum henge_status ring_report_load(json_t *document, const struct henge_view *view,
@@ -41,7 +93,8 @@ enum henge_status ring_report_load(json_t *document, const struct henge_view *vi
         ring_load_put_balance(document, &load, has_zone ? fullest.zone : NULL);
     }
     ring_load_release(&load);
-    return status;
+    return status == HENGE_OK && henge_view_epoch(view) != 0 ? managed_put(document, view, replicas)
+                                                             : status;
 }
 
 /* [{"role"}] for each role that has a dedicated ring. */

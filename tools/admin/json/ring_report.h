@@ -9,7 +9,8 @@
 
 /* Extends the reply to `ring` with "installed_version" (0: the ring follows the membership),
  * "replicas" per key, the fields of ring_load_put_balance, and each member's "replica_share" and
- * "replica_load". */
+ * "replica_load". Under a managed topology, each member also gets "primary_share", which unlike
+ * "share" follows failovers, and during a change there is "next_replica_shares", by name. */
 enum henge_status ring_report_load(json_t *document, const struct henge_view *view,
                                    uint32_t replicas);
 
