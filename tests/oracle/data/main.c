@@ -202,8 +202,8 @@ int main(int argc, char **argv) {
         perror("data_oracle: cannot set up shared memory or a temporary directory");
         return 2;
     }
-#ifdef M_MMAP_THRESHOLD /* A restarted member reuses memory, instead of faulting in new pages. */
-    mallopt(M_MMAP_THRESHOLD, 32 << 20);
+#ifdef M_MMAP_THRESHOLD /* Large tables stay almost empty, and calloc does not touch new mappings. */
+    mallopt(M_MMAP_THRESHOLD, 32 << 10);
     mallopt(M_TRIM_THRESHOLD, 1 << 30);
 #endif
     setvbuf(stdout, NULL, _IOLBF, 0); /* keeps the trace up to a crash */

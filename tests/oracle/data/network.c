@@ -197,7 +197,8 @@ static int stream_accept(void *context, int endpoint, struct henge_address *from
 
 static int stream_read(void *context, int stream, void *room, size_t room_bytes) {
     struct end *end = &ends[stream];
-    if (context != world.current || !is_flowing(stream)) {
+    const bool is_idle = end->size == 0 && !end->is_reset && ends[stream ^ 1].state != END_CLOSED;
+    if (is_idle || context != world.current || !is_flowing(stream)) {
         return -EAGAIN;
     }
     if (end->is_reset) {
@@ -212,7 +213,7 @@ static int stream_read(void *context, int stream, void *room, size_t room_bytes)
         return -EAGAIN;
     }
     if (end->size == 0) {
-        return ends[stream ^ 1].state == END_CLOSED ? 0 : -EAGAIN;
+        return 0;
     }
     const size_t size = end->size < room_bytes ? end->size : room_bytes;
     ports[ends[stream ^ 1].host].has_stream_input |= end->size == STREAM_BYTES;
