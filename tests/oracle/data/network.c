@@ -120,9 +120,10 @@ static int datagram_receive(void *context, int endpoint, struct henge_address *f
 /* --- Streams --- */
 
 static bool is_flowing(int stream) {
-    const uint32_t one = ends[stream].host, other = ends[stream ^ 1].host;
-    return network_connects(&world.members[one], &world.members[other]) &&
-           (one == other || (world.firewalled & (set_of(one) | set_of(other))) == 0);
+    const uint32_t client = ends[stream & ~1].host, server = ends[stream | 1].host;
+    return network_connects(&world.members[client], &world.members[server]) &&
+           !set_has(world.severed[client], server) &&
+           (client == server || (world.firewalled & (set_of(client) | set_of(server))) == 0);
 }
 
 void network_reset_streams(const struct member *member) {

@@ -148,6 +148,7 @@ struct world {
 
     member_set blocked[MEMBERS_MAX]; /* destinations that a member's packets do not reach */
     member_set firewalled;           /* their streams stall, but their datagrams arrive */
+    member_set severed[MEMBERS_MAX]; /* the same, for the streams that a member opens to these */
     member_set deaf;                 /* they receive no datagrams */
     member_set delayed[MEMBERS_MAX]; /* destinations for which a member's streams are held up */
     uint32_t loss_percent;

@@ -37,6 +37,37 @@ static uint64_t epoch_of(const struct member *member) {
 
 /* --- Faults --- */
 
+static bool is_modeled(void) {
+    return model.workload->hang == NULL;
+}
+
+static bool is_blocked_at(const struct member *member, const struct member *peer, bool is_inbound) {
+    const bool is_other = grays[member->index].other == peer;
+    return has(member, GRAY_TCP_BLOCKED) || (has(member, GRAY_REACHES_ONE) && !is_other) ||
+           (has(member, GRAY_LINK_CUT) && is_other) ||
+           (has(member, GRAY_LINK_CUT_ONE_WAY) && is_other && is_inbound);
+}
+
+static bool is_severed(const struct member *from, const struct member *to) {
+    return from != to && (is_blocked_at(from, to, false) || is_blocked_at(to, from, true));
+}
+
+/* Carries out the beginning or the end of a fault, for a store whose requests are not modeled. */
+static void apply(struct member *member) {
+    const struct gray *gray = &grays[member->index];
+    if (gray->kind <= GRAY_APPLICATION_HANGS) {
+        model.workload->hang(member, gray->kind == GRAY_DISK_HANGS, gray->until_ms);
+    }
+    for (uint32_t from = 0; from < world.stores_used; from++) {
+        world.severed[from] = 0;
+        for (uint32_t to = 0; to < world.stores_used; to++) {
+            const bool is_cut = is_severed(&world.members[from], &world.members[to]);
+            world.severed[from] |= is_cut ? set_of(to) : 0;
+        }
+    }
+    network_changed();
+}
+
 static void end(struct member *member) {
     struct gray *gray = &grays[member->index];
     if (gray->until_ms == 0) {
@@ -45,10 +76,14 @@ static void end(struct member *member) {
     if (gray->pinned != NULL) {
         henge_view_unpin(gray->pinned);
     }
-    henge_watchdog_sync_end(gray->watchdog);
     member->stalled_until_ms = 0;
     gray->pinned = NULL;
     gray->until_ms = 0;
+    if (is_modeled()) {
+        henge_watchdog_sync_end(gray->watchdog);
+    } else {
+        apply(member);
+    }
 }
 
 void gray_begin(struct member *member, enum gray_kind kind, const struct member *other,
@@ -66,11 +101,14 @@ void gray_begin(struct member *member, enum gray_kind kind, const struct member 
         henge_view_pin(gray->pinned);
         henge_reader_end(member->reader);
     }
+    if (!is_modeled()) {
+        apply(member);
+    }
 }
 
 void gray_inject(struct member *member) {
     const struct member *other = &world.members[draw(DICE_SCHEDULE, world.stores_used)];
-    if (grays[member->index].watchdog != NULL) { /* it runs the application of this directory */
+    if (member->is_open) {
         gray_begin(member, (enum gray_kind)draw(DICE_SCHEDULE, GRAY_KINDS), other,
                    faults_end_ms() + draw(DICE_SCHEDULE, 10000));
     }
@@ -86,16 +124,8 @@ bool gray_is_hung(const struct member *member) {
     return has(member, GRAY_APPLICATION_HANGS);
 }
 
-static bool is_blocked_at(const struct member *member, const struct member *peer, bool is_inbound) {
-    const bool is_other = grays[member->index].other == peer;
-    return has(member, GRAY_TCP_BLOCKED) || (has(member, GRAY_REACHES_ONE) && !is_other) ||
-           (has(member, GRAY_LINK_CUT) && is_other) ||
-           (has(member, GRAY_LINK_CUT_ONE_WAY) && is_other && is_inbound);
-}
-
 bool gray_connects(const struct member *from, const struct member *to) {
-    return !gray_is_hung(to) &&
-           (from == to || (!is_blocked_at(from, to, false) && !is_blocked_at(to, from, true)));
+    return !gray_is_hung(to) && !is_severed(from, to);
 }
 
 /* --- Evidence --- */
@@ -107,7 +137,9 @@ void gray_open(struct member *member) {
 
 void gray_close(struct member *member) {
     end(member);
-    henge_watchdog_destroy(grays[member->index].watchdog);
+    if (is_modeled()) {
+        henge_watchdog_destroy(grays[member->index].watchdog);
+    }
     grays[member->index] = (struct gray){0};
 }
 
@@ -168,7 +200,7 @@ void gray_tick(void) {
         if (gray->until_ms <= world.now_ms) {
             end(member);
         }
-        if (!model_is_serving(member) || !member->is_open) {
+        if (!is_modeled() || !model_is_serving(member) || !member->is_open) {
             continue;
         }
         /* A poll blocks on a hung disk once there is an epoch to sync. */

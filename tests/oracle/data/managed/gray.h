@@ -1,5 +1,8 @@
-/* tests/oracle/data/managed/gray.h - faults that leave gossip working, and the application's use of
- * henge/watchdog.h. */
+/* tests/oracle/data/managed/gray.h - faults that leave gossip working.
+ *
+ * With --replica, they hang real storage calls, shards and streams, and the layer finds the evidence
+ * by itself. With --managed, this file decides the fate of the application's requests, and reports it
+ * through henge/watchdog.h. */
 #ifndef TESTS_ORACLE_DATA_MANAGED_GRAY_H
 #define TESTS_ORACLE_DATA_MANAGED_GRAY_H
 
@@ -25,7 +28,7 @@ void gray_begin(struct member *member, enum gray_kind kind, const struct member 
 void gray_inject(struct member *member);
 void gray_end_all(void);
 
-void gray_open(struct member *member);
+void gray_open(struct member *member); /* only with --managed */
 void gray_close(struct member *member);
 void gray_tick(void);
 

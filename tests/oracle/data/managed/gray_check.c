@@ -3,7 +3,6 @@
 #include "tests/oracle/data/managed/gray.h"
 #include "tests/oracle/data/managed/liveness.h"
 #include "tests/oracle/data/managed/operator.h"
-#include "tests/oracle/data/managed/primary.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
@@ -37,11 +36,11 @@ static bool is_served(const struct trial *trial, uint32_t key, uint64_t since_ms
         }
         const member_set owners = view_owners(member, key).current;
         const struct member *primary = model_primary(member, key);
-        /* This application commits without the primary's disk, but most cannot. */
+        /* The application of --managed commits without the primary's disk, but most cannot. */
         const bool lacks_disk = trial->kind == GRAY_DISK_HANGS && primary == trial->victim;
         if (2 * set_count(owners & ~trial->unhealthy) > set_count(owners) &&
             (primary == NULL || lacks_disk || !gray_connects(member, primary) ||
-             primary_succeeded_ms(key, true) < since_ms)) {
+             model.workload->succeeded_ms(key, true) < since_ms)) {
             return false;
         }
     }
@@ -60,8 +59,18 @@ static void check_down_marks(const struct trial *trial) {
     }
 }
 
+/* The healthy members take turns. */
+static struct member *next_gateway(const struct trial *trial) {
+    struct member *member = model.gateway != NULL ? model.gateway : trial->other;
+    do {
+        member = &world.members[(member->index + 1) % world.stores_used];
+    } while (!is_healthy(trial, member));
+    return member;
+}
+
 static void await_service(const struct trial *trial, uint64_t limit_ms) {
     const uint64_t start_ms = world.now_ms;
+    model.gateway = next_gateway(trial);
     for (uint32_t waiting = 1; waiting > 0 && failures == 0; world_run(TICK_MS)) {
         waiting = 0;
         check_down_marks(trial);
@@ -70,7 +79,7 @@ static void await_service(const struct trial *trial, uint64_t limit_ms) {
                 continue;
             }
             waiting++;
-            primary_submit(key, true);
+            model.workload->submit(key, true);
             if (world.now_ms - start_ms > limit_ms) {
                 fail(FAILURE_UNAVAILABLE, "key %u stays unavailable because of %s (%s)", key,
                      trial->victim->name, gray_names[trial->kind]);
@@ -167,6 +176,7 @@ bool gray_check(void) {
     }
     tally("available while it persists", gray_names[trial.kind]);
     trace(NULL, "FAULTS END");
+    model.gateway = NULL;
     gray_end_all();
     chosen[2]->start_ms = world.now_ms;
     return failures == 0 && managed_converge();

@@ -80,6 +80,9 @@ struct workload {
     uint64_t (*succeeded_ms)(uint32_t key, bool is_write);
     /* Checks that every majority of the owners that consists of voters has the latest result. */
     void (*audit)(uint32_t key, member_set owners, member_set voters);
+    /* Hangs the member's disk, or else a thread, until then; 0 ends the hang. NULL: the store has
+     * no threads, storage calls or connections, so gray.c models the effects on its requests. */
+    void (*hang)(struct member *member, bool is_disk, uint64_t until_ms);
     bool reports_fetches; /* in host->fetched */
 };
 
@@ -89,6 +92,9 @@ struct model {
     uint32_t init_members, out_after_ms;
     uint32_t slow_percent; /* of the messages and disk writes take seconds */
     bool has_members_without_store;
+    /* If the workload forwards operations, `submit` and `succeeded_ms` use only this member. NULL:
+     * any. */
+    struct member *gateway;
 
     struct host hosts[STORES_MAX];
     member_set damaged; /* have lost their data at some time */

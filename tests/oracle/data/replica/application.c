@@ -3,10 +3,12 @@
 #include "tests/oracle/data/managed/application.h"
 #include "tests/oracle/data/managed/disks.h"
 #include "tests/oracle/data/managed/epochs.h"
+#include "tests/oracle/data/managed/gray.h"
 #include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/managed/store.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/faults.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
@@ -111,6 +113,7 @@ static void close_replica(struct member *member) {
     struct host *host = host_of(member);
     const struct henge_replica_stats stats = process_stats(member);
     world.fetches += stats.fetches_full + stats.fetches_catching_up;
+    gray_close(member);
     clients_abandon(member);
     storage_close(member, process->cache_fate == CACHE_RANDOM ? draw_chance(DICE_APPLICATION, 30)
                                                               : process->cache_fate == CACHE_KEPT);
@@ -210,6 +213,7 @@ static void run(struct member *member) {
 static void tick(void) {
     store_tick();
     clients_tick();
+    gray_tick(); /* a thread that it releases runs before the deadlines are checked again */
     epochs_audit((uint32_t)(world.now_ms / TICK_MS % MANAGED_KEYS));
 }
 
@@ -229,4 +233,5 @@ const struct workload replica_workload = {.preload = clients_preload,
                                           .fetches_count = fetches_running,
                                           .submit = clients_submit_anywhere,
                                           .succeeded_ms = clients_succeeded_ms,
-                                          .audit = storage_audit};
+                                          .audit = storage_audit,
+                                          .hang = replica_faults_hang};

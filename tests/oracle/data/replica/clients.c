@@ -14,7 +14,7 @@ bool clients_expect_success;
 
 static struct client_operation *in_flight[IN_FLIGHT_MAX];
 static uint32_t in_flight_count;
-static uint64_t succeeded_ms[MANAGED_KEYS][2];
+static uint64_t succeeded_ms[STORES_MAX][MANAGED_KEYS][2];
 
 static uint32_t roll(uint32_t limit) {
     return draw(DICE_WRITES, limit);
@@ -72,7 +72,7 @@ static void end(struct client_operation *operation, enum henge_outcome outcome, 
 static void note_success(struct client_operation *operation) {
     const enum action action = operation->action;
     const uint32_t key = operation->key;
-    uint64_t *ms = &succeeded_ms[key][action > ACTION_EXISTS];
+    uint64_t *ms = &succeeded_ms[operation->member][key][action > ACTION_EXISTS];
     *ms = operation->begun_ms > *ms ? operation->begun_ms : *ms;
     world.acknowledged += action > ACTION_EXISTS;
     if (values_writer(operation->seen) != NULL) {
@@ -124,8 +124,17 @@ uint32_t clients_in_flight(void) {
     return in_flight_count;
 }
 
+static bool is_gateway(uint32_t index) {
+    return model.gateway == NULL || model.gateway->index == index;
+}
+
 uint64_t clients_succeeded_ms(uint32_t key, bool is_write) {
-    return succeeded_ms[key][is_write];
+    uint64_t latest_ms = 0;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        const uint64_t ms = succeeded_ms[i][key][is_write];
+        latest_ms = is_gateway(i) && ms > latest_ms ? ms : latest_ms;
+    }
+    return latest_ms;
 }
 
 struct copy clients_preload(uint32_t key) {
@@ -191,9 +200,13 @@ static enum action choose_action(bool is_write) {
     return is_write ? writes[roll(8)] : roll(6) == 0 ? ACTION_EXISTS : ACTION_GET;
 }
 
+static struct member *any_member(void) {
+    return &world.members[roll(world.stores_used)];
+}
+
 /* Some clients pipeline their operations. */
-static void submit_some(uint32_t key, uint32_t write_percent, uint32_t count, uint32_t timeout_ms) {
-    struct member *member = &world.members[roll(world.stores_used)];
+static void submit_some(struct member *member, uint32_t key, uint32_t write_percent, uint32_t count,
+                        uint32_t timeout_ms) {
     const uint32_t shard = roll(process_shards(member));
     for (; count > 0 && process_is_polling(member, shard) && has_room(member, key); count--) {
         (void)clients_submit(member, shard, key, choose_action(roll(100) < write_percent),
@@ -204,10 +217,12 @@ static void submit_some(uint32_t key, uint32_t write_percent, uint32_t count, ui
 void clients_submit_anywhere(uint32_t key, bool is_write) {
     bool is_waiting = false;
     for (uint32_t i = 0; i < in_flight_count; i++) {
-        is_waiting |= in_flight[i]->key == key && in_flight[i]->begun_ms + 1000 > world.now_ms;
+        is_waiting |= in_flight[i]->key == key && is_gateway(in_flight[i]->member) &&
+                      in_flight[i]->begun_ms + 1000 > world.now_ms;
     }
-    if (!is_waiting || key < HOT_KEYS) {
-        submit_some(key, is_write ? 100 : 0, 1, 0);
+    if (!is_waiting || (key < HOT_KEYS && model.gateway == NULL)) {
+        submit_some(model.gateway != NULL ? model.gateway : any_member(), key, is_write ? 100 : 0,
+                    1, 0);
     }
 }
 
@@ -224,7 +239,7 @@ void clients_tick(void) {
     if (world.takes_writes && roll(2) == 0) {
         /* Keys that are mostly read keep their old versions and their tombstones. */
         const uint32_t key = roll(roll(2) == 0 ? HOT_KEYS : MANAGED_KEYS);
-        submit_some(key, key < HOT_KEYS || key % 2 == 0 ? 55 : 20, roll(4) == 0 ? 3 : 1,
-                    timeouts_ms[roll(4)]);
+        const uint32_t count = roll(4) == 0 ? 3 : 1, timeout_ms = timeouts_ms[roll(4)];
+        submit_some(any_member(), key, key < HOT_KEYS || key % 2 == 0 ? 55 : 20, count, timeout_ms);
     }
 }

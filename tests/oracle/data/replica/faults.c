@@ -78,6 +78,25 @@ const struct fault replica_faults[] = {
     {reset_connections, 3, 2, 50}, {NULL, 0, 0, 0},
 };
 
+void replica_faults_hang(struct member *member, bool is_disk, uint64_t until_ms) {
+    struct storage_faults *disk = &storage_faults[member->index];
+    uint64_t *shards = process_of(member)->stalled_until_ms;
+    if (until_ms == 0) {
+        disk->hung_until_ms = disk->syncs_hung_until_ms = member->copy_due_ms = 0;
+        memset(shards, 0, SHARDS_MAX * sizeof(*shards));
+    } else if (is_disk) {
+        const bool is_whole = roll(2) == 0;
+        trace(member, "its %s hang", is_whole ? "storage calls" : "syncs");
+        *(is_whole ? &disk->hung_until_ms : &disk->syncs_hung_until_ms) = until_ms;
+    } else if (roll(4) == 0) {
+        member->stalled_until_ms = until_ms;
+    } else {
+        const uint32_t shard = roll(process_shards(member));
+        trace(member, "its shard %u hangs", shard);
+        shards[shard] = until_ms;
+    }
+}
+
 void replica_faults_end(void) {
     memset(storage_faults, 0, sizeof(storage_faults));
     storage_slow_percent = world.slow_streams_percent = 0;

@@ -9,5 +9,7 @@ extern const struct fault replica_faults[];
 
 /* Ends the faults of both kinds. */
 void replica_faults_end(void);
+/* See struct workload. */
+void replica_faults_hang(struct member *member, bool is_disk, uint64_t until_ms);
 
 #endif

@@ -1,6 +1,7 @@
 /* tests/oracle/data/replica/scenario.c - see scenario.h. */
 #include "tests/oracle/data/replica/scenario.h"
 #include "tests/oracle/data/managed/faults.h"
+#include "tests/oracle/data/managed/gray_check.h"
 #include "tests/oracle/data/managed/joiners.h"
 #include "tests/oracle/data/managed/liveness.h"
 #include "tests/oracle/data/managed/mistakes.h"
@@ -237,7 +238,8 @@ static bool survives_random_schedule(void) {
     return kind < 7    ? does_planned_work()
            : kind < 9  ? managed_survives_maintenance()
            : kind < 14 ? mistakes_are_survived()
-                       : kind > 14 || managed_survives_dead_joiners();
+           : kind < 15 ? managed_survives_dead_joiners()
+                       : gray_check();
 }
 
 static bool survives_directed_schedule(void) {
