@@ -116,6 +116,7 @@ static void start(struct member *member) {
         .size_bytes = sizeof(options), .log = &log, .clock = &clock, .transport = &adapter};
     struct henge_config config;
     world.mode->prepare(member);
+    world.last_lifecycle_ms = world.now_ms;
     member->starts++;
     member->has_other_salt &= member->misconfigured_until_ms > world.now_ms;
     configure(member, &config);
@@ -146,6 +147,7 @@ static void close_application(struct member *member) {
 
 static void destroy(struct member *member) {
     world.current = member;
+    world.last_lifecycle_ms = world.now_ms;
     member->state = MEMBER_DOWN; /* from here on, the network drops what it sends */
     close_application(member);
     henge_reader_destroy(member->reader);

@@ -159,6 +159,7 @@ struct world {
     struct member *current; /* the member whose process is executing */
     uint32_t stores_used;
     uint64_t installed_version;
+    uint64_t last_lifecycle_ms; /* when a process last started or exited */
 
     struct key keys[KEYS];
     bool takes_writes;

@@ -1,8 +1,8 @@
 /* tests/oracle/data/managed/gray.h - faults that leave gossip working.
  *
- * With --replica, they hang real storage calls, shards and streams, and the layer finds the evidence
- * by itself. With --managed, this file decides the fate of the application's requests, and reports it
- * through henge/watchdog.h. */
+ * With --replica, they hang real storage calls, shards and streams, and the layer finds the
+ * evidence by itself. With --managed, this file decides the fate of the application's requests, and
+ * reports it through henge/watchdog.h. */
 #ifndef TESTS_ORACLE_DATA_MANAGED_GRAY_H
 #define TESTS_ORACLE_DATA_MANAGED_GRAY_H
 

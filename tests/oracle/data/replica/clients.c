@@ -9,6 +9,8 @@
 enum { HOT_KEYS = 3, IN_FLIGHT_MAX = 1024, CODES = 6 };
 /* More operations on one key would make the history too expensive to check. */
 enum { PER_KEY_MAX = 9, PER_KEY_AND_MEMBER_MAX = 3 };
+/* Starting or destroying a runtime blocks, which advances the simulated clocks of all runtimes. */
+enum { CLOCK_LEAD_MS = 500 };
 
 bool clients_expect_success;
 
@@ -168,8 +170,11 @@ const struct client_operation *clients_submit(struct member *member, uint32_t sh
     operation->member = member->index;
     operation->shard = shard;
     operation->must_succeed = clients_expect_success && timeout_ms == 0;
+    const uint32_t lead_ms =
+        world.now_ms < world.last_lifecycle_ms + CLOCK_LEAD_MS ? CLOCK_LEAD_MS : 0;
     operation->deadline_ns =
-        world_now_ns() + (timeout_ms != 0 ? timeout_ms : DEFAULT_TIMEOUT_MS) * UINT64_C(1000000);
+        world_now_ns() +
+        (lead_ms + (timeout_ms != 0 ? timeout_ms : DEFAULT_TIMEOUT_MS)) * UINT64_C(1000000);
     const enum henge_status status = henge_shard_submit(process_enter(member, shard), &given);
     if (status == HENGE_STOPPED) {
         operations_end(operation, HENGE_NOT_EXECUTED, SEEN_ANYTHING);
