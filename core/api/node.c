@@ -72,6 +72,7 @@ static enum henge_status node_allocate(struct henge_runtime *runtime,
         return HENGE_NO_MEMORY;
     }
     node->runtime = runtime;
+    pthread_mutex_init(&node->maintenance_lock, NULL);
     config_copy(&node->config, config);
     explicit_bzero(node->config.key, sizeof(node->config.key));   /* the runtime's keyring has it */
     (void)networks_parse(node->config.networks, &node->networks); /* it has been checked */
@@ -172,6 +173,9 @@ static enum henge_status node_create(struct henge_runtime *runtime,
         node_discard(node);
         return status;
     }
+    registry_lock();
+    node->is_created = true;
+    registry_unlock();
     *node_out = node;
     return HENGE_OK;
 }

@@ -2,6 +2,7 @@
 #include "core/api/node_join.h"
 #include "base/clock.h"
 #include "core/config/config.h"
+#include "core/runtime/maintenance.h"
 #include "core/runtime/registry.h"
 #include "core/runtime/seed_names.h"
 #include "henge/node.h"
@@ -34,9 +35,9 @@ struct join_call {
     const char *seeds[HENGE_SEEDS_MAX];
     size_t count;
     bool only_begins;
-    bool has_other_seeds; /* not those of the configuration */
-    bool has_begun;       /* some seed had an address */
-    uint32_t leaves;
+    bool has_other_seeds;   /* not those of the configuration */
+    bool has_begun;         /* some seed had an address */
+    uint32_t leaves, joins; /* the node's counters when it was called */
     uint64_t until_ns;
 };
 
@@ -120,14 +121,22 @@ static enum henge_status begin_unresolved(struct henge_node *node, struct join_c
         snprintf(join->seeds[index], HENGE_ENDPOINT_BYTES, "%s", call->seeds[index]);
         join->call.seeds[index] = join->seeds[index];
     }
+    /* Before the seeds are handed over, or this could undo a retry that has found an address. */
+    const enum henge_status status = ask(node, call, &none, 0);
     release(node, exchange(node, join));
-    return ask(node, call, &none, 0);
+    maintenance_request(node->runtime);
+    return status;
 }
 
 void node_join_again(struct henge_node *node) {
     struct unresolved_join *join = exchange(node, NULL);
     struct unresolved_join *none = NULL;
     if (join == NULL) {
+        return;
+    }
+    /* A later call has superseded it while the previous retry was waiting for the resolver. */
+    if (join->call.joins != atomic_load_explicit(&node->joins, memory_order_relaxed)) {
+        release(node, join);
         return;
     }
     join->call.until_ns = runtime_now_ns(node->runtime); /* one try */
@@ -167,6 +176,7 @@ enum henge_status henge_node_join(struct henge_node *node, const char *const *se
     }
     enum henge_status status = HENGE_INVALID;
     if (is_valid) {
+        call.joins = atomic_fetch_add_explicit(&node->joins, 1, memory_order_relaxed) + 1;
         node_join_forget(node);
         status = join_seeds(node, &call);
     }

@@ -1,7 +1,7 @@
 /* core/api/node_join.h - henge_node_join: resolves seeds, and has the gossip thread ask them.
  *
  * If none of the names can be resolved, the join begins without seeds, and its names are kept.
- * henge_node_maintain then looks them up again. */
+ * Maintenance then looks them up again. */
 #ifndef CORE_API_NODE_JOIN_H
 #define CORE_API_NODE_JOIN_H
 

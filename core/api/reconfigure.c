@@ -4,6 +4,7 @@
  * which read the seeds there. It is written here only, under the lock of the seeds, and only where
  * the settings are that can change; so the others can be read without the lock. */
 #include "core/config/config.h"
+#include "core/runtime/maintenance.h"
 #include "core/runtime/registry.h"
 #include "core/runtime/seed_names.h"
 #include "henge/node.h"
@@ -43,6 +44,7 @@ static enum henge_status change(struct henge_node *node, const struct henge_conf
     if (status == HENGE_OK) {
         node->seeds->version += !are_seeds_equal(&node->config, wanted);
         config_change(&node->config, wanted);
+        maintenance_request(node->runtime);
     }
     return status;
 }

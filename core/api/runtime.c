@@ -12,6 +12,7 @@
 #include "core/runtime/view_holders.h"
 #include "core/roles/gossip_role.h"
 #include "core/api/node_internal.h"
+#include "core/api/node_maintain.h"
 #include "core/runtime/registry.h"
 #include "core/api/runtime_parts.h"
 #include "core/runtime/subscriptions.h"
@@ -76,6 +77,7 @@ static void halt(struct henge_runtime *runtime) {
     threads_stop(&runtime->threads);
     control_close(&runtime->controls, runtime->gossip->controls);
     runtime->gossip->controls = NULL;
+    maintainer_stop(runtime);
 }
 
 static enum henge_status start(struct henge_runtime *runtime) {
@@ -87,6 +89,8 @@ static enum henge_status start(struct henge_runtime *runtime) {
                                                             : threads_start(&runtime->threads);
     if (status != HENGE_OK) {
         halt(runtime);
+    } else if (!runtime_has_loop(runtime)) {
+        maintainer_start(runtime);
     }
     runtime_phase_change(runtime, RUNTIME_STARTING,
                          status == HENGE_OK ? RUNTIME_RUNNING : RUNTIME_STOPPED);

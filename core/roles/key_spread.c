@@ -10,6 +10,7 @@
 #include "core/roles/key_spread.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "core/roles/placement_writer.h"
 #include "core/runtime/node_event.h"
 #include "membership/wire/message.h"
 #include <inttypes.h>
@@ -130,6 +131,7 @@ static void adopt(struct key_spread *spread, const struct key_set *set, uint64_t
     for (uint32_t id = 0; id < loop->runtime->sizes.nodes; id++) {
         if (loop->nodes[id].node != NULL && !loop->nodes[id].node->is_detaching) {
             node_event_tell(loop->nodes[id].node, HENGE_KEYS_CHANGED, HENGE_OK, now_ns);
+            placement_writer_request(loop->nodes[id].node);
         }
     }
 }

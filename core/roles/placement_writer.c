@@ -28,7 +28,7 @@ static void write_all(struct henge_runtime *runtime) {
     }
 }
 
-/* Acquire: pairs with the release in placement_writer_check, so every request that is counted here
+/* Acquire: pairs with the release in placement_writer_request, so every request that is counted here
  * has its node's flag set. */
 static void *writer_main(void *argument) {
     struct henge_runtime *runtime = argument;
@@ -74,16 +74,26 @@ static uint64_t placement_hash(const struct gossip_node *gossip) {
                         : tokens;
 }
 
+static bool has_writer(const struct henge_node *node) {
+    return node->files.config != NULL && !runtime_has_loop(node->runtime);
+}
+
 void placement_writer_check(struct henge_node *node) {
-    struct henge_runtime *runtime = node->runtime;
-    if (node->files.config == NULL || runtime_has_loop(runtime)) {
+    if (!has_writer(node)) {
         return;
     }
     const uint64_t hash = placement_hash(node->gossip);
-    if (hash == node->placement_hash) {
+    if (hash != node->placement_hash) {
+        node->placement_hash = hash;
+        placement_writer_request(node);
+    }
+}
+
+void placement_writer_request(struct henge_node *node) {
+    struct henge_runtime *runtime = node->runtime;
+    if (!has_writer(node)) {
         return;
     }
-    node->placement_hash = hash;
     atomic_store_explicit(&node->is_placement_unsaved, true, memory_order_relaxed);
     /* Release: pairs with writer_main. */
     if (atomic_fetch_add_explicit(&runtime->placement_requests, 1, memory_order_release) == 0 &&

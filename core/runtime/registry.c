@@ -137,6 +137,18 @@ bool node_enter(struct henge_node *node) {
     return is_there;
 }
 
+struct henge_node *node_enter_by_id(struct henge_runtime *runtime, uint32_t id) {
+    pthread_mutex_lock(&lock);
+    struct henge_node *node = runtime_node(runtime, id);
+    const bool is_there = node != NULL && node->is_created && !node_is_closing(node);
+    if (is_there) {
+        node->calls++;
+        runtime->calls++;
+    }
+    pthread_mutex_unlock(&lock);
+    return is_there ? node : NULL;
+}
+
 void node_exit(struct henge_node *node) {
     pthread_mutex_lock(&lock);
     node->calls--;

@@ -28,6 +28,8 @@ void registry_unlock(void);
 bool node_is_closing(const struct henge_node *node);
 /* Enters its runtime too. */
 bool node_enter(struct henge_node *node);
+/* Enters the node with this id. NULL: there is none, or it is being created or destroyed. */
+struct henge_node *node_enter_by_id(struct henge_runtime *runtime, uint32_t id);
 void node_exit(struct henge_node *node);
 /* Enters the node, has the gossip thread carry the call out, and exits. HENGE_STOPPED: the node
  * does not exist, or its runtime has stopped. */

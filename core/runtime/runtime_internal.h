@@ -59,6 +59,13 @@ struct henge_reader {
     _Atomic uint64_t name_words[4]; /* 31 bytes and a NUL, readable while it changes */
 };
 
+/* The maintenance thread (core/api/node_maintain.h). */
+struct maintainer {
+    pthread_t thread; /* owned by the thread that starts or stops the runtime, like is_started */
+    bool is_started;
+    _Atomic uint32_t is_wanted; /* a futex; any thread */
+};
+
 struct henge_runtime {
     /* Set before the threads start, and not changed after. */
     struct henge_config config;
@@ -92,6 +99,7 @@ struct henge_runtime {
     counter backlog_since_ns; /* io thread: all turns since then were full; 0: the last was not */
     _Atomic bool has_hints;   /* node_hints.h: a node has some */
     _Atomic uint32_t placement_requests; /* placement_writer.c; not 0: its thread runs */
+    struct maintainer maintainer;
 
     /* registry.h, under its lock. */
     struct henge_runtime *next;
@@ -209,11 +217,13 @@ struct henge_node {
 
     /* Application threads. */
     struct seed_names *seeds;
-    struct node_files files;        /* under its lock; unused without a data_dir */
-    _Atomic bool has_topology;      /* a struct henge_topology exists */
-    uint32_t topologies_created;    /* owned by the thread that set has_topology */
-    _Atomic uint32_t is_maintained; /* 1: a thread is in henge_node_maintain */
-    _Atomic bool is_unresolved;     /* the last try to join had no address to ask */
+    struct node_files files;          /* under its lock; unused without a data_dir */
+    _Atomic bool has_topology;        /* a struct henge_topology exists */
+    uint32_t topologies_created;      /* owned by the thread that set has_topology */
+    _Atomic uint32_t is_maintained;   /* 1: a thread is in henge_node_maintain */
+    pthread_mutex_t maintenance_lock; /* between that thread and the maintenance thread */
+    _Atomic uint32_t joins;     /* calls of henge_node_join; each supersedes the earlier ones */
+    _Atomic bool is_unresolved; /* the last try to join had no address to ask */
     _Atomic(struct unresolved_join *) unresolved_join; /* node_join.c; NULL: there is none */
     _Atomic uint64_t broadcasts_full_ns; /* of the token bucket for them: broadcasts.c */
 
@@ -222,6 +232,7 @@ struct henge_node {
     struct evidence evidence; /* any thread */
 
     uint32_t calls;         /* registry.h, under its lock: that are inside */
+    bool is_created;        /* under the same lock: henge_node_create has succeeded */
     _Atomic bool is_ending; /* henge_node_destroy has begun */
 
     /* Set before the threads know the node; reconfigure.c changes some of it, under the lock of

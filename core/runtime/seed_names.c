@@ -20,6 +20,8 @@
 #define LATE_NS (120 * NS_PER_S)
 
 #define AGAIN_NS (60 * NS_PER_S)
+/* Until the node has joined: the seeds that have an address may be down, or the node itself. */
+#define AGAIN_UNJOINED_NS (3 * NS_PER_S)
 #define AGAIN_WAIT_NS (1 * NS_PER_S)
 /* In a healthy cluster, the targets of unchanged SRV records are resolved only this often. */
 #define SRV_REUSE_NS (1800 * NS_PER_S)
@@ -340,7 +342,8 @@ size_t seed_names_again(struct henge_node *node, struct henge_address addresses[
     if (!is_due || configured.count == 0) {
         return 0;
     }
-    names->again_ns = now_ns + AGAIN_NS;
+    const bool is_joined = counter_get(&node->gossip->counters.is_joined) != 0;
+    names->again_ns = now_ns + (is_joined ? AGAIN_NS : AGAIN_UNJOINED_NS);
     const bool may_reuse = configured.version == names->version_known && is_cluster_healthy(node);
     struct seed seeds[HENGE_SEEDS_MAX];
     for (size_t i = 0; i < configured.count; i++) {

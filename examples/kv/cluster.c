@@ -1,7 +1,6 @@
 /* cluster.c - the henge node, and the switch from gossip mode to a managed topology. */
 #include "examples/kv/kv.h"
 
-#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -10,7 +9,6 @@
 
 enum {
     JOIN_MS = 10000,
-    MAINTAIN_S = 5,
     EVENTS_KEPT = 16,
     SETTLE_MS = 100,
     STOP_MS = 3000, /* the limit of a graceful stop */
@@ -206,14 +204,6 @@ void cluster_changed(struct cluster *cluster) {
     }
 }
 
-/* Resolves seed names and writes files. This can block, so it runs on a separate thread. */
-static void *maintain(void *node) {
-    while (henge_node_maintain(node) != HENGE_STOPPED) {
-        sleep(MAINTAIN_S);
-    }
-    return NULL;
-}
-
 /* A short settle_ms is safe, because members with different rings reject each other's requests. */
 static bool open_transfers(struct cluster *cluster) {
     const struct henge_transfers_options options = {.size_bytes = sizeof(options),
@@ -248,7 +238,6 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
                                                    .message_bytes_max = MESSAGE_BYTES_MAX,
                                                    .queue_bytes_max = QUEUE_BYTES_MAX};
     const struct henge_view *view;
-    pthread_t thread;
     char reason[HENGE_REASON_BYTES] = "see the log for details";
     /* If no seed responds in time, the node logs that and keeps retrying. */
     const enum henge_status status =
@@ -260,8 +249,7 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
         (has_topology && !managed_open(cluster, config, reason)) ||
         henge_events_subscribe(cluster->node, 1 << HENGE_NAME_CONFLICT | 1 << HENGE_EPOCH_CHANGED,
                                EVENTS_KEPT, &cluster->events) != HENGE_OK ||
-        getentropy(&cluster->writer, sizeof(cluster->writer)) != 0 ||
-        pthread_create(&thread, NULL, maintain, cluster->node) != 0) {
+        getentropy(&cluster->writer, sizeof(cluster->writer)) != 0) {
         fprintf(stderr, "kv: cannot start: %s\n", reason);
         return false;
     }

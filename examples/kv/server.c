@@ -1,7 +1,6 @@
 #include "examples/kv/server.h"
 
 #include <inttypes.h>
-#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { BACKLOG = 511, TIMEOUT_MS = 20000, STREAM_MB = 32, MAINTAIN_S = 5 };
+enum { BACKLOG = 511, TIMEOUT_MS = 20000, STREAM_MB = 32 };
 
 /* --- Settings --- */
 bool server_parse_arguments(int argc, char **argv, uint16_t *port_out, size_t *members_out) {
@@ -58,18 +57,6 @@ int server_take_over_signals(void) {
     sigaddset(&signals, SIGTERM);
     sigprocmask(SIG_BLOCK, &signals, NULL);
     return signalfd(-1, &signals, SFD_CLOEXEC);
-}
-
-static void *maintain(void *node) {
-    while (henge_node_maintain(node) != HENGE_STOPPED) {
-        sleep(MAINTAIN_S);
-    }
-    return NULL;
-}
-
-bool server_maintain(struct henge_node *node) {
-    pthread_t thread;
-    return pthread_create(&thread, NULL, maintain, node) == 0;
 }
 
 void server_announce_node(struct henge_node *node) {

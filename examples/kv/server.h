@@ -20,8 +20,6 @@ uint64_t server_stream_rate(void); /* in bytes per second */
 
 /* Returns a signalfd for SIGINT and SIGTERM. Call it before any thread is started. */
 int server_take_over_signals(void);
-/* Starts a thread that resolves seed names and writes files, both of which can block. */
-bool server_maintain(struct henge_node *node);
 /* These print the lines that scripts wait for. */
 void server_announce_node(struct henge_node *node);
 void server_announce_port(uint16_t port);

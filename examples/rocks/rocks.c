@@ -106,7 +106,7 @@ static bool start_workers(struct member *member, char *reason) {
     bool is_ok = henge_events_subscribe(member->node, 1 << HENGE_NAME_CONFLICT, EVENTS_KEPT,
                                         &member->events) == HENGE_OK &&
                  server_watch(epoll, henge_events_fd(member->events), EPOLLIN) &&
-                 server_watch(epoll, member->signals, EPOLLIN) && server_maintain(member->node);
+                 server_watch(epoll, member->signals, EPOLLIN);
     member->info.name = henge_node_name(member->node);
     for (uint32_t i = 0; is_ok && i < member->shards; i++) {
         struct worker *worker = member->workers[i];

@@ -53,7 +53,7 @@ enum henge_event_type {
     HENGE_RESYNC,             /* the queue overflowed and events were lost; reread the view */
     HENGE_JOIN_ENDED,         /* this node's join succeeded, was rejected or was cancelled */
     HENGE_LEAVE_ENDED,        /* this node's leave has completed */
-    HENGE_KEYS_CHANGED,       /* call henge_node_maintain to save the keys; see henge/keys.h */
+    HENGE_KEYS_CHANGED,       /* the keyring has changed; see henge/keys.h */
     HENGE_CONDITIONS_CHANGED, /* a condition was raised or cleared: henge/conditions.h */
     HENGE_MEMBER_REMOVED, /* a member that had FAILED is no longer down; cause: EVICTED or LEFT */
     HENGE_EPOCH_CHANGED,  /* the view has a later epoch of a managed topology: henge/primary.h */

@@ -54,7 +54,7 @@ extern "C" {
  *
  * After HENGE_OK, the ring is visible in this node's next read-side critical section or, if the
  * application holds live_views_max views, as soon as one is released. With a data_dir, it has also
- * been written to disk; a write failure is logged, and henge_node_maintain retries it.
+ * been written to disk; a write failure is logged, and the write is retried later.
  *
  *   HENGE_OK       The ring was installed, or this version already had the same members.
  *   HENGE_STALE    A higher version is installed.

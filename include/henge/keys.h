@@ -14,7 +14,7 @@
  * its key_file.
  *
  * A node with a data_dir persists its keyring there and acknowledges a change only after writing
- * it, so the application must call henge_node_maintain after a HENGE_KEYS_CHANGED event. A node
+ * it. With `threads = 0`, call henge_node_maintain after a HENGE_KEYS_CHANGED event. A node
  * without a data_dir reverts to its configured key when it restarts. All nodes of a runtime share
  * one keyring.
  *

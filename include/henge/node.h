@@ -68,8 +68,8 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_check(struct henge_ru
  *                  henge_runtime_stop.
  *
  * With timeout_ms 0, the call starts the join and returns HENGE_TIMEOUT without waiting for a
- * response. If no seed can be resolved yet, henge_node_maintain retries the lookup and the join
- * continues.
+ * response. If no seed can be resolved yet, the lookup is retried in the background (see
+ * henge_node_maintain) and the join continues.
  *
  * If the seeds are passed explicitly, or the node has joined before, only a response from one of
  * the seeds counts as success; a response from another member does not.
@@ -154,8 +154,8 @@ henge_node_set_ring_state(struct henge_node *node, enum henge_ring_state state);
  * precedence if it has changed in the meantime. Does nothing without a data_dir.
  *
  * Use this for changes made by an operator, as henged does after `henge drain`, `activate` and
- * `set-weight`. Returns HENGE_SYSTEM if data_dir is not writable, in which case henge_node_maintain
- * retries. [may block, for disk writes] */
+ * `set-weight`. Returns HENGE_SYSTEM if data_dir is not writable, in which case the write is
+ * retried later. [may block, for disk writes] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_node_keep_ring_settings(struct henge_node *node);
 
@@ -169,7 +169,7 @@ henge_node_keep_ring_settings(struct henge_node *node);
  * reason_out explains why.
  *
  * New seeds apply to the next henge_node_join, and to a join in progress that uses the configured
- * seeds. Call henge_node_maintain afterwards so that partition healing uses them too.
+ * seeds. With `threads = 0`, call henge_node_maintain so that partition healing uses them too.
  * ring.removal_delay_ms also applies to members that are already dead, so raising it may return
  * them to the ring. Weight, ring state and metadata are changed through their own functions.
  * [may block, about a millisecond] */
@@ -197,22 +197,24 @@ henge_node_reconfigure(struct henge_node *node, const struct henge_config *confi
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_evict(struct henge_node *node,
                                                                  const char *name);
 
-/* Performs the blocking work that the runtime's threads must not do. Call it every few seconds from
- * any application thread, as henged does. It has two tasks:
+/* Performs the work that blocks on DNS or the disk. With `threads = 0`, call it every few seconds
+ * from any application thread. Otherwise a maintenance thread does this automatically, and a call
+ * only makes it happen sooner. It has two tasks:
  *
- * - Resolving seeds. Configured host names are refreshed at most once a minute, and the seeds of a
- *   join that has no address yet are retried on every call. This waits for at most about a second
- *   or, with `threads = 0`, for as long as the resolver takes.
+ * - Resolving seeds. Configured host names are refreshed every few seconds until the node has
+ *   joined, and then at most once a minute. The seeds of a join that has no address yet are retried
+ *   on every call. This waits for a few seconds at most or, with `threads = 0`, for as long as the
+ *   resolver takes.
  * - Updating the files in data_dir, only after a change and at most every two seconds. They hold
  *   the generation and the addresses of up to 64 members, which the next start falls back to if no
  *   seed responds. henge_node_destroy writes them one last time.
  *
- * Tokens and installed rings determine ownership, so the runtime saves them as soon as they change,
- * in a short-lived thread. With `threads = 0`, this function saves them instead, without the
- * two-second limit, so also call it after each HENGE_TOPOLOGY_CHANGED.
+ * The runtime saves tokens, installed rings and cluster keys as soon as they change, in a
+ * short-lived thread. With `threads = 0`, this function saves them instead, without the two-second
+ * limit, so also call it after each HENGE_TOPOLOGY_CHANGED and HENGE_KEYS_CHANGED.
  *
  *   HENGE_SYSTEM  data_dir is not writable. The log gives the reason, and the next call retries.
- *   HENGE_BUSY    Another thread is already in this function.
+ *   HENGE_BUSY    Another application thread is already in this function.
  *
  * [may block, for disk writes] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_maintain(struct henge_node *node);

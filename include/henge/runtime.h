@@ -9,7 +9,8 @@
  * A runtime has three roles: network I/O, gossip and failure detection. By default each runs on a
  * dedicated thread (henge-io, henge-gossip, henge-detect), pinned according to the `affinity`
  * setting and with all signals blocked. Any application thread may call the functions here, except
- * as noted below.
+ * as noted below. One more thread, henge_maintain, does the work that blocks on DNS or the disk. It
+ * is not pinned, and does not run the thread hooks.
  *
  * Event loop integration. With `threads = 0`, the runtime starts no threads and is driven by one
  * application thread. That thread calls henge_runtime_start, henge_runtime_poll and
@@ -28,6 +29,7 @@
  *   make the descriptor readable and are served by the next henge_runtime_poll.
  * - Poll promptly. If the loop stalls for longer than the probe timeout, other members will suspect
  *   the node.
+ * - Call henge_node_maintain every few seconds.
  * - Seed host names are resolved synchronously by the thread that calls henge_node_join or
  *   henge_node_maintain. To avoid stalling the loop, use numeric addresses or call these two from
  *   another thread.

@@ -86,7 +86,7 @@ Test(seeds, addresses_beyond_the_first_sixteen_are_asked, .timeout = CASE_LIMIT_
 }
 
 Test(seeds, configured_seeds_are_resolved_after_a_join_through_others, .timeout = 60) {
-    struct henge_config config = nodes_config("a", 3);
+    struct henge_config config = nodes_config("a", 0);
     struct henge_runtime *runtime = nodes_runtime(&config);
     struct henge_node *seed = nodes_start(runtime, &config, "seed", NULL);
     snprintf(config.seeds[0], sizeof(config.seeds[0]), "configured.test:7946");
@@ -155,6 +155,26 @@ Test(seeds, a_begun_join_goes_on_when_its_names_are_known, .timeout = CASE_LIMIT
         henge_events_unsubscribe(events);
         henge_runtime_destroy(runtime);
     }
+}
+
+Test(seeds, a_hung_resolver_delays_nothing_and_the_join_continues_without_calls,
+     .timeout = CASE_LIMIT_S) {
+    char text[32];
+    const char *seeds[] = {text};
+    const struct henge_config config = nodes_config("a", 1);
+    struct henge_runtime *runtime = nodes_runtime(&config);
+    struct henge_node *seed = nodes_start(runtime, &config, "seed", NULL);
+    struct henge_node *node = nodes_start(runtime, &config, "a", NULL);
+    snprintf(text, sizeof(text), "later.test:%u", henge_node_address(seed).port);
+    fake_resolver_hang(true);
+    cr_assert_eq(henge_node_join(node, seeds, 1, 0), HENGE_TIMEOUT);
+    cr_assert_eq(henge_node_maintain(node), HENGE_OK, "the maintenance thread is no other caller");
+    (void)nodes_start(runtime, &config, "b", seed);
+    cr_assert(nodes_wait_count(seed, HENGE_ALIVE, 2));
+    fake_resolver_set("later.test", 1, 1);
+    fake_resolver_hang(false);
+    cr_expect(nodes_wait_count(seed, HENGE_ALIVE, 3));
+    henge_runtime_destroy(runtime);
 }
 
 /* The resolver was away for a while, and has answered when nobody waited any more. */

@@ -1,0 +1,83 @@
+#!/usr/bin/env python3
+"""open_only.py PROGRAM: applications that only call henge_open, in C and in Python, join a seed whose
+name starts to resolve later, and complete a key rotation. /etc/hosts is replaced in a mount namespace."""
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from namespaces import SKIPPED, isolated
+
+BIN = Path(os.environ["HENGE_BIN"])
+PYTHON = """import henge, os, sys
+settings = {key: os.environ["HENGE_" + key.upper()] for key in ("name", "bind", "join", "key_file", "data_dir")}
+with henge.Node(join_timeout=0, **settings):
+    print("open", flush=True)
+    sys.stdin.read()
+"""
+
+
+def henge(*arguments):
+    subprocess.run([BIN / "henge", *arguments], check=True, env={**os.environ, "HENGE_CONTROL": "seed.sock"})
+
+
+def start(command, name, seeds):
+    os.makedirs(name, exist_ok=True)
+    process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env={
+        **os.environ, "HENGE_NAME": name, "HENGE_BIND": "127.0.0.1:0", "HENGE_JOIN": seeds,
+        "HENGE_KEY_FILE": "old", "HENGE_DATA_DIR": name, "PYTHONDONTWRITEBYTECODE": "1",
+        "PYTHONPATH": str(Path(__file__).resolve().parents[2] / "bindings/python"),
+        "HENGE_LIBRARY": str(BIN.parent / "libhenge.so.0")})
+    assert process.stdout.readline() == "open\n", name
+    return process
+
+
+def run(program):
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    for name, text in (("hosts", "127.0.0.1 localhost\n"), ("nsswitch.conf", "hosts: files\n")):
+        Path(name).write_text(text)
+        subprocess.run(["mount", "--bind", name, f"/etc/{name}"], check=True)
+    henge("keygen", "old")
+    henge("keygen", "--like", "old", "new")
+    subprocess.Popen([BIN / "henged", "--name", "seed", "--bind", "127.0.0.1:7946", "--key-file", "old",
+                      "--control", "seed.sock"])
+    applications = {
+        "c": ([program], "seed.test:7946"),
+        "python": ([sys.executable, "-c", PYTHON], "seed.test:7946"),
+        "one-dead-seed": ([program], "127.0.0.1:9,seed.test:7946"),
+    }
+    processes = [start(command, name, seeds) for name, (command, seeds) in applications.items()]
+    henge("wait", "--alive", "1", "--timeout", "30")
+    with open("hosts", "a") as hosts:
+        hosts.write("127.0.0.1 seed.test\n")
+    henge("wait", "--alive", "4", "--timeout", "45")
+
+    for step in (("install", "new"), ("use", "new"), ("remove", "old")):
+        henge("keys", *step)
+    # After a crash, only the saved keyring lets them back in: their key file is the removed key.
+    for process in processes:
+        process.kill()
+        process.wait()
+    henge("wait", "--alive", "1", "--timeout", "60")
+    processes = [start(command, name, seeds) for name, (command, seeds) in applications.items()]
+    henge("wait", "--alive", "4", "--timeout", "45")
+    for process in processes:
+        process.stdin.close()
+        assert process.wait(60) == 0
+
+
+def main():
+    if os.getpid() != 1:
+        os.environ["PATH"] += ":/usr/sbin"
+        if subprocess.run(isolated("true")).returncode != 0:
+            sys.exit(SKIPPED)
+        os.execvp("unshare", isolated(sys.executable, *sys.argv))
+    program = os.path.abspath(sys.argv[1])
+    with tempfile.TemporaryDirectory(prefix="henge-open.") as directory:
+        os.chdir(directory)
+        run(program)
+
+
+if __name__ == "__main__":
+    main()
