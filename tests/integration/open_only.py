@@ -1,17 +1,19 @@
 #!/usr/bin/env python3
 """open_only.py PROGRAM: applications that only call henge_open, in C and in Python, join a seed whose
 name starts to resolve later, and complete a key rotation. /etc/hosts is replaced in a mount namespace."""
+import json
 import os
 import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
 
 from namespaces import SKIPPED, isolated
 
 BIN = Path(os.environ["HENGE_BIN"])
 PYTHON = """import henge, os, sys
-settings = {key: os.environ["HENGE_" + key.upper()] for key in ("name", "bind", "join", "key_file", "data_dir")}
+settings = {key: os.environ["HENGE_" + key.upper()] for key in "name zone bind join key_file data_dir".split()}
 with henge.Node(join_timeout=0, **settings):
     print("open", flush=True)
     sys.stdin.read()
@@ -19,13 +21,20 @@ with henge.Node(join_timeout=0, **settings):
 
 
 def henge(*arguments):
-    subprocess.run([BIN / "henge", *arguments], check=True, env={**os.environ, "HENGE_CONTROL": "seed.sock"})
+    return subprocess.check_output([BIN / "henge", *arguments], env={**os.environ, "HENGE_CONTROL": "seed.sock"})
 
 
-def start(command, name, seeds):
+def await_members(zone, count):
+    deadline = time.monotonic() + 45  # less than the minute after which a member that has joined refreshes names
+    while len(json.loads(henge("members", "--json", "--where", f"zone={zone}"))["members"]) < count:
+        assert time.monotonic() < deadline, henge("members").decode()
+        time.sleep(0.2)
+
+
+def start(command, name, seeds, zone):
     os.makedirs(name, exist_ok=True)
     process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env={
-        **os.environ, "HENGE_NAME": name, "HENGE_BIND": "127.0.0.1:0", "HENGE_JOIN": seeds,
+        **os.environ, "HENGE_NAME": name, "HENGE_BIND": "127.0.0.1:0", "HENGE_JOIN": seeds, "HENGE_ZONE": zone,
         "HENGE_KEY_FILE": "old", "HENGE_DATA_DIR": name, "PYTHONDONTWRITEBYTECODE": "1",
         "PYTHONPATH": str(Path(__file__).resolve().parents[2] / "bindings/python"),
         "HENGE_LIBRARY": str(BIN.parent / "libhenge.so.0")})
@@ -47,11 +56,11 @@ def run(program):
         "python": ([sys.executable, "-c", PYTHON], "seed.test:7946"),
         "one-dead-seed": ([program], "127.0.0.1:9,seed.test:7946"),
     }
-    processes = [start(command, name, seeds) for name, (command, seeds) in applications.items()]
+    processes = [start(command, name, seeds, "first") for name, (command, seeds) in applications.items()]
     henge("wait", "--alive", "1", "--timeout", "30")
     with open("hosts", "a") as hosts:
         hosts.write("127.0.0.1 seed.test\n")
-    henge("wait", "--alive", "4", "--timeout", "45")
+    await_members("first", 3)
 
     for step in (("install", "new"), ("use", "new"), ("remove", "old")):
         henge("keys", *step)
@@ -59,9 +68,8 @@ def run(program):
     for process in processes:
         process.kill()
         process.wait()
-    henge("wait", "--alive", "1", "--timeout", "60")
-    processes = [start(command, name, seeds) for name, (command, seeds) in applications.items()]
-    henge("wait", "--alive", "4", "--timeout", "45")
+    processes = [start(command, name, seeds, "second") for name, (command, seeds) in applications.items()]
+    await_members("second", 3)
     for process in processes:
         process.stdin.close()
         assert process.wait(60) == 0
