@@ -8,8 +8,10 @@
  * HENGE_TOPOLOGY_STORE enables the managed topology.
  *
  * SIGTERM hands the keys off to other members and then leaves. SIGINT hands over only the
- * primaries, for a restart. A second signal leaves immediately. README.md lists the guarantees. */
+ * primaries, for a restart, as SIGTERM does with KV_SIGTERM=stop. A second signal leaves
+ * immediately. README.md lists the guarantees. */
 #include "examples/kv/kv.h"
+#include "examples/kv/server.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -22,7 +24,7 @@
 #include <unistd.h>
 
 enum { EVENTS_MAX = 256, BACKLOG = 511, WAIT_MS = 1000, LEAVE_MS = 1000 };
-enum { TIMEOUT_MS = 20000, MAP_MB = 64 * 1024, STREAM_MB = 32, SETTING_MAX = 1000000000 };
+enum { MAP_MB = 64 * 1024 };
 
 static bool watch(const struct server *server, int fd, uint32_t epoll_events) {
     struct epoll_event event = {.events = epoll_events, .data.fd = fd};
@@ -71,7 +73,8 @@ static void take_signal(struct server *server) {
     cluster->is_hurried = !is_known || cluster->is_leaving;
     cluster->is_over |=
         cluster->is_hurried ||
-        !((signal.ssi_signo == SIGTERM && cluster_drain(cluster)) || cluster_stop(cluster));
+        !((signal.ssi_signo == SIGTERM && server->sigterm_drains && cluster_drain(cluster)) ||
+          cluster_stop(cluster));
 }
 
 /* Starts accepting clients, which have waited in the backlog until there was a topology or, in
@@ -119,18 +122,6 @@ static void run(struct server *server) {
     }
 }
 
-/* Reads one of kv's own settings from the environment, and exits if it is invalid. */
-static uint64_t setting(const char *name, uint64_t fallback) {
-    const char *text = getenv(name);
-    char *end = "";
-    const uint64_t value = text == NULL || *text == '\0' ? fallback : strtoull(text, &end, 10);
-    if (*end != '\0' || value == 0 || value > SETTING_MAX) {
-        fprintf(stderr, "kv: %s must be a number from 1 to %d\n", name, SETTING_MAX);
-        _exit(2);
-    }
-    return value;
-}
-
 static bool start(struct server *server, size_t members) {
     struct cluster *cluster = &server->cluster;
     struct henge_config config;
@@ -143,8 +134,9 @@ static bool start(struct server *server, size_t members) {
         fprintf(stderr, "kv: %s\n", reason);
         return false;
     }
-    cluster->timeout_ms = (uint32_t)setting("KV_TIMEOUT_MS", TIMEOUT_MS);
-    cluster->stream_bytes_per_s = setting("KV_STREAM_MB", STREAM_MB) << 20;
+    cluster->timeout_ms = server_timeout_ms();
+    cluster->stream_bytes_per_s = server_stream_rate();
+    server->sigterm_drains = server_sigterm_drains();
     sigemptyset(&signals);
     sigaddset(&signals, SIGINT);
     sigaddset(&signals, SIGTERM);
@@ -164,7 +156,8 @@ static bool start(struct server *server, size_t members) {
     signal(SIGXFSZ, SIG_IGN); /* a file size limit is handled like a full disk */
     if ((config.data_dir[0] != '\0' &&
          !watch(server,
-                disk_open(&cluster->store, config.data_dir, setting("KV_MAP_MB", MAP_MB) << 20),
+                disk_open(&cluster->store, config.data_dir,
+                          server_setting("KV_MAP_MB", MAP_MB, SETTING_MAX) << 20),
                 EPOLLIN | EPOLLET)) ||
         !cluster_open(cluster, &config, members) ||
         !watch(server, henge_events_fd(cluster->events), EPOLLIN) ||

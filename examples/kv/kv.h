@@ -346,5 +346,6 @@ struct server {
     struct clients clients;
     size_t clients_max;
     bool is_serving;
+    bool sigterm_drains;
 };
 #endif

@@ -48,6 +48,16 @@ uint64_t server_stream_rate(void) {
     return server_setting("KV_STREAM_MB", STREAM_MB, STREAM_MB_MAX) << 20;
 }
 
+bool server_sigterm_drains(void) {
+    const char *text = getenv("KV_SIGTERM");
+    const bool drains = text == NULL || *text == '\0' || strcmp(text, "drain") == 0;
+    if (!drains && strcmp(text, "stop") != 0) {
+        fprintf(stderr, "kv: KV_SIGTERM must be drain or stop\n");
+        _exit(2);
+    }
+    return drains;
+}
+
 /* --- The process --- */
 int server_take_over_signals(void) {
     sigset_t signals;

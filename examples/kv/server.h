@@ -17,6 +17,7 @@ bool server_configure(struct henge_config *config, char *reason);
 uint64_t server_setting(const char *name, uint64_t fallback, uint64_t max);
 uint32_t server_timeout_ms(void);
 uint64_t server_stream_rate(void); /* in bytes per second */
+bool server_sigterm_drains(void);
 
 /* Returns a signalfd for SIGINT and SIGTERM. Call it before any thread is started. */
 int server_take_over_signals(void);

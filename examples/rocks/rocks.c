@@ -21,6 +21,7 @@ enum { READERS_PER_SHARD = 3 }; /* two for henge, and one for the worker */
 static bool configure(struct member *member, struct henge_config *config, char *reason) {
     member->shards = (uint32_t)server_setting("KV_SHARDS", 1, HENGE_SHARDS_MAX);
     member->timeout_ms = server_timeout_ms();
+    member->sigterm_drains = server_sigterm_drains();
     if (!server_configure(config, reason)) {
         return false;
     }

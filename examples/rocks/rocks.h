@@ -31,6 +31,7 @@ struct member {
     /* Only for worker 0: */
     int signals;
     struct henge_events *events;
+    bool sigterm_drains;
     bool is_leaving; /* a drain or a graceful stop has begun */
     /* Only shard 0 may use the topology, so it keeps a copy of the status for INFO. */
     pthread_mutex_t info_lock;

@@ -26,7 +26,8 @@ static bool take_signal(struct member *member) {
     member->is_leaving = true;
     /* A topology never goes below its replica count, so such a drain would not finish. */
     const struct server_info info = engine_current_info(member);
-    if (signal.ssi_signo != SIGTERM || info.members <= info.topology.replicas ||
+    if (signal.ssi_signo != SIGTERM || !member->sigterm_drains ||
+        info.members <= info.topology.replicas ||
         henge_node_set_ring_state(member->node, HENGE_RING_DRAINING) != HENGE_OK) {
         henge_replica_stop(member->replica, STOP_MS);
     }
