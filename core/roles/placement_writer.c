@@ -28,8 +28,8 @@ static void write_all(struct henge_runtime *runtime) {
     }
 }
 
-/* Acquire: pairs with the release in placement_writer_request, so every request that is counted here
- * has its node's flag set. */
+/* Acquire: pairs with the release in placement_writer_request, so every request that is counted
+ * here has its node's flag set. */
 static void *writer_main(void *argument) {
     struct henge_runtime *runtime = argument;
     if (!runtime_enter(runtime)) {

@@ -17,7 +17,7 @@ void maintenance_install(struct henge_node *node, uint64_t now_ns);
 void maintenance_collect(struct gossip_node *gossip, struct node_facts *facts);
 /* Resolves seed names again and writes the files that are due. One thread at a time. */
 enum henge_status maintenance_run(struct henge_node *node);
-/* Wakes the maintenance thread, if there is one. Any thread. Release: pairs with maintainer_main. */
+/* Wakes the maintenance thread, if any. Any thread. Release: pairs with maintainer_main. */
 static inline void maintenance_request(struct henge_runtime *runtime) {
     atomic_store_explicit(&runtime->maintainer.is_wanted, 1, memory_order_release);
     futex_wake_all(&runtime->maintainer.is_wanted);
