@@ -92,6 +92,18 @@ enum henge_status henge_store_validate(const struct henge_config *config, char *
     return status;
 }
 
+void henge_store_expiry(const struct henge_config *config, uint64_t *cert_s_out,
+                        uint64_t *ca_s_out) {
+    *cert_s_out = *ca_s_out = 0;
+    if (config->size_bytes < offsetof(struct henge_config, topology_reserved)) {
+        return;
+    }
+#ifdef HENGE_NETWORK_STORES
+    *cert_s_out = tls_file_expiry(TLS_CERT, config->topology_cert_file);
+    *ca_s_out = tls_file_expiry(TLS_CA, config->topology_ca_file);
+#endif
+}
+
 enum henge_status henge_topology_configure(const struct henge_config *config,
                                            struct henge_topology_options *options,
                                            struct henge_topology_store *store_out, char *reason_out,

@@ -6,8 +6,9 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
-/* The interface of OpenSSL 1.1 and later, with void for its opaque types. */
+/* The interface of OpenSSL 1.1.1 and later, with void for its opaque types. */
 #define OPENSSL_FUNCTIONS(X)                                                                       \
     X(void *, BIO_new_mem_buf, (const void *, int))                                                \
     X(int, BIO_free, (void *))                                                                     \
@@ -15,6 +16,7 @@
     X(void *, PEM_read_bio_PrivateKey, (void *, void *, void *, const char *))                     \
     X(const void *, X509_get0_notBefore, (const void *))                                           \
     X(const void *, X509_get0_notAfter, (const void *))                                            \
+    X(int, ASN1_TIME_to_tm, (const void *, struct tm *))                                           \
     X(int, X509_cmp_current_time, (const void *))                                                  \
     X(uint32_t, X509_get_extended_key_usage, (void *))                                             \
     X(int, X509_check_private_key, (const void *, const void *))                                   \
@@ -28,6 +30,7 @@ enum { USAGE_CLIENT = 0x2, USAGE_ANY = 0x100 }; /* XKU_SSL_CLIENT and XKU_ANYEKU
 
 static struct { OPENSSL_FUNCTIONS(OPENSSL_POINTER) } openssl;
 static bool has_openssl;
+static pthread_once_t openssl_once = PTHREAD_ONCE_INIT;
 static const char *const settings[TLS_FILES] = {"ca_file", "cert_file", "key_file"};
 
 bool tls_files_read(const struct tls_paths *paths, struct tls_files *files_out,
@@ -160,8 +163,7 @@ static const char *check_all(const struct tls_files *files, void *certificates_o
 }
 
 bool tls_files_check(const struct tls_files *files, char reason_out[HENGE_REASON_BYTES]) {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    pthread_once(&once, load_openssl);
+    pthread_once(&openssl_once, load_openssl);
     void *certificates[TLS_KEY] = {NULL};
     enum tls_file file = TLS_CA;
     const char *problem = check_all(files, certificates, &file);
@@ -183,4 +185,36 @@ bool tls_paths_check(const struct tls_paths *paths, char reason_out[HENGE_REASON
         tls_files_read(paths, &files, reason_out) && tls_files_check(&files, reason_out);
     tls_files_release(&files);
     return is_usable;
+}
+
+static uint64_t expiry_of(const char *pem, bool is_bundle) {
+    void *input = openssl.BIO_new_mem_buf(pem, -1);
+    void *certificate;
+    uint64_t result = 0;
+    while (input != NULL &&
+           (certificate = openssl.PEM_read_bio_X509_AUX(input, NULL, NULL, "")) != NULL) {
+        struct tm date;
+        if (openssl.ASN1_TIME_to_tm(openssl.X509_get0_notAfter(certificate), &date) == 1) {
+            const time_t seconds = timegm(&date);
+            const uint64_t expiry = seconds > 0 ? (uint64_t)seconds : 1;
+            result = result == 0 || (expiry > result) == is_bundle ? expiry : result;
+        }
+        openssl.X509_free(certificate);
+    }
+    (void)openssl.BIO_free(input);
+    openssl.ERR_clear_error();
+    return result;
+}
+
+uint64_t tls_file_expiry(enum tls_file file, const char *path) {
+    char reason[HENGE_REASON_BYTES];
+    const char *problem;
+    if (path[0] == '\0' || libcurl_load(&problem) == NULL) {
+        return 0;
+    }
+    pthread_once(&openssl_once, load_openssl);
+    char *pem = has_openssl ? credential_read_pem(settings[file], path, reason) : NULL;
+    const uint64_t expiry = pem != NULL ? expiry_of(pem, file == TLS_CA) : 0;
+    credential_free(pem);
+    return expiry;
 }

@@ -9,6 +9,7 @@
 #include "services/stores/network/credential_file.h"
 
 #include <limits.h>
+#include <stdint.h>
 
 enum tls_file { TLS_CA, TLS_CERT, TLS_KEY, TLS_FILES };
 
@@ -32,5 +33,8 @@ bool tls_files_check(const struct tls_files *files, char reason_out[HENGE_REASON
 
 /* Reads and checks the files. */
 bool tls_paths_check(const struct tls_paths *paths, char reason_out[HENGE_REASON_BYTES]);
+
+/* Returns the expiry of a TLS_CA or TLS_CERT file, as henge_store_expiry describes it. */
+uint64_t tls_file_expiry(enum tls_file file, const char *path);
 
 #endif
