@@ -47,6 +47,7 @@
 #define HENGE_HENGE_H
 
 #include <henge/address.h>
+#include <henge/backup.h>
 #include <henge/conditions.h>
 #include <henge/config.h>
 #include <henge/connections.h>

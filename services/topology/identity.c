@@ -42,7 +42,7 @@ bool identity_reclaim_disk(const struct topology_member *self, uint64_t disk_id,
     return true;
 }
 
-static bool knows_run(const struct disk_identity *identity, uint64_t run) {
+bool identity_knows_run(const struct disk_identity *identity, uint64_t run) {
     bool is_known = run == identity->recorded_run;
     for (uint32_t i = 0; i < MEMBER_RUNS_MAX; i++) {
         is_known |= run == identity->runs[i];
@@ -63,7 +63,7 @@ static const char *missing_evidence(const struct henge_topology *topology) {
     if (!has_recorded_disk(topology) && !is_former) {
         return NULL;
     }
-    if (!knows_run(&readiness->identity, is_former ? self->former_run : self->run)) {
+    if (!identity_knows_run(&readiness->identity, is_former ? self->former_run : self->run)) {
         return "a run of this member";
     }
     /* An epoch from before disk_epoch was synced by the previous disk. */

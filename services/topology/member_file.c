@@ -14,8 +14,10 @@
 #include "base/hash.h"
 #include "henge/topology_store.h"
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 enum { MAGIC = 0x4d4f5448 /* "HTOM" */, FORMAT = 1, CHECKSUM_BYTES = 8 };
 enum { FIXED_BYTES = 4 + 4 + 8 * (2 + MEMBER_RUNS_MAX) + 4 + CHECKSUM_BYTES };
@@ -114,4 +116,21 @@ bool member_file_save(struct memory *memory, const struct data_file *file,
     memory_release(memory, block, size, HENGE_MEMORY_CORE);
     errno = reason;
     return is_saved;
+}
+
+/* A record lock, because applications use flock on their directory, and the two do not interact. */
+int member_directory_hold(const struct data_file *file) {
+    const struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET};
+    const int fd =
+        file->directory[0] != '\0' ? open(file->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (fd >= 0 && fcntl(fd, F_OFD_SETLK, &lock) != 0) {
+        (void)close(fd);
+        return -1;
+    }
+    return fd;
+}
+
+bool member_directory_is_held(int directory_fd) {
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    return fcntl(directory_fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 }

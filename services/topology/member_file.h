@@ -35,4 +35,9 @@ bool member_file_save(struct memory *memory, const struct data_file *file,
                       const struct disk_identity *identity, const void *record,
                       size_t record_bytes);
 
+/* Marks the file's directory as in use until the returned descriptor is closed. Any number of
+ * members may do so. -1: there is no data_dir, or it cannot be locked. */
+int member_directory_hold(const struct data_file *file);
+bool member_directory_is_held(int directory_fd);
+
 #endif

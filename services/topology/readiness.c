@@ -120,6 +120,7 @@ enum henge_status readiness_open(struct henge_topology *topology, char reason[HE
     char path[DATA_PATH_BYTES];
     char cause[128];
     (void)data_file_path(&file, path);
+    readiness->directory_fd = member_directory_hold(&file);
     enum henge_status status =
         explain_file(member_file_load(&topology->memory, &file, &content), path, reason);
     if (status == HENGE_OK || status == HENGE_NOT_FOUND) {

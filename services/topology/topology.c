@@ -5,6 +5,7 @@
 #include "core/roles/node_lifecycle.h"
 #include "services/topology/topology_internal.h"
 #include <stdio.h>
+#include <unistd.h>
 
 enum { EVENTS_CAPACITY = 16, FETCHES_MAX = 1024, CHANGES_MAX = 65535 };
 
@@ -145,6 +146,7 @@ enum henge_status henge_topology_create(struct henge_node *node,
             *topology = (struct henge_topology){.node = node,
                                                 .options = options,
                                                 .fd = -1,
+                                                .readiness = {.directory_fd = -1},
                                                 .steering = {.store = store, .census_fd = -1}};
             memory_init(&topology->memory, &first.allocator);
             status = attach(topology, reason);
@@ -192,6 +194,9 @@ void henge_topology_destroy(struct henge_topology *topology) {
     }
     for (enum job_kind kind = 0; kind < JOB_COUNT; kind++) {
         ranges_clear(&topology->jobs[kind].done, memory);
+    }
+    if (topology->readiness.directory_fd >= 0) {
+        (void)close(topology->readiness.directory_fd);
     }
     holdings_destroy(topology);
     primaries_clear(&topology->primaries, memory);

@@ -20,6 +20,7 @@
  *     journal.c      logs epochs, and what blocks progress
  *     health.c       inputs of the node's metrics and conditions
  *     calls.c        runs the functions of other threads
+ *     backup.c       export and import of the record
  *     poll.c         henge_topology_poll and the report
  *     topology.c     the other public functions
  *
@@ -44,6 +45,7 @@
 
 struct readiness {
     struct disk_identity identity;
+    int directory_fd;           /* from member_directory_hold */
     uint64_t run, previous_run; /* as in the report */
     uint64_t synced_epoch;
     uint64_t opened_epoch;  /* what data_dir had at the start; 0 once this run has been up */
@@ -349,6 +351,8 @@ void identity_renew_disk(struct henge_topology *topology);
  * it does not. */
 bool identity_reclaim_disk(const struct topology_member *self, uint64_t disk_id,
                            struct disk_identity *identity_out);
+/* Whether the disk has a trace of this run. */
+bool identity_knows_run(const struct disk_identity *identity, uint64_t run);
 /* Checks the record against the disk's identity, before it is synced. */
 void identity_vet(struct henge_topology *topology);
 /* Puts the synced epoch in the report. Needs a record, and holdings that follow it. */
