@@ -134,8 +134,10 @@ henge_replica_create(struct henge_node *node, const struct henge_replica_options
 /* Begins a graceful stop, which moves no ranges. The member finishes its operations, accepts no new
  * ones, and hands over its primaries, so that no operation on another member fails or is left in
  * doubt. Keep polling every shard until it returns HENGE_STOPPED, which takes at most timeout_ms.
- * A member that advertises HENGE_RING_DRAINING stops by itself once its ranges have moved.
- * Any thread, including a signal handler. [non-blocking] */
+ * Any thread, including a signal handler.
+ *
+ * To remove the member instead, pass HENGE_RING_DRAINING to henge_node_set_ring_state. It stops by
+ * itself once its ranges have moved, which needs more members than replicas. [non-blocking] */
 HENGE_PUBLIC void henge_replica_stop(struct henge_replica *replica, uint32_t timeout_ms);
 
 /* Frees the replica and its shards, which no thread may be polling. Unfinished operations get no
