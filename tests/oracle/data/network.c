@@ -126,6 +126,13 @@ static bool is_flowing(int stream) {
            (client == server || (world.firewalled & (set_of(client) | set_of(server))) == 0);
 }
 
+/* A messenger learns from the kernel that its packets are not acknowledged. An adapter has no way
+ * to report that, so the connection fails instead, and the next one cannot be opened. */
+static bool is_unacknowledged(int stream) {
+    return stream % 2 == 0 && ends[stream + 1].size > 0 &&
+           set_has(world.severed[ends[stream].host], ends[stream + 1].host);
+}
+
 void network_reset_streams(const struct member *member) {
     for (int stream = 0; stream < ENDS_MAX; stream++) {
         if (ends[stream].state == END_OPEN && ends[stream].host == member->index) {
@@ -198,6 +205,9 @@ static int stream_accept(void *context, int endpoint, struct henge_address *from
 
 static int stream_read(void *context, int stream, void *room, size_t room_bytes) {
     struct end *end = &ends[stream];
+    if (context == world.current && is_unacknowledged(stream)) {
+        return -ETIMEDOUT;
+    }
     const bool is_idle = end->size == 0 && !end->is_reset && ends[stream ^ 1].state != END_CLOSED;
     if (is_idle || context != world.current || !is_flowing(stream)) {
         return -EAGAIN;
@@ -245,6 +255,7 @@ static int stream_write(void *context, int stream, const void *bytes, size_t cou
     memcpy(peer->unread + peer->size, bytes, size);
     peer->size += size;
     ports[peer->host].has_stream_input = true;
+    ports[writer->index].has_stream_input |= is_unacknowledged(stream);
     return (int)size;
 }
 
