@@ -51,6 +51,7 @@ struct purge {
     struct task task;
     uint64_t cursor, last, drop_before, covered;
     uint64_t removed;
+    uint64_t failures; /* of the storage, when the page began */
     struct henge_storage_call *scan;
     struct call *commit;
     void (*ended)(struct henge_shard *shard, struct purge *purge);

@@ -1,6 +1,8 @@
 /* services/replica/purge.c - removes the old versions in a range, a page at a time.
  *
- * Each removal names the version that the scan has seen, so it spares any write since. */
+ * Each removal names the version that the scan has seen, so it spares any write since. A scan
+ * also misses the records whose removal is not durable yet, and which a failure may bring back. So
+ * each page ends with a sync, and is repeated if the storage has failed since its scan began. */
 #include "services/replica/background.h"
 
 static void retry(struct henge_shard *shard, struct purge *purge) {
@@ -20,7 +22,7 @@ static void next_page(struct henge_shard *shard, struct purge *purge) {
 static void removed(struct henge_shard *shard, void *owner, const struct answer *answer) {
     struct purge *purge = owner;
     purge->commit = NULL;
-    if (answer->status == ANSWER_DONE) {
+    if (answer->status == ANSWER_DONE && purge->failures == shard->commit.failures) {
         next_page(shard, purge);
     } else {
         retry(shard, purge);
@@ -43,8 +45,9 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
         }
     }
     if (is_ok && batch == NULL) {
-        next_page(shard, purge);
-    } else if (!is_ok || (purge->commit = commit_call(shard, batch, removed, purge)) == NULL) {
+        batch = commit_open(shard, BATCH_WAIT, 0);
+    }
+    if (!is_ok || (purge->commit = commit_call(shard, batch, removed, purge)) == NULL) {
         retry(shard, purge);
     }
 }
@@ -52,6 +55,7 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
 static void scan_page(struct henge_shard *shard, struct task *task) {
     struct purge *purge = (struct purge *)task;
     const struct scan scan = {purge->cursor, purge->last, LANE_ALL, PAGE_RECORDS};
+    purge->failures = shard->commit.failures;
     purge->scan = storage_scan(shard, &scan, 0, scanned, purge);
     if (purge->scan == NULL) {
         retry(shard, purge);
