@@ -26,9 +26,9 @@
  * written, it may see the old or the new record, but never a mixture of the two.
  *
  * Durability. A successful sync promises that every write that had succeeded when the sync began
- * survives a power failure. Other writes may be lost in a crash, each record as a whole. The promise
- * includes the unsynced writes of an earlier process, if they are still visible: sync them when the
- * storage is opened, or in its first sync.
+ * survives a power failure. Other writes may be lost in a crash, each record as a whole. The
+ * promise includes the unsynced writes of an earlier process, if they are still visible: sync them
+ * when the storage is opened, or in its first sync.
  *
  * Errors. Complete a call with HENGE_FULL if there is no space, and with HENGE_SYSTEM after any
  * other failure. After a failed write or sync, henge assumes that all unsynced writes may or may
