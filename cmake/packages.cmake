@@ -2,6 +2,7 @@
 #
 #     libhenge0      the shared library
 #     libhenge-stores0  the shared library with the etcd and Kubernetes stores
+#     libhenge-admin0   the shared library with the operator interface
 #     libhenge-dev   headers, static libraries, henge.pc, the CMake package
 #     henge          henged as a service, henge, henge-http, manual pages
 #     henge-bench    the simulator and the benchmarks
@@ -11,10 +12,11 @@ set(packaging ${PROJECT_SOURCE_DIR}/packaging)
 install(FILES ${packaging}/henged.conf DESTINATION /etc/henge COMPONENT programs EXCLUDE_FROM_ALL)
 install(FILES ${packaging}/henged.service DESTINATION lib/systemd/system
     COMPONENT programs EXCLUDE_FROM_ALL)
-foreach(component library stores development programs benchmarks)
+foreach(component library stores admin development programs benchmarks)
     string(TOUPPER ${component} upper)
     set(package_library libhenge0)
     set(package_stores libhenge-stores0)
+    set(package_admin libhenge-admin0)
     set(package_development libhenge-dev)
     set(package_programs henge)
     set(package_benchmarks henge-bench)
@@ -28,7 +30,7 @@ endforeach()
 set(CPACK_GENERATOR DEB)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_COMPONENTS_GROUPING IGNORE)
-set(CPACK_COMPONENTS_ALL library stores development programs benchmarks)
+set(CPACK_COMPONENTS_ALL library stores admin development programs benchmarks)
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_SET_DESTDIR OFF)
 set(CPACK_STRIP_FILES ON) # but for henge-bench-*, which people profile
@@ -41,11 +43,14 @@ set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_SECTION libs)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
-    "libhenge0 (= ${PROJECT_VERSION}), libhenge-stores0 (= ${PROJECT_VERSION}), liburing-dev, libck-dev, \
-libxxhash-dev, libsodium-dev, libjansson-dev")
+    "libhenge0 (= ${PROJECT_VERSION}), libhenge-stores0 (= ${PROJECT_VERSION}), \
+libhenge-admin0 (= ${PROJECT_VERSION}), liburing-dev, libck-dev, libxxhash-dev, libsodium-dev, libjansson-dev")
 # libcurl is loaded at run time, so dpkg-shlibdeps does not see it.
 set(CPACK_DEBIAN_STORES_PACKAGE_SECTION libs)
 set(CPACK_DEBIAN_STORES_PACKAGE_DEPENDS "libhenge0 (= ${PROJECT_VERSION}), libcurl4")
+set(CPACK_DEBIAN_ADMIN_PACKAGE_SECTION libs)
+set(CPACK_DEBIAN_ADMIN_PACKAGE_DEPENDS "libhenge0 (= ${PROJECT_VERSION})")
+set(CPACK_DEBIAN_ADMIN_PACKAGE_SUGGESTS henge) # for the command and henge-http
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_RECOMMENDS libgcrypt20) # also loaded at run time
 set(CPACK_DEBIAN_PROGRAMS_PACKAGE_RECOMMENDS libcurl4)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS ${PROJECT_BINARY_DIR})
@@ -59,6 +64,9 @@ set(CPACK_COMPONENT_LIBRARY_DESCRIPTION
  Gossip-based membership, a hash ring with wait-free lookups, and messaging.")
 set(CPACK_COMPONENT_STORES_DESCRIPTION
     "etcd and Kubernetes stores for henge\n Keeps the record of a managed topology in etcd or a ConfigMap.")
+set(CPACK_COMPONENT_ADMIN_DESCRIPTION
+    "operator interface for applications that embed henge\n\
+ Serves the control socket, the status page, metrics and health checks.")
 set(CPACK_COMPONENT_DEVELOPMENT_DESCRIPTION
     "development files for henge\n Headers and static libraries for building against libhenge0.")
 set(CPACK_COMPONENT_PROGRAMS_DESCRIPTION

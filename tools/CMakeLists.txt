@@ -25,15 +25,8 @@ henge_tool_parts(henge_command
     henge/evict.c henge/find_daemon.c henge/info.c henge/keygen.c henge/keys.c henge/lookup.c henge/members.c henge/programs.c henge/request.c
     henge/ring.c henge/ring_diff.c henge/ring_plan.c henge/status.c henge/table.c henge/top.c
     henge/top_screen.c henge/topology.c henge/topology_show.c henge/verbs.c henge/wait.c)
-henge_tool_parts(ring_plan admin/json/ring_load.c admin/json/ring_plan.c)
-henge_tool_parts(henged_log admin/support/log.c)
-henge_tool_parts(henged_settings
-    henged/flags.c admin/settings/handler_options.c admin/settings/option.c admin/settings/option_origin.c henged/options.c)
-henge_tool_parts(henged_parts
-    control/connection.c control/server.c admin/support/background_join.c admin/event_feed.c
-    admin/events/event_history.c admin/events/event_log.c admin/events/former_members.c admin/json/json_info.c
-    admin/events/handler_process.c admin/events/handlers.c
-    admin/json/json_view.c admin/requests/node_changes.c admin/support/worker.c)
+henge_tool_parts(henged_settings henged/flags.c henged/options.c)
+include(admin/library.cmake)
 
 # henge sends JSON to a daemon. It needs the library only for rings that are saved in files.
 add_executable(henge henge/henge.c)
@@ -43,14 +36,10 @@ target_link_libraries(henge PRIVATE henge_command control_client tools_common he
 install(TARGETS henge RUNTIME COMPONENT programs)
 
 if(TARGET henge_static)
-    add_executable(henged henged/lint.c henged/listen_check.c henged/preflight.c
-        admin/requests/broadcast_request.c admin/json/ring_report.c
-        admin/requests/messages.c admin/requests/config_request.c henged/henged.c henged/own_node.c
-        admin/json/json_conditions.c admin/events/known_members.c henged/watchdog.c
-        admin/requests/down_sample.c admin/requests/metrics_text.c admin/requests/own_topology.c admin/json/json_topology.c
-        admin/requests/key_requests.c henged/reload.c admin/requests/remote.c admin/requests/requests.c henged/service.c admin/support/web_page.c http/listen.c)
+    add_executable(henged henged/henged.c henged/lint.c henged/listen_check.c henged/own_node.c
+        henged/preflight.c henged/service.c henged/watchdog.c)
     henge_tool_settings(henged)
-    target_link_libraries(henged PRIVATE henged_parts henged_settings henged_log ring_plan tools_common
+    target_link_libraries(henged PRIVATE henged_settings ${HENGE_ADMIN_PARTS}
         henge_stores_static henge_static Threads::Threads)
     install(TARGETS henged RUNTIME COMPONENT programs)
 
@@ -58,7 +47,7 @@ if(TARGET henge_static)
     # It cannot load libcurl, so it has only the file store.
     add_executable(henged_static EXCLUDE_FROM_ALL ${HENGE_OBJECTS} ../services/stores/network/store_open.c)
     target_include_directories(henged_static PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
-    foreach(part henged henged_parts henged_settings henged_log ring_plan tools_common)
+    foreach(part henged henged_settings ${HENGE_ADMIN_PARTS})
         target_sources(henged_static PRIVATE $<TARGET_OBJECTS:${part}>)
     endforeach()
     target_link_libraries(henged_static PRIVATE -static-pie -Wl,--gc-sections Threads::Threads
@@ -85,6 +74,7 @@ if(MICROHTTPD_FOUND)
     henge_tool_settings(henge_http)
     target_link_libraries(henge_http PRIVATE control_client tools_common henge_static
         PkgConfig::MICROHTTPD Threads::Threads)
+    add_dependencies(henge_admin_shared henge_http) # which runs it
     install(TARGETS henge_http RUNTIME COMPONENT programs)
 endif()
 

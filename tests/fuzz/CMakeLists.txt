@@ -18,14 +18,11 @@ target_link_libraries(fuzz_hosts PUBLIC messenger)
 target_link_options(fuzz_hosts INTERFACE LINKER:--wrap=pool_sizes_of,--undefined=__wrap_pool_sizes_of)
 
 # henged without its main function and its worker thread.
-get_target_property(handlers henged SOURCES)
-list(FILTER handlers EXCLUDE REGEX "henged/(henged|own_node)\\.c")
-list(TRANSFORM handlers PREPEND ${tools}/)
-add_library(fuzz_daemon STATIC daemon.c ${handlers}
+add_library(fuzz_daemon STATIC daemon.c
     ${PROJECT_SOURCE_DIR}/services/stores/network/store_open.c # without the network stores
-    "$<FILTER:$<TARGET_OBJECTS:henged_parts>,EXCLUDE,/worker\\.c>")
+    "$<FILTER:$<TARGET_OBJECTS:admin_core>,EXCLUDE,/worker\\.c>")
 henge_tool_settings(fuzz_daemon)
-target_link_libraries(fuzz_daemon PRIVATE henged_settings henged_log ring_plan tools_common
+target_link_libraries(fuzz_daemon PRIVATE admin_requests henged_settings admin_settings admin_log ring_plan tools_common
     PUBLIC fuzz_hosts topology stores)
 target_link_options(fuzz_daemon INTERFACE LINKER:--wrap=resolve_seed,--wrap=clock_ms)
 

@@ -4,7 +4,7 @@
 #include "tests/support/hosts.h"
 #include "tools/common/json_tools.h"
 #include "tools/admin/support/log.h"
-#include "tools/henged/reload.h"
+#include "tools/henged/options.h"
 
 static struct henged_options options;
 static struct henge_admin the_daemon;
@@ -56,6 +56,14 @@ static void daemon_end(struct henge_admin *daemon) {
     hosts_end();
 }
 
+static json_t *settings_read(void *unused, const struct henged_options *in_force,
+                             struct henged_options *fresh_out) {
+    char reasons[HENGE_REASON_BYTES];
+    return henged_options_read_again(in_force, fresh_out, reasons, sizeof(reasons))
+               ? NULL
+               : reload_refusal(reasons);
+}
+
 static void daemon_begin(struct henge_admin *daemon) {
     static char words[][16] = {"henged", "--insecure", "--name=h0", "--control=s"};
     char *arguments[] = {words[0], words[1], words[2], words[3], NULL};
@@ -66,16 +74,17 @@ static void daemon_begin(struct henge_admin *daemon) {
     hosts_begin(1);
     ASSERT(host_start(0) == HENGE_OK && host_start(1) == HENGE_OK);
     options.config = hosts[0].config;
-    *daemon = (struct henge_admin){
-        .options = &options, .runtime = hosts[0].runtime, .node = hosts[0].node};
+    *daemon = (struct henge_admin){.options = &options, .node = hosts[0].node};
     ASSERT(henge_reader_create(daemon->node, "fuzz", &daemon->reader) == HENGE_OK);
     ASSERT(host_join(0, 1, 1000) == HENGE_OK);
     hosts_run(200);
     daemon->server = control_server_open("socket", &handler, &reason);
     ASSERT(daemon->server != NULL);
     messages_open(daemon);
-    context = (struct worker_context){.node = daemon->node};
-    background_join_init(&context.join, daemon->node, reload_init(&options));
+    context = (struct worker_context){.node = daemon->node, .parts.reload = &daemon->reload};
+    daemon->reload.source = settings_read;
+    own_topology_init(&daemon->topology, daemon->node, NULL, false);
+    background_join_init(&context.join, daemon->node, reload_init(&daemon->reload, &options));
 }
 
 struct henge_admin *daemon_get(void) {

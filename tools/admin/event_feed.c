@@ -1,8 +1,8 @@
 /* event_feed.c - passes each event of the library on: to the log, the history, the list of former
  * members, and the clients that follow events. */
+#include "tools/admin/event_feed.h"
 #include "tools/common/clock.h"
 #include "tools/common/json_tools.h"
-#include "tools/admin/requests/state.h"
 #include "tools/admin/json/json_view.h"
 
 #include <stdlib.h>
@@ -111,8 +111,7 @@ static const struct former_member *former_update(struct henge_admin *admin,
     return NULL;
 }
 
-/* After events were lost: brings the list up to date with the view. */
-static void former_sync(struct henge_admin *admin) {
+void event_feed_catch_up(struct henge_admin *admin) {
     const struct henge_view *view;
     struct henge_member member;
     uint64_t time_ms = time_now_ms();
@@ -132,6 +131,7 @@ static void former_sync(struct henge_admin *admin) {
         }
     }
     henge_reader_end(admin->reader);
+    admin->known.is_changed = true;
     former_members_reconcile(&admin->former, admin->node);
 }
 
@@ -149,6 +149,9 @@ static void event_log_write(struct henge_admin *admin, const struct henge_event 
 
 static void event_publish(struct henge_admin *admin, const struct henge_event *event,
                           uint64_t now_ms) {
+    if (admin->server == NULL) {
+        return;
+    }
     json_t *object = json_event(event);
     size_t bytes = 0;
     char *line = json_line(object, &bytes);
@@ -203,7 +206,9 @@ void event_feed_turn(struct henge_admin *admin, uint64_t now_ms) {
     struct henge_event event;
     bool has_lost = false;
     for (int i = 0; i < EVENTS_PER_TURN_MAX; i++) {
-        if (henge_events_next(admin->events, &event) != HENGE_OK) {
+        const enum henge_status status = henge_events_next(admin->events, &event);
+        if (status != HENGE_OK) {
+            admin->has_node_stopped = status == HENGE_STOPPED;
             break;
         }
         if (event.type == HENGE_KEYS_CHANGED) { /* the library has logged it */
@@ -214,6 +219,6 @@ void event_feed_turn(struct henge_admin *admin, uint64_t now_ms) {
         has_lost |= event.type == HENGE_RESYNC;
     }
     if (has_lost) {
-        former_sync(admin);
+        event_feed_catch_up(admin);
     }
 }

@@ -10,6 +10,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* The condition that henge/admin.h adds to those of the library. */
+#define HEALTH_APPLICATION_NOT_READY "application_not_ready"
+
 /* As monitoring plugins have them: also the exit codes of `henge check`. */
 enum health_level { HEALTH_OK, HEALTH_WARNING, HEALTH_CRITICAL, HEALTH_UNKNOWN };
 

@@ -32,13 +32,6 @@ static struct flag_table {
     size_t options_count, settings_count;
 } * table;
 
-void henged_flag_name(const char *key, char name_out[FLAG_NAME_BYTES]) {
-    snprintf(name_out, FLAG_NAME_BYTES, "%s", key);
-    for (char *at = name_out; *at != '\0'; at++) {
-        *at = *at == '.' || *at == '_' ? '-' : *at;
-    }
-}
-
 /* --insecure may stand alone. */
 static bool is_switch(const struct henge_config_key *setting) {
     return strcmp(setting->key, "insecure") == 0;
@@ -140,12 +133,6 @@ static void table_make(const struct henge_config_key *own) {
     for (size_t i = 0; (setting = henge_config_describe(i)) != NULL; i++) {
         table_add(setting, GROUP_NODE);
     }
-}
-
-void henged_defaults_set(struct henge_config *config) {
-    henge_config_init(config, HENGE_PRESET_LAN);
-    config->threads = 1;
-    config->ring_compact = 1;
 }
 
 /* ---- what argp calls ---- */

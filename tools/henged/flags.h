@@ -3,15 +3,12 @@
 #ifndef TOOLS_HENGED_FLAGS_H
 #define TOOLS_HENGED_FLAGS_H
 
-#include <henge/config.h>
+#include "tools/admin/settings/option.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 
-enum { FLAGS_MAX = 256, FLAG_NAME_BYTES = 64 };
-
-/* The library's defaults, but for a program that only answers: one thread wakes up a third as often
- * as three, and a ring without tables takes a third of the memory. */
-void henged_defaults_set(struct henge_config *config);
+enum { FLAGS_MAX = 256 };
 
 /* One --key VALUE. `key` is the setting's: "probe.period_ms", not "probe-period-ms". */
 struct henged_flag {
@@ -34,8 +31,5 @@ struct henged_flags {
  * 0, 0 and 2. */
 void henged_flags_parse(int argc, char **argv, const struct henge_config_key *own,
                         struct henged_flags *flags_out);
-
-/* "probe.period_ms" -> "probe-period-ms" */
-void henged_flag_name(const char *key, char name_out[FLAG_NAME_BYTES]);
 
 #endif

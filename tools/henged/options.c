@@ -274,26 +274,3 @@ bool henged_options_read_again(const struct henged_options *before,
     reasons_out[reasons_bytes - 1] = '\0';
     return is_good;
 }
-
-/* ---- changes without a restart ---- */
-
-/* Seeds add up, so the old ones are taken away first. */
-static void value_adopt(struct henged_options *options, const char *key, const char *value) {
-    char unused[HENGE_REASON_BYTES];
-    if (strcmp(key, "join") == 0) {
-        options->config.seeds_count = 0;
-    }
-    (void)henged_option_set(options, key, value, unused, sizeof(unused)); /* good: `fresh` has it */
-}
-
-void henged_options_adopt(struct henged_options *options, const struct henged_options *fresh) {
-    const struct henge_config_key *row;
-    char value[OPTION_BYTES];
-    for (size_t i = 0; (row = henged_option_describe(i)) != NULL; i++) {
-        if (henged_option_can_change(row->key)) {
-            henged_option_get(fresh, row->key, value);
-            value_adopt(options, row->key, value);
-            options->origins[i] = fresh->origins[i];
-        }
-    }
-}

@@ -9,7 +9,7 @@
 #ifndef TOOLS_HENGED_OPTIONS_H
 #define TOOLS_HENGED_OPTIONS_H
 
-#include "tools/admin/settings/option.h"
+#include "tools/henged/flags.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -30,7 +30,5 @@ int henged_options_parse(int argc, char **argv, struct henged_options *options_o
 bool henged_options_read_again(const struct henged_options *before,
                                struct henged_options *options_out, char *reasons_out,
                                size_t reasons_bytes);
-/* Takes over those settings of `fresh` that change without a restart. */
-void henged_options_adopt(struct henged_options *options, const struct henged_options *fresh);
 
 #endif

@@ -19,17 +19,13 @@ enum {
     DESCRIPTORS_WANTED = CONTROL_CLIENTS_MAX + CONTROL_SPARED_DESCRIPTORS
 };
 
-bool preflight_owns_control_dir(const struct henged_options *options) {
-    return options->is_control_default && strncmp(options->control, "/tmp/", 5) == 0;
-}
-
 /* An existing socket is accepted, so that validation works while the daemon is running. */
 static bool control_check(const struct henged_options *options, struct reason *reason) {
     char copy[CONTROL_PATH_BYTES];
     struct stat info;
     memcpy(copy, options->control, sizeof(copy));
     char *directory = dirname(copy);
-    if (preflight_owns_control_dir(options)) {
+    if (henged_options_own_control_dir(options)) {
         if (lstat(directory, &info) != 0 && errno == ENOENT) {
             directory = dirname(directory);
         } else if (!private_dir_check(directory, reason)) {
@@ -55,7 +51,7 @@ bool preflight_run(const struct henged_options *options) {
         admin_log(HENGE_LOG_ERROR, "control: %s", reason.text);
         is_ok = false;
     }
-    if (!web_page_validate(options, &reason) || !listen_check_overlap(options, &reason)) {
+    if (!web_page_validate(options->http, &reason) || !listen_check_overlap(options, &reason)) {
         admin_log(HENGE_LOG_ERROR, "http: %s", reason.text);
         is_ok = false;
     }

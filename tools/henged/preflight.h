@@ -9,7 +9,4 @@
 /* Returns false after logging every problem. Raises this process's open file limit if needed. */
 bool preflight_run(const struct henged_options *options);
 
-/* True if the control socket is in the per-user directory in /tmp, which henged creates itself. */
-bool preflight_owns_control_dir(const struct henged_options *options);
-
 #endif

@@ -36,7 +36,7 @@ static bool is_condition(const char *item, size_t length) {
             return true;
         }
     }
-    return false;
+    return is_item(item, length, HEALTH_APPLICATION_NOT_READY);
 }
 
 /* A misspelled name would silently weaken the probe. */

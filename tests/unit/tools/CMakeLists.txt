@@ -26,10 +26,10 @@ henge_unit_test(test_henged
         test_json.c
         test_loopback_check.c
         test_worker.c
-    LINK henged_parts henged_log tools_common Threads::Threads)
+    LINK admin_core admin_log tools_common Threads::Threads)
 henge_unit_test(test_henged_options
     SOURCES test_henged_options.c
-    LINK henged_settings henged_log tools_common config base)
+    LINK henged_settings admin_settings admin_log tools_common config base)
 henge_unit_test(test_down_sample
     SOURCES test_down_sample.c ${PROJECT_SOURCE_DIR}/tools/admin/requests/down_sample.c
     LINK ring base)

@@ -1,6 +1,6 @@
 /* What an event changes in the daemon: the former members and the log. */
 #include "tests/unit/tools/fake_library.h"
-#include "tools/admin/requests/state.h"
+#include "tools/admin/event_feed.h"
 #include "tools/admin/support/log.h"
 #include "tools/common/json_tools.h"
 

@@ -78,7 +78,7 @@ static void expect_call(struct worker *worker, const char *json, const char *err
 }
 
 Test(worker, each_verb_calls_its_library_function) {
-    struct worker *worker = worker_start(NULL, NULL);
+    struct worker *worker = worker_start(NULL, NULL, NULL);
     expect_call(worker, "{\"verb\":\"join\",\"addresses\":[\"a:1\",\"b:2\"]}", NULL);
     expect_call(worker, "{\"verb\":\"set-weight\",\"weight\":7}", NULL);
     expect_call(worker, "{\"verb\":\"set-meta\",\"pairs\":{\"a\":\"1\",\"b\":null}}", NULL);
@@ -96,7 +96,7 @@ Test(worker, each_verb_calls_its_library_function) {
 }
 
 Test(worker, a_change_outside_the_cluster_gets_a_hint) {
-    struct worker *worker = worker_start(NULL, NULL);
+    struct worker *worker = worker_start(NULL, NULL, NULL);
     json_t *reply = call(worker, "{\"verb\":\"drain\"}");
     cr_expect_null(json_object_get(reply, "hint"));
     json_decref(reply);
@@ -114,7 +114,7 @@ Test(worker, a_change_outside_the_cluster_gets_a_hint) {
 }
 
 Test(worker, bad_arguments_are_refused_before_the_call) {
-    struct worker *worker = worker_start(NULL, NULL);
+    struct worker *worker = worker_start(NULL, NULL, NULL);
     expect_call(worker, "{\"verb\":\"join\"}", "addresses");
     expect_call(worker, "{\"verb\":\"join\",\"addresses\":[1]}", "is not a \"HOST:PORT\" string");
     expect_call(worker, "{\"verb\":\"set-weight\",\"weight\":101}",
@@ -127,7 +127,7 @@ Test(worker, bad_arguments_are_refused_before_the_call) {
 }
 
 Test(worker, errors_of_the_library_are_explained) {
-    struct worker *worker = worker_start(NULL, NULL);
+    struct worker *worker = worker_start(NULL, NULL, NULL);
     fake.join_status = HENGE_TIMEOUT;
     fake.set_status = HENGE_FULL;
     expect_call(worker, "{\"verb\":\"join\",\"addresses\":[\"a:1\"]}", "will keep retrying");
@@ -151,14 +151,14 @@ Test(worker, errors_of_the_library_are_explained) {
 }
 
 Test(worker, the_worker_knows_whether_the_node_has_left) {
-    struct worker *worker = worker_start(NULL, NULL);
+    struct worker *worker = worker_start(NULL, NULL, NULL);
     expect_call(worker, "{\"verb\":\"leave\"}", NULL);
     cr_expect(worker_stop(worker));
-    worker = worker_start(NULL, NULL);
+    worker = worker_start(NULL, NULL, NULL);
     expect_call(worker, "{\"verb\":\"leave\"}", NULL);
     expect_call(worker, "{\"verb\":\"join\",\"addresses\":[\"a:1\"]}", NULL);
     cr_expect_not(worker_stop(worker));
-    worker = worker_start(NULL, NULL);
+    worker = worker_start(NULL, NULL, NULL);
     expect_call(worker, "{\"verb\":\"leave\"}", NULL);
     fake.join_status = HENGE_TIMEOUT;
     expect_call(worker, "{\"verb\":\"join\",\"addresses\":[\"a:1\"]}", "will keep retrying");
@@ -169,7 +169,7 @@ Test(worker, a_waiting_join_does_not_delay_the_end) {
     uint64_t begin_ms = clock_ms();
     fake.join_status = HENGE_TIMEOUT;
     atomic_store(&fake.hold_ms, 200); /* each round of the join; it may take three seconds */
-    struct worker *worker = worker_start(NULL, NULL);
+    struct worker *worker = worker_start(NULL, NULL, NULL);
     json_t *request =
         request_of("{\"verb\":\"join\",\"addresses\":[\"a:1\"],\"timeout_ms\":60000}");
     cr_assert(submit(worker, 1, request));
@@ -192,7 +192,7 @@ static void joins_wait(unsigned count) {
 
 Test(worker, the_seeds_are_asked_until_one_answers) {
     fake.join_status = HENGE_TIMEOUT;
-    struct worker *worker = worker_start(NULL, &with_seed);
+    struct worker *worker = worker_start(NULL, &with_seed, NULL);
     joins_wait(2);
     fake.join_status = HENGE_OK;
     unsigned before = fake.joins;
@@ -205,7 +205,7 @@ Test(worker, the_seeds_are_asked_until_one_answers) {
 
 Test(worker, requested_seeds_are_asked_in_turn_with_configured_ones) {
     fake.join_status = HENGE_TIMEOUT;
-    struct worker *worker = worker_start(NULL, &with_seed);
+    struct worker *worker = worker_start(NULL, &with_seed, NULL);
     expect_call(worker, "{\"verb\":\"join\",\"addresses\":[\"a:1\"],\"timeout_ms\":1}",
                 "will keep retrying");
     unsigned named = fake.seeded_joins;
@@ -216,7 +216,7 @@ Test(worker, requested_seeds_are_asked_in_turn_with_configured_ones) {
 
 Test(worker, after_a_leave_no_seed_is_asked) {
     fake.join_status = HENGE_TIMEOUT;
-    struct worker *worker = worker_start(NULL, &with_seed);
+    struct worker *worker = worker_start(NULL, &with_seed, NULL);
     joins_wait(1);
     expect_call(worker, "{\"verb\":\"leave\"}", NULL);
     unsigned before = fake.joins;
@@ -226,7 +226,7 @@ Test(worker, after_a_leave_no_seed_is_asked) {
 }
 
 Test(worker, requests_beyond_the_limit_are_refused) {
-    struct worker *worker = worker_start(NULL, NULL);
+    struct worker *worker = worker_start(NULL, NULL, NULL);
     json_t *request = request_of("{\"verb\":\"leave\"}");
     unsigned accepted = 0;
     fake.hold_ms = 3;
@@ -244,7 +244,7 @@ Test(worker, requests_beyond_the_limit_are_refused) {
 }
 
 Test(worker, stopping_drops_the_waiting_requests) {
-    struct worker *worker = worker_start(NULL, NULL);
+    struct worker *worker = worker_start(NULL, NULL, NULL);
     json_t *request = request_of("{\"verb\":\"leave\"}");
     fake.hold_ms = 20;
     for (uint64_t i = 0; i < 20; i++) {

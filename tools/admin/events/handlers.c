@@ -7,7 +7,6 @@
 
 #include <inttypes.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -27,6 +26,7 @@ struct job {
 
 struct handler_queue {
     pthread_t thread;
+    const struct henge_log *log;
     _Atomic uint64_t cancel_ms; /* UINT64_MAX until the daemon shuts down */
     atomic_bool has_finished;
     pthread_mutex_t lock; /* protects the fields below */
@@ -127,7 +127,7 @@ static bool is_success(const struct handler_result *result) {
 }
 
 static void result_log(const struct job *job, struct handler_result *result) {
-    char what[128] = "was terminated because henged is shutting down";
+    char what[128] = "was terminated because the node is shutting down";
     if (result->outcome == HANDLER_EXITED) {
         snprintf(what, sizeof(what), "exited with status %d", result->code);
     } else if (result->outcome == HANDLER_SIGNALED) {
@@ -176,6 +176,7 @@ static struct job *job_await(struct handler_queue *queue) {
 
 static void *thread_main(void *context) {
     struct handler_queue *queue = context;
+    admin_log_bind(queue->log);
     /* Handlers must not inherit a raised priority and compete with the failure detector. On Linux
      * the nice value belongs to the thread. */
     if (getpriority(PRIO_PROCESS, 0) < 0) {
@@ -212,8 +213,7 @@ static struct handler_queue *queue_create(void) {
     if (queue == NULL) {
         return NULL;
     }
-    /* If henged was started with SIGCHLD ignored, the kernel would discard exit statuses. */
-    (void)signal(SIGCHLD, SIG_DFL);
+    queue->log = admin_log_bound();
     atomic_init(&queue->cancel_ms, UINT64_MAX);
     pthread_mutex_init(&queue->lock, NULL);
     pthread_cond_init(&queue->changed, NULL);

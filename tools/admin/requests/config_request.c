@@ -1,7 +1,6 @@
 /* config_request.c - the request `config`: the settings in force, and who gave each. */
 #include "tools/common/json_tools.h"
 #include "tools/admin/requests/state.h"
-#include "tools/henged/flags.h"
 
 #include <string.h>
 
@@ -77,7 +76,11 @@ static void defaults_of(enum henge_preset preset, const struct henged_options *o
     char name[OPTION_BYTES];
     char unused[HENGE_REASON_BYTES];
     *out = (struct henged_options){.log_level = HENGE_LOG_INFO};
-    henged_defaults_set(&out->config);
+    if (options->is_embedded) {
+        henge_config_init(&out->config, HENGE_PRESET_LAN);
+    } else {
+        henged_defaults_set(&out->config);
+    }
     if (preset != HENGE_PRESET_LAN) {
         henged_option_get(options, "preset", name);
         const enum henge_status status =
@@ -86,9 +89,14 @@ static void defaults_of(enum henge_preset preset, const struct henged_options *o
     }
 }
 
+static bool can_reload(const struct henged_options *options, const char *key) {
+    return options->is_embedded ? options->has_reload && henge_config_can_change(key)
+                                : henged_option_can_change(key);
+}
+
 static json_t *setting_json(const struct henged_options *options, size_t index,
                             const struct henge_member *self) {
-    static struct henged_options defaults, preset; /* large; one thread calls this */
+    struct henged_options defaults, preset;
     const char *key = henged_option_describe(index)->key;
     char value[OPTION_BYTES], usual[OPTION_BYTES], of_preset[OPTION_BYTES], from[ORIGIN_BYTES];
     struct commanded commanded = {.key = key};
@@ -108,15 +116,18 @@ static json_t *setting_json(const struct henged_options *options, size_t index,
         source = "preset";
         henged_option_get(options, "preset", usual);
         snprintf(from, sizeof(from), "preset = %.16s", usual);
+    } else if (strcmp(source, "default") == 0 && options->is_embedded &&
+               strcmp(value, usual) != 0) {
+        source = "application";
     }
     json_put_text(object, "key", key);
     json_put_text(object, "value", value);
     json_put_text(object, "source", source);
     json_put_text(object, "from", from);
     json_put_text(object, "changes_by",
-                  henged_option_can_change(key) ? "reload"
-                  : commanded.command != NULL   ? "command"
-                                                : "restart");
+                  can_reload(options, key)    ? "reload"
+                  : commanded.command != NULL ? "command"
+                                              : "restart");
     return object;
 }
 
@@ -128,7 +139,10 @@ json_t *config_request(struct henge_admin *admin, const struct henge_view *view,
     (void)request;
     const bool has_self = henge_members_by_slot(view, henge_view_self(view), &self) == HENGE_OK;
     for (size_t i = 0; henged_option_describe(i) != NULL; i++) {
-        (void)json_array_append_new(list, setting_json(admin->options, i, has_self ? &self : NULL));
+        if (henged_option_applies(admin->options, henged_option_describe(i)->key)) {
+            (void)json_array_append_new(list,
+                                        setting_json(admin->options, i, has_self ? &self : NULL));
+        }
     }
     json_put_text(document, "name", henge_node_name(admin->node));
     json_put(document, "settings", list);

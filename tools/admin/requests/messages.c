@@ -69,3 +69,10 @@ void messages_turn(struct henge_admin *admin, uint64_t now_ms) {
         }
     }
 }
+
+void messages_flush(struct henge_admin *admin, uint64_t now_ms) {
+    uint64_t next_ns;
+    if (admin->messenger != NULL) {
+        (void)!henge_messenger_poll(admin->messenger, now_ms * NS_PER_MS, &next_ns);
+    }
+}

@@ -2,7 +2,7 @@
 #include "tools/admin/requests/own_topology.h"
 #include "tools/common/clock.h"
 #include "tools/common/json_tools.h"
-#include "tools/control/protocol.h"
+#include "tools/control/server.h"
 #include "tools/admin/json/json_topology.h"
 #include "tools/admin/support/log.h"
 
@@ -12,46 +12,33 @@
 
 enum { NS_PER_MS = 1000000, RETRY_MS = 100, TIMEOUT_MAX_MS = 60000 };
 
+enum {
+    CALL_MS = 1000,        /* for the application to poll its topology */
+    STALLED_CALL_MS = 100, /* once it has failed to, so that probes are still answered */
+    CHANGE_CHECK_MS = 20,
+    /* After a call, the next one waits this many times as long, within these bounds. However many
+     * requests arrive, they take only a small share of the application's thread. */
+    REST_FACTOR = 20,
+    REST_MIN_MS = 2,
+    REST_MAX_MS = 200
+};
+
 /* ---- life cycle ---- */
 
-enum henge_status own_topology_validate(const struct henge_config *config, char *reason_out,
-                                        size_t reason_bytes) {
-    struct henge_topology_store store;
-    struct henge_topology_options options = {.size_bytes = sizeof(options)};
-    if (config->topology_store[0] == '\0' && config->topology_init_members != 0) {
-        admin_log(HENGE_LOG_WARN, "topology.init_members is ignored without topology.store");
-    }
-    const enum henge_status status =
-        henge_topology_configure(config, &options, &store, reason_out, reason_bytes);
-    if (status == HENGE_OK && store.close != NULL) {
-        store.close(store.context);
-    }
-    return status;
-}
-
-enum henge_status own_topology_open(struct own_topology *own, struct henge_node *node,
-                                    const struct henge_config *config, char *reason_out,
-                                    size_t reason_bytes) {
-    struct henge_topology_store store = {0};
-    *own = (struct own_topology){.node = node, .config = config, .due_ms = UINT64_MAX};
-    if (config->topology_store[0] == '\0') {
-        return HENGE_OK;
-    }
-    struct henge_topology_options options = {.size_bytes = sizeof(options), .has_no_data = true};
-    const enum henge_status status =
-        henge_topology_configure(config, &options, &store, reason_out, reason_bytes);
-    own->has_store = options.store != NULL;
-    own->due_ms = 0;
-    return status != HENGE_OK
-               ? status
-               : henge_topology_create(node, &options, &own->topology, reason_out, reason_bytes);
+void own_topology_init(struct own_topology *own, struct henge_node *node,
+                       struct henge_topology *topology, bool is_applications) {
+    *own = (struct own_topology){.node = node,
+                                 .topology = topology,
+                                 .is_borrowed = topology != NULL && is_applications,
+                                 .due_ms = topology != NULL ? 0 : UINT64_MAX};
 }
 
 void own_topology_close(struct own_topology *own) {
-    if (own->topology != NULL) {
+    if (own->topology != NULL && !own->is_borrowed) {
         henge_topology_destroy(own->topology);
     }
     json_decref(own->reply);
+    json_decref(own->summary);
     *own = (struct own_topology){.due_ms = UINT64_MAX};
 }
 
@@ -68,13 +55,106 @@ void own_topology_observe(struct own_topology *own) {
         (void)own_topology_turn(own, clock_ms()); /* an observer has no change to answer */
     } else {
         own->topology = NULL;
-        admin_log(HENGE_LOG_WARN, "cannot observe the topology: %s: %s", henge_status_text(status),
-                  reason);
+        if (!own->has_observer_failed) {
+            admin_log(HENGE_LOG_WARN, "cannot observe the topology: %s: %s%s",
+                      henge_status_text(status), reason,
+                      status == HENGE_INVALID ? "; pass it to henge_admin_open" : "");
+        }
     }
+    own->has_observer_failed = status != HENGE_OK;
 }
 
 int own_topology_fd(const struct own_topology *own) {
-    return own->topology != NULL ? henge_topology_fd(own->topology) : -1;
+    return own->topology != NULL && !own->is_borrowed ? henge_topology_fd(own->topology) : -1;
+}
+
+/* ---- running functions ---- */
+
+struct call {
+    struct own_topology *own;
+    topology_function *function;
+    uint64_t client;
+    const json_t *request;
+    const struct henge_log *log;
+    json_t *result;
+    uint64_t took_ms;
+};
+
+/* Runs on the application's thread, while the server's waits. */
+static void call_run(void *context, struct henge_topology *topology) {
+    struct call *call = context;
+    const uint64_t begin_ms = clock_ms();
+    const struct henge_log *log = admin_log_bind(call->log);
+    (void)topology;
+    call->result = call->function(call->own, call->client, call->request);
+    admin_log_bind(log);
+    call->took_ms = clock_ms() - begin_ms;
+}
+
+static const char not_polled[] = "the application is not polling its topology, so its state is "
+                                 "unknown; check whether its thread or its disk has stalled";
+
+json_t *own_topology_run(struct own_topology *own, topology_function *function, uint64_t client,
+                         const json_t *request) {
+    if (!own->is_borrowed) {
+        return function(own, client, request);
+    }
+    struct call call = {own, function, client, request, .log = admin_log_bound()};
+    const uint64_t now_ms = clock_ms();
+    if (now_ms < own->rest_ms) {
+        sleep_ms((unsigned)(own->rest_ms - now_ms));
+    }
+    const enum henge_status status = henge_topology_call(
+        own->topology, call_run, &call, own->is_stalled ? STALLED_CALL_MS : CALL_MS);
+    const uint64_t rest_ms = REST_MIN_MS + REST_FACTOR * call.took_ms;
+    own->rest_ms = clock_ms() + (rest_ms < REST_MAX_MS ? rest_ms : REST_MAX_MS);
+    own->is_stalled = status != HENGE_OK;
+    return status == HENGE_OK ? call.result
+                              : control_error(henge_status_text(status), "%s", not_polled);
+}
+
+static json_t *replicas_read(struct own_topology *own, uint64_t client, const json_t *request) {
+    struct henge_topology_status status = {.size_bytes = sizeof(status)};
+    (void)client;
+    (void)request;
+    henge_topology_status(own->topology, &status);
+    own->replicas = status.epoch != 0 ? status.replicas : 0;
+    return NULL;
+}
+
+void own_topology_learn_replicas(struct own_topology *own) {
+    if (own->topology != NULL && own->replicas == 0) {
+        json_decref(own_topology_run(own, replicas_read, CONTROL_NOBODY, NULL));
+    }
+}
+
+static json_t *summary_read(struct own_topology *own, uint64_t client, const json_t *request) {
+    (void)client;
+    (void)request;
+    json_t *summary = json_topology_summary(own->topology);
+    json_put(summary, "self", json_topology_member(own->topology, henge_node_name(own->node)));
+    return summary;
+}
+
+json_t *own_topology_summary(struct own_topology *own, bool is_managed) {
+    json_t *summary =
+        own->topology != NULL ? own_topology_run(own, summary_read, CONTROL_NOBODY, NULL) : NULL;
+    if (!own->is_borrowed) {
+        return summary;
+    }
+    if (!own->is_stalled) {
+        json_decref(own->summary);
+        own->summary = json_incref(summary);
+        return summary;
+    }
+    /* Nothing must conclude from an old summary that it is safe to stop another member. */
+    json_decref(summary);
+    summary = own->summary != NULL ? json_copy(own->summary) : json_object();
+    json_put_bool(summary, "is_managed", is_managed);
+    json_put_bool(summary, "is_ready", false);
+    json_put_bool(summary, "is_settled", false);
+    json_put_text(summary, "advice", not_polled);
+    return summary;
 }
 
 /* ---- changes ---- */
@@ -181,9 +261,9 @@ static json_t *no_store_error(const struct own_topology *own) {
     json_t *error = control_error(
         henge_status_text(HENGE_UNSUPPORTED),
         "%s has no topology store, so it cannot make changes; %s%s", henge_node_name(own->node),
-        names[0] != '\0' ? "set topology.store here, or run this on a henged that has one. Members "
+        names[0] != '\0' ? "set topology.store here, or run this on a member that has one. Members "
                            "with a store: "
-                         : "no live member has one. Set topology.store and restart henged",
+                         : "no live member has one. Set topology.store and restart this one",
         names);
     json_put(error, "store_members", members);
     return error;
@@ -192,7 +272,6 @@ static json_t *no_store_error(const struct own_topology *own) {
 json_t *own_topology_change(struct own_topology *own, uint64_t client, const json_t *request) {
     struct change_list list;
     char reason[HENGE_REASON_BYTES] = "";
-    uint64_t id;
     const int64_t timeout_ms = json_number(request, "timeout_ms", 0);
     json_t *error = changes_parse(request, &list);
     if (error != NULL) {
@@ -201,14 +280,14 @@ json_t *own_topology_change(struct own_topology *own, uint64_t client, const jso
     if (timeout_ms < 0 || timeout_ms > TIMEOUT_MAX_MS) {
         return control_error("invalid", "timeout_ms must be at most %d", TIMEOUT_MAX_MS);
     }
-    if (!own->has_store) {
-        return no_store_error(own);
+    if (own->change_id != 0) {
+        return failure(HENGE_BUSY, "an earlier request has not ended; try again shortly");
     }
     const enum henge_status status = henge_topology_change(
         own->topology, (uint64_t)json_number(request, "if_epoch", 0), list.changes, list.count,
-        (uint32_t)timeout_ms, &id, reason, sizeof(reason));
+        (uint32_t)timeout_ms, &own->change_id, reason, sizeof(reason));
     if (status != HENGE_OK) {
-        return failure(status, reason);
+        return status == HENGE_UNSUPPORTED ? no_store_error(own) : failure(status, reason);
     }
     char *text = json_dumps(request, JSON_COMPACT | JSON_ENSURE_ASCII);
     admin_log(HENGE_LOG_INFO, "control call %.400s: started",
@@ -227,6 +306,7 @@ json_t *own_topology_change(struct own_topology *own, uint64_t client, const jso
 static json_t *change_end(struct own_topology *own, const struct henge_topology_event *event) {
     json_t *reply = own->reply;
     own->reply = NULL;
+    own->change_id = 0;
     if (event->status != HENGE_OK) {
         json_decref(reply);
         reply = failure(event->status, event->reason);
@@ -238,6 +318,25 @@ static json_t *change_end(struct own_topology *own, const struct henge_topology_
     return reply;
 }
 
+static json_t *change_collect(struct own_topology *own, uint64_t client, const json_t *request) {
+    struct henge_topology_event event;
+    (void)client;
+    (void)request;
+    return henge_topology_next(own->topology, &event) == HENGE_OK && event.id == own->change_id
+               ? change_end(own, &event)
+               : NULL;
+}
+
+static json_t *borrowed_turn(struct own_topology *own) {
+    json_t *reply = own->change_id != 0 ? own_topology_run(own, change_collect, 0, NULL) : NULL;
+    if (own->change_id != 0) { /* a stall does not end the change */
+        json_decref(reply);
+        own->due_ms = clock_ms() + (own->is_stalled ? CALL_MS : CHANGE_CHECK_MS);
+        return NULL;
+    }
+    return reply;
+}
+
 json_t *own_topology_turn(struct own_topology *own, uint64_t now_ms) {
     struct henge_topology_event event;
     json_t *reply = NULL;
@@ -245,6 +344,9 @@ json_t *own_topology_turn(struct own_topology *own, uint64_t now_ms) {
     own->due_ms = UINT64_MAX;
     if (own->topology == NULL) {
         return NULL;
+    }
+    if (own->is_borrowed) {
+        return borrowed_turn(own);
     }
     if (henge_topology_poll(own->topology, now_ms * NS_PER_MS, &next_ns) != HENGE_OK) {
         own->due_ms = now_ms + RETRY_MS;

@@ -1,8 +1,10 @@
-/* own_topology.h - henged's part in a managed topology (henge/topology.h). Main thread only.
+/* own_topology.h - the operator interface's access to a managed topology (henge/topology.h). The
+ * server's thread only.
  *
- * With topology.store, the daemon is a member that stores no data, and a coordinator unless the
- * setting is "none". Without the setting it only observes, and allocates nothing until the cluster
- * has an epoch or a client asks about it. */
+ * With topology.store, henged is a member that stores no data, and a coordinator unless the setting
+ * is "none". An application's topology is borrowed: its own thread polls it, and runs our functions
+ * through henge_topology_call. Any other node only observes, and allocates nothing until the
+ * cluster has an epoch or a client asks about it. */
 #ifndef TOOLS_ADMIN_REQUESTS_OWN_TOPOLOGY_H
 #define TOOLS_ADMIN_REQUESTS_OWN_TOPOLOGY_H
 
@@ -11,22 +13,23 @@
 
 struct own_topology {
     struct henge_node *node;
-    const struct henge_config *config;
     struct henge_topology *topology; /* NULL: not created yet */
     uint64_t due_ms;                 /* of the next own_topology_turn */
-    bool has_store;
+    bool is_borrowed;
+    bool is_stalled;  /* borrowed: the last call has timed out */
+    uint64_t rest_ms; /* borrowed: no call before this time */
+    bool has_observer_failed;
+    uint32_t replicas; /* 0: not known yet */
+    json_t *summary;   /* borrowed: the last one */
     /* The change in flight: who asked for it, and the part of the reply that is known already. */
     uint64_t client;
     json_t *reply;
+    uint64_t change_id; /* 0: there is none */
 };
 
-/* Checks the topology.* settings by opening the store, without connecting to it. */
-enum henge_status own_topology_validate(const struct henge_config *config, char *reason_out,
-                                        size_t reason_bytes);
-/* The node and the config must outlive `own`. */
-enum henge_status own_topology_open(struct own_topology *own, struct henge_node *node,
-                                    const struct henge_config *config, char *reason_out,
-                                    size_t reason_bytes);
+/* Takes over `topology`, unless it is an application's. It may be NULL. */
+void own_topology_init(struct own_topology *own, struct henge_node *node,
+                       struct henge_topology *topology, bool is_applications);
 void own_topology_close(struct own_topology *own);
 
 /* Starts observing, unless there is a topology already. Call it outside any section. */
@@ -36,6 +39,17 @@ void own_topology_observe(struct own_topology *own);
 int own_topology_fd(const struct own_topology *own);
 /* Polls the topology. Returns the reply for own->client if its change has ended, otherwise NULL. */
 json_t *own_topology_turn(struct own_topology *own, uint64_t now_ms);
+
+/* Uses own->topology, on whichever thread may do so. */
+typedef json_t *topology_function(struct own_topology *own, uint64_t client, const json_t *request);
+/* Returns its result, or an error if it could not be run. Call it outside any section. */
+json_t *own_topology_run(struct own_topology *own, topology_function *function, uint64_t client,
+                         const json_t *request);
+
+/* The "topology" of the reply to `info`, or NULL if there is none. Outside any section. */
+json_t *own_topology_summary(struct own_topology *own, bool is_managed);
+/* Sets own->replicas, once the topology has an epoch. Outside any section. */
+void own_topology_learn_replicas(struct own_topology *own);
 
 /* Answers the request "topology plan" (control/protocol.h). */
 json_t *own_topology_plan(struct own_topology *own, const json_t *request);

@@ -33,8 +33,8 @@ static json_t *failed(const char *name, enum henge_status status, bool in_doubt)
     case HENGE_REFUSED:
         return control_error(
             text,
-            "%s does not accept remote commands: it is not henged, or is an older release; run "
-            "henge on its host",
+            "%s does not accept remote commands: its application has not enabled the operator "
+            "interface (set HENGE_CONTROL or HENGE_REMOTE there), or is an older release",
             name);
     case HENGE_GONE:
         return control_error(text,

@@ -3,9 +3,9 @@
  *
  *     henge --- {"verb":"on", ...} ---> henged === the request in it ===> henged of NAME
  *
- * Daemons have a service of their own (henge/messenger.h), so a program that embeds henge never
- * gets such a request. The other daemon decides what it allows: its setting `remote`. Main thread
- * only. */
+ * These requests use a dedicated service (henge/messenger.h), so an application's own messenger
+ * never gets one. The other member decides what it allows: its setting `remote`. The server's
+ * thread only. */
 #ifndef TOOLS_ADMIN_REQUESTS_REMOTE_H
 #define TOOLS_ADMIN_REQUESTS_REMOTE_H
 

@@ -1,7 +1,7 @@
 /* requests.c - answers the requests of `henge`; control/protocol.h has their format.
  *
- * A request that only reads is answered here, in the main thread. One that changes the node may
- * block: it goes to the worker's thread, which runs the function in node_changes.c, and henged.c
+ * A request that only reads is answered here, on the server's thread. One that changes the node may
+ * block: it goes to the worker's thread, which runs the function in node_changes.c, and server.c
  * sends the reply to the client later. */
 #include "tools/common/clock.h"
 #include "tools/common/json_tools.h"
@@ -11,7 +11,6 @@
 #include "tools/admin/json/json_view.h"
 #include "tools/admin/requests/metrics_text.h"
 #include "tools/admin/requests/node_changes.h"
-#include "tools/henged/reload.h"
 #include "tools/admin/json/ring_load.h"
 #include "tools/admin/json/ring_plan.h"
 #include "tools/admin/json/ring_report.h"
@@ -30,36 +29,42 @@ typedef json_t *read_function(struct henge_admin *admin, const struct henge_view
 static read_function read_members, read_info, read_lookup, read_ring, read_plan, read_events,
     read_metrics, evict_check;
 
-/* Answers a request about the topology, outside any section. NULL: the reply follows later. */
-typedef json_t *topology_function(struct own_topology *own, uint64_t client, const json_t *request);
+/* Adds to a reply what must not be waited for inside a section. */
+typedef void amend_function(struct henge_admin *admin, const json_t *request, json_t *reply);
 
+static amend_function info_amend, ring_amend, metrics_amend;
+
+/* These return NULL if the reply follows later. */
 static topology_function topology_show, topology_history, topology_plan;
 
 static const struct verb {
     const char *name;
     read_function *read;
+    amend_function *amend;
     worker_function *change; /* runs if there is no `read`, or if that returns NULL */
     topology_function *topology;
     bool with_hint; /* the answer depends on whether this node is in contact */
     bool acts;      /* its `read` or `topology` does more than read */
     bool is_local;  /* never for other members */
+    bool needs_replicas;
+    bool is_applications; /* an application's callback takes the place of `change` */
 } verbs[] = {
     {"members", .read = read_members, .with_hint = true},
-    {"info", .read = read_info, .with_hint = true},
-    {"lookup", .read = read_lookup, .with_hint = true},
-    {"ring", .read = read_ring, .with_hint = true},
+    {"info", .read = read_info, .amend = info_amend, .with_hint = true},
+    {"lookup", .read = read_lookup, .with_hint = true, .needs_replicas = true},
+    {"ring", .read = read_ring, .amend = ring_amend, .with_hint = true, .needs_replicas = true},
     {"plan", .read = read_plan},
     {"events", .read = read_events},
-    {"metrics", .read = read_metrics},
+    {"metrics", .read = read_metrics, .amend = metrics_amend},
     {"broadcast", .read = broadcast_request, .acts = true},
     {"join", .change = change_join, .is_local = true}, /* a seed can name a program to run */
-    {"leave", .change = change_leave},
+    {"leave", .change = change_leave, .is_applications = true},
     {"set-meta", .change = change_set_meta},
     {"set-weight", .change = change_set_weight},
     {"set-health", .change = change_set_health},
     {"evict", .read = evict_check, .change = change_evict},
-    {"drain", .change = change_drain},
-    {"activate", .change = change_activate},
+    {"drain", .change = change_drain, .is_applications = true},
+    {"activate", .change = change_activate, .is_applications = true},
     {"config", .read = config_request},
     {"reload", .change = change_reload},
     {"keys", .read = keys_request},
@@ -94,11 +99,33 @@ static json_t *remote_refusal(const struct henge_admin *admin, const struct verb
     if (admin->options->remote == REMOTE_NONE ||
         (is_change && admin->options->remote != REMOTE_CHANGE)) {
         return control_error(
-            refused,
-            "%s does not allow this from other members; set 'remote = %s' there and reload", own,
-            is_change ? "change" : "read");
+            refused, "%s does not allow this from other members; set 'remote = %s' there and %s",
+            own, is_change ? "change" : "read",
+            admin->options->is_embedded ? "restart it" : "reload");
     }
     return NULL;
+}
+
+static bool is_managed(const struct henge_admin *admin) {
+    const struct henge_view *view;
+    henge_reader_begin(admin->reader, &view);
+    const bool has_epoch = henge_view_epoch(view) != 0;
+    henge_reader_end(admin->reader);
+    return has_epoch;
+}
+
+static json_t *read_run(struct henge_admin *admin, const struct verb *verb, const json_t *request) {
+    const struct henge_view *view;
+    if (verb->needs_replicas && is_managed(admin)) {
+        own_topology_learn_replicas(&admin->topology);
+    }
+    henge_reader_begin(admin->reader, &view);
+    json_t *reply = verb->read(admin, view, request);
+    henge_reader_end(admin->reader);
+    if (verb->amend != NULL && reply != NULL && json_object_get(reply, "error") == NULL) {
+        verb->amend(admin, request, reply);
+    }
+    return reply;
 }
 
 static enum control_next own_request_handle(struct henge_admin *admin, uint64_t client,
@@ -112,15 +139,12 @@ static enum control_next own_request_handle(struct henge_admin *admin, uint64_t 
     }
     json_t *reply = (client & REMOTE_CLIENT) != 0 ? remote_refusal(admin, verb, request) : NULL;
     if (reply == NULL && verb->read != NULL) {
-        const struct henge_view *view;
-        henge_reader_begin(admin->reader, &view);
-        reply = verb->read(admin, view, request);
-        henge_reader_end(admin->reader);
+        reply = read_run(admin, verb, request);
     }
     if (reply == NULL && verb->topology != NULL) {
         own_topology_observe(&admin->topology);
         reply = admin->topology.topology != NULL
-                    ? verb->topology(&admin->topology, client, request)
+                    ? own_topology_run(&admin->topology, verb->topology, client, request)
                     : control_error(henge_status_text(HENGE_SYSTEM),
                                     "cannot observe the topology; see the daemon's log");
         if (reply == NULL) {
@@ -128,7 +152,9 @@ static enum control_next own_request_handle(struct henge_admin *admin, uint64_t 
         }
     }
     if (reply == NULL && verb->change != NULL) {
-        if (worker_submit(admin->worker, client, verb->change, request)) {
+        const bool is_applications = verb->is_applications && admin->application != NULL;
+        if (worker_submit(admin->worker, client,
+                          is_applications ? application_command : verb->change, request)) {
             return CONTROL_LATER;
         }
         reply =
@@ -210,19 +236,6 @@ static void handlers_put(json_t *document, const struct handlers *handlers) {
     json_put_u64(document, "handler_events_queued", counts.queued);
 }
 
-/* Returns NULL in gossip mode, unless the daemon has topology.store. */
-static json_t *topology_summary(const struct henge_admin *admin, const struct henge_view *view) {
-    const bool is_relevant =
-        henge_view_epoch(view) != 0 || admin->options->config.topology_store[0] != '\0';
-    struct henge_topology *topology = admin->topology.topology;
-    if (!is_relevant || topology == NULL) {
-        return NULL;
-    }
-    json_t *summary = json_topology_summary(topology);
-    json_put(summary, "self", json_topology_member(topology, henge_node_name(admin->node)));
-    return summary;
-}
-
 static json_t *read_info(struct henge_admin *admin, const struct henge_view *view,
                          const json_t *request) {
     (void)request;
@@ -237,25 +250,28 @@ static json_t *read_info(struct henge_admin *admin, const struct henge_view *vie
         json_decref(document);
         return failed("info", status);
     }
-    json_put(document, "topology", topology_summary(admin, view));
     unchanged_put(document, &admin->history);
     handlers_put(document, &admin->handlers);
     json_put_bool(document, "is_alone", henge_condition_is_active(admin->node, "not_joined"));
     return document;
 }
 
-/* Returns NULL in gossip mode. */
-static struct henge_topology *topology_of(const struct henge_admin *admin,
-                                          const struct henge_view *view) {
-    return henge_view_epoch(view) != 0 ? admin->topology.topology : NULL;
+/* In gossip mode there is no "topology", unless the node has topology.store. */
+static void info_amend(struct henge_admin *admin, const json_t *request, json_t *reply) {
+    const bool has_epoch = is_managed(admin);
+    (void)request;
+    if (has_epoch || admin->options->config.topology_store[0] != '\0') {
+        json_put(reply, "topology", own_topology_summary(&admin->topology, has_epoch));
+    }
+    if (admin->application != NULL) {
+        application_put_condition(admin->application, reply);
+    }
 }
 
-static uint32_t replicas_of(struct henge_topology *topology, uint32_t otherwise) {
-    struct henge_topology_status status = {.size_bytes = sizeof(status)};
-    if (topology != NULL) {
-        henge_topology_status(topology, &status);
-    }
-    return status.epoch != 0 ? status.replicas : otherwise;
+static uint32_t replicas_of(const struct henge_admin *admin, const struct henge_view *view,
+                            uint32_t otherwise) {
+    const uint32_t replicas = admin->topology.replicas;
+    return henge_view_epoch(view) != 0 && replicas != 0 ? replicas : otherwise;
 }
 
 static json_t *read_lookup(struct henge_admin *admin, const struct henge_view *view,
@@ -263,7 +279,7 @@ static json_t *read_lookup(struct henge_admin *admin, const struct henge_view *v
     const char *key = json_text(request, "key", NULL);
     int64_t count = json_number(request, "count", 1);
     if (json_flag(request, "all_replicas")) {
-        count = replicas_of(topology_of(admin, view), (uint32_t)count);
+        count = replicas_of(admin, view, (uint32_t)count);
     }
     if (key == NULL) {
         return control_error("invalid", "the key to look up is missing or is not a string");
@@ -303,22 +319,17 @@ static json_t *read_ring(struct henge_admin *admin, const struct henge_view *vie
     enum henge_status status = HENGE_OK;
     const char *member = json_text(request, "placement_of", NULL);
     json_t *document = json_ring(view, json_flag(request, "ranges"), &status);
-    struct henge_topology *topology = topology_of(admin, view);
     if (status == HENGE_OK &&
-        ring_report_load(document, view, replicas_of(topology, RING_LOAD_REPLICAS)) != HENGE_OK) {
+        ring_report_load(document, view, replicas_of(admin, view, RING_LOAD_REPLICAS)) !=
+            HENGE_OK) {
         json_decref(document);
         return failed("ring", HENGE_NO_MEMORY);
     }
     if (status == HENGE_OK && member != NULL) {
         json_put(document, "placement", ring_report_member(view, &admin->options->config, member));
     }
-    if (status == HENGE_OK && topology != NULL) {
+    if (status == HENGE_OK && henge_view_epoch(view) != 0 && admin->topology.topology != NULL) {
         json_put_u64(document, "epoch", henge_view_epoch(view));
-        json_put_roster(document, topology);
-        if (member != NULL) {
-            json_put(json_object_get(document, "placement"), "roster",
-                     json_topology_member(topology, member));
-        }
     }
     if (status == HENGE_OK && json_flag(request, "saved")) {
         saved_put(document, henge_view_ring(view, HENGE_RING_CURRENT));
@@ -330,6 +341,27 @@ static json_t *read_ring(struct henge_admin *admin, const struct henge_view *vie
                              JSON_RANGES_MAX);
     }
     return status == HENGE_OK ? document : failed("ring", status);
+}
+
+static json_t *roster_put(struct own_topology *own, uint64_t client, const json_t *both) {
+    json_t *reply = json_object_get(both, "reply");
+    const char *member = json_text(both, "placement_of", NULL);
+    (void)client;
+    json_put_roster(reply, own->topology);
+    if (member != NULL) {
+        json_put(json_object_get(reply, "placement"), "roster",
+                 json_topology_member(own->topology, member));
+    }
+    return NULL;
+}
+
+static void ring_amend(struct henge_admin *admin, const json_t *request, json_t *reply) {
+    if (json_object_get(reply, "epoch") != NULL) {
+        json_t *both = json_pack("{sO sO*}", "reply", reply, "placement_of",
+                                 json_object_get(request, "placement_of"));
+        json_decref(own_topology_run(&admin->topology, roster_put, CONTROL_NOBODY, both));
+        json_decref(both);
+    }
 }
 
 /* True for members that own a part of the present or the next ring, or would with a weight. */
@@ -400,18 +432,29 @@ static json_t *read_metrics(struct henge_admin *admin, const struct henge_view *
     if (status != HENGE_OK) {
         return failed("metrics", status);
     }
+    json_t *document = json_object();
+    json_put_text(document, "text", text);
+    free(text);
+    return document;
+}
+
+static void metrics_amend(struct henge_admin *admin, const json_t *request, json_t *reply) {
     char *all = NULL;
     size_t bytes;
     FILE *out = open_memstream(&all, &bytes);
-    if (out != NULL) {
-        fputs(text, out);
-        handlers_print_metrics(&admin->handlers, henge_node_name(admin->node), out);
+    (void)request;
+    if (out == NULL) {
+        return;
     }
-    json_t *document = json_object();
-    json_put_text(document, "text", out != NULL && fclose(out) == 0 && all != NULL ? all : text);
+    fputs(json_text(reply, "text", ""), out);
+    handlers_print_metrics(&admin->handlers, henge_node_name(admin->node), out);
+    if (admin->application != NULL) {
+        application_print_metrics(admin->application, out);
+    }
+    if (fclose(out) == 0 && all != NULL) {
+        json_put_text(reply, "text", all);
+    }
     free(all);
-    free(text);
-    return document;
 }
 
 /* Returns NULL if the worker may go on with the eviction. */

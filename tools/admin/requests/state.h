@@ -1,5 +1,6 @@
-/* state.h - the parts of a running henged. Owned by the main thread; the worker has a thread of
- * its own and is called through worker.h. */
+/* state.h - the parts of a running operator interface, and the handlers of its requests. Owned by
+ * the thread that runs server.h; the worker has a thread of its own and is called through worker.h.
+ */
 #ifndef TOOLS_ADMIN_REQUESTS_STATE_H
 #define TOOLS_ADMIN_REQUESTS_STATE_H
 
@@ -9,17 +10,18 @@
 #include "tools/admin/events/former_members.h"
 #include "tools/admin/events/handlers.h"
 #include "tools/admin/events/known_members.h"
-#include "tools/henged/options.h"
+#include "tools/admin/requests/application.h"
+#include "tools/admin/requests/reload.h"
 #include "tools/admin/requests/own_topology.h"
 #include "tools/admin/requests/remote.h"
-#include "tools/henged/watchdog.h"
 #include "tools/admin/support/web_page.h"
 
 #include <henge/henge.h>
 
 struct henge_admin {
-    struct henged_options *options; /* reload.h changes them */
-    struct henge_runtime *runtime;
+    struct henged_options *options;  /* reload.h changes them */
+    struct application *application; /* NULL in henged */
+    struct reload reload;
     struct henge_node *node;
     struct henge_reader *reader;
     struct henge_events *events;
@@ -31,30 +33,15 @@ struct henge_admin {
     struct event_log event_log;
     struct former_members former;
     struct known_members known;
-    struct control_server *server;
+    struct control_server *server; /* NULL: an application has not configured one */
     struct worker *worker;
     struct web_page web;
     struct handlers handlers;
-    struct watchdog watchdog;
-    int signal_fd;
     uint64_t checks_due_ms; /* the next periodic checks */
     bool is_control_lost;   /* the socket was deleted and cannot be created again; this is logged */
-    bool has_name_conflict; /* another live process has this node's name: this one must end */
+    bool has_name_conflict; /* another live process has this node's name */
+    bool has_node_stopped;
 };
-
-/* own_node.c: creates the runtime, the node, its reader and subscription, and starts the worker.
- * HENGED_GO_ON, or an exit code after the reason has been logged. */
-int own_node_open(struct henge_admin *admin);
-/* Like own_node_open, but only checks the node's configuration instead of creating the node. */
-int own_node_validate(struct henge_admin *admin);
-/* Destroys what own_node_open has created, also after it has failed. `with_leave`: leaves the
- * cluster first, unless a request has done so. */
-void own_node_close(struct henge_admin *admin, bool with_leave);
-/* Sets up malloc for a small heap. Call it before the first allocation, which would reserve 128 KiB
- * that large blocks are then cut from. */
-void own_node_heap_configure(void);
-/* Gives the free pages inside the heap back to the system. A join or a large reply leaves some. */
-void own_node_heap_trim(void);
 
 /* requests.c: the handler of the control server; `context` is the struct henge_admin. */
 enum control_next request_handle(void *context, uint64_t client, const json_t *request,
@@ -64,6 +51,9 @@ enum control_next request_handle(void *context, uint64_t client, const json_t *r
 void messages_open(struct henge_admin *admin);
 /* Logs the broadcasts that have arrived, and serves other daemons. Sets messages_due_ms. */
 void messages_turn(struct henge_admin *admin, uint64_t now_ms);
+
+/* Sends the replies that wait, without taking further requests. */
+void messages_flush(struct henge_admin *admin, uint64_t now_ms);
 
 /* broadcast_request.c: sends the text to all members. A function of the table in requests.c. */
 json_t *broadcast_request(struct henge_admin *admin, const struct henge_view *view,
@@ -77,10 +67,5 @@ json_t *config_request(struct henge_admin *admin, const struct henge_view *view,
 json_t *keys_request(struct henge_admin *admin, const struct henge_view *view,
                      const json_t *request);
 worker_function change_keys;
-
-/* event_feed.c: takes the waiting events from the library's queue. Each goes to the log, the
- * history, the list of former members and the clients that follow events. Handles a limited number
- * per call; the descriptor stays readable while there are more. */
-void event_feed_turn(struct henge_admin *admin, uint64_t now_ms);
 
 #endif

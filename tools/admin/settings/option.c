@@ -134,6 +134,10 @@ bool henged_option_is_secret(const char *key) {
     return strcmp(key, "key") == 0 || strcmp(key, "ring_salt") == 0;
 }
 
+bool henged_option_applies(const struct henged_options *options, const char *key) {
+    return !options->is_embedded || strncmp(key, "log_", strlen("log_")) != 0;
+}
+
 bool henged_option_can_change(const char *key) {
     return strcmp(key, "log_level") == 0 || strcmp(key, "log_format") == 0 ||
            strcmp(key, "remote") == 0 || handler_option_exists(key) || henge_config_can_change(key);
@@ -163,6 +167,46 @@ void henged_option_get(const struct henged_options *options, const char *key,
         handler_option_get(&options->handlers, key, value_out, OPTION_BYTES);
     } else if (henge_config_get(&options->config, key, value_out, OPTION_BYTES) != HENGE_OK) {
         value_out[0] = '\0';
+    }
+}
+
+/* ---- all settings ---- */
+
+void henged_defaults_set(struct henge_config *config) {
+    henge_config_init(config, HENGE_PRESET_LAN);
+    config->threads = 1;
+    config->ring_compact = 1;
+}
+
+void henged_options_take_config(struct henged_options *options, const struct henge_config *config) {
+    const size_t bytes = sizeof(options->config);
+    henge_config_init(&options->config, config->preset);
+    memcpy(&options->config, config, config->size_bytes < bytes ? config->size_bytes : bytes);
+    options->config.size_bytes = bytes;
+}
+
+bool henged_options_own_control_dir(const struct henged_options *options) {
+    return options->is_control_default && strncmp(options->control, "/tmp/", 5) == 0;
+}
+
+/* Seeds add up, so the old ones are taken away first. */
+static void value_adopt(struct henged_options *options, const char *key, const char *value) {
+    char unused[HENGE_REASON_BYTES];
+    if (strcmp(key, "join") == 0) {
+        options->config.seeds_count = 0;
+    }
+    (void)henged_option_set(options, key, value, unused, sizeof(unused)); /* good: `fresh` has it */
+}
+
+void henged_options_adopt(struct henged_options *options, const struct henged_options *fresh) {
+    const struct henge_config_key *row;
+    char value[OPTION_BYTES];
+    for (size_t i = 0; (row = henged_option_describe(i)) != NULL; i++) {
+        if (henged_option_can_change(row->key)) {
+            henged_option_get(fresh, row->key, value);
+            value_adopt(options, row->key, value);
+            options->origins[i] = fresh->origins[i];
+        }
     }
 }
 

@@ -1,10 +1,9 @@
 /* option.h - one of henged's settings, whether the library's or its own: its row in the tables, its
- * value as text, and who gave it. options.h reads them all. */
+ * value as text, and who gave it. henged/options.h reads them all. */
 #ifndef TOOLS_ADMIN_SETTINGS_OPTION_H
 #define TOOLS_ADMIN_SETTINGS_OPTION_H
 
 #include "tools/control/path.h"
-#include "tools/henged/flags.h"
 #include "tools/admin/settings/handler_options.h"
 
 #include <henge/address.h>
@@ -13,6 +12,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
+
+enum { FLAG_NAME_BYTES = 64 };
 
 /* Who gave a setting, as a set: `join` and `meta` may have several sources. */
 enum { FROM_FILE = 1, FROM_ENVIRONMENT = 2, FROM_FLAG = 4, ORIGINS_MAX = 128 };
@@ -38,6 +39,8 @@ struct henged_options {
     bool print_config;
     struct handler_options handlers;
     bool validate;
+    bool is_embedded;                   /* they come from henge_admin_open */
+    bool has_reload;                    /* if so: the application has that callback */
     const char *file;                   /* NULL: none */
     struct origin origins[ORIGINS_MAX]; /* henge_config_describe's order, then henged's own */
 };
@@ -57,6 +60,8 @@ const struct henge_config_key *henged_option_describe(size_t index);
 /* Whether a reload changes it. */
 bool henged_option_can_change(const char *key);
 bool henged_option_is_secret(const char *key);
+/* An application configures its log itself. */
+bool henged_option_applies(const struct henged_options *options, const char *key);
 
 /* ---- values ---- */
 
@@ -69,6 +74,17 @@ enum henge_status henged_option_set(struct henged_options *options, const char *
 /* As text; "set" or "unset" for a secret. */
 void henged_option_get(const struct henged_options *options, const char *key,
                        char value_out[OPTION_BYTES]);
+
+/* The library's defaults, but for a program that only answers: one thread wakes up a third as often
+ * as three, and a ring without tables takes a third of the memory. */
+void henged_defaults_set(struct henge_config *config);
+
+/* Copies an application's config, whose struct may be of another version. */
+void henged_options_take_config(struct henged_options *options, const struct henge_config *config);
+/* Takes over those settings of `fresh` that change without a restart. */
+void henged_options_adopt(struct henged_options *options, const struct henged_options *fresh);
+/* True if the control socket is in the per-user directory in /tmp, which is created on demand. */
+bool henged_options_own_control_dir(const struct henged_options *options);
 
 /* Prints all settings as a file that --config takes; secrets as a comment. */
 void henged_options_print(const struct henged_options *options, FILE *out);
@@ -84,6 +100,8 @@ void henged_origin_note(struct henged_options *options, const char *typed, unsig
 const char *henged_option_origin(const struct henged_options *options, size_t index,
                                  char text_out[ORIGIN_BYTES]);
 
+/* "probe.period_ms" -> "probe-period-ms" */
+void henged_flag_name(const char *key, char name_out[FLAG_NAME_BYTES]);
 /* "probe.period_ms" -> "HENGE_PROBE_PERIOD_MS" */
 void henged_variable_name(const char *key, char name_out[FLAG_NAME_BYTES]);
 

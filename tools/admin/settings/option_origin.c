@@ -34,6 +34,13 @@ void henged_origin_note(struct henged_options *options, const char *typed, unsig
     }
 }
 
+void henged_flag_name(const char *key, char name_out[FLAG_NAME_BYTES]) {
+    snprintf(name_out, FLAG_NAME_BYTES, "%s", key);
+    for (char *at = name_out; *at != '\0'; at++) {
+        *at = *at == '.' || *at == '_' ? '-' : *at;
+    }
+}
+
 void henged_variable_name(const char *key, char name_out[FLAG_NAME_BYTES]) {
     snprintf(name_out, FLAG_NAME_BYTES, "HENGE_%s", key);
     for (char *at = name_out; *at != '\0'; at++) {

@@ -31,6 +31,8 @@ static struct {
     bool is_socket;
 } sink = {.fd = STDERR_FILENO};
 
+static _Thread_local const struct henge_log *bound;
+
 static const char *const level_words[] = {"error", "warn", "info", "debug"};
 
 static void sink_open(void) {
@@ -44,6 +46,16 @@ static void sink_open(void) {
         sink.fd = fd >= 0 ? fd : STDERR_FILENO; /* may belong to another user; poll() then prevents
                                                    most blocking */
     }
+}
+
+const struct henge_log *admin_log_bind(const struct henge_log *log) {
+    const struct henge_log *before = bound;
+    bound = log;
+    return before;
+}
+
+const struct henge_log *admin_log_bound(void) {
+    return bound;
 }
 
 void admin_log_change(enum henge_log_level level, bool as_json) {
@@ -133,7 +145,19 @@ static void json_write(const char *time, enum henge_log_level level, const char 
     json_decref(object);
 }
 
+static void bound_write(enum henge_log_level level, const char *message) {
+    char *escaped = bound->write != NULL && level <= bound->level ? utf8_printable(message) : NULL;
+    if (escaped != NULL) {
+        bound->write(bound->context, level, escaped);
+        free(escaped);
+    }
+}
+
 void admin_log_fields(enum henge_log_level level, const char *message, json_t *fields) {
+    if (bound != NULL) {
+        bound_write(level, message);
+        return;
+    }
     if (level > log_level) {
         return;
     }

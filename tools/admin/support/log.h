@@ -1,4 +1,5 @@
-/* log.h - henged's log: one line on standard error per message, as text or JSON.
+/* log.h - the log: an application's sink or, in henged, one line on standard error per message, as
+ * text or JSON.
  *
  * Writing never blocks: a line that finds the pipe or the terminal full is dropped and counted. Any
  * thread may log once main has called admin_log_init, before it starts the first thread. */
@@ -8,6 +9,11 @@
 #include <henge/runtime.h>
 #include <jansson.h>
 #include <stdbool.h>
+
+/* Sends this thread's messages to an application's sink, or to standard error if `log` is NULL, and
+ * returns the previous choice. A thread that starts another one passes admin_log_bound on to it. */
+const struct henge_log *admin_log_bind(const struct henge_log *log);
+const struct henge_log *admin_log_bound(void);
 
 void admin_log_init(enum henge_log_level level, bool as_json);
 /* Any thread, at any time. */

@@ -3,8 +3,9 @@
 #include "tools/common/clock.h"
 #include "tools/common/sibling.h"
 #include "tools/admin/support/log.h"
-#include "tools/http/listen.h"
+#include "tools/control/path.h"
 
+#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -22,7 +23,6 @@ enum {
     CALM_MS = 60 * 1000, /* what runs for so long was started well */
     PAUSE_MS = 5 * 1000,
     PAUSE_MAX_MS = 3600 * 1000,
-    IN_USE_MS = 5 * 1000, /* how long an address may be in use when henged starts */
     IN_USE_LOOK_MS = 20
 };
 
@@ -31,9 +31,30 @@ static const char *search_path(void) {
     return places != NULL ? places : "/usr/bin:/bin";
 }
 
-/* Looks next to henged first, then in PATH, where an empty entry is the working directory. */
+static bool is_in_directory(const char *file, const char *subdirectory, char path_out[PATH_MAX]) {
+    const char *slash = strrchr(file, '/');
+    return slash != NULL &&
+           snprintf(path_out, PATH_MAX, "%.*s/%s%s", (int)(slash - file), file, subdirectory,
+                    program) < PATH_MAX &&
+           access(path_out, X_OK) == 0;
+}
+
+/* Covers the build tree, PREFIX/lib and PREFIX/lib/ARCHITECTURE. */
+static bool is_near_library(char path_out[PATH_MAX]) {
+    Dl_info library;
+    return dladdr(program, &library) != 0 && library.dli_fname != NULL &&
+           strstr(library.dli_fname, "libhenge-admin") != NULL &&
+           (is_in_directory(library.dli_fname, "", path_out) ||
+            is_in_directory(library.dli_fname, "../bin/", path_out) ||
+            (strstr(library.dli_fname, "-linux-") != NULL &&
+             is_in_directory(library.dli_fname, "../../bin/", path_out)));
+}
+
+/* Looks next to the executable, where libhenge-admin.so is installed, and then in PATH, where an
+ * empty entry is the working directory. */
 static bool program_find(char path_out[PATH_MAX]) {
-    if (sibling_path(program, path_out) && access(path_out, X_OK) == 0) {
+    if ((sibling_path(program, path_out) && access(path_out, X_OK) == 0) ||
+        is_near_library(path_out)) {
         return true;
     }
     for (const char *at = search_path();; at++) {
@@ -49,21 +70,19 @@ static bool program_find(char path_out[PATH_MAX]) {
     }
 }
 
-bool web_page_validate(const struct henged_options *options, struct reason *reason) {
+bool web_page_validate(const char *address, struct reason *reason) {
     char path[PATH_MAX];
-    if (options->http[0] == '\0') {
+    if (address[0] == '\0') {
         return true;
     }
-    return http_address_check(options->http, reason) &&
+    return http_address_check(address, reason) &&
            (program_find(path) ||
-            reason_set(reason,
-                       "%s was not found next to henged or in PATH; install it or unset "
-                       "http",
-                       program));
+            reason_set(reason, "%s was not found next to %s or in PATH; install it or unset http",
+                       program, program_invocation_short_name));
 }
 
-/* Standard input is the pipe that ends with henged, descriptor 3 the socket, and no other one of
- * henged is open there but standard output and error. Returns an errno. */
+/* Standard input is the pipe that ends with the parent, descriptor 3 the socket, and no other one
+ * is open there but standard output and error. Returns an errno. */
 static int child_start(pid_t *pid_out, int life_fd, int listen_fd, const char *control) {
     char path[PATH_MAX];
     char search[PATH_MAX];
@@ -97,7 +116,7 @@ static int child_start(pid_t *pid_out, int life_fd, int listen_fd, const char *c
     return error;
 }
 
-static bool start(struct web_page *page, const char *control) {
+bool web_page_start(struct web_page *page, const char *control) {
     int life[2];
     page->started_ms = clock_ms();
     if (pipe2(life, O_CLOEXEC) != 0) {
@@ -109,54 +128,45 @@ static bool start(struct web_page *page, const char *control) {
     if (error != 0) {
         close(life[1]);
         page->pid = 0;
-        admin_log(HENGE_LOG_ERROR,
-                  "http: cannot run %s, which must be next to henged or in PATH: "
-                  "%s",
-                  program, strerror(error));
+        admin_log(HENGE_LOG_ERROR, "http: cannot run %s, which must be next to %s or in PATH: %s",
+                  program, program_invocation_short_name, strerror(error));
         return false;
     }
     page->life_fd = life[1];
     return true;
 }
 
-/* If henged was killed and is started again at once, its last page may still be about to end. */
-static int listen_on(const char *address, struct reason *reason) {
-    const uint64_t until_ms = clock_ms() + IN_USE_MS;
+/* If the parent was killed and is restarted immediately, its last child may still be exiting. */
+static int listen_on(const char *address, unsigned in_use_ms, struct reason *reason) {
+    const uint64_t until_ms = clock_ms() + in_use_ms;
     int fd = http_listen(address, reason);
-    if (fd < 0 && errno == EADDRINUSE) {
-        admin_log(HENGE_LOG_WARN, "http: %s; retrying for %d s", reason->text, IN_USE_MS / 1000);
+    bool is_in_use = fd < 0 && errno == EADDRINUSE;
+    if (is_in_use && in_use_ms >= 1000) {
+        admin_log(HENGE_LOG_WARN, "http: %s; retrying for %u s", reason->text, in_use_ms / 1000);
     }
-    while (fd < 0 && errno == EADDRINUSE && clock_ms() < until_ms) {
+    while (is_in_use && clock_ms() < until_ms) {
         (void)poll(NULL, 0, IN_USE_LOOK_MS);
         fd = http_listen(address, reason);
+        is_in_use = fd < 0 && errno == EADDRINUSE;
     }
     return fd;
 }
 
-bool web_page_open(struct web_page *page, const struct henged_options *options) {
-    struct reason reason;
-    char url[HTTP_URL_BYTES];
-    if (options->http[0] == '\0') {
+bool web_page_open(struct web_page *page, const char *address, unsigned in_use_ms,
+                   struct reason *reason) {
+    if (address[0] == '\0') {
         return true;
     }
-    page->listen_fd = listen_on(options->http, &reason);
-    if (page->listen_fd < 0) {
-        admin_log(HENGE_LOG_ERROR, "http: %s", reason.text);
-        return false;
-    }
-    if (!start(page, options->control)) {
-        close(page->listen_fd);
-        return false;
-    }
-    page->is_open = true;
-    if (http_url(page->listen_fd, url)) {
-        admin_log(HENGE_LOG_INFO, "http: the page is at %s%s", url,
+    page->listen_fd = listen_on(address, in_use_ms, reason);
+    page->is_open = page->listen_fd >= 0;
+    if (page->is_open && http_url(page->listen_fd, page->url)) {
+        admin_log(HENGE_LOG_INFO, "http: the page is at %s%s", page->url,
                   http_is_local(page->listen_fd)
                       ? ""
                       : "; anyone who can reach it can read the names, addresses and "
                         "metadata of all members");
     }
-    return true;
+    return page->is_open;
 }
 
 /* A program that ends as soon as it is started, again and again, is started ever less often. */
@@ -166,8 +176,8 @@ static void pause_set(struct web_page *page) {
     page->pause_ms = was_calm ? 0 : longer_ms < PAUSE_MAX_MS ? longer_ms : PAUSE_MAX_MS;
 }
 
-/* An error of waitpid also means that it has ended: henged may have been started with SIGCHLD
- * ignored. */
+/* An error of waitpid also means that it has ended: SIGCHLD may be ignored, or an application
+ * may have reaped it. */
 static bool has_ended(const struct web_page *page) {
     return waitpid(page->pid, NULL, WNOHANG) != 0;
 }
@@ -183,7 +193,7 @@ void web_page_check(struct web_page *page, const char *control) {
         page->pid = 0;
     }
     if (page->pid == 0 && clock_ms() - page->started_ms >= page->pause_ms &&
-        !start(page, control)) {
+        !web_page_start(page, control)) {
         pause_set(page);
     }
 }

@@ -34,6 +34,8 @@ struct saved_file {
 
 struct worker {
     pthread_t thread;
+    bool is_halted;
+    const struct henge_log *log;
     int reply_fd;
     /* Guarded by the lock. */
     pthread_mutex_t lock;
@@ -139,7 +141,8 @@ static void loopback_warn(const struct henge_config *config) {
 static void *worker_main(void *argument) {
     struct worker *worker = argument;
     struct worker_context *context = &worker->context;
-    loopback_warn(context->join.config);
+    admin_log_bind(worker->log);
+    loopback_warn(context->parts.application == NULL ? context->join.config : NULL);
     bool is_join_due = true;
     pthread_mutex_lock(&worker->lock);
     while (!context->is_stopping) {
@@ -173,13 +176,19 @@ static void *worker_main(void *argument) {
     return NULL;
 }
 
-struct worker *worker_start(struct henge_node *node, const struct henge_config *config) {
+struct worker *worker_start(struct henge_node *node, const struct henge_config *config,
+                            const struct worker_parts *parts) {
     struct worker *worker = calloc(1, sizeof(*worker));
     if (worker == NULL) {
         return NULL;
     }
     worker->context.node = node;
+    worker->context.parts = parts != NULL ? *parts : (struct worker_parts){0};
+    worker->log = admin_log_bound();
     background_join_init(&worker->context.join, node, config);
+    if (worker->context.parts.application != NULL) {
+        background_join_end(&worker->context.join);
+    }
     worker->maintenance_pause_ms = MAINTENANCE_FIRST_MS;
     worker->maintenance_due_ms = clock_ms() + MAINTENANCE_FIRST_MS;
     worker->reply_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -202,12 +211,20 @@ struct worker *worker_start(struct henge_node *node, const struct henge_config *
     return NULL;
 }
 
-bool worker_stop(struct worker *worker) {
+void worker_halt(struct worker *worker) {
+    if (worker->is_halted) {
+        return;
+    }
     pthread_mutex_lock(&worker->lock);
     worker->context.is_stopping = true;
     pthread_cond_signal(&worker->changed);
     pthread_mutex_unlock(&worker->lock);
     pthread_join(worker->thread, NULL);
+    worker->is_halted = true;
+}
+
+bool worker_stop(struct worker *worker) {
+    worker_halt(worker);
     bool has_left = worker->context.has_left;
     files_write(worker);
     for (int which = 0; which < WORKER_FILE_COUNT; which++) {

@@ -21,9 +21,16 @@ enum { WORKER_JOBS_MAX = 32 };
 
 struct worker;
 
+/* What only some requests need; either may be NULL. */
+struct worker_parts {
+    struct reload *reload;
+    struct application *application;
+};
+
 /* What the functions that run in the worker's thread work on. */
 struct worker_context {
     struct henge_node *node;
+    struct worker_parts parts;
     struct background_join join;
     bool has_left;           /* by a `leave` request, and not joined again */
     atomic_bool is_stopping; /* a call that may take long must return soon once this is true */
@@ -32,11 +39,16 @@ struct worker_context {
 /* Carries out a request and returns the reply. */
 typedef json_t *worker_function(struct worker_context *context, const json_t *request);
 
-/* Starts the thread, which joins the seeds of `config`, if there are any; NULL: none. Node and
- * config must outlive it. Returns NULL without a thread or memory. */
-struct worker *worker_start(struct henge_node *node, const struct henge_config *config);
+/* Starts the thread, which joins the seeds of `config`, unless an application has done that. Node
+ * and config must outlive it. `config` and `parts` may be NULL. Returns NULL without a thread or
+ * memory. */
+struct worker *worker_start(struct henge_node *node, const struct henge_config *config,
+                            const struct worker_parts *parts);
 
-/* Ends the thread after the call it is in, and drops the jobs that have not begun. True if the node
+/* Ends the thread after the call it is in. Its replies can still be taken. */
+void worker_halt(struct worker *worker);
+
+/* Halts and frees the worker, and drops the jobs that have not begun. True if the node
  * has left the cluster by a request. */
 bool worker_stop(struct worker *worker);
 

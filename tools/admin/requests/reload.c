@@ -1,30 +1,25 @@
 /* reload.c - see reload.h. */
-#include "tools/henged/reload.h"
+#include "tools/admin/requests/reload.h"
+#include "tools/admin/support/log.h"
 #include "tools/common/json_tools.h"
 #include "tools/control/protocol.h"
-#include "tools/henged/lint.h"
-#include "tools/admin/support/log.h"
 
-#include <pthread.h>
 #include <string.h>
 
-/* Written by the worker's thread with the lock held; the main thread copies it with the lock. */
-static struct henged_options in_force;
-static bool is_new; /* the main thread has not copied it yet */
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-
-const struct henge_config *reload_init(const struct henged_options *options) {
-    in_force = *options;
-    return &in_force.config;
+const struct henge_config *reload_init(struct reload *reload,
+                                       const struct henged_options *options) {
+    pthread_mutex_init(&reload->lock, NULL);
+    reload->in_force = *options;
+    return &reload->in_force.config;
 }
 
-void reload_take(struct henged_options *options) {
-    pthread_mutex_lock(&lock);
-    if (is_new) {
-        *options = in_force;
-        is_new = false;
+void reload_take(struct reload *reload, struct henged_options *options) {
+    pthread_mutex_lock(&reload->lock);
+    if (reload->is_new) {
+        *options = reload->in_force;
+        reload->is_new = false;
     }
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&reload->lock);
 }
 
 /* The lines as a list, and each in the log. */
@@ -39,7 +34,7 @@ static json_t *lines_log(enum henge_log_level level, char *lines) {
     return list;
 }
 
-static json_t *refused(char *reasons) {
+json_t *reload_refusal(char *reasons) {
     json_t *error = control_error("invalid", "the settings are invalid; nothing has changed");
     json_put(error, "details", lines_log(HENGE_LOG_ERROR, reasons));
     admin_log(HENGE_LOG_ERROR, "settings: nothing has changed");
@@ -52,12 +47,12 @@ static const char *shown(const char *value) {
 
 /* Adds the setting to one of the lists if its value differs. What the library does not change it
  * has reported itself. */
-static void compare(const struct henged_options *fresh, const char *key, json_t *changed,
-                    json_t *needs_restart) {
+static void compare(const struct henged_options *in_force, const struct henged_options *fresh,
+                    const char *key, json_t *changed, json_t *needs_restart) {
     char before[OPTION_BYTES];
     char after[OPTION_BYTES];
     char line[256];
-    henged_option_get(&in_force, key, before);
+    henged_option_get(in_force, key, before);
     henged_option_get(fresh, key, after);
     if (strcmp(before, after) == 0) {
         return;
@@ -81,7 +76,7 @@ static void compare(const struct henged_options *fresh, const char *key, json_t 
 static void join_again(struct worker_context *context) {
     struct henge_stats stats = {.size_bytes = sizeof(stats)};
     if (!context->has_left && henge_stats_get(context->node, &stats) == HENGE_OK &&
-        stats.is_joined == 0 && in_force.config.seeds_count > 0) {
+        stats.is_joined == 0 && context->join.config->seeds_count > 0) {
         background_join_begin(&context->join, NULL);
     }
     const enum henge_status status = henge_node_maintain(context->node);
@@ -99,19 +94,14 @@ static bool is_changed(const json_t *changed, const char *key) {
     return false;
 }
 
-json_t *change_reload(struct worker_context *context, const json_t *request) {
-    static struct henged_options fresh;
-    static char reasons[8192];
+static json_t *apply(struct worker_context *context, const struct henged_options *fresh) {
+    struct reload *reload = context->parts.reload;
     const struct henge_config_key *row;
-    (void)request;
-    if (!henged_options_read_again(&in_force, &fresh, reasons, sizeof(reasons))) {
-        return refused(reasons);
-    }
-    lint_values(&fresh);
+    char reasons[8192] = "";
     const enum henge_status status =
-        henge_node_reconfigure(context->node, &fresh.config, reasons, sizeof(reasons));
+        henge_node_reconfigure(context->node, &fresh->config, reasons, sizeof(reasons));
     if (status == HENGE_INVALID) {
-        return refused(reasons);
+        return reload_refusal(reasons);
     }
     if (status != HENGE_OK) {
         return control_error(henge_status_text(status), "reload: %s", henge_status_text(status));
@@ -120,17 +110,18 @@ json_t *change_reload(struct worker_context *context, const json_t *request) {
     json_t *changed = json_array();
     json_t *needs_restart = lines_log(HENGE_LOG_WARN, reasons);
     for (size_t i = 0; (row = henged_option_describe(i)) != NULL; i++) {
-        compare(&fresh, row->key, changed, needs_restart);
+        compare(&reload->in_force, fresh, row->key, changed, needs_restart);
     }
     if (json_array_size(changed) == 0 && json_array_size(needs_restart) == 0) {
         admin_log(HENGE_LOG_INFO, "settings: nothing has changed");
     }
-    pthread_mutex_lock(&lock);
-    henged_options_adopt(&in_force, &fresh);
-    is_new = true;
-    pthread_mutex_unlock(&lock);
-    admin_log_change(in_force.log_level, in_force.log_as_json);
-    explicit_bzero(&fresh.config, sizeof(fresh.config)); /* it has a copy of the key */
+    pthread_mutex_lock(&reload->lock);
+    henged_options_adopt(&reload->in_force, fresh);
+    reload->is_new = true;
+    pthread_mutex_unlock(&reload->lock);
+    if (!fresh->is_embedded) {
+        admin_log_change(fresh->log_level, fresh->log_as_json);
+    }
     if (is_changed(changed, "join")) {
         join_again(context);
     }
@@ -138,5 +129,17 @@ json_t *change_reload(struct worker_context *context, const json_t *request) {
     json_put_text(reply, "name", henge_node_name(context->node));
     json_put(reply, "changed", changed);
     json_put(reply, "needs_restart", needs_restart);
+    return reply;
+}
+
+json_t *change_reload(struct worker_context *context, const json_t *request) {
+    const struct reload *reload = context->parts.reload;
+    struct henged_options fresh;
+    (void)request;
+    json_t *reply = reload->source(reload->context, &reload->in_force, &fresh);
+    if (reply == NULL) {
+        reply = apply(context, &fresh);
+    }
+    explicit_bzero(&fresh.config, sizeof(fresh.config)); /* it has a copy of the key */
     return reply;
 }
