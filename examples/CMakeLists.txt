@@ -9,8 +9,10 @@ if(TARGET henge_static)
     add_test(NAME example_network_check COMMAND example_network --check)
     henge_register_test(example_network_check example 120)
 
-    add_subdirectory(kv)
-    add_subdirectory(rocks)
+    if(HENGE_PROGRAMS) # they need libhenge-admin
+        add_subdirectory(kv)
+        add_subdirectory(rocks)
+    endif()
     if(TARGET PkgConfig::LMDB) # tested by tests/integration/replica_example.py
         add_executable(example_replica replica.c)
         target_link_libraries(example_replica PRIVATE henge_stores_shared PkgConfig::LMDB)

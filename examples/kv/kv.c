@@ -5,7 +5,8 @@
  * PORT is the client port; 0 picks a free one. MEMBERS is the cluster size, and must be the same
  * for all processes. With three or more, each key has three replicas. henge is configured through
  * environment variables (henge/config.h). HENGE_DATA_DIR makes the data durable, and
- * HENGE_TOPOLOGY_STORE enables the managed topology.
+ * HENGE_TOPOLOGY_STORE enables the managed topology. HENGE_CONTROL and HENGE_HTTP enable the `henge`
+ * command and the status page.
  *
  * SIGTERM hands the keys off to other members and then leaves. SIGINT hands over only the
  * primaries, for a restart, as SIGTERM does with KV_SIGTERM=stop. A second signal leaves
@@ -82,8 +83,8 @@ static void take_signal(struct server *server) {
 static void serve(struct server *server) {
     server->is_serving = true;
     server->cluster.is_over |= !watch(server, server->listener, EPOLLIN);
-    printf("pid %d port %u\n", (int)getpid(), server->port);
-    fflush(stdout);
+    server_announce_port(server->port);
+    admin_note_serving(&server->admin);
 }
 
 static void run(struct server *server) {
@@ -93,6 +94,9 @@ static void run(struct server *server) {
         clients_turn(&server->clients);
         const uint64_t now = now_ns();
         const uint64_t next = cluster_turn(cluster, now);
+        if (cluster->is_managed) {
+            admin_note_topology(&server->admin);
+        }
         if (!server->is_serving && (cluster->is_managed || cluster_is_settled(cluster))) {
             serve(server);
         }
@@ -125,7 +129,6 @@ static void run(struct server *server) {
 static bool start(struct server *server, size_t members) {
     struct cluster *cluster = &server->cluster;
     struct henge_config config;
-    char text[HENGE_ADDRESS_TEXT_BYTES];
     char reason[HENGE_REASON_BYTES];
     sigset_t signals;
     henge_config_init(&config, HENGE_PRESET_LAN);
@@ -169,9 +172,8 @@ static bool start(struct server *server, size_t members) {
                EPOLLIN)) {
         return false;
     }
-    const struct henge_address address = henge_node_address(cluster->node);
-    printf("henge %s\n", henge_address_format(&address, text));
-    fflush(stdout);
+    admin_open(&server->admin, cluster->node, &config, cluster->replica);
+    server_announce_node(cluster->node);
     return true;
 }
 
@@ -191,6 +193,9 @@ int main(int argc, char **argv) {
     run(&server);
     /* Leave gracefully, so that the others need not detect a crash. Exiting frees the memory. */
     const enum henge_status status = henge_node_leave(server.cluster.node, LEAVE_MS);
+    if (!server.cluster.has_failed && !server.cluster.is_hurried) { /* it may wait for the disk */
+        henge_admin_close(server.admin.handle);
+    }
     if (server.cluster.store.disk != NULL && !server.cluster.has_failed &&
         !server.cluster.is_hurried) {
         disk_close(&server.cluster.store);

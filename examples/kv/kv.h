@@ -6,6 +6,7 @@
 #ifndef EXAMPLES_KV_KV_H
 #define EXAMPLES_KV_KV_H
 
+#include "examples/kv/admin.h"
 #include "examples/kv/replicated.h"
 
 #include <henge/henge.h>
@@ -347,5 +348,6 @@ struct server {
     size_t clients_max;
     bool is_serving;
     bool sigterm_drains;
+    struct server_admin admin;
 };
 #endif

@@ -5,13 +5,14 @@ if(NOT ROCKSDB_FOUND)
     return()
 endif()
 
-set(front_end buffer.c client.c commands.c replicated.c replies.c resp.c server.c session.c)
+set(front_end admin.c buffer.c client.c commands.c replicated.c replies.c resp.c server.c session.c)
 list(TRANSFORM front_end PREPEND ../kv/)
 add_executable(example_rocks engine.c helper.c rocks.c storage.c worker.c ${front_end})
 set_target_properties(example_rocks PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/..)
 target_include_directories(example_rocks PRIVATE ${PROJECT_SOURCE_DIR})
-target_link_libraries(example_rocks PRIVATE henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)
+target_link_libraries(example_rocks PRIVATE henge_admin_shared henge_stores_shared
+    PkgConfig::ROCKSDB Threads::Threads)
 if(TARGET henge_jemalloc) # not with sanitizers
     target_link_libraries(example_rocks PRIVATE PkgConfig::JEMALLOC)
 endif()

@@ -149,6 +149,7 @@ int main(int argc, char **argv) {
         fprintf(stderr, "rocks: cannot start: %s\n", reason);
         _exit(1);
     }
+    admin_open(&member.admin, member.node, &config, member.replica);
     server_announce_node(member.node);
     const enum henge_status status = worker_run(member.workers[0]);
     const bool has_failed = status != HENGE_OK && status != HENGE_STOPPED;
@@ -160,5 +161,8 @@ int main(int argc, char **argv) {
     }
     /* Leave gracefully, so that the others need not detect a crash. */
     const enum henge_status left = henge_node_leave(member.node, LEAVE_MS);
+    if (status == HENGE_STOPPED) { /* it may wait for the disk */
+        henge_admin_close(member.admin.handle);
+    }
     _exit((left == HENGE_OK || left == HENGE_TIMEOUT) && !has_failed ? 0 : 1);
 }

@@ -5,6 +5,7 @@
 #ifndef EXAMPLES_ROCKS_ROCKS_H
 #define EXAMPLES_ROCKS_ROCKS_H
 
+#include "examples/kv/admin.h"
 #include "examples/kv/server.h"
 
 #include <pthread.h>
@@ -30,6 +31,7 @@ struct member {
     uint16_t port;
     /* Only for worker 0: */
     int signals;
+    struct server_admin admin;
     struct henge_events *events;
     bool sigterm_drains;
     bool is_leaving; /* a drain or a graceful stop has begun */

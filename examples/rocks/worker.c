@@ -54,6 +54,7 @@ static void serve_if_ready(struct worker *worker) {
     worker->is_serving = has_topology && server_watch(worker->epoll, worker->listener, EPOLLIN);
     if (worker->is_serving && worker == worker->member->workers[0]) {
         server_announce_port(worker->member->port);
+        admin_note_serving(&worker->member->admin);
     }
 }
 
@@ -104,6 +105,9 @@ enum henge_status worker_run(struct worker *worker) {
             break;
         }
         if (worker == worker->member->workers[0]) {
+            if (worker->is_serving) {
+                admin_note_topology(&worker->member->admin);
+            }
             const uint64_t refresh_ns = engine_refresh_info(worker->member, now);
             next_ns = refresh_ns < next_ns ? refresh_ns : next_ns;
         }

@@ -139,9 +139,11 @@ void event_feed_catch_up(struct henge_admin *admin) {
 
 static void event_log_write(struct henge_admin *admin, const struct henge_event *event,
                             const struct event_details *details, uint64_t now_ms) {
-    /* The library itself logs these two when they are about this node. */
-    const bool is_logged =
-        event->type == HENGE_NAME_CONFLICT || event->type == HENGE_MEMBER_EVICTED;
+    /* The library logs the first two when they are about this node. An application's own leave is
+     * its business. */
+    const bool is_logged = event->type == HENGE_NAME_CONFLICT ||
+                           event->type == HENGE_MEMBER_EVICTED ||
+                           (event->type == HENGE_MEMBER_LEFT && admin->options->is_embedded);
     if (!details->is_self || !is_logged) {
         event_log_add(&admin->event_log, event, details, now_ms);
     }

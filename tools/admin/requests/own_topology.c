@@ -104,8 +104,14 @@ json_t *own_topology_run(struct own_topology *own, topology_function *function, 
     if (now_ms < own->rest_ms) {
         sleep_ms((unsigned)(own->rest_ms - now_ms));
     }
-    const enum henge_status status = henge_topology_call(
-        own->topology, call_run, &call, own->is_stalled ? STALLED_CALL_MS : CALL_MS);
+    const unsigned timeout_ms = own->is_stalled ? STALLED_CALL_MS : CALL_MS;
+    const uint64_t until_ms = clock_ms() + timeout_ms;
+    enum henge_status status;
+    while ((status = henge_topology_call(own->topology, call_run, &call, timeout_ms)) ==
+               HENGE_BUSY &&
+           clock_ms() < until_ms) {
+        sleep_ms(1); /* one of the application's threads is making a call */
+    }
     const uint64_t rest_ms = REST_MIN_MS + REST_FACTOR * call.took_ms;
     own->rest_ms = clock_ms() + (rest_ms < REST_MAX_MS ? rest_ms : REST_MAX_MS);
     own->is_stalled = status != HENGE_OK;
