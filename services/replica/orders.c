@@ -4,6 +4,8 @@
 #include "services/replica/background.h"
 #include "services/topology/extensions.h"
 
+#define COUNT_BYTES_NS (100 * NS_PER_MS)
+
 static void announce(struct henge_replica *replica) {
     counter_add(&replica->orders_version, 1);
     replica_wake_all(replica);
@@ -45,8 +47,27 @@ void orders_cancel_fetch(struct henge_replica *replica, uint64_t id) {
     announce(replica);
 }
 
+static void count_bytes(struct henge_replica *replica, const struct order *order) {
+    if (order->kind == ORDER_FETCH) {
+        topology_count_bytes(replica->member.topology, order->event.id,
+                             atomic_load_explicit(&order->received_bytes, memory_order_relaxed));
+    }
+}
+
+static void count_bytes_periodically(struct henge_replica *replica) {
+    const uint64_t now_ns = replica->shards[0]->now_ns;
+    if (now_ns - replica->member.counted_ns < COUNT_BYTES_NS) {
+        return;
+    }
+    replica->member.counted_ns = now_ns;
+    LIST_FOR_EACH(link, &replica->orders) {
+        count_bytes(replica, LIST_ITEM(link, struct order, link));
+    }
+}
+
 bool orders_collect(struct henge_replica *replica) {
     bool has_arrivals = false;
+    count_bytes_periodically(replica);
     /* Acquire: pairs with job_finish. */
     if (!atomic_load_explicit(&replica->has_finished_orders, memory_order_relaxed) ||
         !atomic_exchange_explicit(&replica->has_finished_orders, false, memory_order_acquire)) {
@@ -57,15 +78,14 @@ bool orders_collect(struct henge_replica *replica) {
         if (!order_is_finished(order)) {
             continue;
         }
+        count_bytes(replica, order);
         has_arrivals |= order->kind != ORDER_DELETE;
         if (order == replica->member.identity_order) {
             continue;
         }
         if (order->kind == ORDER_FETCH &&
             !atomic_load_explicit(&order->is_cancelled, memory_order_relaxed) &&
-            topology_arrived(replica->member.topology, order->event.id,
-                             atomic_load_explicit(&order->received_bytes, memory_order_relaxed)) ==
-                HENGE_NO_MEMORY) {
+            henge_topology_arrived(replica->member.topology, order->event.id) == HENGE_NO_MEMORY) {
             atomic_store_explicit(&replica->has_finished_orders, true, memory_order_relaxed);
         } else {
             order_free(replica, order);

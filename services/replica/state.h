@@ -213,6 +213,7 @@ struct monitor {
 struct member_state {
     struct henge_topology *topology;
     uint64_t topology_ns, polled_ns;
+    uint64_t counted_ns;  /* when the topology last got the fetches' byte counts */
     uint64_t view_number; /* of which the other shards have been notified */
     struct henge_storage_state saved;
     struct order *identity_order;

@@ -15,6 +15,7 @@
 
 /* A full copy is split at least 64 ways, for parallelism and to make its progress visible. */
 #define FULL_FETCH_MASK (UINT64_MAX >> 6)
+#define PARTIAL_CREDIT_MAX 0.9
 
 /* --- Sources --- */
 
@@ -140,10 +141,35 @@ double job_share(const struct henge_topology *topology, enum job_kind kind) {
     return share_of(needed_by(topology, kind));
 }
 
+/* The running fetches can be a third of a job. If their bytes are counted, each gets partial credit
+ * on the assumption that its range is as dense as those that have arrived. */
 double job_progress(const struct henge_topology *topology, enum job_kind kind) {
-    return job_is_done(topology, kind)
-               ? 1
-               : share_of(&topology->jobs[kind].done) / job_share(topology, kind);
+    const struct job *job = &topology->jobs[kind];
+    if (job_is_done(topology, kind)) {
+        return 1;
+    }
+    const double done = share_of(&job->done);
+    double running = 0;
+    for (uint32_t i = 0; job->bytes > 0 && i < topology->options.fetches_max; i++) {
+        const struct fetch *fetch = &topology->fetches[i];
+        if (fetch->state == FETCH_RUNNING && fetch->kind == kind) {
+            const double most =
+                PARTIAL_CREDIT_MAX * (double)(fetch->range.last - fetch->range.first) / 0x1p64;
+            const double credit = done * (double)fetch->bytes / (double)job->bytes;
+            running += credit < most ? credit : most;
+        }
+    }
+    const double progress = (done + running) / job_share(topology, kind);
+    return progress < 1 ? progress : 1; /* a report of more than 100% would be rejected */
+}
+
+uint64_t job_bytes(const struct henge_topology *topology, enum job_kind kind) {
+    uint64_t bytes = topology->jobs[kind].bytes;
+    for (uint32_t i = 0; i < topology->options.fetches_max; i++) {
+        const struct fetch *fetch = &topology->fetches[i];
+        bytes += fetch->state == FETCH_RUNNING && fetch->kind == kind ? fetch->bytes : 0;
+    }
+    return bytes;
 }
 
 static void cancel(struct fetch *fetch) {
@@ -404,7 +430,7 @@ bool fetches_next_in(struct henge_topology *topology, enum fetch_state state,
     return false;
 }
 
-enum henge_status topology_arrived(struct henge_topology *topology, uint64_t id, uint64_t bytes) {
+enum henge_status henge_topology_arrived(struct henge_topology *topology, uint64_t id) {
     for (uint32_t i = 0; i < topology->options.fetches_max; i++) {
         struct fetch *fetch = &topology->fetches[i];
         if (fetch->state != FETCH_RUNNING || fetch->event.id != id) {
@@ -419,13 +445,17 @@ enum henge_status topology_arrived(struct henge_topology *topology, uint64_t id,
         }
         fetch->state = FETCH_UNUSED;
         topology->jobs[fetch->kind].arrivals++;
-        topology->jobs[fetch->kind].bytes += bytes;
+        topology->jobs[fetch->kind].bytes += fetch->bytes;
         wake_now(topology);
         return HENGE_OK;
     }
     return HENGE_NOT_FOUND;
 }
 
-enum henge_status henge_topology_arrived(struct henge_topology *topology, uint64_t id) {
-    return topology_arrived(topology, id, 0);
+void topology_count_bytes(struct henge_topology *topology, uint64_t id, uint64_t bytes) {
+    for (uint32_t i = 0; i < topology->options.fetches_max; i++) {
+        if (topology->fetches[i].state == FETCH_RUNNING && topology->fetches[i].event.id == id) {
+            topology->fetches[i].bytes = bytes;
+        }
+    }
 }

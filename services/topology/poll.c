@@ -82,10 +82,15 @@ static void report_progress(struct henge_topology *topology) {
         }
     }
     if (share <= 0 || topology->now_ns >= topology->progress_ns) {
-        topology->report.progress = share > 0 ? (uint8_t)(100 * arrived / share) : 0;
-        topology->report.gained_bytes = topology->jobs[JOB_GAIN].bytes;
-        topology->report.recovered_bytes =
-            share > 0 ? topology->jobs[JOB_REFILL].bytes + topology->jobs[JOB_CATCH_UP].bytes : 0;
+        struct topology_report *report = &topology->report;
+        const uint8_t progress = share > 0 ? (uint8_t)(100 * arrived / share) : 0;
+        /* The bytes change only along with the percentage, so they cause no additional gossip. */
+        if (share <= 0 || progress != report->progress) {
+            report->gained_bytes = job_bytes(topology, JOB_GAIN);
+            report->recovered_bytes =
+                share > 0 ? job_bytes(topology, JOB_REFILL) + job_bytes(topology, JOB_CATCH_UP) : 0;
+        }
+        report->progress = progress;
         topology->progress_ns =
             topology->now_ns + NS_PER_S + topology->record->members_count * PROGRESS_NS_PER_MEMBER;
     }

@@ -133,6 +133,7 @@ struct fetch {
     enum job_kind kind;
     struct range range;
     uint64_t digest; /* of its sources */
+    uint64_t bytes;  /* see topology_count_bytes */
     struct henge_topology_event event;
 };
 
@@ -399,6 +400,8 @@ bool job_is_done(const struct henge_topology *topology, enum job_kind kind);
 /* All that the job covers, as a fraction of all hashes. */
 double job_share(const struct henge_topology *topology, enum job_kind kind);
 double job_progress(const struct henge_topology *topology, enum job_kind kind);
+/* What its fetches have received, including those that are running. */
+uint64_t job_bytes(const struct henge_topology *topology, enum job_kind kind);
 /* Brings the jobs and open fetches in line with a new epoch. */
 bool fetches_follow(struct henge_topology *topology);
 bool fetches_plan(struct henge_topology *topology);

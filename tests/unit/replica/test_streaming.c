@@ -202,7 +202,7 @@ Test(streaming, other_members_see_the_bytes_of_a_join_and_when_it_will_end) {
     cr_expect_eq(joiner.fetched_bytes, half.moved_bytes);
     REPLICAS_AWAIT(status_of(1).change_epoch == 0);
     const uint64_t actual_ms = replicas.now_ms - half_ms;
-    cr_expect(half.remaining_ms > actual_ms / 2 && half.remaining_ms < actual_ms * 2,
+    cr_expect(half.remaining_ms > actual_ms / 3 * 2 && half.remaining_ms < actual_ms / 2 * 3,
               "estimated %" PRIu64 " ms, took %" PRIu64, half.remaining_ms, actual_ms);
     cr_expect(status_of(1).moved_bytes == 0 && status_of(1).remaining_ms == 0);
 }
