@@ -310,7 +310,7 @@ struct henge_topology_status {
      * receiver has made progress without it. */
     uint64_t moved_bytes;
     /* An estimate of the time until that change switches, from its slowest receiver's average rate.
-     * It assumes that the wall clocks agree. 0: it is too early to tell, or the change is blocked. */
+     * It assumes that the wall clocks agree. 0: it is too early, or the change is blocked. */
     uint64_t remaining_ms;
 };
 

@@ -98,6 +98,7 @@ add_dependencies(integration_tests ring_installer)
 henge_integration_test(explain SCRIPT explain.py ARGUMENTS $<TARGET_FILE:ring_installer>)
 henge_waits(5 http_clients handlers explain)
 henge_integration_test(web_page SCRIPT web_page.py)
+henge_integration_test(web_page_storage SCRIPT web_page.py ARGUMENTS --kv $<TARGET_FILE:example_kv>)
 henge_integration_test(top SCRIPT top.py)
 if(HENGE_SANITIZE STREQUAL "") # their programs are built as users build them
     foreach(page topology tutorial operations configuration ring simulator performance)
@@ -134,7 +135,7 @@ henge_integration_test(configuration SCRIPT configuration.py)
 henge_integration_test(demo SCRIPT ${PROJECT_SOURCE_DIR}/tools/demo TIMEOUT 300)
 set_property(TEST demo APPEND PROPERTY ENVIRONMENT "HENGE_DEMO_BIN=${PROJECT_BINARY_DIR}/tools"
     "HENGE_DEMO_READING_SECONDS=0")
-henge_waits(5 readme find_daemon link_local demo http keys remote top web_page)
+henge_waits(5 readme find_daemon link_local demo http keys remote top web_page web_page_storage)
 henge_waits(40 test_stall test_stall_epoll test_kv test_kv_chaos)
 
 # Fifty daemons need the whole machine, so no other test runs beside them.

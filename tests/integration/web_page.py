@@ -3,10 +3,10 @@
 
 Talks to chromedriver as the WebDriver standard describes.
 
-    web_page.py [--crowd PROGRAM] [DIRECTORY]
+    web_page.py [--crowd PROGRAM | --kv PROGRAM] [DIRECTORY]
 
 With --crowd (crowd.c) the cluster has 1000 members. With a directory it also saves pictures there: wide,
-on a phone, dark.
+on a phone, dark. With --kv (examples/kv) it instead watches a storage cluster through a failure and a join.
 
 Exit codes: 0 passed, 1 failed, 77 there is no chromedriver.
 """
@@ -18,6 +18,7 @@ import os
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -25,12 +26,15 @@ import time
 import urllib.error
 import urllib.request
 
+from kv import kv_cluster
+
 BIN = os.environ["HENGE_BIN"]
 DEADLINE_S = 60
 MARKUP = "<script>document.title='harm'</script><img src=x onerror=document.title='harm'>"
 
 parser = argparse.ArgumentParser()
 parser.add_argument("--crowd")
+parser.add_argument("--kv")
 parser.add_argument("pictures", nargs="?")
 OPTIONS = parser.parse_args()
 MEMBERS = 1000 if OPTIONS.crowd else 5
@@ -147,6 +151,79 @@ def check(browser, cluster):
     assert browser.run("return document.title") == "n1 · henge", "markup in metadata was run"
 
 
+def roster(browser):
+    """{name: (status, primaries, replicas, notes)}, with the shares as they are shown."""
+    rows = browser.run("return [...document.querySelectorAll('#roster tr')].map(row => "
+                       "[row.cells[0], row.querySelector('.status'), row.cells[3], row.cells[4], row.querySelector('.note')]"
+                       ".map(one => one.textContent))")
+    return {name: tuple(rest) for name, *rest in rows}
+
+
+def has_statuses(browser, *statuses):
+    """Also requires that the members that are up, and only they, share all primaries."""
+    rows = roster(browser).values()
+    shares = [float(row[1].rstrip("%")) for row in rows]
+    return (tuple(row[0] for row in rows) == statuses and abs(sum(shares) - 100) < 0.3
+            and [share > 0 for share in shares] == [status == "up" for status in statuses])
+
+
+def check_failure(browser, cluster):
+    until("three members that are up", lambda: has_statuses(browser, "up", "up", "up"))
+    assert {row[2] for row in roster(browser).values()} == {"100.0%"}
+    until("the first epoch", lambda: "the topology was initialized with kv-0, kv-1, kv-2" in browser.text("epochs"))
+    assert not browser.run("return document.getElementById('change').checkVisibility()")
+    browser.picture("storage-healthy")
+    cluster.members[2].stop()
+    until("the failover", lambda: has_statuses(browser, "up", "up", "down"))
+    assert roster(browser)["kv-2"][2] == "100.0%", "a member that is down keeps its ranges"
+    until("its history", lambda: "kv-2 was marked down; its primaries moved" in browser.text("epochs"))
+    until("the next step", lambda: "restart kv-2" in browser.text("findings") + browser.text("topology-notes"))
+    until("its death", lambda: "kv-2 was declared dead" in browser.text("events"))
+    browser.picture("storage-down")
+    cluster.members[2].start()
+    until("its return", lambda: "kv-2 caught up and took its primaries back" in browser.text("epochs"))
+    until("its primaries", lambda: has_statuses(browser, "up", "up", "up"))
+
+
+def check_join(browser, cluster):
+    """The joiner's budget makes the join last half a minute, until the test raises it."""
+    def change():
+        return json.loads(cluster.henge("topology", "show", "--json").stdout)["change"] or {}
+
+    cluster.members[0].ask.write({f"key{number}": "v" * 20000 for number in range(2000)})
+    joiner = cluster.add("kv-3", "zone-0")
+    joiner.start(KV_STREAM_MB="1", HENGE_WEIGHT="4")
+    pattern = r"\d+% done, [\d.]+ [KM]iB moved, about \d+ (s|min) left, waiting for 1 member"
+    until("the bytes and the estimate", lambda: re.fullmatch(pattern, browser.text("change-text")))
+    assert browser.text("change-title") == "kv-3 is joining"
+    until("the joiner", lambda: has_statuses(browser, "up", "up", "up", "joining"))
+    row = roster(browser)["kv-3"]
+    assert re.fullmatch(r"0\.0% → \d\d\.\d%", row[2]) and row[3].startswith("fetching "), row
+    assert 0 < change()["moved_bytes"] < 2000 * 21000
+    browser.picture("storage-join")
+    browser.set("setDeviceMetricsOverride", width=390, height=844, deviceScaleFactor=2, mobile=True)
+    wide = browser.run("return document.documentElement.scrollWidth")
+    browser.picture("storage-phone")
+    assert wide <= 390, f"the page is {wide} pixels wide on a phone of 390"
+    assert joiner.ask("config", "set", "stream_mb", 100) == "OK"
+    until("the switch", lambda: has_statuses(browser, "up", "up", "up", "up"))
+    until("its history", lambda: "kv-3 joined" in browser.text("epochs"))
+    assert not re.search("Epoch|epoch|metadata", browser.text("events")), browser.text("events")
+
+
+def check_storage(browser, directory):
+    with kv_cluster.Cluster(OPTIONS.kv, directory) as cluster:
+        with socket.create_server(("127.0.0.1", 0)) as probe:
+            port = probe.getsockname()[1]
+        os.environ["HENGE_HTTP"] = str(port)
+        cluster.start_daemon()
+        del os.environ["HENGE_HTTP"]
+        browser.open(f"http://127.0.0.1:{port}/")
+        browser.set("setDeviceMetricsOverride", width=1280, height=900, deviceScaleFactor=1, mobile=False)
+        check_failure(browser, cluster)
+        check_join(browser, cluster)
+
+
 def large_up(cluster, cleanup):
     """n1, n2 and n3 among the nodes of the crowd."""
     def start(words, **more):
@@ -170,6 +247,9 @@ def main():
     cluster = tempfile.mkdtemp(prefix="henge-web.")
     with contextlib.ExitStack() as cleanup:
         cleanup.callback(shutil.rmtree, cluster, ignore_errors=True)
+        if OPTIONS.kv:
+            check_storage(cleanup.enter_context(contextlib.closing(Browser())), cluster)
+            return
         if OPTIONS.crowd:
             large_up(cluster, cleanup)
         else:

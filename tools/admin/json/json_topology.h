@@ -11,7 +11,7 @@
  *
  * "down_members" has the first ten names.
  * "change" is null or {"epoch","progress","waiting_for","description","moved_bytes",
- * "remaining_ms","transfer"}. The two quantities are null if unknown; "transfer" has them in words. */
+ * "remaining_ms","transfer"}. The quantities are null if unknown; "transfer" has them in words. */
 json_t *json_topology_summary(struct henge_topology *topology);
 
 /* The summary with "store_members" and the roster, "members". */

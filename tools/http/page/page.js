@@ -6,11 +6,14 @@ const PERIOD_MS = 2000;
 const ANSWER_MS = 10000; // without an answer for so long the page says so
 const OWNERS = 3;
 const EVENTS_SHOWN = 100;
+const EVENTS_KEPT = 1024; // by the server
 const FORMER_SHOWN = 20;
+const ROSTER_SHOWN = 20;
 const ROWS_SHOWN = 100; // the browser takes half a second for the table of a thousand members
 const $ = id => document.getElementById(id);
 
-const seen = { members: [], ringMembers: [], shares: new Map(), replicas: new Map(), history: null, zones: [], circle: null, view: -1, ring: '', at: 0, owners: OWNERS };
+const seen = { members: [], ringMembers: [], shares: new Map(), replicas: new Map(), history: null, zones: [], circle: null, view: -1, ring: '', at: 0, owners: OWNERS,
+  nextReplicas: null, topology: null, events: null };
 const texts = new Intl.Collator(undefined, { numeric: true });
 let order = { column: 'name', up: true };
 let isAllShown = false;
@@ -28,6 +31,20 @@ function element(name, text, className) {
   if (text !== undefined) made.textContent = text;
   if (className) made.className = className;
   return made;
+}
+
+// Keeps the browser from breaking a line at the hyphen in a name.
+function sentence(text) {
+  const made = element('span');
+  made.append(...text.split(/(\S+-\S+)/).map((part, index) => (index % 2 ? element('span', part, 'word') : part)));
+  return made;
+}
+
+// The date appears unless it is today's.
+function timeOf(ms) {
+  const date = new Date(ms);
+  const day = date.toDateString() === new Date().toDateString() ? '' : `${date.toLocaleDateString([], { month: 'short', day: 'numeric' })} `;
+  return element('time', day + date.toLocaleTimeString());
 }
 
 // ---- colours: a hue for each zone, a lightness for each member in it ----
@@ -123,7 +140,7 @@ async function lookUp() {
 // ---- members ----
 
 const percent = share => (share === undefined ? '' : `${(100 * share).toFixed(share > 0 && share < 0.01 ? 3 : 1)}%`);
-const metadataText = member => Object.entries(member.metadata).filter(([key]) => key !== 'henge.topology')
+const metadataText = member => Object.entries(member.metadata).filter(([key]) => key !== 'henge.topology' && key !== 'henge.replica')
   .map(([key, value]) => `${key}=${value}`).join(' ');
 const columns = [
   { name: 'name', title: 'Name', value: member => member.name, text: member => member.name },
@@ -191,9 +208,9 @@ function headDraw() {
 function zonesDraw() {
   const shares = new Map();
   for (const owner of seen.ringMembers) shares.set(owner.zone, (shares.get(owner.zone) ?? 0) + owner.share);
-  $('zones').replaceChildren(...seen.zones.map(zone => {
+  $('zones').replaceChildren(...seen.zones.filter(zone => shares.has(zone)).map(zone => {
     const line = element('li');
-    line.append(spot(zone), `${zone === '' ? 'no zone' : zone}: ${percent(shares.get(zone) ?? 0)}`);
+    line.append(spot(zone), `${zone === '' ? 'no zone' : zone}: ${percent(shares.get(zone))}`);
     return line;
   }));
 }
@@ -215,12 +232,13 @@ function conditionsOf(status) {
     { name: '', severity: finding.level.toLowerCase(), cause: finding.text, remedy: finding.remedy }));
 }
 
-function conditionsDraw(conditions, alive) {
+function conditionsDraw(conditions, alive, topology) {
+  const activity = [topology?.catching_up > 0 && `${topology.catching_up} catching up`, topology?.change?.description];
   const isCritical = conditions.some(condition => condition.severity !== 'warning');
   $('state').className = isCritical ? 'bad' : conditions.length > 0 ? 'warn' : 'good';
   $('state').textContent = conditions.length > 0
     ? `${isCritical ? 'Critical' : 'Warning'}: ${plural(conditions.length, 'active condition')}`
-    : `Healthy: ${plural(alive, 'member')} alive`;
+    : [`Healthy: ${plural(alive, 'member')} alive`, ...activity].filter(Boolean).join('; ');
   $('findings').replaceChildren(...conditions.map(condition => {
     const line = element('li', undefined, condition.severity === 'warning' ? 'warn' : 'bad');
     line.append(element('strong', `${condition.name} (${condition.severity})`), ' ',
@@ -259,32 +277,106 @@ function pairsDraw(list, pairs) {
   }));
 }
 
-function topologyDraw(topology) {
-  $('managed').hidden = !topology;
-  seen.owners = topology?.replicas || OWNERS;
-  if (!topology) return;
-  const { change, down, store } = topology;
-  pairsDraw($('topology'), [['epoch', topology.is_managed ? topology.epoch : 'not initialized'],
-    ['members', topology.members_count], ['down', down, down > 0 ? 'bad' : ''], ['catching up', topology.catching_up],
-    ['store', store, store === 'ok' ? 'good' : store === 'unknown' || store === 'unreachable' ? 'warn' : 'bad'],
-    ['coordinator', topology.coordinator || 'none']]);
-  const notes = [down > 0 && `Down: ${topology.down_members.join(', ')}${down > topology.down_members.length ? ', …' : ''}.`,
-    topology.is_held && 'Held: no member is taken out automatically.',
-    topology.queued > 0 && `${plural(topology.queued, 'change')} queued.`,
-    change && `The change of epoch ${change.epoch} is ${Math.floor(100 * change.progress)}% done, and waits for ${plural(change.waiting_for, 'member')}.`];
-  if (topology.advice) notes.push(`Next step: ${topology.advice}.`);
-  $('topology-change').textContent = notes.filter(Boolean).join(' ');
-  if (change) $('topology-change').append(Object.assign(element('progress'), { value: change.progress }));
-}
-
 function infoDraw(info) {
   $('title').textContent = info.label ? `${info.label} · ${info.name}` : info.name;
   document.title = `${info.name} · henge`;
   const counts = [['alive', info.members_alive], ['suspect', info.members_suspect], ['dead', info.members_down ?? info.members_dead],
     ['left', info.members_left], ['ring', info.ring_fingerprint.slice(0, 8)], ['version', info.henge_version]];
   pairsDraw($('counts'), counts);
-  topologyDraw(info.topology);
+  topologyDraw(info.topology, info.conditions ?? []);
+  $('agreement-note').hidden = !info.topology?.change && !info.topology?.catching_up;
   if (found && found.epoch !== undefined && found.epoch !== info.topology_epoch) lookUp();
+}
+
+// ---- the managed topology ----
+
+function changeDraw(change) {
+  $('change').hidden = !change;
+  if (!change) return;
+  $('change-title').textContent = change.description || `Change of epoch ${change.epoch}`;
+  $('change-bar').value = change.progress;
+  $('change-text').textContent = [`${Math.floor(100 * change.progress + 1e-9)}% done`, change.transfer,
+    `waiting for ${plural(change.waiting_for, 'member')}`].filter(Boolean).join(', ');
+}
+
+function topologyDraw(topology, conditions) {
+  $('managed').hidden = !topology;
+  seen.owners = topology?.replicas || OWNERS;
+  if (!topology) return;
+  const { down, store } = topology;
+  $('roster-table').hidden = $('past').hidden = !topology.is_managed;
+  pairsDraw($('topology'), [['epoch', topology.is_managed ? topology.epoch : 'not initialized'],
+    ['members', topology.members_count], ['down', down, down > 0 ? 'bad' : ''],
+    ['catching up', topology.catching_up, topology.catching_up > 0 ? 'warn' : ''],
+    ['topology store', store, store === 'ok' ? 'good' : store === 'unknown' || store === 'unreachable' ? 'warn' : 'bad'],
+    ['coordinator', topology.coordinator || 'none']]);
+  changeDraw(topology.change);
+  const isRemedy = conditions.some(condition => condition.remedy === topology.advice); // shown above
+  $('topology-notes').textContent = [topology.is_held && 'Held: no member is taken out automatically.',
+    topology.queued > 0 && `${plural(topology.queued, 'change')} queued.`,
+    topology.advice && !isRemedy && `Next step: ${topology.advice}.`].filter(Boolean).join(' ');
+}
+
+// A word and its color. The record is frozen without its store, so "UP" alone does not prove much.
+function statusOf(member) {
+  if (member.weight + member.next_weight === 0) return ['out', ''];
+  if (member.status === 'DOWN') return ['down', 'bad'];
+  if (member.presence === 'gone') return ['unreachable', 'bad'];
+  if (member.presence === 'suspect') return ['suspected', 'warn'];
+  if (member.presence !== 'recorded') return ['not serving', 'bad'];
+  if (member.status === 'CATCHING_UP') return [member.is_empty ? 'refilling' : 'catching up', 'warn'];
+  if (member.weight === 0) return ['joining', 'busy'];
+  return member.next_weight === 0 ? ['leaving', 'busy'] : ['up', 'good'];
+}
+
+function shareCell(share, next = share) {
+  const cell = element('td', percent(share) === percent(next) ? percent(share) : `${percent(share)} → ${percent(next)}`, 'share');
+  const bar = element('span', undefined, 'bar');
+  bar.style.width = `${100 * share}%`;
+  cell.append(bar);
+  return cell;
+}
+
+function rosterRow(member) {
+  const [word, color] = statusOf(member);
+  const status = element('td');
+  status.append(element('span', word, `status ${color}`),
+    element('span', (member.notes ?? '').split(', ').filter(note => note !== word).join(', '), 'note'));
+  const zone = element('td', member.zone, 'wide');
+  zone.prepend(spot(member.zone));
+  const row = element('tr', undefined, color === 'bad' ? 'failed' : '');
+  row.append(element('td', member.name), status, zone, shareCell(seen.shares.get(member.name) ?? 0),
+    shareCell(seen.replicas.get(member.name) ?? 0, seen.nextReplicas ? seen.nextReplicas.get(member.name) ?? 0 : undefined));
+  return row;
+}
+
+// If not all members fit, those that need attention come first.
+function rosterDraw(members) {
+  const rank = member => (members.length > ROSTER_SHOWN ? ['bad', 'warn', 'busy', 'good', ''].indexOf(statusOf(member)[1]) : 0);
+  const rows = [...members].sort((a, b) => rank(a) - rank(b) || texts.compare(a.name, b.name));
+  $('roster').replaceChildren(...rows.slice(0, ROSTER_SHOWN).map(rosterRow));
+  $('roster-more').textContent = rows.length > ROSTER_SHOWN
+    ? `${rows.length - ROSTER_SHOWN} more not shown; run 'henge topology show'.` : '';
+}
+
+function epochsDraw(history) {
+  $('epochs').replaceChildren(...history.filter(entry => entry.summary !== 'checkpoint').reverse().map(entry => {
+    const line = element('li');
+    line.append(timeOf(entry.time_ms), sentence(entry.description ?? entry.summary),
+      element('span', `epoch ${entry.epoch}`, 'epoch'));
+    line.title = `Proposed by ${entry.proposer}`;
+    return line;
+  }));
+}
+
+// The roster of a settled topology changes only with the epoch.
+async function rosterRefresh(summary) {
+  const last = seen.topology;
+  if (!summary?.is_managed || (summary.is_settled && last?.is_settled && last.epoch === summary.epoch)) return;
+  const topology = await get('/api/topology');
+  if (topology.epoch !== last?.epoch) epochsDraw((await get('/api/topology/history')).history);
+  rosterDraw(topology.members);
+  seen.topology = topology;
 }
 
 // ---- the agreement chart ----
@@ -334,39 +426,53 @@ function agreementDraw() {
 // ---- events ----
 
 const EVENT_WORDS = {
-  'member-joined': 'joined', 'member-updated': 'was updated', 'member-suspected': 'is suspected',
+  'member-joined': 'joined', 'member-updated': 'changed its metadata, weight or address', 'member-suspected': 'is suspected',
   'member-recovered': 'recovered', 'member-left': 'left', 'member-failed': 'was declared dead',
   'member-evicted': 'was evicted', 'member-removed': 'was removed', 'topology-changed': 'Ring changed',
 };
 
-function eventText(event) {
+// Under a managed topology, joining and leaving refer to the ring.
+const MANAGED_EVENT_WORDS = { ...EVENT_WORDS, 'member-joined': 'came online', 'member-left': 'went offline' };
+
+function eventText(event, isManaged) {
   if (event.event === 'partitioned') return event.is_partitioned ? 'Partition detected' : 'Partition healed';
   if (event.event === 'resync') return `${plural(event.lost, 'event')} lost`;
-  if (event.event === 'epoch-changed') return `Epoch ${event.epoch}`;
-  const words = EVENT_WORDS[event.event] ?? event.event.replaceAll('-', ' ');
+  if (event.event === 'member-updated' && event.reason) return `${event.name} ${event.reason}`;
+  const words = (isManaged ? MANAGED_EVENT_WORDS : EVENT_WORDS)[event.event] ?? event.event.replaceAll('-', ' ');
   const reason = event.reason && event.event !== 'member-left' ? `: ${event.reason}` : '';
   return event.name ? `${event.name} ${words}${reason}` : words;
 }
 
-function eventsDraw(events) {
-  $('events').replaceChildren(...events.slice(-EVENTS_SHOWN).reverse().map(event => {
+// Under a managed topology, the history explains epochs and rings, and members update their metadata
+// with every report to the coordinator.
+const isRoutine = event => event.event === 'epoch-changed' || event.event === 'topology-changed'
+  || (event.event === 'member-updated' && !event.reason);
+
+// Routine events soon push the others out of the latest hundred, so the page keeps what it has seen.
+async function eventsRefresh(isManaged) {
+  const { events } = await get(`/api/events?count=${isManaged && !seen.events ? EVENTS_KEPT : EVENTS_SHOWN}`);
+  const earlier = (seen.events ?? []).filter(event => event.number < events[0]?.number && event.time_ms <= events[0].time_ms);
+  seen.events = [...earlier, ...events].filter(event => !isManaged || !isRoutine(event)).slice(-EVENTS_SHOWN);
+  $('events').replaceChildren(...seen.events.map(event => {
     const line = element('li');
-    line.append(element('time', new Date(event.time_ms).toLocaleTimeString()), eventText(event));
+    line.append(timeOf(event.time_ms), sentence(eventText(event, isManaged)));
     return line;
-  }));
+  }).reverse());
 }
 
 // ---- the loop ----
 
 async function listsRefresh(info) {
-  if (info.ring_fingerprint !== seen.ring) {
+  const version = `${info.ring_fingerprint} ${info.topology?.epoch}`; // a failover leaves the ring as it is
+  if (version !== seen.ring) {
     const [ring, circle] = await Promise.all([get('/api/ring'), get('/api/circle')]);
-    seen.shares = new Map(ring.members.map(member => [member.name, member.share]));
+    seen.shares = new Map(ring.members.map(member => [member.name, member.primary_share ?? member.share]));
     seen.replicas = new Map(ring.members.map(member => [member.name, member.replica_share]));
+    seen.nextReplicas = ring.next_replica_shares && new Map(Object.entries(ring.next_replica_shares));
     seen.ringMembers = ring.members; // may include down members that are no longer listed
     seen.circle = circle;
     balanceDraw(ring);
-    seen.ring = info.ring_fingerprint;
+    seen.ring = version;
     seen.view = -1;
     if (found) lookUp();
   }
@@ -388,9 +494,10 @@ async function refresh() {
   try {
     const info = await get('/api/info');
     infoDraw(info);
-    conditionsDraw(info.conditions ?? conditionsOf(await get('/api/status')), info.members_alive);
+    conditionsDraw(info.conditions ?? conditionsOf(await get('/api/status')), info.members_alive, info.topology);
     await listsRefresh(info);
-    eventsDraw((await get(`/api/events?count=${EVENTS_SHOWN}`)).events);
+    await rosterRefresh(info.topology);
+    await eventsRefresh(info.topology?.is_managed);
     seen.history = await get('/api/history');
     agreementDraw();
   } catch (error) {
