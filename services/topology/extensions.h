@@ -12,7 +12,7 @@ struct topology_disk {
 /* Unlike henge_topology_status, this is O(1). */
 struct topology_disk topology_disk_of(const struct henge_topology *topology);
 
-/* Sets how many bytes a running fetch has received so far. It affects only the reported progress. */
+/* Sets how many bytes a running fetch has received. It affects only the reported progress. */
 void topology_count_bytes(struct henge_topology *topology, uint64_t id, uint64_t bytes);
 
 /* Withdraws the member's report for good, so that a coordinator marks it down immediately. It goes
