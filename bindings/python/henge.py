@@ -194,6 +194,18 @@ def _member(found):
                   _text(found.region), _text(found.zone), found.weight, found.generation, metadata)
 
 
+def _config(preset, settings):
+    reason = ctypes.create_string_buffer(REASON_BYTES)
+    config = ctypes.create_string_buffer(CONFIG_BYTES)
+    _henge.henge_config_init_sized(config, CONFIG_BYTES, PRESETS[preset])
+    for key, value in settings.items():
+        if isinstance(value, bool):
+            value = "yes" if value else "no"
+        _require(_henge.henge_config_set(config, key.encode(), str(value).encode(), reason, REASON_BYTES),
+                 _text(reason.value))
+    return config
+
+
 class Events:
     """A queue of events, from Node.events(). Iteration blocks, and ends when the queue or its node is closed."""
 
@@ -273,13 +285,7 @@ class Node:
 
     def __init__(self, preset="lan", join_timeout=5.0, **settings):
         reason = ctypes.create_string_buffer(REASON_BYTES)
-        config = ctypes.create_string_buffer(CONFIG_BYTES)
-        _henge.henge_config_init_sized(config, CONFIG_BYTES, PRESETS[preset])
-        for key, value in settings.items():
-            if isinstance(value, bool):
-                value = "yes" if value else "no"
-            _require(_henge.henge_config_set(config, key.encode(), str(value).encode(), reason, REASON_BYTES),
-                     _text(reason.value))
+        config = self._config = _config(preset, settings)
         self._node = c_void_p()
         self._pid = os.getpid()
         # The locks are reentrant because a signal handler may use the node in the middle of a call.
@@ -305,10 +311,21 @@ class Node:
                 raise Error("the node is closed")
             return function(self._node, *arguments)
         finally:
+            self._release()
+
+    def _acquire(self):
+        """Returns the handle, and keeps the node from being freed until _release."""
+        def hold(node):
             with self._lock:
-                self._calls -= 1
-            if self._is_closed:
-                self._free_if_unused()
+                self._calls += 1
+            return node
+        return self._call(hold)
+
+    def _release(self):
+        with self._lock:
+            self._calls -= 1
+        if self._is_closed:
+            self._free_if_unused()
 
     def _free_if_unused(self):
         with self._lock:

@@ -44,6 +44,6 @@ class BuildLibrary(build_ext):
 
 has_sources = (ROOT / "include/henge/henge.h").exists()
 is_bundled = has_sources and os.environ.get("HENGE_USE_SYSTEM") != "1"
-setup(py_modules=["henge"],
+setup(py_modules=["henge", "henge_admin"],
       ext_modules=[Extension("_libhenge", sources=[])] if is_bundled else [],
       cmdclass={"build_ext": BuildLibrary})

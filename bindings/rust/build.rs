@@ -1,7 +1,7 @@
 //! Builds libhenge with CMake from the repository that contains this crate, and links it statically.
 //!
-//! Links an installed libhenge instead if HENGE_USE_SYSTEM=1, or if the C sources are absent, as they
-//! are after `cargo vendor`.
+//! Links an installed libhenge instead if HENGE_USE_SYSTEM=1, if the C sources are absent, as they
+//! are after `cargo vendor`, or with the feature `admin`, which needs the installed henge-http.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -24,14 +24,16 @@ fn link() -> Result<(), String> {
     }
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let has_sources = root.join("include/henge/henge.h").exists();
-    if has_sources && variable("HENGE_USE_SYSTEM").as_deref() != Some("1") {
+    let has_admin = env::var_os("CARGO_FEATURE_ADMIN").is_some();
+    if has_sources && !has_admin && variable("HENGE_USE_SYSTEM").as_deref() != Some("1") {
         return link_from_source(&root).map_err(|error| format!("{error}\n{PREREQUISITES}"));
     }
     variable("PKG_CONFIG_PATH");
-    let flags = run(Command::new("pkg-config").args(["--libs", "henge"])).map_err(|error| {
+    let package = if has_admin { "henge-admin" } else { "henge" };
+    let flags = run(Command::new("pkg-config").args(["--libs", package])).map_err(|error| {
         format!(
-            "{error}\nNo installed libhenge was found. Install it, or add the directory that \
-             contains henge.pc to PKG_CONFIG_PATH."
+            "{error}\nNo installed lib{package} was found. Install it, or add the directory that \
+             contains {package}.pc to PKG_CONFIG_PATH."
         )
     })?;
     emit_link_flags(&flags, "dylib");

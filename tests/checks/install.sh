@@ -72,6 +72,38 @@ for program in with_henge with_static with_jemalloc; do
     expect 0 "$says" env LD_LIBRARY_PATH="$libdir" "build/$program"
 done
 
+# So does the operator interface, which finds henge-http from where its shared library is.
+cat >admin.c <<'END'
+#include <henge/admin.h>
+#include <stdio.h>
+
+int main(void) {
+    const struct henge_admin_options options = {.size_bytes = sizeof(options), .control = "a.sock", .http = "0"};
+    struct henge_config config;
+    struct henge_node *node;
+    struct henge_admin *admin;
+    char reason[HENGE_REASON_BYTES];
+    henge_config_init(&config, HENGE_PRESET_LOCAL);
+    config.insecure = 1;
+    if (henge_config_set(&config, "name", "a", reason, sizeof(reason)) != HENGE_OK ||
+        henge_config_set(&config, "bind", "127.0.0.1:0", reason, sizeof(reason)) != HENGE_OK ||
+        henge_open(&config, NULL, 0, &node, reason, sizeof(reason)) != HENGE_OK ||
+        henge_admin_open(node, &config, &options, &admin, reason, sizeof(reason)) != HENGE_OK) {
+        puts(reason);
+        return 1;
+    }
+    puts(henge_admin_url(admin));
+    henge_admin_close(admin);
+    henge_close(node, 0);
+    return 0;
+}
+END
+printf '%s\n' 'add_executable(with_admin admin.c)' 'target_link_libraries(with_admin henge::admin_static)' >>CMakeLists.txt
+expect 0 "" gcc $strict admin.c -o admin $(pkg-config --cflags --libs henge-admin)
+expect 0 "http://127.0.0.1:" env LD_LIBRARY_PATH="$libdir" ./admin
+expect 0 "" cmake --build build
+expect 0 "http://127.0.0.1:" env PATH="$prefix/bin" build/with_admin
+
 # The installed programs stand on their own.
 expect 0 "Usage" "$prefix/bin/henged" --help
 expect 0 "Usage" "$prefix/bin/henge" --help

@@ -11,7 +11,7 @@ done
 work=$(mktemp -d /tmp/henge-bindings.XXXXXX)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
-export LD_LIBRARY_PATH=$library
+export LD_LIBRARY_PATH=$library:$HENGE_BIN PATH=$HENGE_BIN:$PATH
 
 # says TEXT COMMAND...: the command succeeds, and its output contains the text.
 says() {
@@ -29,6 +29,7 @@ says 'did you mean' python3 -c 'import henge
 try: henge.Node(bnid="x")
 except henge.Error as error: print(error)'
 says OK python3 "$root/tests/integration/python_binding.py"
+[ ! -x "$HENGE_BIN/henge-http" ] || says OK python3 "$root/tests/integration/python_admin.py"
 
 # Threads that end while their node is closed.
 says 'all closed' python3 - <<'END'
@@ -60,3 +61,9 @@ END
 rustc --edition 2021 -D warnings --crate-name henge --crate-type rlib "$rust/src/lib.rs" -L "$library" -o libhenge.rlib
 rustc --edition 2021 -D warnings "$rust/examples/owners.rs" --extern henge=libhenge.rlib -L "$library" -o rust
 says 'cart:9 belongs to ["a", "b"]' ./rust
+if [ -x "$HENGE_BIN/henge-http" ]; then
+    with_admin=(--edition 2021 -D warnings --cfg 'feature="admin"' -L "$library" -L "$HENGE_BIN")
+    rustc "${with_admin[@]}" --crate-name henge --crate-type rlib "$rust/src/lib.rs" -o libhenge.rlib
+    rustc "${with_admin[@]}" --test "$rust/tests/admin.rs" --extern henge=libhenge.rlib -o admin
+    says '1 passed' ./admin
+fi

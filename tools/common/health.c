@@ -255,8 +255,8 @@ static void versions_put(json_t *document, const json_t *info, const json_t *rep
 /* ---- the document ---- */
 
 static json_t *self_summary(const json_t *info) {
-    static const char *const keys[] = {"name",       "address",       "zone",    "status",
-                                       "ring_state", "henge_version", "insecure"};
+    static const char *const keys[] = {"name",       "address",       "zone",     "status",
+                                       "ring_state", "henge_version", "insecure", "application"};
     json_t *self = json_object();
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
         json_put(self, keys[i], json_incref(json_object_get(info, keys[i])));

@@ -20,7 +20,9 @@ static void self_print(const json_t *self, FILE *out) {
     if (zone[0] != '\0') {
         fprintf(out, ", zone %s", zone);
     }
-    fprintf(out, "; henged %s%s\n", json_text(self, "henge_version", "?"),
+    const char *application = json_text(self, "application", NULL);
+    fprintf(out, "; %s%s %s%s\n", application != NULL ? application : "",
+            application != NULL ? " with henge" : "henged", json_text(self, "henge_version", "?"),
             json_flag(self, "insecure") ? ", insecure" : "");
 }
 

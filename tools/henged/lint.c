@@ -73,9 +73,10 @@ void lint_values(const struct henged_options *options) {
 static bool is_used_elsewhere(const char *entry) {
     static const char *const patterns[] = {
         /* henged itself, the bindings, and the project's tools and tests */
-        "HENGE_CONFIG=*", "HENGE_LIBRARY=*", "HENGE_BIN=*", "HENGE_RELEASED_BIN=*",
-        "HENGE_INSTALLED_BIN=*", "HENGE_USE_SYSTEM=*", "HENGE_SIM=*", "HENGE_RESULTS=*",
-        "HENGE_README_WORK=*", "HENGE_PEERS_NAMESPACE=*", "HENGE_DEMO_*", "HENGE_TEST_*",
+        "HENGE_CONFIG=*", "HENGE_LIBRARY=*", "HENGE_ADMIN_LIBRARY=*", "HENGE_BIN=*",
+        "HENGE_RELEASED_BIN=*", "HENGE_INSTALLED_BIN=*", "HENGE_USE_SYSTEM=*", "HENGE_SIM=*",
+        "HENGE_RESULTS=*", "HENGE_README_WORK=*", "HENGE_PEERS_NAMESPACE=*", "HENGE_DEMO_*",
+        "HENGE_TEST_*",
         /* passed to event handlers */
         "HENGE_EVENT=*", "HENGE_SELF=*", "HENGE_MEMBER=*", "HENGE_MEMBER_ADDRESS=*",
         "HENGE_MEMBER_ZONE=*", "HENGE_MEMBER_ROLE=*", "HENGE_REASON=*", "HENGE_RING_FINGERPRINT=*",

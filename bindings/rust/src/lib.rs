@@ -19,6 +19,8 @@ use std::os::raw::{c_char, c_void};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::{fmt, marker::PhantomData, mem::MaybeUninit, net::SocketAddr, ptr};
 
+#[cfg(feature = "admin")]
+pub mod admin;
 mod control;
 mod events;
 

@@ -10,6 +10,7 @@
 static void *thread_main(void *argument) {
     struct callback *callback = argument;
     memset(callback->reason, 0, sizeof(callback->reason));
+    callback->status = HENGE_STOPPED; /* in case the function ends its thread */
     callback->status =
         callback->function(callback->context, callback->reason, sizeof(callback->reason) - 1);
     return NULL;
