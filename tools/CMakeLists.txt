@@ -24,7 +24,7 @@ henge_tool_parts(henge_command
     henge/explain_member.c
     henge/evict.c henge/find_daemon.c henge/info.c henge/keygen.c henge/keys.c henge/lookup.c henge/members.c henge/programs.c henge/request.c
     henge/ring.c henge/ring_diff.c henge/ring_plan.c henge/status.c henge/table.c henge/top.c
-    henge/top_screen.c henge/topology.c henge/topology_show.c henge/verbs.c henge/wait.c)
+    henge/top_screen.c henge/topology.c henge/topology_backup.c henge/topology_show.c henge/verbs.c henge/wait.c)
 henge_tool_parts(henged_settings henged/flags.c henged/options.c)
 include(admin/library.cmake)
 

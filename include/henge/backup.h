@@ -16,8 +16,8 @@
 extern "C" {
 #endif
 
-/* Yields the view's topology record, which is valid as long as the view. It is checksummed, contains
- * no secret, and has at most HENGE_TOPOLOGY_RECORD_BYTES_MAX bytes. Export it while the topology is
+/* Yields the view's topology record, which is valid as long as the view. It has a checksum and no
+ * secret, and at most HENGE_TOPOLOGY_RECORD_BYTES_MAX bytes. Export it while the topology is
  * settled, so that it is current. HENGE_NOT_FOUND: the cluster is in gossip mode. [wait-free] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_topology_export(const struct henge_view *view, const void **record_out, size_t *bytes_out);

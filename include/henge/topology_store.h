@@ -112,8 +112,8 @@ henge_store_open(const char *url, const struct henge_store_credentials *credenti
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_store_validate(const struct henge_config *config, char *reason_out, size_t reason_bytes);
 
-/* Reads when topology.cert_file and topology.ca_file expire, in seconds since the Unix epoch. That is
- * the earliest date in a certificate chain, and the latest in a bundle of CAs. A result is 0 if the
+/* Reads when topology.cert_file and topology.ca_file expire, in seconds since the Unix epoch: the
+ * earliest date in a certificate chain, and the latest in a bundle of CAs. A result is 0 if the
  * file is not set or not readable, or if libcurl does not use OpenSSL. Any thread. [may block] */
 HENGE_PUBLIC void henge_store_expiry(const struct henge_config *config, uint64_t *cert_s_out,
                                      uint64_t *ca_s_out);

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""open_only.py PROGRAM: applications that only call henge_open, in C and in Python, join a seed whose
-name starts to resolve later, and complete a key rotation. /etc/hosts is replaced in a mount namespace."""
+"""open_only.py PROGRAM: applications that only call henge_open, in C and in Python, join a seed
+whose name starts to resolve later, and complete a key rotation. /etc/hosts is replaced in a private
+mount namespace."""
 import json
 import os
 import subprocess
@@ -13,7 +14,8 @@ from namespaces import SKIPPED, isolated
 
 BIN = Path(os.environ["HENGE_BIN"])
 PYTHON = """import henge, os, sys
-settings = {key: os.environ["HENGE_" + key.upper()] for key in "name zone bind join key_file data_dir".split()}
+keys = "name zone bind join key_file data_dir".split()
+settings = {key: os.environ["HENGE_" + key.upper()] for key in keys}
 with henge.Node(join_timeout=0, **settings):
     print("open", flush=True)
     sys.stdin.read()
@@ -21,11 +23,12 @@ with henge.Node(join_timeout=0, **settings):
 
 
 def henge(*arguments):
-    return subprocess.check_output([BIN / "henge", *arguments], env={**os.environ, "HENGE_CONTROL": "seed.sock"})
+    return subprocess.check_output([BIN / "henge", *arguments],
+                                   env={**os.environ, "HENGE_CONTROL": "seed.sock"})
 
 
 def await_members(zone, count):
-    deadline = time.monotonic() + 45  # less than the minute after which a member that has joined refreshes names
+    deadline = time.monotonic() + 45  # less than the period at which a joined node refreshes names
     while len(json.loads(henge("members", "--json", "--where", f"zone={zone}"))["members"]) < count:
         assert time.monotonic() < deadline, henge("members").decode()
         time.sleep(0.2)
@@ -33,11 +36,14 @@ def await_members(zone, count):
 
 def start(command, name, seeds, zone):
     os.makedirs(name, exist_ok=True)
-    process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env={
-        **os.environ, "HENGE_NAME": name, "HENGE_BIND": "127.0.0.1:0", "HENGE_JOIN": seeds, "HENGE_ZONE": zone,
-        "HENGE_KEY_FILE": "old", "HENGE_DATA_DIR": name, "PYTHONDONTWRITEBYTECODE": "1",
+    environment = {
+        **os.environ, "HENGE_NAME": name, "HENGE_BIND": "127.0.0.1:0", "HENGE_JOIN": seeds,
+        "HENGE_ZONE": zone, "HENGE_KEY_FILE": "old", "HENGE_DATA_DIR": name,
+        "PYTHONDONTWRITEBYTECODE": "1",
         "PYTHONPATH": str(Path(__file__).resolve().parents[2] / "bindings/python"),
-        "HENGE_LIBRARY": str(BIN.parent / "libhenge.so.0")})
+        "HENGE_LIBRARY": str(BIN.parent / "libhenge.so.0")}
+    process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                               env=environment)
     assert process.stdout.readline() == "open\n", name
     return process
 
@@ -49,14 +55,15 @@ def run(program):
         subprocess.run(["mount", "--bind", name, f"/etc/{name}"], check=True)
     henge("keygen", "old")
     henge("keygen", "--like", "old", "new")
-    subprocess.Popen([BIN / "henged", "--name", "seed", "--bind", "127.0.0.1:7946", "--key-file", "old",
-                      "--control", "seed.sock"])
+    subprocess.Popen([BIN / "henged", "--name", "seed", "--bind", "127.0.0.1:7946",
+                      "--key-file", "old", "--control", "seed.sock"])
     applications = {
         "c": ([program], "seed.test:7946"),
         "python": ([sys.executable, "-c", PYTHON], "seed.test:7946"),
         "one-dead-seed": ([program], "127.0.0.1:9,seed.test:7946"),
     }
-    processes = [start(command, name, seeds, "first") for name, (command, seeds) in applications.items()]
+    processes = [start(command, name, seeds, "first")
+                 for name, (command, seeds) in applications.items()]
     henge("wait", "--alive", "1", "--timeout", "30")
     with open("hosts", "a") as hosts:
         hosts.write("127.0.0.1 seed.test\n")
@@ -68,7 +75,8 @@ def run(program):
     for process in processes:
         process.kill()
         process.wait()
-    processes = [start(command, name, seeds, "second") for name, (command, seeds) in applications.items()]
+    processes = [start(command, name, seeds, "second")
+                 for name, (command, seeds) in applications.items()]
     await_members("second", 3)
     for process in processes:
         process.stdin.close()

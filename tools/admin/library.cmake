@@ -18,6 +18,7 @@ henge_admin_parts(admin_core
 henge_admin_parts(admin_requests
     events/known_members.c json/json_conditions.c json/json_topology.c json/ring_report.c
     requests/application.c requests/application_metrics.c requests/broadcast_request.c
+    requests/certificate_metric.c requests/export_request.c
     requests/config_request.c requests/down_sample.c requests/key_requests.c requests/messages.c
     requests/metrics_text.c requests/own_topology.c requests/reload.c requests/remote.c
     requests/requests.c support/callback.c)

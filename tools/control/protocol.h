@@ -38,7 +38,7 @@
  *     keys install  secret {key, [ring_salt]}, [timeout_ms]; "secret" is never logged
  *     keys use, keys remove  fingerprint, [timeout_ms]
  *     topology                                see admin/json/json_topology.h
- *     topology history
+ *     topology history, topology export
  *     topology plan, topology change  changes [{kind, [name], [new_name], [weight]}], [if_epoch],
  *                 [timeout_ms]                the kinds are the commands of `henge topology`
  *     on          member, request, [timeout_ms]  the reply of that member: admin/requests/remote.h

@@ -299,6 +299,8 @@ static const struct verb verbs[] = {
     {"abort", "", "cancel the change in progress", topology_change},
     {"lost", "NAME...", "abandon the data of members that failed permanently", topology_change},
     {"recover", "", "rewrite a store that was wiped or restored", topology_change},
+    {"export", "FILE", "save the record, before backing up all members", verb_topology_export},
+    {"import", "FILE DIR...", "prepare restored data directories", verb_topology_import},
 };
 const struct verb_table topology_verbs = {
     .group = "topology ",

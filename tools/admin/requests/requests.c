@@ -73,6 +73,7 @@ static const struct verb {
     {"keys remove", .change = change_keys, .is_local = true},
     {"topology", .topology = topology_show, .with_hint = true},
     {"topology history", .topology = topology_history, .with_hint = true},
+    {"topology export", .read = export_request, .amend = export_amend, .with_hint = true},
     {"topology plan", .topology = topology_plan},
     {"topology change", .topology = own_topology_change, .acts = true},
 };
@@ -448,6 +449,7 @@ static void metrics_amend(struct henge_admin *admin, const json_t *request, json
     }
     fputs(json_text(reply, "text", ""), out);
     handlers_print_metrics(&admin->handlers, henge_node_name(admin->node), out);
+    certificate_metric_print(&admin->certificates, &admin->options->config, out);
     if (admin->application != NULL) {
         application_print_metrics(admin->application, out);
     }

@@ -11,6 +11,7 @@
 #include "tools/admin/events/handlers.h"
 #include "tools/admin/events/known_members.h"
 #include "tools/admin/requests/application.h"
+#include "tools/admin/requests/certificate_metric.h"
 #include "tools/admin/requests/reload.h"
 #include "tools/admin/requests/own_topology.h"
 #include "tools/admin/requests/remote.h"
@@ -37,6 +38,7 @@ struct henge_admin {
     struct worker *worker;
     struct web_page web;
     struct handlers handlers;
+    struct certificate_metric certificates;
     uint64_t checks_due_ms; /* the next periodic checks */
     bool is_control_lost;   /* the socket was deleted and cannot be created again; this is logged */
     bool has_name_conflict; /* another live process has this node's name */
@@ -62,6 +64,11 @@ json_t *broadcast_request(struct henge_admin *admin, const struct henge_view *vi
 /* config_request.c: the settings in force. A function of the table in requests.c. */
 json_t *config_request(struct henge_admin *admin, const struct henge_view *view,
                        const json_t *request);
+
+/* export_request.c: the topology record, and a warning. Functions of the table in requests.c. */
+json_t *export_request(struct henge_admin *admin, const struct henge_view *view,
+                       const json_t *request);
+void export_amend(struct henge_admin *admin, const json_t *request, json_t *reply);
 
 /* key_requests.c: functions of the table in requests.c. */
 json_t *keys_request(struct henge_admin *admin, const struct henge_view *view,

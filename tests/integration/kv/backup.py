@@ -1,0 +1,226 @@
+#!/usr/bin/env python3
+"""backup.py PROGRAM SCENARIO: the procedure in docs/backup.md, on five kv members under load."""
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+from pathlib import Path
+
+from kv_cluster import TOOLS, Client, Cluster, until
+
+
+class Writer(threading.Thread):
+    """Counts up in 50 keys, and remembers the last acknowledged value of each."""
+
+    def __init__(self, member):
+        super().__init__(daemon=True)
+        self.client, self.acknowledged, self.count = Client(member.port), {}, 0
+        self.stopping = threading.Event()
+        self.start()
+
+    def run(self):
+        while not self.stopping.wait(0.004):
+            self.count += 1
+            key = f"hot{self.count % 50}"
+            if self.client("set", key, self.count) == "OK":
+                self.acknowledged[key] = self.count
+
+    def await_progress(self):
+        wanted = self.count + 60
+        until(lambda: self.count < wanted and "the writer has stalled")
+
+    def finish(self):
+        self.stopping.set()
+        self.join()
+
+
+def henge(*arguments):
+    return subprocess.run([f"{TOOLS}/henge", *arguments], capture_output=True, text=True)
+
+
+def expect(done, complaint=None):
+    assert done.returncode == (1 if complaint else 0) and (complaint or "") in done.stderr, done
+
+
+def snapshot(member, target):
+    """Like a snapshot of the volume, a copy of a paused process is of a single moment."""
+    member.process.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, member.process.pid, os.WSTOPPED)
+    shutil.copytree(member.directory, f"{target}/{member.name}")
+    member.process.send_signal(signal.SIGCONT)
+
+
+class Site:
+    """The original cluster with its data, and its backup in `vault`."""
+
+    def __init__(self, program, directory):
+        self.program, self.directory, self.vault = program, directory, f"{directory}/vault"
+        self.key, self.export = f"{self.vault}/cluster.key", f"{self.vault}/topology"
+        os.mkdir(self.vault)
+        expect(henge("keygen", self.key))
+        self.values = {f"key{number}": f"v{number}" for number in range(1000)}
+
+    def cluster(self, name):
+        os.mkdir(f"{self.directory}/{name}")
+        cluster = Cluster(self.program, f"{self.directory}/{name}", size=5, INSECURE="no",
+                          KEY_FILE=self.key)
+        first, environment = cluster.members[0], cluster.members[0].environment
+        first.environment = lambda: environment() | {
+            "HENGE_CONTROL": f"{cluster.directory}/admin.sock"}
+        return cluster
+
+    def begin_backup(self, cluster):
+        """Leaves writes on bare quorums: one member misses them, and has only just caught up."""
+        first, *_, last = cluster.members
+        first.ask.write(self.values)
+        last.stop()
+        changes = {f"key{number}": "changed" for number in range(0, 1000, 3)}
+        first.ask.write(changes)
+        deleted = [f"key{number}" for number in range(1, 1000, 7)]
+        assert set(first.ask.pipeline([("del", key) for key in deleted])) == {1}
+        self.values |= changes | dict.fromkeys(deleted)
+        last.start()
+        cluster.settle()
+        self.writer = Writer(first)
+        self.writer.await_progress()
+        cluster.change("hold")
+        self.floors = dict(self.writer.acknowledged)
+        cluster.change("export", self.export)
+
+    def import_into(self, *arguments):
+        return henge("topology", "import", "--key-file", self.key, self.export, *arguments)
+
+    def restore(self, cluster, names):
+        """Members that are not named start empty."""
+        for member in cluster.members:
+            if member.name in names:
+                member.restore(f"{self.vault}/{member.name}")
+                expect(self.import_into(member.directory))
+        for member in cluster.members:
+            member.spawn()
+            member.read_address()
+
+    def recover_and_check(self, cluster):
+        cluster.change("recover")
+        for member in cluster.members:
+            member.connect()
+        cluster.settle()
+        cluster.change("release")
+        for member in cluster.members:
+            assert not member.ask("repair").startswith("-")
+        until(lambda: any(member.info()["repairs_pending"] for member in cluster.members)
+              and "still repairing")
+        for member in cluster.members:
+            member.ask.check(self.values)
+        client = cluster.members[0].ask
+        for key, floor in self.floors.items():
+            assert floor <= int(client("get", key)) <= self.writer.count, key
+        # New versions must outrank all restored ones, and survive a restart.
+        later = {key: "later" for key in [*self.values, *self.floors]}
+        client.write(later)
+        cluster.crash_and_restart()
+        cluster.members[1].ask.check(later)
+
+
+def failures(site):
+    """Between the backups, members crash, restart and stop, and the store is recovered."""
+    with site.cluster("old") as old:
+        site.begin_backup(old)
+        a, b, c, d, e = old.members
+        epochs = []
+        for member, victim in ((a, b), (b, c), (c, e)):
+            epochs.append(member.info()["epoch"])
+            snapshot(member, site.vault)
+            victim.stop()
+            old.await_down(1)
+            site.writer.await_progress()
+            victim.start()
+            old.settle()
+        old.change("recover")
+        d.stop(signal.SIGINT)
+        shutil.copytree(d.directory, f"{site.vault}/{d.name}")
+        site.writer.await_progress()
+        snapshot(e, site.vault)
+        site.writer.finish()
+        last_epoch = e.info()["epoch"]
+        assert epochs[0] < epochs[1] < epochs[2] < last_epoch
+        expect(site.import_into(a.directory), "in use")
+        expect(site.import_into("--dry-run", *Path(site.vault).glob("kv-*")))
+    old_record = Path(old.directory, "topology").read_bytes()
+
+    new = site.cluster("new")
+    store = Path(new.directory, "topology")
+    store.write_bytes(old_record)
+    try:
+        site.restore(new, [member.name for member in old.members])
+        until(lambda: "another cluster" not in new.henge("topology", "recover").stderr
+              and "the old cluster's record is not rejected")
+        assert store.read_bytes() == old_record
+        store.unlink()
+        site.recover_and_check(new)
+        assert new.members[0].info()["epoch"] > last_epoch
+        new.members[0].stop()
+        expect(site.import_into(new.members[0].directory), "already run")
+    finally:
+        new.__exit__()
+
+
+def ring_changes(site):
+    """A member is drained between the backups, and has no backup. Then another one joins."""
+    with site.cluster("old") as old:
+        a, b, c, d, e = old.members
+        os.mkdir(early := f"{site.directory}/early")
+        snapshot(e, early)
+        site.begin_backup(old)
+        snapshot(a, site.vault)
+        snapshot(b, site.vault)
+        old.change("drain", e.name)
+        until(lambda: "removed" not in old.henge("topology", "history").stdout and "not drained")
+        snapshot(c, site.vault)
+        snapshot(d, site.vault)
+        e.stop(signal.SIGINT)
+        joiner = old.add("kv-5", c.zone)
+        joiner.start()
+        until(lambda: "joined" not in old.henge("topology", "history").stdout and "not joined")
+        old.settle()
+        site.writer.finish()
+    check_rejections(site, old, f"{early}/{e.name}")
+    new = site.cluster("new")
+    try:
+        site.restore(new, [member.name for member in (a, b, c, d)])
+        site.recover_and_check(new)
+    finally:
+        new.__exit__()
+
+
+def check_rejections(site, old, early):
+    def files(directory):
+        return {path.name: path.read_bytes() for path in Path(directory).glob("kv-*")}
+
+    good, late, joiner = f"{site.vault}/kv-0", old.members[2].directory, old.members[5].directory
+    before = files(good)
+    expect(site.import_into(good, late), "the ring changed")
+    expect(site.import_into(good, early), "older than the export")
+    expect(site.import_into(good, joiner), "has no member kv-5")
+    expect(site.import_into(good, site.directory), "not a member's data_dir")
+    expect(site.import_into(good, f"{site.directory}/none"), "cannot read")
+    expect(henge("topology", "import", site.export, good), "another ring_salt")
+    record, damaged = Path(site.export).read_bytes(), Path(site.directory, "damaged")
+    for content in (b"", record[:-1], record[:40] + bytes([record[40] ^ 1]) + record[41:]):
+        damaged.write_bytes(content)
+        expect(henge("topology", "import", "-k", site.key, damaged, good), "the export is damaged")
+    assert files(good) == before
+    before = files(late)
+    for _ in range(2):
+        expect(site.import_into("--force", late, early))
+        assert files(late)["kv-2.topology.before-import"] == before["kv-2.topology"]
+    assert "kv-2.peers" in before.keys() - files(late).keys()
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
+        {"failures": failures, "ring_changes": ring_changes}[sys.argv[2]](
+            Site(os.path.abspath(sys.argv[1]), scratch))
