@@ -39,3 +39,7 @@ write_basic_package_version_file(${PROJECT_BINARY_DIR}/hengeConfigVersion.cmake
     COMPATIBILITY SameMajorVersion)
 install(FILES ${PROJECT_BINARY_DIR}/hengeConfig.cmake ${PROJECT_BINARY_DIR}/hengeConfigVersion.cmake
     DESTINATION ${HENGE_CMAKE_DIR} COMPONENT development)
+
+install(FILES ${PROJECT_SOURCE_DIR}/packaging/prometheus/alerts.yml
+    ${PROJECT_SOURCE_DIR}/packaging/prometheus/dashboard.json
+    DESTINATION ${CMAKE_INSTALL_DATADIR}/henge/prometheus COMPONENT programs)

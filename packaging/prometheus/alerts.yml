@@ -49,6 +49,23 @@ groups:
           summary: "A topology change has stalled, and later ones are waiting for it"
           description: "'henge status' has the safest next step"
 
+      - alert: HengeHoldForgotten
+        expr: max by (job) (henge_topology_is_held) == 1
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "The topology has been on hold for 6 hours, so failed members are not re-replicated"
+          description: "If the maintenance is over, run 'henge topology release'"
+
+      - alert: HengeCertificateExpiring
+        expr: henge_store_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            topology.{{ $labels.file }} of {{ $labels.node }}
+            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}
+          description: "Replace the file, which needs no restart. Without it, this node cannot reach the topology store."
+
       # Compares nodes with each other, so it also catches groups that never met and therefore
       # each look healthy from the inside.
       - alert: HengeSplitBrain

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The unit's sandbox, the Debian postrm script and the container entrypoint.
+# The units' sandboxes, the slow alerts, the Debian postrm script and the container entrypoint.
 # tests/integration/service.py runs the unit's commands, and packaging/test installs the real packages.
 # shellcheck source=/dev/null disable=SC2154 # common.sh sets top and scratch
 . "$(dirname "$0")/common.sh"
@@ -7,6 +7,8 @@ packaging=$top/packaging
 
 # The threshold is in tenths.
 expect 0 "Overall exposure" systemd-analyze security --offline=true --threshold=20 "$packaging/henged.service"
+expect 0 "Overall exposure" systemd-analyze security --offline=true --threshold=20 "$top/examples/kv/deploy/kv.service"
+expect 0 SUCCESS promtool test rules "$top/tests/checks/alerts.yml"
 
 # postinst enables the service exactly if it is not `debian-installed`.
 export DPKG_ROOT=$scratch/root DPKG_MAINTSCRIPT_PACKAGE=henge

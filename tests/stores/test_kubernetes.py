@@ -96,6 +96,22 @@ def apply_manifest(api):
     return settings["HENGE_TOPOLOGY_STORE"], token
 
 
+def check_kv_manifest(api):
+    """The server accepts it, and its service account may update the ConfigMap that kv is given."""
+    items = list(yaml.safe_load_all((ROOT / "examples/kv/deploy/kubernetes.yaml").read_text()))
+    for item in items:
+        api.create(item)
+    pod = items[-1]["spec"]["template"]["spec"]
+    settings = {entry["name"]: entry.get("value") for entry in pod["containers"][0]["env"]}
+    path = f"{CORE}/configmaps/" + settings["HENGE_TOPOLOGY_STORE"].removeprefix("kubernetes:///")
+    token = api.token(pod["serviceAccountName"])
+    wait_until(lambda: api.call("PUT", path, api.must("GET", path), token=token)[0] == 200,
+               "kv's Role to take effect")
+    # Pods are validated more strictly than their template.
+    pod["volumes"].append({"name": "data", "persistentVolumeClaim": {"claimName": "data-kv-0"}})
+    api.create({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "kv-0"}, "spec": pod})
+
+
 def in_a_pod(api, directory, url, token):
     """A private /var/run holds the service account of this test's server, and no other."""
     account = f"{directory}/run/secrets/kubernetes.io/serviceaccount"
@@ -183,6 +199,7 @@ with tempfile.TemporaryDirectory() as scratch, EtcdCluster(scratch, size=1) as b
     server = ApiServer(scratch, backing)
     try:
         wait_until(server.is_ready, "kube-apiserver")
+        check_kv_manifest(server)
         with Driver() as store_driver:
             check_store(server, store_driver, scratch)
     except AssertionError:

@@ -37,6 +37,13 @@ henge_kv_test(gossip_durability kv_adverse)
 henge_kv_test(leftovers kv_adverse)
 henge_kv_test(full_log kv_adverse)
 henge_kv_test(tombstones kv_hurried)
+foreach(scenario failures ring_changes)
+    henge_integration_test(kv_backup_${scenario} SCRIPT backup.py
+        ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
+    henge_waits(15 kv_backup_${scenario})
+endforeach()
+henge_integration_test(kv_deployment SCRIPT deployment.py ARGUMENTS $<TARGET_FILE:example_kv> restart)
+henge_waits(30 kv_deployment)
 henge_integration_test(kv_clients SCRIPT clients.py ARGUMENTS $<TARGET_FILE:example_kv>)
 
 set(sources buffer.c disk.c log.c store.c table.c tree.c worker.c)

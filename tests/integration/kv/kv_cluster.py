@@ -23,8 +23,8 @@ def until(problem):
 class Client:
     """Replies are None, an int or a str; the str of an error begins with "-"."""
 
-    def __init__(self, port):
-        self.socket = socket.create_connection(("127.0.0.1", port), PATIENCE_S)
+    def __init__(self, port, host="127.0.0.1"):
+        self.socket = socket.create_connection((host, port), PATIENCE_S)
         self.input = self.socket.makefile("rb")
 
     def reply(self):
@@ -59,6 +59,8 @@ class Client:
 
 
 class Member:
+    host = "127.0.0.1"
+
     def __init__(self, cluster, name, zone):
         self.cluster, self.name, self.zone = cluster, name, zone
         self.directory = f"{cluster.directory}/{name}"
@@ -205,7 +207,8 @@ class Load(threading.Thread):
 
     def __init__(self, member, pause_s=0.002):
         super().__init__(daemon=True)
-        self.client, self.prefix, self.pause_s = Client(member.port), member.name, pause_s
+        self.client = Client(member.port, member.host)
+        self.prefix, self.pause_s = member.name, pause_s
         self.values, self.commands, self.problems = {}, 0, []
         self.stopping = threading.Event()
         self.start()

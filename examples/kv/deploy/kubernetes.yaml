@@ -1,0 +1,107 @@
+# Five kv members, with the topology in a ConfigMap. README.md in this directory has the commands.
+apiVersion: v1
+kind: ConfigMap # created empty, because RBAC cannot limit `create` to one name
+metadata: {name: kv-topology}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: kv}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: kv-topology}
+rules:
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [kv-topology], verbs: [get, update]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: kv-topology}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kv-topology}
+subjects: [{kind: ServiceAccount, name: kv}]
+---
+apiVersion: v1
+kind: Service # for discovery and Prometheus
+metadata: {name: kv-members, labels: {app: kv}}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true # a member becomes ready only after it has found the others
+  selector: {app: kv}
+  ports:
+    - {name: datagrams, port: 7946, protocol: UDP}
+    - {name: streams, port: 7946, protocol: TCP}
+    - {name: http, port: 7980}
+---
+apiVersion: v1
+kind: Service # for clients, which kv does not authenticate
+metadata: {name: kv}
+spec:
+  selector: {app: kv}
+  ports: [{name: redis, port: 6379}]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget # any two members may hold two of a key's three replicas
+metadata: {name: kv}
+spec: {maxUnavailable: 1, selector: {matchLabels: {app: kv}}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: kv}
+spec:
+  serviceName: kv-members
+  replicas: 5
+  podManagementPolicy: Parallel # no member can become ready alone
+  updateStrategy: {type: RollingUpdate} # one at a time, once the previous one is ready
+  minReadySeconds: 5
+  selector: {matchLabels: {app: kv}}
+  template:
+    metadata: {labels: {app: kv}}
+    spec:
+      serviceAccountName: kv
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 120 # to hand over the primaries and write a checkpoint
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 7946
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity: # two members on one machine would fail together
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: kv}}}
+      containers:
+        - name: kv
+          image: kv
+          imagePullPolicy: IfNotPresent
+          command: [kv, "6379"]
+          env:
+            # By default SIGTERM drains the member, so every update would move its data out and back.
+            - {name: KV_SIGTERM, value: stop}
+            - {name: HENGE_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: HENGE_ADVERTISE, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            - {name: HENGE_BIND, value: "0.0.0.0:7946"}
+            - {name: HENGE_HTTP, value: "0.0.0.0:7980"}
+            - {name: HENGE_JOIN, value: "kv-members:7946"}
+            - {name: HENGE_KEY_FILE, value: /etc/kv/cluster.key}
+            - {name: HENGE_DATA_DIR, value: /var/lib/kv}
+            - {name: HENGE_CONTROL, value: /run/kv/kv.sock}
+            - {name: HENGE_TOPOLOGY_STORE, value: "kubernetes:///kv-topology"}
+            - {name: HENGE_TOPOLOGY_INIT_MEMBERS, value: "5"}
+          ports: [{name: redis, containerPort: 6379}, {name: http, containerPort: 7980}]
+          # A member is ready once it has caught up, so the next one can then be stopped.
+          readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 2, timeoutSeconds: 3}
+          # Allows ten minutes to replay the log.
+          startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 2, failureThreshold: 300}
+          livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 3, failureThreshold: 6}
+          resources: {requests: {cpu: 500m, memory: 2Gi}}
+          securityContext:
+            {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: key, mountPath: /etc/kv, readOnly: true}
+            - {name: run, mountPath: /run/kv}
+            - {name: data, mountPath: /var/lib/kv}
+      volumes:
+        - {name: key, secret: {secretName: kv, defaultMode: 0440}}
+        - {name: run, emptyDir: {medium: Memory}}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}

@@ -1,0 +1,45 @@
+# For `promtool test rules`: the alerts that take too long for tests/integration/failures.
+rule_files: [../../packaging/prometheus/alerts.yml]
+evaluation_interval: 5m
+tests:
+  # A backup's hold ends in time. Another cluster's is forgotten, and survives a restart of a node.
+  - interval: 5m
+    input_series:
+      - {series: 'henge_topology_is_held{job="backup",node="a"}', values: 1+0x60 0 1+0x30}
+      - {series: 'henge_topology_is_held{job="forgotten",node="a"}', values: 1+0x20 stale 0 1+0x70}
+      - {series: 'henge_topology_is_held{job="forgotten",node="b"}', values: 1+0x90}
+    alert_rule_test:
+      - {alertname: HengeHoldForgotten, eval_time: 5h55m}
+      - alertname: HengeHoldForgotten
+        eval_time: 7h
+        exp_alerts:
+          - exp_labels: {job: forgotten, severity: warning}
+            exp_annotations:
+              summary: The topology has been on hold for 6 hours, so failed members are not re-replicated
+              description: If the maintenance is over, run 'henge topology release'
+
+  # The clock starts at 0. The certificate of a expires after 14 days and an hour, and is renewed.
+  - interval: 5m
+    input_series:
+      - series: henge_store_certificate_expiry_timestamp_seconds{node="a",file="cert_file"}
+        values: 1213200+0x24 31536000+0x24
+      - series: henge_store_certificate_expiry_timestamp_seconds{node="a",file="ca_file"}
+        values: 31536000+0x48
+      - series: henge_store_certificate_expiry_timestamp_seconds{node="b",file="ca_file"}
+        values: 31536000+0x30 60+0x18
+    alert_rule_test:
+      - {alertname: HengeCertificateExpiring, eval_time: 55m}
+      - alertname: HengeCertificateExpiring
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {node: a, file: cert_file, severity: warning}
+            exp_annotations:
+              summary: topology.cert_file of a expires in 13d 23h 0m 0s
+              description: &remedy >-
+                Replace the file, which needs no restart. Without it, this node cannot reach the
+                topology store.
+      - alertname: HengeCertificateExpiring
+        eval_time: 3h
+        exp_alerts:
+          - exp_labels: {node: b, file: ca_file, severity: warning}
+            exp_annotations: {summary: topology.ca_file of b has expired, description: *remedy}
