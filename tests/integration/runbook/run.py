@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 """Walks through the runbook in docs/topology.md by doing only what `henge status` advises.
 
-    run.py PROGRAM [SCENARIO...]     PROGRAM is examples/kv; by default, all scenarios in parallel
-
 Each scenario causes the situation of one row, on durable processes under writes. Where the row
 begins with a planned action, the scenario types that command. An Operator does the rest. The
 cluster must end healthy and settled, with every acknowledged write, after exactly the steps that
 the scenario lists, so that advice which works but is less safe fails too.
+
+There is no henged: the commands go to the control socket of a kv member. By default, all scenarios
+run in parallel, each with a file store and as few members as it needs.
 """
+import argparse
+import contextlib
 import multiprocessing
 import os
 import re
@@ -20,11 +23,15 @@ import time
 
 sys.dont_write_bytecode = True
 sys.path.append(os.path.join(os.path.dirname(sys.path[0]), "kv"))
-from kv_cluster import Client, Cluster, until  # noqa: E402
+sys.path.append(os.path.join(sys.path[0], "../../support"))
+from etcd_cluster import EtcdCluster  # noqa: E402
+from infrastructure import EtcdStore, FileStore, OperatedCluster, Prometheus  # noqa: E402
+from kv_cluster import Client, until  # noqa: E402
 from site_operator import Operator  # noqa: E402
 
 MANUAL = os.path.join(sys.path[0], "../../../docs/topology.md")
 SCENARIOS = {}
+FULL_SIZE, FULL_PARALLEL = 5, 3
 
 
 def row(situation, size, **settings):
@@ -36,15 +43,15 @@ def row(situation, size, **settings):
 class Writer(threading.Thread):
     """Writes a new key each time, so that no later write hides a lost one. Errors are expected."""
 
-    def __init__(self, member):
+    def __init__(self, member, pause_s):
         super().__init__(daemon=True)
-        self.member, self.acknowledged = member, {}
+        self.member, self.pause_s, self.acknowledged = member, pause_s, {}
         self.stopping, self.pause = threading.Event(), threading.Lock()
         self.start()
 
     def run(self):
         client, number = None, 0
-        while not self.stopping.wait(0.1):
+        while not self.stopping.wait(self.pause_s):
             number += 1
             with self.pause:
                 try:
@@ -62,15 +69,14 @@ class Writer(threading.Thread):
 class Site(Operator):
     """What happens to the cluster. kv-2 is alone in its zone, so it has a replica of every key."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, pause_s):
         super().__init__(cluster)
-        self.store = f"{cluster.directory}/topology"
+        self.store = cluster.store
         self.survivor = cluster.members[2]
         self.values = {f"key{number}": str(number) for number in range(200)}
         self.survivor.ask.write(self.values)
-        cluster.start_daemon()
         self.await_status(lambda topology: topology["is_settled"])
-        self.writer = Writer(self.survivor)
+        self.writer = Writer(self.survivor, pause_s)
         self.writer.await_progress()
 
     def await_status(self, predicate):
@@ -83,7 +89,11 @@ class Site(Operator):
     def stop_members(self, *names, number=signal.SIGKILL):
         for name in names:
             self.member(name).stop(number)
+        self.await_failure(names)
+
+    def await_failure(self, names):
         self.await_status(lambda topology: topology["down"] + topology["unrecorded"] == len(names))
+        self.cluster.check_monitoring()
 
     def complete_survivor(self):
         """A write needs only two replicas, so kv-2 may lack some. Returns a problem if it did."""
@@ -100,7 +110,7 @@ class Site(Operator):
                 self.member(name).stop()
                 shutil.rmtree(self.member(name).directory)
         self.destroyed.update(names)
-        self.await_status(lambda topology: topology["down"] + topology["unrecorded"] == len(names))
+        self.await_failure(names)
 
     def expect(self, *steps):
         self.follow()
@@ -115,13 +125,14 @@ class Site(Operator):
         self.writer.stopping.set()
         self.writer.join()
         self.cluster.settle()
+        self.cluster.check_monitoring()
         for member in self.cluster.running():
             member.ask.check(self.values | self.writer.acknowledged)
 
 
 @row("Reboot or rolling restart", 3)
 def rolling_restart(site):
-    for name in ("kv-0", "kv-1", "kv-2"):
+    for name in [member.name for member in site.cluster.members]:
         site.stop_members(name, number=signal.SIGINT)
         site.expect(f"start {name}")
 
@@ -137,11 +148,12 @@ def maintenance(site):
 
 @row("Adding a member", 3)
 def addition(site):
-    site.new_member("zone-0").start()
-    site.await_status(lambda topology: topology["members_count"] == 4)
+    new = site.new_member("zone-0")
+    new.start()
+    site.await_status(lambda topology: topology["members_count"] == site.cluster.size + 1)
     site.expect()
-    site.cluster.change("drain", "kv-3")
-    site.expect("topology in kv-3")
+    site.cluster.change("drain", new.name)
+    site.expect(f"topology in {new.name}")
 
 
 @row("Removing a running member", 4)
@@ -153,10 +165,11 @@ def removal(site):
 
 @row("A member has failed permanently", 4)
 def failure(site):
-    site.destroy("kv-0")
-    site.expect("topology out kv-0", "evict kv-0")
+    for name in ("kv-0", "kv-4")[:site.cluster.size - 3]:
+        site.destroy(name)
+        site.expect(f"topology out {name}", f"evict {name}")
     site.destroy("kv-1")  # now there is no member to spare
-    site.expect("topology replace kv-1 kv-4", "evict kv-1")
+    site.expect(f"topology replace kv-1 kv-{site.cluster.size}", "evict kv-1")
 
 
 @row("A disk was lost or restored from a backup", 3)
@@ -212,11 +225,10 @@ def stalled_change(site):
 
 @row("The store was wiped or restored", 3)
 def wiped_store(site):
-    os.remove(site.store)
+    site.store.delete()
     site.await_status(lambda topology: topology["store"] == "behind" and not topology["is_settled"])
     site.expect("topology recover")
-    with open(site.store, "w") as file:
-        file.write("damaged")
+    site.store.write(b"damaged")
     site.await_status(lambda topology: topology["store"] == "corrupt")
     site.is_record_damaged = True
     site.expect("delete the record", "topology recover")
@@ -224,10 +236,10 @@ def wiped_store(site):
 
 @row("The store was wiped or restored", 4)
 def restored_store(site):
-    backup = shutil.copy(site.store, f"{site.store}.backup")
+    backup = site.store.read()
     site.destroy("kv-0")
     site.await_status(lambda topology: topology["down"] == 1)
-    os.replace(backup, site.store)
+    site.store.write(backup)
     site.await_status(lambda topology: topology["store"] == "behind")
     site.expect("topology recover --lost kv-0", "evict kv-0")
 
@@ -240,31 +252,48 @@ def check_coverage():
     assert rows == covered, f"the runbook and the scenarios differ in {rows ^ covered}"
 
 
-def play(program, name):
+def play(arguments, etcd, slots, name):
     _, function, size, settings = SCENARIOS[name]
-    # Through the environment, these also reach henged. The label keeps the clusters apart.
+    # The label keeps the clusters apart.
     settings = settings | {"LABEL": name, "VNODES": 16, "THREADS": 1}
     os.environ.update({f"HENGE_{key}": str(value) for key, value in settings.items()})
     os.environ["KV_TIMEOUT_MS"] = "5000"
-    with tempfile.TemporaryDirectory(prefix="henge-runbook.") as directory, \
-            Cluster(program, directory, size) as cluster:
-        site = Site(cluster)
+    with slots, contextlib.ExitStack() as stack:
+        directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="henge-runbook."))
+        store = EtcdStore(etcd, name) if etcd else FileStore(directory)
+        prometheus = arguments.prometheus and stack.enter_context(
+            contextlib.closing(Prometheus(directory)))
+        cluster = OperatedCluster(os.path.abspath(arguments.program), directory,
+                                  FULL_SIZE if etcd else size, store, prometheus)
+        site = Site(stack.enter_context(cluster), 0.02 if etcd else 0.1)
         function(site)
         site.finish()
     print(f"{name}: settled, with all {len(site.writer.acknowledged)} writes", flush=True)
 
 
 def main():
-    if len(sys.argv) < 2 or not set(sys.argv[2:]) <= set(SCENARIOS):
-        sys.exit(__doc__ + "\nScenarios: " + " ".join(SCENARIOS))
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("program", help="examples/kv")
+    parser.add_argument("scenarios", nargs="*", help=f"any of: {' '.join(SCENARIOS)}")
+    parser.add_argument("--etcd", action="store_true",
+                        help="use a real etcd, five members in every scenario, and more writes")
+    parser.add_argument("--prometheus", action="store_true",
+                        help="scrape all members, and expect HengeNodeDown for the stopped ones")
+    arguments = parser.parse_intermixed_args()
+    if unknown := set(arguments.scenarios) - set(SCENARIOS):
+        parser.error(f"unknown scenarios: {' '.join(unknown)}")
     check_coverage()
-    processes = [multiprocessing.Process(target=play, name=name,
-                                         args=(os.path.abspath(sys.argv[1]), name))
-                 for name in sys.argv[2:] or SCENARIOS]
-    for process in processes:
-        process.start()
-    for process in processes:
-        process.join()
+    with tempfile.TemporaryDirectory(prefix="henge-runbook.") as directory, \
+            EtcdCluster(directory, size=1) if arguments.etcd else contextlib.nullcontext() as etcd:
+        forking = multiprocessing.get_context("fork")
+        slots = forking.Semaphore(FULL_PARALLEL if etcd else len(SCENARIOS))
+        processes = [forking.Process(target=play, name=name, args=(arguments, etcd, slots, name))
+                     for name in arguments.scenarios or SCENARIOS]
+        for process in processes:
+            process.start()
+        for process in processes:
+            process.join()
     failed = [process.name for process in processes if process.exitcode != 0]
     sys.exit(f"failed: {' '.join(failed)}" if failed else 0)
 

@@ -72,7 +72,7 @@ class Operator:
             return None
         if step == "the stored record is damaged, delete it":
             self.note("delete the record")
-            os.remove(f"{self.cluster.directory}/topology")
+            self.cluster.store.delete()
             self.is_record_damaged = False
             return True
         if commands := re.findall(r"run 'henge ([^']+)'|, 'henge (evict [^']+)'", step):

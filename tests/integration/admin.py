@@ -1,0 +1,206 @@
+#!/usr/bin/env python3
+"""admin.py APPLICATION KV: henge/admin.h, in admin_application.c and in examples/kv.
+
+Instead of measuring delays, the tests check that the application makes progress while a callback or
+a client is still stuck.
+"""
+import http.client
+import json
+import os
+import re
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.append(os.path.join(sys.path[0], "kv"))
+from kv_cluster import PATIENCE_S, TOOLS, Cluster, until  # noqa: E402
+
+APPLICATION, KV = map(os.path.abspath, sys.argv[1:3])
+
+
+def get(port, path):
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)
+    connection.request("GET", path)
+    response = connection.getresponse()
+    return f"{response.status} {response.read().decode()}"
+
+
+def expect(pattern, function, *arguments):
+    def problem():
+        time.sleep(0.05)
+        text = function(*arguments)
+        return not re.search(pattern, text) and f"{pattern!r} is not in {text[-1500:]!r}"
+    until(problem)
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        directory = tempfile.TemporaryDirectory(prefix="henge-admin.")
+        self.addCleanup(directory.cleanup)
+        self.directory = Path(directory.name)
+
+    def henge(self, *words):
+        return subprocess.run([f"{TOOLS}/henge", "-s", self.directory / "a.sock", *words],
+                              text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
+
+
+class Application(Case):
+    def spawn(self, name, **settings):
+        settings = {"name": name, "bind": "127.0.0.1:0", "insecure": "yes", "threads": 1} | settings
+        with open(self.directory / f"{name}.log", "w") as log:
+            process = subprocess.Popen(
+                ["setpriv", "--pdeathsig", "KILL", APPLICATION], cwd=self.directory, stderr=log,
+                env=os.environ | {f"HENGE_{k.upper()}": str(v) for k, v in settings.items()})
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        return process
+
+    def log(self, name="a"):
+        return (self.directory / f"{name}.log").read_text()
+
+    def start(self, name, **settings):
+        process = self.spawn(name, **settings)
+        expect(r"open \[", self.log, name)
+        return process
+
+    def start_managed(self):
+        self.process = self.start("a", control="a.sock", http=0, topology_replicas=1,
+                                  topology_store=f"file://{self.directory}/topology",
+                                  topology_init_members=1)
+        self.port = int(re.search(r"open \[http://127.0.0.1:(\d+)/", self.log())[1])
+        expect("^200 ready", get, self.port, "/readyz")
+        expect("; settled", self.henge, "status")
+
+    def touch(self, *names):
+        for name in names:
+            (self.directory / name).touch()
+
+    def remove(self, *names):
+        for name in names:
+            (self.directory / name).unlink()
+
+    def test_callbacks_that_fail_or_hang(self):
+        self.start_managed()
+        expect('app_items{node="a"} 7', get, self.port, "/metrics")
+        self.assertIn("does not support 'henge reload'", self.henge("reload"))
+
+        self.touch("metrics.fail", "ready.fail", "drain.fail")
+        expect(r"(?s)^200 .*henge_members_alive.*metrics_ok\S+ 0\n# [^\n]*out of order\n$",
+               get, self.port, "/metrics")
+        expect("^503 application_not_ready: .*out of order", get, self.port, "/readyz")
+        expect("^200 ready", get, self.port, "/readyz?exclude=application_not_ready")
+        expect("(?s)WARNING.*the application is not ready", self.henge, "check")
+        expect("drain: drain is.*out of order", self.henge, "drain")
+        self.remove("metrics.fail", "ready.fail", "drain.fail")
+
+        self.touch("metrics.hang", "ready.hang", "drain.hang")
+        expect("^503 .*ready callback has still not returned", get, self.port, "/readyz")
+        expect("metrics callback has still not returned", get, self.port, "/metrics")
+        expect("drain callback has still not returned", self.henge, "drain")
+        expect("^200", get, self.port, "/healthz")
+        expect("recorded in epoch", self.henge, "topology", "hold")
+        expect("held 1", self.log)
+        self.remove("metrics.hang", "ready.hang", "drain.hang")
+        expect("^200 ready", get, self.port, "/readyz")
+        expect("app_items", get, self.port, "/metrics")
+
+        self.assertIn("a has left", self.henge("leave"))
+        self.assertEqual(self.process.wait(PATIENCE_S), 0, self.log())
+        self.assertFalse((self.directory / "a.sock").exists())
+        self.assertRaises(ConnectionError, get, self.port, "/")
+
+    def test_a_stalled_event_loop_is_reported(self):
+        self.start_managed()
+        self.touch("loop.hang")
+        expect("not polling its topology", self.henge, "topology", "show")
+        self.assertIn("not polling its topology", self.henge("topology", "hold"))
+        self.assertFalse(json.loads(self.henge("status", "--json"))["topology"]["is_settled"])
+        self.assertIn("ALIVE", self.henge("members"))
+        self.remove("loop.hang")
+        expect("; settled", self.henge, "status")
+        self.assertNotIn("hold", self.henge("topology", "history"))
+
+    def test_access_from_other_members(self):
+        self.start_managed()
+        joining = {"join": json.loads(self.henge("info", "--json"))["address"], "weight": 0}
+        self.start("silent", **joining)
+        self.start("reads", control="reads.sock", **joining)
+        changes = self.start("changes", remote="change", **joining)
+        expect("has not enabled the operator interface", self.henge, "--on", "silent", "status")
+        expect("epoch [1-9]", self.henge, "--on", "reads", "topology", "show")  # as an observer
+        expect("does not allow this", self.henge, "--on", "reads", "drain")
+        expect("Members with a store: a", self.henge, "--on", "changes", "topology", "hold")
+        self.assertEqual(sorted(path.name for path in self.directory.glob("*.sock")),
+                         ["a.sock", "reads.sock"])
+        self.assertIn("changes has left", self.henge("--on", "changes", "leave"))
+        self.assertEqual(changes.wait(PATIENCE_S), 0, self.log("changes"))
+
+    def test_addresses_in_use(self):
+        self.start_managed()
+        for name, settings, complaint in [
+                ("b", {"control": "a.sock"}, "is listening on a.sock"),
+                ("c", {"control": "c.sock", "http": self.port}, f"http: .*{self.port}.* in use"),
+                ("d", {"control": "d.sock", "threads": 0}, "needs a runtime with threads")]:
+            self.assertEqual(self.spawn(name, **settings).wait(PATIENCE_S), 1)
+            self.assertRegex(self.log(name), complaint)
+        self.assertEqual([path.name for path in self.directory.glob("*.sock")], ["a.sock"])
+        expect("; settled", self.henge, "status")
+
+
+class Kv(Case):
+    def connect(self, family, address, text):
+        client = socket.socket(family)
+        self.addCleanup(client.close)
+        client.connect(address)
+        client.sendall(text)
+
+    def test_clients_do_not_hold_up_the_data_path(self):
+        """All members are given the same socket, so that two of them have to do without."""
+        control = str(self.directory / "a.sock")
+        with Cluster(KV, str(self.directory), CONTROL=control, HTTP=0, THREADS=1) as cluster:
+            first = cluster.members[0]
+            port = int(first.process.stdout.readline().split(":")[2].strip("/\n"))
+            for number in range(300):
+                text = [b"", b"GET /metrics HTTP/1.1\r\nHo", b"\0\xff" * 500,
+                        b"GET /page.js HTTP/1.1\r\nHost: localhost\r\n\r\n" * 5][number % 4]
+                self.connect(socket.AF_INET, ("127.0.0.1", port), text)
+            for _ in range(100):
+                self.connect(socket.AF_UNIX, control, b'{"verb":')
+            first.ask.write({"a": "1"})
+            expect(r'kv_operations_total{node="kv-0",outcome="done"} [1-9]', get, port, "/metrics")
+
+            server = int(subprocess.check_output(["ps", "-o", "pid=", "--ppid",
+                                                  str(first.process.pid)]))
+            os.kill(server, signal.SIGSTOP)
+            for member in cluster.members:
+                member.ask.write({member.name: "2"})
+            os.kill(server, signal.SIGKILL)
+            expect("^200 ready", get, port, "/readyz")
+
+            self.assertIn("too few members would remain", self.henge("drain"))
+            self.assertIn("kv-0 has left", self.henge("leave"))
+            self.assertEqual(first.process.wait(PATIENCE_S), 0)
+            cluster.members[1].ask.check({"a": "1", "kv-0": "2"})
+
+    def test_drain(self):
+        for mode in ({}, {"TOPOLOGY_STORE": "", "TOPOLOGY_INIT_MEMBERS": 0}):
+            directory = tempfile.mkdtemp(dir=self.directory)
+            with Cluster(KV, directory, 4, CONTROL=self.directory / "a.sock", THREADS=1, VNODES=16,
+                         **mode) as cluster:
+                values = {f"key{number}": "1" for number in range(50)}
+                cluster.members[0].ask.write(values)
+                self.assertIn("kv-0 is draining", self.henge("drain"))
+                self.assertEqual(cluster.members[0].process.wait(PATIENCE_S), 0)
+                cluster.members[0].process = None
+                cluster.settle()
+                cluster.members[1].ask.check(values)
+
+
+if __name__ == "__main__":
+    unittest.main(argv=sys.argv[:1] + sys.argv[3:], warnings="ignore")

@@ -1,0 +1,124 @@
+/* tests/integration/admin_application.c - for admin.py: an application that polls its own topology,
+ * and whose behavior depends on files in its working directory:
+ *
+ *     NAME.fail  the callback NAME fails     NAME.hang  it, or the event loop ("loop"), hangs */
+#include <henge/admin.h>
+#include <henge/henge.h>
+#include <poll.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+static atomic_bool is_leaving;
+
+static bool exists(const char *name, const char *suffix) {
+    char path[64];
+    snprintf(path, sizeof(path), "%s.%s", name, suffix);
+    return access(path, F_OK) == 0;
+}
+
+static enum henge_status behave(const char *name, char *reason_out, size_t reason_bytes) {
+    while (exists(name, "hang")) {
+        usleep(20000);
+    }
+    snprintf(reason_out, reason_bytes, "%s is\nout of order", name);
+    return exists(name, "fail") ? HENGE_SYSTEM : HENGE_OK;
+}
+
+static enum henge_status add_metrics(void *context, struct henge_admin_metrics *metrics,
+                                     char *reason_out, size_t reason_bytes) {
+    (void)context;
+    henge_admin_gauge(metrics, "app_items", "Items.", NULL, 7);
+    return behave("metrics", reason_out, reason_bytes);
+}
+
+static enum henge_status check_ready(void *context, char *reason_out, size_t reason_bytes) {
+    (void)context;
+    return behave("ready", reason_out, reason_bytes);
+}
+
+static enum henge_status drain(void *context, char *reason_out, size_t reason_bytes) {
+    (void)context;
+    return behave("drain", reason_out, reason_bytes);
+}
+
+static enum henge_status leave(void *context, char *reason_out, size_t reason_bytes) {
+    (void)context;
+    is_leaving = true;
+    return behave("leave", reason_out, reason_bytes);
+}
+
+/* Prints each epoch. Returns false if it gets the result of a change, as it has requested none. */
+static bool run(struct henge_topology *topology) {
+    struct pollfd wait = {.fd = henge_topology_fd(topology), .events = POLLIN};
+    struct henge_topology_status status = {.size_bytes = sizeof(status)};
+    struct henge_topology_event event;
+    for (uint64_t epoch = 0; !is_leaving; epoch = status.epoch) {
+        struct timespec now;
+        uint64_t next_ns;
+        (void)behave("loop", NULL, 0);
+        clock_gettime(CLOCK_MONOTONIC, &now);
+        if (henge_topology_poll(topology, (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec,
+                                &next_ns) != HENGE_OK) {
+            return false;
+        }
+        while (henge_topology_next(topology, &event) == HENGE_OK) {
+            if (event.type == HENGE_TOPOLOGY_CHANGE_ENDED) {
+                return false;
+            }
+        }
+        henge_topology_status(topology, &status);
+        if (status.epoch != epoch) {
+            fprintf(stderr, "epoch %llu, held %d\n", (unsigned long long)status.epoch,
+                    status.is_held);
+        }
+        (void)poll(&wait, 1, 100);
+    }
+    return true;
+}
+
+int main(void) {
+    const struct henge_log log = {
+        .size_bytes = sizeof(log), .level = HENGE_LOG_INFO, .write = henge_log_to_stderr};
+    struct henge_topology_options settings = {.size_bytes = sizeof(settings), .has_no_data = true};
+    struct henge_admin_options options = {.size_bytes = sizeof(options),
+                                          .log = &log,
+                                          .metrics = add_metrics,
+                                          .ready = check_ready,
+                                          .drain = drain,
+                                          .leave = leave};
+    struct henge_config config;
+    struct henge_topology_store store;
+    struct henge_node *node;
+    struct henge_admin *admin;
+    char reason[HENGE_REASON_BYTES];
+    const size_t bytes = sizeof(reason);
+    henge_config_init(&config, HENGE_PRESET_LAN);
+    if (henge_config_load_environment(&config, reason, bytes) != HENGE_OK ||
+        henge_open(&config, NULL, 60000, &node, reason, bytes) != HENGE_OK) {
+        fprintf(stderr, "%s\n", reason);
+        return 1;
+    }
+    const bool has_topology = config.topology_store[0] != '\0';
+    bool is_ok =
+        (!has_topology ||
+         (henge_topology_configure(&config, &settings, &store, reason, bytes) == HENGE_OK &&
+          henge_topology_create(node, &settings, &options.topology, reason, bytes) == HENGE_OK)) &&
+        henge_admin_open(node, &config, &options, &admin, reason, bytes) == HENGE_OK;
+    if (is_ok) {
+        fprintf(stderr, "open [%s]\n", henge_admin_url(admin));
+        is_ok = !has_topology || run(options.topology);
+        while (is_ok && !is_leaving) {
+            usleep(100000);
+        }
+        henge_admin_close(admin);
+    } else {
+        fprintf(stderr, "%s\n", reason);
+    }
+    if (options.topology != NULL) {
+        henge_topology_destroy(options.topology);
+    }
+    henge_close(node, 1000);
+    return is_ok ? 0 : 1;
+}
