@@ -15,6 +15,7 @@
 #include "tools/admin/json/ring_plan.h"
 #include "tools/admin/json/ring_report.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -265,6 +266,7 @@ static void info_amend(struct henge_admin *admin, const json_t *request, json_t 
         json_put(reply, "topology", own_topology_summary(&admin->topology, has_epoch));
     }
     if (admin->application != NULL) {
+        json_put_text(reply, "application", program_invocation_short_name);
         application_put_condition(admin->application, reply);
     }
 }
