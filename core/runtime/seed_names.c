@@ -7,6 +7,7 @@
 #include "core/config/config.h"
 #include "core/config/host_port.h"
 #include "core/discovery/resolve.h"
+#include "core/runtime/registry.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -323,11 +324,21 @@ void seed_names_configured(struct henge_node *node, struct configured_seeds *see
 }
 
 /* Seed addresses heal partitions, so they need to be fresh only if members are missing. */
-static bool is_cluster_healthy(struct henge_node *node) {
-    const struct gossip_node_counters *counters = &node->gossip->counters;
-    const struct membership_counters members = gossip_node_membership(node->gossip);
-    return counter_get(&counters->is_joined) && !counter_get(&counters->is_partitioned) &&
-           members.alive > 1 && members.dead == 0;
+enum standing { STANDING_UNJOINED, STANDING_INCOMPLETE, STANDING_HEALTHY };
+
+/* henge_node_destroy frees node->gossip before it waits for this call, but cannot begin while the
+ * registry is locked. */
+static enum standing standing_of(struct henge_node *node) {
+    enum standing standing = STANDING_UNJOINED;
+    registry_lock();
+    if (!node_is_closing(node) && counter_get(&node->gossip->counters.is_joined) != 0) {
+        const struct membership_counters members = gossip_node_membership(node->gossip);
+        const bool is_healthy = counter_get(&node->gossip->counters.is_partitioned) == 0 &&
+                                members.alive > 1 && members.dead == 0;
+        standing = is_healthy ? STANDING_HEALTHY : STANDING_INCOMPLETE;
+    }
+    registry_unlock();
+    return standing;
 }
 
 size_t seed_names_again(struct henge_node *node, struct henge_address addresses[HENGE_SEEDS_MAX]) {
@@ -342,9 +353,10 @@ size_t seed_names_again(struct henge_node *node, struct henge_address addresses[
     if (!is_due || configured.count == 0) {
         return 0;
     }
-    const bool is_joined = counter_get(&node->gossip->counters.is_joined) != 0;
-    names->again_ns = now_ns + (is_joined ? AGAIN_NS : AGAIN_UNJOINED_NS);
-    const bool may_reuse = configured.version == names->version_known && is_cluster_healthy(node);
+    const enum standing standing = standing_of(node);
+    names->again_ns = now_ns + (standing == STANDING_UNJOINED ? AGAIN_UNJOINED_NS : AGAIN_NS);
+    const bool may_reuse =
+        configured.version == names->version_known && standing == STANDING_HEALTHY;
     struct seed seeds[HENGE_SEEDS_MAX];
     for (size_t i = 0; i < configured.count; i++) {
         seeds[i] = (struct seed){.srv_result = &names->srv_results[i], .may_reuse = may_reuse};

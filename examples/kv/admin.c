@@ -56,6 +56,7 @@ static enum henge_status check_ready(void *context, char *reason_out, size_t rea
 }
 
 static enum henge_status add_metrics(void *context, struct henge_admin_metrics *out,
+                                     /* NOLINTNEXTLINE(readability-non-const-parameter) */
                                      char *reason_out, size_t reason_bytes) {
     const struct server_admin *admin = context;
     struct henge_replica_stats stats = {.size_bytes = sizeof(stats)};
