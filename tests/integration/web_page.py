@@ -18,7 +18,6 @@ import os
 import re
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -185,11 +184,16 @@ def check_failure(browser, cluster):
     until("its primaries", lambda: has_statuses(browser, "up", "up", "up"))
 
 
+def check_frozen(browser, cluster):
+    """Without the store, the record still says that a dead member is up."""
+    os.remove(cluster.directory + "/topology")
+    cluster.members[2].stop()
+    until("the unrecorded failure", lambda: roster(browser)["kv-2"][::3] == ("unreachable", "not marked down yet"))
+    until("its count", lambda: "unrecorded failures" in browser.text("topology"))
+
+
 def check_join(browser, cluster):
     """The joiner's budget makes the join last half a minute, until the test raises it."""
-    def change():
-        return json.loads(cluster.henge("topology", "show", "--json").stdout)["change"] or {}
-
     cluster.members[0].ask.write({f"key{number}": "v" * 20000 for number in range(2000)})
     joiner = cluster.add("kv-3", "zone-0")
     joiner.start(KV_STREAM_MB="1", HENGE_WEIGHT="4")
@@ -199,7 +203,9 @@ def check_join(browser, cluster):
     until("the joiner", lambda: has_statuses(browser, "up", "up", "up", "joining"))
     row = roster(browser)["kv-3"]
     assert re.fullmatch(r"0\.0% → \d\d\.\d%", row[2]) and row[3].startswith("fetching "), row
-    assert 0 < change()["moved_bytes"] < 2000 * 21000
+    with urllib.request.urlopen(browser.run("return location.href") + "api/topology", timeout=DEADLINE_S) as answer:
+        change = json.load(answer)["change"]
+    assert 0 < change["moved_bytes"] < 2000 * 21000 and change["remaining_ms"] > 0, change
     browser.picture("storage-join")
     browser.set("setDeviceMetricsOverride", width=390, height=844, deviceScaleFactor=2, mobile=True)
     wide = browser.run("return document.documentElement.scrollWidth")
@@ -212,16 +218,12 @@ def check_join(browser, cluster):
 
 
 def check_storage(browser, directory):
-    with kv_cluster.Cluster(OPTIONS.kv, directory) as cluster:
-        with socket.create_server(("127.0.0.1", 0)) as probe:
-            port = probe.getsockname()[1]
-        os.environ["HENGE_HTTP"] = str(port)
-        cluster.start_daemon()
-        del os.environ["HENGE_HTTP"]
-        browser.open(f"http://127.0.0.1:{port}/")
+    with kv_cluster.Cluster(OPTIONS.kv, directory, HTTP=0) as cluster:
+        browser.open(cluster.members[0].process.stdout.readline().removeprefix("page ").strip())
         browser.set("setDeviceMetricsOverride", width=1280, height=900, deviceScaleFactor=1, mobile=False)
         check_failure(browser, cluster)
         check_join(browser, cluster)
+        check_frozen(browser, cluster)
 
 
 def large_up(cluster, cleanup):

@@ -307,6 +307,7 @@ function topologyDraw(topology, conditions) {
   $('roster-table').hidden = $('past').hidden = !topology.is_managed;
   pairsDraw($('topology'), [['epoch', topology.is_managed ? topology.epoch : 'not initialized'],
     ['members', topology.members_count], ['down', down, down > 0 ? 'bad' : ''],
+    ...(topology.unrecorded > 0 ? [['unrecorded failures', topology.unrecorded, 'bad']] : []),
     ['catching up', topology.catching_up, topology.catching_up > 0 ? 'warn' : ''],
     ['topology store', store, store === 'ok' ? 'good' : store === 'unknown' || store === 'unreachable' ? 'warn' : 'bad'],
     ['coordinator', topology.coordinator || 'none']]);
@@ -341,7 +342,8 @@ function rosterRow(member) {
   const [word, color] = statusOf(member);
   const status = element('td');
   status.append(element('span', word, `status ${color}`),
-    element('span', (member.notes ?? '').split(', ').filter(note => note !== word).join(', '), 'note'));
+    element('span', (member.notes ?? '').split(', ').filter(note => note !== word).join(', ')
+      .replace('unreachable (not recorded)', word === 'unreachable' ? 'not marked down yet' : '$&'), 'note'));
   const zone = element('td', member.zone, 'wide');
   zone.prepend(spot(member.zone));
   const row = element('tr', undefined, color === 'bad' ? 'failed' : '');
