@@ -12,7 +12,7 @@ henge_unit_test(test_henge
         test_table.c
         test_topology_words.c
         test_utf8.c
-    LINK henge_command control_client tools_common runtime Threads::Threads)
+    LINK henge_command control_client tools_common topology runtime Threads::Threads)
 henge_unit_test(test_henged
     SOURCES
         ${PROJECT_SOURCE_DIR}/core/metrics/metric_table.c
