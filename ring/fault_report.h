@@ -22,7 +22,10 @@ enum fault_flag {
     /* These qualify the peers. */
     FAULT_NO_CONTACT = 1 << 4, /* no other member has answered since, either */
     FAULT_MANY_LINKS = 1 << 5, /* several links have failed recently, so the fault may be its own */
+    FAULT_STORAGE_FULL = 1 << 6,
+    FAULT_STORAGE_ERROR = 1 << 7,
 
+    FAULTS_STORAGE = FAULT_STORAGE_FULL | FAULT_STORAGE_ERROR,
     FAULTS_HUNG = FAULT_STALLED | FAULT_DISK_HUNG,
     FAULTS_NOT_SERVING = FAULTS_HUNG | FAULT_VIEW_PINNED
 };

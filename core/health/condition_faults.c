@@ -105,6 +105,36 @@ void members_stalled_describe(const struct henge_node *node, struct henge_condit
     CONDITION_CAUSE(out, "%s", list.count > 0 ? list.text : "a member made no progress");
 }
 
+/* --- Storage errors --- */
+
+bool storage_failing_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return ((node->conditions.inputs.fault_flags | node->faults.report.flags) & FAULTS_STORAGE) !=
+           0;
+}
+
+void storage_failing_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    struct item_list list = {0};
+    bool has_capacity = true;
+    bool are_all_full = true;
+    for (uint32_t slot = 0; slot < slots_of(node) && has_capacity; slot++) {
+        const uint32_t flags = report_at(node, slot).flags & FAULTS_STORAGE;
+        if (flags != 0) {
+            are_all_full &= flags == FAULT_STORAGE_FULL;
+            has_capacity = item_add(&list, "the storage of ", live_record(node, slot)->name,
+                                    flags == FAULT_STORAGE_FULL ? " is full" : " reports errors");
+        }
+    }
+    CONDITION_CAUSE(out, "%s", list.count > 0 ? list.text : "a member's storage has failed");
+    CONDITION_REMEDY(
+        out, "%s",
+        are_all_full
+            ? "enlarge the disk or free space outside data_dir; if the errors continue, "
+              "restart the member"
+            : "check the disk and the application's log, then restart the member; if the disk has "
+              "failed, use an empty one, and keep the old one until the topology has settled");
+}
+
 /* --- Links --- */
 
 bool links_failing_holds(const struct henge_node *node, uint64_t now_ns) {

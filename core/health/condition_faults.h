@@ -12,6 +12,8 @@ void fault_inputs_scan(struct henge_node *node);
 bool members_stalled_holds(const struct henge_node *node, uint64_t now_ns);
 void members_stalled_describe(const struct henge_node *node, struct henge_condition_state *out);
 
+bool storage_failing_holds(const struct henge_node *node, uint64_t now_ns);
+void storage_failing_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool links_failing_holds(const struct henge_node *node, uint64_t now_ns);
 void links_failing_describe(const struct henge_node *node, struct henge_condition_state *out);
 

@@ -8,23 +8,6 @@ static bool has(const struct henge_node *node, enum replica_problem problems) {
     return (counter_get(&node->conditions.replica.problems) & problems) != 0;
 }
 
-bool storage_failing_holds(const struct henge_node *node, uint64_t now_ns) {
-    (void)now_ns;
-    return has(node, REPLICA_STORAGE_FULL | REPLICA_STORAGE_ERROR);
-}
-
-void storage_failing_describe(const struct henge_node *node, struct henge_condition_state *out) {
-    const bool is_full = has(node, REPLICA_STORAGE_FULL);
-    CONDITION_CAUSE(out, "the storage of %s %s, so its keys depend on their other owners",
-                    node->config.name, is_full ? "is full" : "reports errors");
-    CONDITION_REMEDY(
-        out, "%s",
-        is_full
-            ? "free some space, enlarge the disk or add members"
-            : "check the disk and the application's log; if the disk has failed, "
-              "restart the member with an empty one while all others are up, and keep the old one until the topology has settled");
-}
-
 bool operations_failing_holds(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
     return has(node, REPLICA_IN_DOUBT | REPLICA_NOT_EXECUTED | REPLICA_REJECTING);

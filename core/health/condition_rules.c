@@ -372,7 +372,7 @@ static void describe_self_reported(const struct name_list *names, const char *he
                     health, names->text, keys);
     CONDITION_REMEDY(out,
                      "see 'henge explain %.*s'; after the repair, run 'henge set-health "
-                     "healthy' on that member",
+                     "healthy' on that member, unless its application does that",
                      (int)strcspn(names->text, ","), names->text);
 }
 

@@ -83,6 +83,13 @@ static uint32_t own_faults(struct henge_node *node, uint64_t now_ns) {
     return faults | (is_view_pinned(node, now_ns) ? FAULT_VIEW_PINNED : 0u);
 }
 
+/* A storage's errors are facts, so they are reported even if topology.stall_ms is 0. */
+static uint32_t storage_faults(const struct henge_node *node) {
+    const uint64_t problems = counter_get(&node->conditions.replica.problems);
+    return ((problems & REPLICA_STORAGE_FULL) != 0 ? FAULT_STORAGE_FULL : 0u) |
+           ((problems & REPLICA_STORAGE_ERROR) != 0 ? FAULT_STORAGE_ERROR : 0u);
+}
+
 /* --- Links --- */
 
 /* All members may lose the same peer at the same moment. Each waits for a time whose distribution
@@ -196,7 +203,9 @@ void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     struct fault_detector *detector = &node->faults;
     const bool is_watching = node->evidence.stall_ns != 0 && node->gossip->topology != NULL &&
                              evidence_is_watched(&node->evidence);
-    const bool has_report = detector->report.flags != 0 || detector->report.peers_count > 0;
+    const uint32_t storage = storage_faults(node);
+    const bool has_report =
+        (detector->report.flags | storage) != 0 || detector->report.peers_count > 0;
     if ((!is_watching && !has_report && detector->due_ns == 0) ||
         now_ns < time_earlier(node->conditions.tick_ns, fault_detector_deadline(node))) {
         return;
@@ -206,9 +215,9 @@ void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     }
     detector->sampled_ns = now_ns;
     detector->due_ns = 0;
-    detector->report = (struct fault_report){0};
+    detector->report = (struct fault_report){.flags = storage};
     if (is_watching) {
-        detector->report.flags = own_faults(node, now_ns);
+        detector->report.flags |= own_faults(node, now_ns);
         links_sample(node, &detector->report, now_ns);
     }
     node->conditions.inputs.has_unscanned_changes |= detector->is_unpublished;

@@ -98,9 +98,10 @@ enum outage_cause {
     OUTAGE_OTHER_DISK = 1 << 3, /* the same, with another disk */
     OUTAGE_EMPTY = 1 << 4,
     OUTAGE_MARKED_DOWN = 1 << 5,
-    OUTAGE_SILENT = 1 << 6,     /* has withdrawn its report */
-    OUTAGE_NO_SOURCES = 1 << 7, /* so many are empty that they cannot refill */
-    OUTAGE_NO_FAILOVER = 1 << 8 /* there is a quorum, but no usable primary */
+    OUTAGE_SILENT = 1 << 6,      /* has withdrawn its report */
+    OUTAGE_NO_SOURCES = 1 << 7,  /* so many are empty that they cannot refill */
+    OUTAGE_NO_FAILOVER = 1 << 8, /* there is a quorum, but no usable primary */
+    OUTAGE_LINKS = 1 << 9 /* the primary gets no answer from a quorum, or gives none to a member */
 };
 
 /* condition_advice.h */

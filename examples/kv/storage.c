@@ -131,7 +131,7 @@ static void save(void *context, struct henge_storage_call *call,
                  const struct henge_storage_state *state) {
     struct storage *storage = context;
     struct store_identity identity = storage->store->state.identity;
-    identity.disk_id = state->disk_id;
+    identity.disk_id = state->disk_id; /* the files have no space for the other fields */
     identity.refill_epoch = state->refill_epoch;
     write_begin(storage);
     write_end(storage, call, store_save(storage->store, &identity));

@@ -7,7 +7,10 @@
  *     't'             struct storage_totals
  *
  * The hash is big-endian, so that keys sort by it. The structs are in the host's byte order. Each
- * write is one atomic batch, which keeps the index and the totals consistent with the records. */
+ * write is one atomic batch, which keeps the index and the totals consistent with the records.
+ *
+ * RocksDB cannot tell that its newest WAL was deleted or truncated. So the file SYNCED holds the
+ * sequence number of a recent sync. It is only a lower bound, and needs no sync itself. */
 #include "examples/rocks/storage.h"
 
 #include "examples/kv/frontend.h"
@@ -16,6 +19,7 @@
 #include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <rocksdb/c.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -41,6 +45,7 @@ struct storage {
     rocksdb_writeoptions_t *writes, *writes_without_stall;
     struct helper syncer, scanner;
     atomic_bool is_syncing;
+    int synced_fd;
     struct buffer key;
     /* The write in flight, and the totals once it has succeeded. */
     rocksdb_writebatch_wi_t *batch;
@@ -331,6 +336,11 @@ static void save(void *context, struct henge_storage_call *call,
     commit(storage, call, HENGE_OK);
 }
 
+static bool record_synced(const struct storage *storage) {
+    const uint64_t sequence = rocksdb_get_latest_sequence_number(storage->db);
+    return pwrite(storage->synced_fd, &sequence, sizeof(sequence), 0) == sizeof(sequence);
+}
+
 static enum henge_status run_sync(const struct job *job) {
     struct storage *storage = job->context;
     char *error = NULL;
@@ -338,6 +348,9 @@ static enum henge_status run_sync(const struct job *job) {
         rocksdb_flush_wal(storage->db, true, &error);
     }
     const enum henge_status status = note_failure(storage, error);
+    if (status == HENGE_OK) {
+        (void)record_synced(storage); /* otherwise the earlier bound stays */
+    }
     /* Pairs with the acquire in try_write. */
     atomic_store_explicit(&storage->is_syncing, false, memory_order_release);
     return status;
@@ -401,6 +414,26 @@ static bool sync_parent(const char *directory) {
     return is_synced;
 }
 
+static bool has_synced_writes(struct storage *storage, const char *directory) {
+    char path[PATH_MAX];
+    uint64_t sequence = 0;
+    snprintf(path, sizeof(path), "%s/SYNCED", directory);
+    storage->synced_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+    if (storage->synced_fd < 0 || pread(storage->synced_fd, &sequence, sizeof(sequence), 0) < 0) {
+        fprintf(stderr, "rocks: cannot read %s: %s\n", path, strerror(errno));
+        return false;
+    }
+    if (rocksdb_get_latest_sequence_number(storage->db) < sequence) {
+        fprintf(
+            stderr,
+            "rocks: %s lacks acknowledged writes, because a write-ahead log (*.log) was deleted or "
+            "truncated. Move the contents of the data directory aside, and restart\n",
+            directory);
+        return false;
+    }
+    return true;
+}
+
 /* Leaves `out` unchanged if the key is absent. */
 static bool load(struct storage *storage, const char *key, void *out, size_t out_bytes) {
     char *error = NULL;
@@ -418,6 +451,9 @@ static bool load(struct storage *storage, const char *key, void *out, size_t out
 static void release(struct storage *storage) {
     if (storage->db != NULL) {
         rocksdb_close(storage->db);
+    }
+    if (storage->synced_fd >= 0) {
+        close(storage->synced_fd);
     }
     rocksdb_writebatch_wi_destroy(storage->batch);
     rocksdb_writeoptions_destroy(storage->writes_without_stall);
@@ -440,6 +476,7 @@ static bool start_helpers(struct storage *storage) {
 
 bool storage_open(const char *directory, uint32_t shards, struct henge_storage *storage_out) {
     struct storage *storage = allocate(sizeof(*storage));
+    storage->synced_fd = -1;
     storage->reads = rocksdb_readoptions_create();
     storage->writes = rocksdb_writeoptions_create();
     storage->writes_without_stall = rocksdb_writeoptions_create();
@@ -454,7 +491,7 @@ bool storage_open(const char *directory, uint32_t shards, struct henge_storage *
                                           .remove = erase,
                                           .save = save,
                                           .sync = begin_sync};
-    if (storage->db == NULL || !sync_parent(directory) ||
+    if (storage->db == NULL || !sync_parent(directory) || !has_synced_writes(storage, directory) ||
         !load(storage, state_key, &storage_out->state, sizeof(storage_out->state)) ||
         !load(storage, totals_key, &storage->totals, sizeof(storage->totals)) ||
         !start_helpers(storage)) {

@@ -91,7 +91,8 @@ struct henge_replica_options {
      * counts, so it must have no side effects. Without it, updates fail with HENGE_UNSUPPORTED. */
     uint32_t (*update)(void *context, struct henge_update *update);
 
-    /* These limits should be the same on all members. */
+    /* These limits should be the same on all members. While they differ, a storage may be given
+     * records up to the highest ones. The update function only sees sizes within this member's. */
     uint32_t key_bytes_max;   /* at most 16 MiB (64 KiB) */
     uint32_t value_bytes_max; /* also of an argument and a reply; at most 64 MiB (1 MiB) */
     uint32_t timeout_ms;      /* of an operation that sets none (10000) */
@@ -123,8 +124,8 @@ struct henge_replica_options {
  * `reason_out` may be NULL.
  *
  *   HENGE_INVALID   An option is out of range, or a storage lacks a callback.
- *   HENGE_CONFLICT  The storages do not belong together or with data_dir, or the number of shards
- *                   has changed. Nothing was modified.
+ *   HENGE_CONFLICT  The storages do not belong together or with data_dir, one is an old copy, or the
+ *                   number of shards has changed. Nothing was modified.
  *
  * Also fails like henge_topology_create and henge_messenger_create. [may block, for the disk] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
@@ -212,7 +213,8 @@ struct henge_result {
     /* HENGE_OK if it is done. Otherwise the cause:
      *   HENGE_TIMEOUT      No primary or no quorum could be reached in time.
      *   HENGE_GONE         The primary failed or was replaced while the operation was in flight.
-     *   HENGE_FULL         Too many owners have no space left.
+     *   HENGE_FULL         The primary or too many other owners have no disk space left, or the
+     *                      primary has no memory for the result.
      *   HENGE_SYSTEM       Their storage has failed.
      *   HENGE_INVALID      A key, value or reply exceeds the primary's limits.
      *   HENGE_UNSUPPORTED  The primary has no update function.
@@ -234,7 +236,7 @@ struct henge_operation {
     const void *value; /* PUT: the value. UPDATE: the argument */
     size_t value_bytes;
     uint32_t timeout_ms; /* 0: that of the options */
-    /* Called exactly once, by a later henge_shard_poll. It may submit further operations. */
+    /* Called exactly once, from henge_shard_poll. It may submit further operations. */
     void (*done)(void *context, const struct henge_result *result);
     void *context;
 };

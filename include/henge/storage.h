@@ -69,12 +69,13 @@ struct henge_record {
     bool is_deleted; /* a tombstone, which is stored and returned like any other record */
 };
 
-/* Ties a storage to its member and shard, so that henge notices a missing or misplaced volume. The
- * engine stores these bytes without interpreting them. A new storage has all zeros. */
+/* Ties a storage to its member and shard, so that henge notices a missing, misplaced or outdated
+ * volume. The engine stores these bytes without interpreting them. A new storage has all zeros. */
 struct henge_storage_state {
     uint64_t disk_id, refill_epoch; /* as in struct henge_topology_status */
     uint32_t shard, shards;
-    uint64_t unused[3];
+    uint64_t epoch; /* a recent one of the topology */
+    uint64_t unused[2];
 };
 
 struct henge_storage_call; /* opaque */

@@ -46,10 +46,12 @@ static inline uint64_t blocks_held(const struct blocks *blocks) {
 
 /* New work stops at a fraction of the limit, which leaves memory to finish what was admitted. */
 enum block_share {
-    SHARE_OPERATIONS = 3,
-    SHARE_FORWARDED = 5,
-    SHARE_REPLICATION = 6,
-    SHARE_ALL = 8
+    SHARE_OPERATIONS = 6,
+    SHARE_FORWARDED = 9,
+    SHARE_LOADS = 11,  /* a primary's reads of its own copy */
+    SHARE_WRITES = 13, /* its new versions, which it keeps until the other owners have had space */
+    SHARE_REPLICATION = 15,
+    SHARE_ALL = 16
 };
 
 static inline bool blocks_admit(const struct blocks *blocks, enum block_share share, size_t bytes) {

@@ -69,7 +69,10 @@ static void deliver(struct henge_shard *shard, struct queue *queue, const struct
             result.value_bytes = last.value_bytes;
         }
         last = result.value != NULL ? result : last;
-        operation_complete(shard, operation, &result);
+        /* With HENGE_BUSY, this and all later operations stay queued for the next batch. */
+        if (result.outcome != HENGE_NOT_EXECUTED || result.status != HENGE_BUSY) {
+            operation_complete(shard, operation, &result);
+        }
     }
     queue_advance(shard, queue);
 }

@@ -4,10 +4,34 @@
  * Several storages cannot be updated atomically, so a new identity is saved twice: first without
  * the number of shards, and then with it. No request is admitted before that. A storage that has
  * the number therefore proves that all of them had the identity, and one that lacks it now is
- * missing or misplaced. */
+ * missing or misplaced. The storages also save each epoch, in the background: see epoch_file.h. */
+#include "core/runtime/runtime_internal.h"
 #include "services/replica/background.h"
+#include "services/replica/epoch_file.h"
 #include "services/topology/extensions.h"
+#include <inttypes.h>
 #include <stdio.h>
+
+/* An epoch of 0 is that of a new storage, or of an engine whose format has no space for it. */
+static enum henge_status check_epochs(struct henge_replica *replica,
+                                      char reason[HENGE_REASON_BYTES]) {
+    struct henge_storage_state *saved = &replica->member.saved;
+    const uint64_t expected = epoch_file_read(&replica->node->config, saved->disk_id);
+    for (uint32_t i = 0; i < replica->options.shards; i++) {
+        const uint64_t epoch = replica->shards[i]->storage.engine.state.epoch;
+        if (epoch != 0 && epoch < expected) {
+            (void)snprintf(
+                reason, HENGE_REASON_BYTES,
+                "the storage of shard %u is from epoch %" PRIu64 ", but it had reached %" PRIu64
+                ", so it is an old copy that lacks writes. Restore the right volume, or move all "
+                "of the member's data aside to rejoin as an empty member",
+                i, epoch, expected);
+            return HENGE_CONFLICT;
+        }
+        saved->epoch = time_earlier(saved->epoch, epoch);
+    }
+    return HENGE_OK;
+}
 
 enum henge_status identity_check(struct henge_replica *replica,
                                  struct henge_topology_options *options,
@@ -42,7 +66,7 @@ enum henge_status identity_check(struct henge_replica *replica,
     options->disk_id = saved->disk_id;
     options->is_empty |= saved->disk_id == 0 && !MUTANT(EMPTY_STORAGE_TRUSTED);
     options->confirms_refill = !MUTANT(REFILL_UNCONFIRMED);
-    return HENGE_OK;
+    return check_epochs(replica, reason);
 }
 
 static void fail(struct henge_replica *replica, enum henge_status status, const char *reason) {
@@ -71,14 +95,22 @@ static bool take_result(struct henge_replica *replica) {
     if (order == NULL || !order_is_finished(order)) {
         return order == NULL;
     }
-    if (atomic_load_explicit(&order->has_failed, memory_order_relaxed)) {
+    const bool has_failed = atomic_load_explicit(&order->has_failed, memory_order_relaxed);
+    const bool is_epoch =
+        order->kind == ORDER_SAVE && order->state.epoch > time_later(member->saved.epoch, 1);
+    if (has_failed && !is_epoch) {
         fail(replica, HENGE_SYSTEM,
              "the storage cannot save the member's identity. Check the disk and its free space, "
              "and restart");
         return false;
     }
     if (order->kind == ORDER_SAVE) {
-        member->saved = order->state;
+        member->saved = has_failed ? member->saved : order->state;
+        /* After a failure, an older epoch stays in the file, which is safe. */
+        if (is_epoch && !has_failed) {
+            (void)epoch_file_write(&replica->node->config, order->state.disk_id,
+                                   order->state.epoch);
+        }
     } else {
         member->inspected_refill = order->state.refill_epoch;
         member->has_old_records = atomic_load_explicit(&order->has_records, memory_order_relaxed) &&
@@ -163,10 +195,19 @@ bool identity_step(struct henge_replica *replica) {
     set_open(replica, !is_new && state.shards == shards);
     if (is_new || state.shards != shards) {
         state.disk_id = disk.disk_id;
+        state.epoch = time_later(state.epoch, 1);
         state.shards = is_new && shards > 1 ? 0 : shards;
         issue(replica, ORDER_SAVE, state);
         return false;
     }
-    return disk.refill_epoch != 0 && disk.refill_epoch != member->confirmed_refill &&
-           prepare_refill(replica, disk.refill_epoch);
+    if (disk.refill_epoch != 0 && disk.refill_epoch != member->confirmed_refill) {
+        return prepare_refill(replica, disk.refill_epoch);
+    }
+    state.epoch = replica->shards[0]->epoch;
+    if (state.epoch > time_later(member->saved.epoch, time_later(member->attempted_epoch, 1)) &&
+        replica->node->config.data_dir[0] != '\0') {
+        member->attempted_epoch = state.epoch;
+        issue(replica, ORDER_SAVE, state);
+    }
+    return false;
 }

@@ -1,4 +1,5 @@
 /* services/replica/member.c - drives the topology on shard 0, and turns its events into orders. */
+#include "core/runtime/runtime_internal.h"
 #include "services/replica/background.h"
 
 /* A busy shard cannot tell whether the topology's descriptor is readable, so it asks this often. */
@@ -44,7 +45,8 @@ static void poll_topology(struct henge_shard *shard) {
     struct member_state *member = &replica->member;
     member->polled_ns = shard->now_ns;
     if (henge_topology_poll(member->topology, shard->now_ns, &member->topology_ns) ==
-        HENGE_STOPPED) {
+            HENGE_STOPPED ||
+        !control_is_open(&replica->node->runtime->controls)) {
         replica_end(replica, HENGE_STOPPED);
         return;
     }

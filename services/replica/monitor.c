@@ -98,9 +98,15 @@ void monitor_step(struct henge_shard *shard) {
     if (!is_failing) {
         counter_set(&replica->storage_status, 0);
     }
-    if (is_failing != monitor->is_failing &&
-        henge_node_set_health(replica->node, is_failing ? HENGE_FAILING : HENGE_HEALTHY) ==
-            HENGE_OK) {
+    if (is_failing == monitor->is_failing) {
+        return;
+    }
+    struct henge_member self;
+    if (is_failing && henge_members_by_slot(shard->view, shard->self, &self) == HENGE_OK) {
+        monitor->former_health = henge_member_health(&self);
+    }
+    if (henge_node_set_health(replica->node, is_failing ? HENGE_FAILING : monitor->former_health) ==
+        HENGE_OK) {
         monitor->is_failing = is_failing;
     }
 }

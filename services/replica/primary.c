@@ -14,6 +14,9 @@
 #include "services/replica/call_handler.h"
 #include "services/replica/requests.h"
 
+/* What the results of a batch may take, exceeded only by its last operation. */
+enum { RESULTS_BYTES = 1 << 20 };
+
 struct value {
     const void *bytes; /* NULL: the key is absent */
     size_t size;
@@ -85,6 +88,9 @@ static enum henge_status run_update(struct henge_shard *shard, const struct queu
     if (options->update == NULL) {
         return HENGE_UNSUPPORTED;
     }
+    if (value->size > options->value_bytes_max) { /* written under a higher limit */
+        return HENGE_INVALID;
+    }
     byte_buffer_free(&shard->blocks, &operation->reply);
     operation->result.code = options->update(options->context, &update.call.input);
     if (update.status != HENGE_OK) {
@@ -140,10 +146,24 @@ static enum henge_status apply_one(struct henge_shard *shard, const struct queue
 
 enum effect { EFFECT_NONE, EFFECT_CHANGES, EFFECT_NO_MEMORY };
 
+/* Ends the batch after `last`. All results of a forwarded request share one answer, so the rest of
+ * such a request goes back to its sender, which submits it again. */
+static void shorten_batch(struct queue *queue, struct operation *last) {
+    while (last != queue->batch_last && last->is_forwarded && last->next->is_forwarded &&
+           last->next->context == last->context) {
+        last = last->next;
+        last->changes = false;
+        last->result = (struct henge_result){HENGE_NOT_EXECUTED, .status = HENGE_BUSY};
+    }
+    queue->batch_last = last;
+}
+
 /* Prepares the results of the operations, and finds the final value. */
 static enum effect apply(struct henge_shard *shard, struct queue *queue, struct value *value_out) {
     const struct henge_record base = record_in(&queue->base);
     struct value value = {base.is_deleted ? NULL : base.value, base.value_bytes};
+    const void *returned = NULL;
+    size_t results_bytes = 0;
     bool changes = false;
     BATCH_FOR_EACH(operation, queue) {
         operation->changes = false;
@@ -157,6 +177,18 @@ static enum effect apply(struct henge_shard *shard, struct queue *queue, struct 
             operation->result = (struct henge_result){HENGE_NOT_EXECUTED, .status = status};
         }
         changes |= operation->changes;
+        /* Consecutive gets of one value share its bytes. */
+        if (operation->result.value != NULL && operation->result.value != returned) {
+            results_bytes += returned != NULL || !operation_is_read(operation)
+                                 ? operation->result.value_bytes
+                                 : 0;
+            returned = operation->result.value;
+        }
+        results_bytes += operation->value.size;
+        if (results_bytes >= RESULTS_BYTES) {
+            shorten_batch(queue, operation);
+            break;
+        }
     }
     *value_out = value;
     return changes ? EFFECT_CHANGES : EFFECT_NONE;
@@ -228,7 +260,8 @@ static void write_version(struct henge_shard *shard, struct queue *queue, struct
     struct byte_buffer write = {0};
     /* A write that is unlikely to succeed would only end in doubt, so it is not sent. */
     if (fence_admit(shard, queue->hash, shard->self, queue->quorum.since_epoch, false) == 0 ||
-        (shard->is_stopping && !queue->is_in_doubt) ||
+        (!queue->is_in_doubt &&
+         (shard->is_stopping || !blocks_admit(&shard->blocks, SHARE_WRITES, value.size))) ||
         !wire_put_record(&shard->blocks, &write, &record)) {
         queue_retry(shard, queue);
         return;
@@ -379,7 +412,9 @@ void primary_begin(struct henge_shard *shard, struct queue *queue) {
         execute_on_own_copy(shard, queue);
     } else {
         queue->state = QUEUE_LOADING;
-        queue->load = storage_get(shard, &key, shard->epoch, loaded, queue);
+        queue->load = blocks_admit(&shard->blocks, SHARE_LOADS, 0)
+                          ? storage_get(shard, &key, shard->epoch, loaded, queue)
+                          : NULL;
         if (queue->load == NULL) {
             queue_retry(shard, queue);
         }

@@ -183,6 +183,14 @@ void queue_fail_batch(struct henge_shard *shard, struct queue *queue, enum henge
 
 void queue_retry(struct henge_shard *shard, struct queue *queue) {
     queue_abandon(shard, queue);
+    /* The next attempt starts over, and other keys may be waiting for this memory. */
+    if (!queue->is_in_doubt) {
+        byte_buffer_free(&shard->blocks, &queue->base);
+        BATCH_FOR_EACH(operation, queue) {
+            byte_buffer_free(&shard->blocks, &operation->value);
+            byte_buffer_free(&shard->blocks, &operation->reply);
+        }
+    }
     enlist(&shard->queues.waiting, queue, QUEUE_WAITING);
 }
 

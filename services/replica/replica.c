@@ -221,8 +221,8 @@ struct henge_shard *henge_replica_shard(struct henge_replica *replica, uint32_t 
 void henge_replica_set_stream_rate(struct henge_replica *replica, uint64_t bytes_per_s) {
     /* Below this, a single page would take minutes. */
     const uint64_t minimum = (uint64_t)replica->options.shards * PAGE_BYTES_MIN / 4;
-    counter_set(&replica->stream_bytes_per_s,
-                time_later(or_default(bytes_per_s, STREAM_BYTES_PER_S), minimum));
+    const uint64_t rate = time_later(or_default(bytes_per_s, STREAM_BYTES_PER_S), minimum);
+    counter_set(&replica->stream_bytes_per_s, time_earlier(rate, INT64_MAX));
 }
 
 void henge_replica_repair(struct henge_replica *replica) {

@@ -23,6 +23,7 @@
  *                 repair.c      anti-entropy
  *                 tombstones.c  collects tombstones
  *   The member    orders.c      work that shard 0 hands to all shards
+ *                 epoch_file.c  an epoch that all storages have saved
  *                 identity.c    ties the storages to the member's disk
  *                 stop.c        the graceful stop
  *                 monitor.c     statistics, metrics and conditions
@@ -42,14 +43,13 @@
 #include "base/mutant.h"
 #include "core/node/counters.h"
 #include "core/node/view.h"
+#include "henge/health.h"
 #include "henge/members.h"
 #include "henge/replica.h"
 #include "henge/watchdog.h"
 #include "services/messenger/extensions.h"
 #include "services/replica/wire.h"
-
-/* The value is "SHARDS SERVICE": their number, and the messenger service of the first one. */
-#define REPLICA_METADATA_KEY "henge.replica"
+#include "services/topology/extensions.h"
 
 enum { CACHE_LINE_BYTES = 128, QUEUE_BUCKETS = 1 << 13, DOUBT_STRIPES = 1 << 12 };
 enum { STREAM_BYTES_PER_S = 32 << 20, OPERATIONS_MAX = 1 << 16, MESSENGER_REQUESTS_MAX = 1 << 17 };
@@ -92,6 +92,8 @@ struct storage {
     uint64_t calls_begun, watched_call;
     struct henge_watchdog *watchdog; /* times the oldest call other than a sync */
     struct log_pace error_log;
+    struct byte_buffer unreadable; /* the key of a failed get, which is retried until it succeeds */
+    struct task probe;
 };
 
 struct commit {
@@ -206,7 +208,8 @@ struct last_change {
 struct monitor {
     uint64_t sample_ns;
     struct last_change pages, storage_errors, in_doubt, not_executed, rejected;
-    bool is_failing; /* as reported to the node */
+    bool is_failing;                 /* as reported to the node */
+    enum henge_health former_health; /* the application's, to be restored afterwards */
 };
 
 /* What only shard 0 uses. */
@@ -218,6 +221,7 @@ struct member_state {
     struct henge_storage_state saved;
     struct order *identity_order;
     uint64_t inspected_refill, confirmed_refill;
+    uint64_t attempted_epoch; /* the last that the storages were asked to save */
     bool has_old_records;
     struct monitor monitor;
     uint64_t stop_began_ns; /* 0: it is not stopping */

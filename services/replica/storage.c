@@ -7,6 +7,7 @@
 #include "services/replica/plumbing.h"
 
 enum { LISTING_BYTES_MAX = 1 << 20 }; /* exceeded only by the records of the last hash */
+#define PROBE_NS (2 * NS_PER_S)
 
 /* --- Beginning a call --- */
 
@@ -169,6 +170,34 @@ static void report_error(struct henge_shard *shard, const struct henge_storage_c
     }
 }
 
+/* A member that is set aside gets few reads, so their silence would not show that it has recovered.
+ * It therefore retries a key that it could not read. Writes keep arriving anyway. */
+static void probe_ended(struct henge_shard *shard, struct henge_storage_call *call) {
+    if (call->status == HENGE_OK) {
+        byte_buffer_free(&shard->blocks, &shard->storage.unreadable);
+    } else {
+        task_schedule(shard, &shard->storage.probe, shard->now_ns + PROBE_NS);
+    }
+}
+
+static void probe(struct henge_shard *shard, struct task *task) {
+    struct henge_record key = {.key = shard->storage.unreadable.bytes,
+                               .key_bytes = shard->storage.unreadable.size};
+    key.hash = key_hash(&key);
+    if (storage_get(shard, &key, 0, probe_ended, shard) == NULL) {
+        task_schedule(shard, task, shard->now_ns + PROBE_NS);
+    }
+}
+
+static void probe_begin(struct henge_shard *shard, const struct henge_record *key) {
+    struct storage *storage = &shard->storage;
+    if (storage->unreadable.bytes == NULL &&
+        byte_buffer_append(&shard->blocks, &storage->unreadable, key->key, key->key_bytes)) {
+        task_init(&storage->probe, probe);
+        task_schedule(shard, &storage->probe, shard->now_ns + PROBE_NS);
+    }
+}
+
 static void call_free(struct henge_shard *shard, struct henge_storage_call *call) {
     list_remove(&call->link);
     byte_buffer_free(&shard->blocks, &call->output);
@@ -183,6 +212,9 @@ bool storage_complete(struct henge_shard *shard) {
         struct henge_storage_call *call = LIST_ITEM(link, struct henge_storage_call, completed);
         if (call->status != HENGE_OK && call->status != HENGE_NO_MEMORY) {
             report_error(shard, call);
+            if (call->kind == STORAGE_GET) {
+                probe_begin(shard, &call->key);
+            }
         }
         if (call->kind == STORAGE_SCAN && !call->is_stopped) {
             call->covered = call->scan.last;
@@ -220,6 +252,7 @@ void storage_watch(struct henge_shard *shard) {
 }
 
 void storage_free(struct henge_shard *shard) {
+    byte_buffer_free(&shard->blocks, &shard->storage.unreadable);
     LIST_FOR_EACH(link, &shard->storage.running) {
         call_free(shard, LIST_ITEM(link, struct henge_storage_call, link));
     }

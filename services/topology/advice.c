@@ -3,7 +3,7 @@
  * Each advise_* function handles one kind of trouble, and returns whether it applied. They are
  * tried in order, and each may assume that the earlier ones did not apply:
  *
- *     the store --> a majority --> the data --> the change --> down owners --> waiting
+ *     the store --> a majority --> the data --> the change --> links --> down owners --> waiting
  */
 #include "services/topology/advice.h"
 #include <stdarg.h>
@@ -250,6 +250,20 @@ static bool advise_abort(struct writer *writer) {
     return true;
 }
 
+/* A failing link can also stall the change that would replace a missing member. */
+static bool advise_links(struct writer *writer) {
+    const struct group unanswered = {.all = MEMBER_UNANSWERED};
+    if (count_of(writer, unanswered) == 0) {
+        return false;
+    }
+    say_names(writer, "repair the network or the firewall that blocks requests from", unanswered);
+    say(writer, "; the condition links_failing names the links");
+    if (count_of(writer, gone) > 0) {
+        say_names(writer, ". Also restart", gone);
+    }
+    return true;
+}
+
 /* --- Members are missing --- */
 
 static bool advise_joiners(struct writer *writer) {
@@ -385,9 +399,9 @@ static void advise_leftovers(struct writer *writer) {
 static bool advise(struct writer *writer) {
     writer->text[0] = '\0';
     if (advise_store(writer) || advise_majority(writer) || advise_data(writer) ||
-        advise_abort(writer) || advise_joiners(writer) || advise_down_owners(writer) ||
-        advise_lost_owners(writer) || advise_impaired(writer) || advise_queue(writer) ||
-        advise_waiting(writer)) {
+        advise_abort(writer) || advise_links(writer) || advise_joiners(writer) ||
+        advise_down_owners(writer) || advise_lost_owners(writer) || advise_impaired(writer) ||
+        advise_queue(writer) || advise_waiting(writer)) {
         return true;
     }
     advise_leftovers(writer);

@@ -28,7 +28,8 @@ enum member_mark {
     MEMBER_UNSTARTED = 1 << 10,  /* a replacement that has never run */
     MEMBER_MISPLACED = 1 << 11,  /* advertises another zone than the recorded one */
     MEMBER_UNRECORDED = 1 << 12, /* has restarted, and no epoch says so */
-    MEMBER_REMOVED = 1 << 13     /* runs, but was drained or taken out on request */
+    MEMBER_UNANSWERED = 1 << 13, /* reports a failing link */
+    MEMBER_REMOVED = 1 << 14     /* runs, but was drained or taken out on request */
 };
 
 /* What declaring members lost would put at risk, as fractions of all keys. */

@@ -16,6 +16,7 @@ static uint32_t marks_of_running(const struct topology_member *member,
     return (presence->kind == HENGE_PRESENCE_SUSPECT ? MEMBER_SUSPECT : 0) |
            (is_unrecorded ? MEMBER_UNRECORDED : 0) | (is_impaired ? MEMBER_IMPAIRED : 0) |
            (presence->is_in_other_zone ? MEMBER_MISPLACED : 0) |
+           (presence->faults.peers_count > 0 ? MEMBER_UNANSWERED : 0) |
            (member->is_empty && member->former_disk_id != 0 ? MEMBER_UNMOUNTED : 0) |
            (member->status == TOPOLOGY_CATCHING_UP ? MEMBER_FETCHING : 0);
 }

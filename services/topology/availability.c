@@ -2,6 +2,7 @@
  *
  * The record is frozen without a store or a majority, so it alone cannot tell whether keys can be
  * served. The result is this node's opinion, and feeds only the status and the conditions. */
+#include "base/hash.h"
 #include "services/topology/affected_ranges.h"
 #include "services/topology/topology_internal.h"
 
@@ -16,12 +17,10 @@ struct presence presence_of(const struct henge_topology *topology, uint32_t inde
         peer.status > HENGE_SUSPECT) {
         return presence;
     }
-    const struct fault_report faults =
-        fault_report_read(henge_member_metadata_get(&peer, FAULT_REPORT_KEY));
-    presence.has_fault = (faults.flags & FAULTS_NOT_SERVING) != 0 || faults.peers_count > 0;
+    presence.faults = fault_report_read(henge_member_metadata_get(&peer, FAULT_REPORT_KEY));
     presence.is_failing = henge_member_health(&peer) == HENGE_FAILING ||
-                          (faults.flags & FAULTS_NOT_SERVING) != 0 ||
-                          fault_report_is_isolated(&faults);
+                          (presence.faults.flags & (FAULTS_NOT_SERVING | FAULTS_STORAGE)) != 0;
+    presence.has_fault = presence.is_failing || presence.faults.peers_count > 0;
     presence.is_in_other_zone = strcmp(peer.zone != NULL ? peer.zone : "", member->zone) != 0;
     if (!topology_report_read(henge_member_metadata_get(&peer, TOPOLOGY_REPORT_KEY),
                               &presence.report)) {
@@ -49,6 +48,11 @@ static uint8_t impairment_of(const struct topology_member *member,
                      (member->status == TOPOLOGY_DOWN ? OUTAGE_MARKED_DOWN : 0));
 }
 
+/* A replica votes with its recorded disk, regardless of its run and status. */
+static bool can_vote(uint32_t impairment) {
+    return (impairment & ~(uint32_t)(OUTAGE_UNRECORDED | OUTAGE_MARKED_DOWN)) == 0;
+}
+
 /* Returns why these owners (roster indexes) cannot serve their range, or 0 if they can. */
 static uint32_t outage_ignoring(uint32_t ignored, const struct topology_record *record,
                                 const uint8_t *impairments, const uint16_t *owners, uint32_t count,
@@ -58,8 +62,7 @@ static uint32_t outage_ignoring(uint32_t ignored, const struct topology_record *
     for (uint32_t i = 0; i < count; i++) {
         const uint32_t impairment = impairments[owners[i]] & ~ignored;
         causes |= impairment;
-        /* A replica votes with its recorded disk, regardless of its run and status. */
-        voters += (impairment & ~(uint32_t)(OUTAGE_UNRECORDED | OUTAGE_MARKED_DOWN)) == 0;
+        voters += can_vote(impairment);
         sources += (impairment & OUTAGE_EMPTY) == 0;
         has_lost |= record->members[owners[i]].is_lost;
     }
@@ -89,34 +92,91 @@ static uint32_t outage_of(const struct topology_record *record, const uint8_t *i
     return certain != 0 ? certain : OUTAGE_FAILING;
 }
 
+/* What the fault reports say about one member's links. */
+struct links {
+    struct fault_report faults;
+    uint32_t id;
+    bool is_named;       /* by some member */
+    bool is_unreachable; /* from a member that serves clients, and is not itself at fault */
+};
+
+/* Whether failing links separate the primary from its quorum, or from the members that forward to
+ * it. Without those links, the range would be available. */
+static bool is_cut(const struct topology_record *record, const uint8_t *impairments,
+                   const struct links *links, const struct affected_range *range) {
+    uint64_t token;
+    const uint32_t place =
+        topology_record_primary_among(record, range->owners, range->owners_count, &token);
+    const struct links *primary = &links[range->owners[place]];
+    uint32_t voters = 0;
+    for (uint32_t i = 0; i < range->owners_count; i++) {
+        const uint32_t index = range->owners[i];
+        voters += can_vote(impairments[index]) &&
+                  (i == place || (!fault_report_names(&primary->faults, links[index].id) &&
+                                  !fault_report_is_isolated(&primary->faults)));
+    }
+    return primary->is_unreachable || 2 * voters <= range->owners_count;
+}
+
 struct outage {
     const struct topology_record *record;
     const uint8_t *impairments;
+    const struct links *links; /* NULL: none is failing */
     bool needs_primary;
     uint32_t causes;
     double share;
 };
 
 static bool is_impaired(const void *context, uint32_t index) {
-    return ((const struct outage *)context)->impairments[index] != 0;
+    const struct outage *outage = context;
+    return outage->impairments[index] != 0 ||
+           (outage->links != NULL &&
+            (outage->links[index].is_named || outage->links[index].faults.peers_count > 0));
 }
 
 static void outage_add(void *context, const struct affected_range *range) {
     struct outage *outage = context;
-    const uint32_t causes = outage_of(outage->record, outage->impairments, range->owners,
-                                      range->owners_count, outage->needs_primary);
+    uint32_t causes = outage_of(outage->record, outage->impairments, range->owners,
+                                range->owners_count, outage->needs_primary);
+    if (causes == 0 && outage->links != NULL &&
+        is_cut(outage->record, outage->impairments, outage->links, range)) {
+        causes = OUTAGE_LINKS;
+    }
     outage->causes |= causes;
     outage->share += causes != 0 ? range->share : 0;
 }
 
 static double ring_outage(const struct henge_topology *topology, enum henge_ring_which which,
-                          const uint8_t *impairments, uint32_t *causes) {
+                          const uint8_t *impairments, const struct links *links, uint32_t *causes) {
     struct outage outage = {.record = topology->record,
                             .impairments = impairments,
+                            .links = links,
                             .needs_primary = which == HENGE_RING_CURRENT};
     affected_ranges_visit(topology->view, which, is_impaired, outage_add, &outage);
     *causes |= outage.causes;
     return outage.share;
+}
+
+/* Returns an entry for each member of the roster, or NULL if there is no memory. */
+static struct links *links_survey(struct henge_topology *topology) {
+    const struct topology_record *record = topology->record;
+    struct links *links = memory_alloc_array(&topology->memory, record->members_count,
+                                             sizeof(*links), HENGE_MEMORY_CORE);
+    for (uint32_t i = 0; links != NULL && i < record->members_count; i++) {
+        links[i] = (struct links){.faults = presence_of(topology, i).faults,
+                                  .id = fault_peer_id(hash64_text(record->members[i].name))};
+    }
+    /* Only a few members report each peer, so most iterations of the outer loop do nothing. */
+    for (uint32_t i = 0; links != NULL && i < record->members_count; i++) {
+        const struct fault_report *faults = &links[i].faults;
+        for (uint32_t j = 0; faults->peers_count > 0 && j < record->members_count; j++) {
+            const bool is_named = fault_report_names(faults, links[j].id);
+            links[j].is_named |= is_named;
+            links[j].is_unreachable |= is_named && record->members[i].status == TOPOLOGY_UP &&
+                                       !fault_report_is_isolated(faults);
+        }
+    }
+    return links;
 }
 
 bool availability_measure(struct henge_topology *topology, struct availability *result_out) {
@@ -127,7 +187,7 @@ bool availability_measure(struct henge_topology *topology, struct availability *
         return false;
     }
     struct availability result = {.causes = 0};
-    bool is_any_impaired = false;
+    bool is_any_impaired = false, has_failing_links = false;
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
         if (member->weight == 0 && member->next_weight == 0) {
@@ -136,21 +196,27 @@ bool availability_measure(struct henge_topology *topology, struct availability *
         const struct presence presence = presence_of(topology, i);
         impairments[i] = impairment_of(member, &presence);
         is_any_impaired |= impairments[i] != 0;
+        has_failing_links |= presence.faults.peers_count > 0;
         result.unrecorded += presence_is_unrecorded(presence.kind, member);
         if (presence.is_in_other_zone && result.misplaced++ == 0) {
             result.first_misplaced = i;
         }
     }
-    if (is_any_impaired) {
-        double share = ring_outage(topology, HENGE_RING_CURRENT, impairments, &result.causes);
+    struct links *links = has_failing_links ? links_survey(topology) : NULL;
+    if (is_any_impaired || links != NULL) {
+        double share =
+            ring_outage(topology, HENGE_RING_CURRENT, impairments, links, &result.causes);
         if (record->change_epoch != 0) { /* quorums are joint; the larger share is a lower bound */
-            const double next = ring_outage(topology, HENGE_RING_NEXT, impairments, &result.causes);
+            const double next =
+                ring_outage(topology, HENGE_RING_NEXT, impairments, NULL, &result.causes);
             share = next > share ? next : share;
         }
         const uint32_t rounded = (uint32_t)(share * PARTS_PER_MILLION + 0.5);
         result.unavailable_ppm = rounded == 0 && share > 0 ? 1 : rounded;
     }
     memory_release(&topology->memory, impairments, record->members_count, HENGE_MEMORY_CORE);
+    memory_release(&topology->memory, links, record->members_count * sizeof(*links),
+                   HENGE_MEMORY_CORE);
     *result_out = result;
-    return true;
+    return links != NULL || !has_failing_links;
 }

@@ -5,6 +5,9 @@
 
 #include "henge/topology.h"
 
+/* The value is "SHARDS SERVICE": their number, and the messenger service of the first one. */
+#define REPLICA_METADATA_KEY "henge.replica"
+
 struct topology_disk {
     uint64_t disk_id, refill_epoch; /* as in the status */
 };

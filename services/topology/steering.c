@@ -1,5 +1,6 @@
 /* services/topology/steering.c - drives the coordinator of a member that has a store: feeds it the
  * view, store results and census answers, and carries out what it asks for. */
+#include "services/topology/extensions.h"
 #include "base/hash.h"
 #include "core/runtime/node_census.h"
 #include "core/runtime/node_hints.h"
@@ -35,6 +36,7 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
         .ring_state = member.ring_state,
         .is_confirmed = member.status == HENGE_SUSPECT && node_suspicion_is_firm(context, index),
         .is_failing = henge_member_health(&member) == HENGE_FAILING,
+        .has_replica = henge_member_metadata_get(&member, REPLICA_METADATA_KEY) != NULL,
         .is_reduced = henge_member_is_reduced(&member),
         .has_feature = henge_member_version(&member, &version) == HENGE_OK &&
                        (version.features & HENGE_FEATURE_TOPOLOGY) != 0};

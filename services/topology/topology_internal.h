@@ -37,6 +37,7 @@
 #include "core/runtime/registry.h"
 #include "core/runtime/subscriptions.h"
 #include "henge/health.h"
+#include "ring/fault_report.h"
 #include "services/topology/advice.h"
 #include "services/topology/coordinator/interface.h"
 #include "services/topology/member_file.h"
@@ -431,6 +432,7 @@ struct presence {
     bool is_failing, is_in_other_zone;
     bool has_fault;                /* it reports a gray failure, of its own or of a link */
     struct topology_report report; /* all zero if it has none */
+    struct fault_report faults;
 };
 
 struct availability {

@@ -77,7 +77,7 @@ static void get(void *table, struct henge_storage_call *call, const struct henge
     if (has_key(row, key)) {
         (void)henge_storage_yield(call, &row->record);
     }
-    henge_storage_done(call, HENGE_OK);
+    henge_storage_done(call, ((struct table *)table)->fails_gets ? HENGE_SYSTEM : HENGE_OK);
 }
 
 static void scan(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last) {

@@ -17,7 +17,7 @@ struct row {
 /* One shard's storage. It completes every call immediately, except for a sync that it holds. */
 struct table {
     struct henge_storage_state state;
-    bool is_full, holds_syncs, fails_scans;
+    bool is_full, holds_syncs, fails_scans, fails_gets;
     struct henge_storage_call *held_sync;
     uint64_t count;
     struct row *buckets[1 << TABLE_BUCKET_BITS];

@@ -82,6 +82,14 @@ static bool is_harmless(const struct draft *draft, const struct topology_member 
                                  : can_others_serve(draft) && leaves_primaries(draft, member);
 }
 
+/* A return is normally not reversed for a while, because the evidence may be older than the return.
+ * That does not apply to a fault that the member itself has reported since. */
+static bool may_reverse_return(const struct draft *draft, const struct peer *peer,
+                               const struct watch *watch) {
+    return (peer->blame >= BLAME_STORAGE && watch->blamed_ns > watch->return_ns) ||
+           draft_is_due(draft, watch_reversal_ns(watch));
+}
+
 static const char *fault_reason(const struct draft *draft, const struct topology_member *member,
                                 const struct peer *peer, const struct watch *watch) {
     /* A coordinator that ignores fault reports would bring the member back immediately. */
@@ -97,12 +105,15 @@ static const char *fault_reason(const struct draft *draft, const struct topology
     }
     const uint64_t wait_ns = peer->blame == BLAME_ONE_LINK ? ONE_LINK_NS : BLAMED_NS;
     if ((member->status != TOPOLOGY_DOWN && (!draft_is_due(draft, watch->blamed_ns + wait_ns) ||
-                                             !draft_is_due(draft, watch_reversal_ns(watch)))) ||
+                                             !may_reverse_return(draft, peer, watch))) ||
         !is_harmless(draft, member, peer->blame)) {
         return NULL;
     }
     if (peer->blame == BLAME_HUNG) {
         return (peer->faults.flags & FAULT_DISK_HUNG) != 0 ? "disk hung" : "stalled";
+    }
+    if (peer->blame == BLAME_STORAGE) {
+        return "failing";
     }
     return peer->blame == BLAME_PINNED ? "view pinned" : "unreachable";
 }

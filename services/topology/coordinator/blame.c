@@ -66,6 +66,7 @@ static bool blame_assign(struct survey *survey) {
     for (struct peer *peer = survey->peers; peer < end; peer++) {
         peer->faults = fault_report_read(peer_is_live(peer) ? peer->gossip.faults : NULL);
         peer->blame = (peer->faults.flags & FAULTS_HUNG) != 0         ? BLAME_HUNG
+                      : (peer->faults.flags & FAULTS_STORAGE) != 0    ? BLAME_STORAGE
                       : (peer->faults.flags & FAULT_VIEW_PINNED) != 0 ? BLAME_PINNED
                                                                       : BLAME_NONE;
         has_failing_links |= peer->faults.peers_count > 0;

@@ -33,6 +33,7 @@ struct coordinator_peer {
     bool is_reduced;    /* its health has lowered `weight` or `vnodes` */
     bool has_transfers; /* in gossip mode only; `digest` is then that of their marker */
     uint32_t digest;
+    bool has_replica; /* it runs henge/replica.h */
     bool has_feature; /* HENGE_FEATURE_TOPOLOGY */
 };
 

@@ -56,6 +56,7 @@ struct topology_report {
     uint8_t progress;         /* of its fetches, 0..100 */
     bool is_moving;           /* in gossip mode: its struct henge_transfers still moves data */
     bool has_store;
+    bool has_no_data;              /* as in its options */
     bool ignores_faults;           /* its coordinator predates ring/fault_report.h */
     bool may_propose;              /* from struct coordinator_output */
     enum henge_store_health store; /* likewise */

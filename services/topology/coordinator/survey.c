@@ -10,9 +10,15 @@ bool survey_take(struct memory *memory, const struct coordinator_cluster *cluste
     if (peers == NULL) {
         return false;
     }
+    bool has_replicas = false;
     for (size_t i = 0; i < cluster->peers_count; i++) {
         cluster->peer_at(cluster->context, i, &peers[i].gossip);
         (void)topology_report_read(peers[i].gossip.report, &peers[i].report);
+        has_replicas |= peers[i].gossip.has_replica;
+    }
+    /* Among replicas, a member such as henged could never serve the ranges that it asks for. */
+    for (size_t i = 0; i < cluster->peers_count && has_replicas; i++) {
+        peers[i].gossip.weight = peers[i].report.has_no_data ? 0 : peers[i].gossip.weight;
     }
     *survey_out = (struct survey){
         .memory = memory, .cluster = cluster, .peers = peers, .count = cluster->peers_count};

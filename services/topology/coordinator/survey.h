@@ -13,6 +13,7 @@ enum blame {
     BLAME_ONE_LINK, /* it does not answer one member */
     BLAME_LINKS,
     BLAME_ISOLATED, /* it gets no answer from any member */
+    BLAME_STORAGE,  /* its storage is full, or reports errors */
     BLAME_HUNG
 };
 
@@ -29,7 +30,7 @@ struct survey {
     const struct coordinator_cluster *cluster;
     struct peer *peers; /* in name order */
     size_t count;
-    uint32_t live_owners, unusable_owners; /* the latter are isolated or hung */
+    uint32_t live_owners, unusable_owners; /* the latter have BLAME_ISOLATED or worse */
     bool has_older_coordinator;            /* one that can act and ignores fault reports */
 };
 

@@ -70,6 +70,10 @@ def damaged_log(cluster, member):
         log.seek(5000)
         log.write(b"damaged!")
     refuses(member, "Corruption")
+    for path in glob.glob(f"{member.name}/shard-0/*.log"):
+        os.remove(path)
+    for _ in range(2):  # the first attempt leaves a new log behind
+        refuses(member, "lacks acknowledged writes")
 
 
 def main():

@@ -2,6 +2,7 @@
  * The data oracle covers the failover. */
 #include "tests/unit/managed/fleet.h"
 #include <criterion/criterion.h>
+#include <string.h>
 
 static struct henge_watchdog *watchdog_of(struct fleet *fleet, uint32_t index) {
     struct henge_watchdog *watchdog;
@@ -16,6 +17,15 @@ static bool is_raised(struct fleet *fleet, const char *name) {
 
 static bool is_down(struct fleet *fleet, uint32_t index) {
     return fleet_roster(fleet, 0, index).status == HENGE_ROSTER_DOWN;
+}
+
+/* The nodes of a runtime share their slots. */
+static uint32_t slot_of(struct fleet *fleet, uint32_t index) {
+    const struct henge_view *view;
+    henge_reader_begin(fleet->members[index].reader, &view);
+    const uint32_t slot = henge_view_self(view);
+    henge_reader_end(fleet->members[index].reader);
+    return slot;
 }
 
 /* The member's node keeps running. */
@@ -80,10 +90,7 @@ Test(watchdog, a_slow_disk_is_reported_but_stays_a_primary) {
 Test(watchdog, a_link_that_answers_sometimes_is_not_failing) {
     struct fleet *fleet = fleet_settled(4);
     struct henge_watchdog *watchdog = watchdog_of(fleet, 2);
-    const struct henge_view *view;
-    henge_reader_begin(fleet->members[3].reader, &view);
-    const uint32_t slot = henge_view_self(view); /* the nodes of a runtime share their slots */
-    henge_reader_end(fleet->members[3].reader);
+    const uint32_t slot = slot_of(fleet, 3);
     for (int i = 0; i < 40; i++) {
         henge_watchdog_request(watchdog, slot, i % 4 == 0);
         henge_watchdog_request(watchdog, HENGE_NO_SLOT, false);
@@ -96,6 +103,24 @@ Test(watchdog, a_link_that_answers_sometimes_is_not_failing) {
     FLEET_AWAIT(fleet, is_raised(fleet, "links_failing"));
     FLEET_AWAIT(fleet, !is_raised(fleet, "links_failing")); /* the evidence expires */
     cr_expect_not(is_down(fleet, 3)); /* the reporter has shown no contact with others */
+    fleet_destroy(fleet);
+}
+
+Test(watchdog, a_failing_link_between_the_last_two_owners_is_an_outage) {
+    struct fleet *fleet = fleet_settled(3);
+    struct henge_watchdog *watchdogs[] = {watchdog_of(fleet, 0), watchdog_of(fleet, 1)};
+    fleet_kill(fleet, 2);
+    FLEET_AWAIT(fleet, is_down(fleet, 2));
+    fleet_run(fleet, 10000);
+    cr_assert_not(is_raised(fleet, "keys_unavailable"));
+    for (int i = 0; i < 40; i++) {
+        henge_watchdog_request(watchdogs[0], slot_of(fleet, 1), false);
+        henge_watchdog_request(watchdogs[1], slot_of(fleet, 0), false);
+        fleet_run(fleet, 500);
+    }
+    cr_expect(is_raised(fleet, "keys_unavailable"));
+    cr_expect(strstr(fleet_status(fleet, 0).advice, "repair the network") != NULL);
+    FLEET_AWAIT(fleet, !is_raised(fleet, "keys_unavailable"));
     fleet_destroy(fleet);
 }
 

@@ -52,7 +52,8 @@ Test(conditions, full_disks) {
     cr_assert(!has(0, "storage_failing", "") && !has(0, "operations_failing", ""));
     set_tables(true, false);
     write_for(20);
-    cr_expect(has(0, "storage_failing", "is full") && has(2, "storage_failing", "is full"));
+    cr_expect(has(0, "storage_failing", "m0 is full") && has(0, "storage_failing", "m2 is full"));
+    cr_expect_not(replicas_are_settled());
     cr_expect(has(0, "operations_failing", "keep failing") && !has(2, "operations_failing", ""));
     set_tables(false, false);
     REPLICAS_AWAIT(!has(0, "storage_failing", "") && !has(0, "operations_failing", ""));
@@ -64,7 +65,7 @@ Test(conditions, a_fetch_from_sources_that_fail) {
     set_tables(false, true);
     cr_assert_eq(replicas_open(replicas_add(3, 1), 1), HENGE_OK);
     REPLICAS_AWAIT(has(3, "fetch_stalled", ""));
-    cr_expect(has(1, "storage_failing", "reports errors") && !has(3, "storage_failing", ""));
+    cr_expect(has(3, "storage_failing", "m1 reports errors") && !has(3, "storage_failing", "m3"));
     set_tables(false, false);
     REPLICAS_AWAIT(!has(3, "fetch_stalled", "") && replicas_are_settled());
 }

@@ -98,3 +98,47 @@ Test(create, storages_of_another_member) {
     }
     expect_intact(member);
 }
+
+Test(create, an_old_copy_of_one_storage) {
+    struct replica_member *member = stopped_member();
+    const struct henge_storage_state old = member->tables[1].state;
+    expect_intact(member);
+    replicas_close(member);
+    const struct henge_storage_state current = member->tables[1].state;
+    member->tables[1].state = old;
+    expect_rejected(member, 3, HENGE_CONFLICT, "old copy");
+    member->tables[1].state = current;
+    expect_intact(member);
+}
+
+Test(create, a_member_without_data_gets_no_ranges) {
+    const struct henge_topology_options options = {.size_bytes = sizeof(options),
+                                                   .has_no_data = true};
+    struct henge_topology_status status = {.size_bytes = sizeof(status)};
+    struct henge_topology_event event;
+    struct henge_topology *topology;
+    uint64_t next_ns;
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    cr_assert_eq(henge_topology_create(replicas_add(3, 1)->node, &options, &topology, NULL, 0),
+                 HENGE_OK);
+    for (uint32_t i = 0; i < 200; i++) {
+        cr_assert_eq(henge_topology_poll(topology, replicas.now_ms * 1000000, &next_ns), HENGE_OK);
+        cr_assert_neq(henge_topology_next(topology, &event), HENGE_OK);
+        replicas_run(50);
+    }
+    henge_topology_status(topology, &status);
+    cr_expect(status.epoch > 0 && status.members == 3 && status.is_settled);
+    henge_topology_destroy(topology);
+}
+
+Test(create, the_poll_ends_with_the_runtime) {
+    enum henge_status status = HENGE_OK;
+    uint64_t next_ns;
+    replicas_form(1, (uint32_t[]){1});
+    henge_runtime_stop(replicas.runtime);
+    for (uint64_t i = 1; i <= 3 && status == HENGE_OK; i++) {
+        status = henge_shard_poll(henge_replica_shard(replicas.members[0].replica, 0),
+                                  (replicas.now_ms + 1000 * i) * 1000000, &next_ns);
+    }
+    cr_expect_eq(status, HENGE_STOPPED);
+}

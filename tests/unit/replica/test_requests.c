@@ -227,3 +227,68 @@ Test(requests, the_most_shards_need_no_tuning) {
     REPLICAS_AWAIT(replicas_stats(0).repairs_pending == 0);
     cr_expect_eq(replicas_count(0), MANY_KEYS);
 }
+
+static void expect_all_done(uint32_t count) {
+    REPLICAS_AWAIT(in_flight == 0);
+    cr_expect(outcomes[HENGE_DONE] == count, "%u of %u", outcomes[HENGE_DONE], count);
+    outcomes[HENGE_DONE] = 0;
+}
+
+/* In both cases, the results together are several times the memory of a shard. */
+Test(requests, large_results_of_one_key_and_of_many) {
+    enum { COUNT = 800 };
+    static const uint32_t size = sizeof(bytes);
+    replicas.options.update = update;
+    replicas.options.value_bytes_max = size;
+    replicas.options.memory_bytes_max = 1;
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    for (uint32_t member = 0; member < 3; member++) {
+        for (uint32_t i = 0, key = 0; i < COUNT; i++) {
+            struct henge_operation operation = on(&key, HENGE_OP_UPDATE, &size, sizeof(size));
+            operation.command = COMMAND_REPLY;
+            cr_assert_eq(submit(member, 0, operation), HENGE_OK);
+        }
+        expect_all_done(COUNT);
+    }
+    for (uint32_t round = 0; round < 2; round++) { /* the second also has to load the values */
+        for (uint32_t key = 0; key < 2 * COUNT; key++) {
+            cr_assert_eq(submit(key % 3, 0, on(&key, HENGE_OP_UPDATE, &size, sizeof(size))),
+                         HENGE_OK);
+        }
+        expect_all_done(2 * COUNT);
+    }
+}
+
+static bool can_read_all(void) {
+    bool can = true;
+    for (uint32_t key = 0; key < KEYS; key++) {
+        can &= execute(0, on(&key, HENGE_OP_GET, NULL, 0)).outcome == HENGE_DONE;
+    }
+    return can;
+}
+
+Test(requests, a_member_that_cannot_read_stays_aside_until_it_can) {
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    for (uint32_t key = 0; key < KEYS; key++) {
+        (void)execute(0, on(&key, HENGE_OP_PUT, &key, sizeof(key)));
+    }
+    replicas.members[1].tables[0].fails_gets = true;
+    cr_assert_not(can_read_all());
+    replicas_run(5000);
+    for (uint32_t i = 0; i < 60; i++) {
+        cr_assert(can_read_all() && !replicas_are_settled(), "after %u s", i);
+        replicas_run(1000);
+    }
+    replicas.members[1].tables[0].fails_gets = false;
+    REPLICAS_AWAIT(replicas_are_settled());
+}
+
+Test(requests, two_failing_disks_are_both_set_aside) {
+    struct henge_topology_status status = {.size_bytes = sizeof(status)};
+    replicas_form(4, (uint32_t[]){1, 1, 1, 1});
+    replicas.members[1].tables[0].fails_gets = replicas.members[2].tables[0].fails_gets = true;
+    (void)can_read_all();
+    replicas_run(5000);
+    henge_topology_status(henge_replica_topology(replicas.members[0].replica), &status);
+    cr_expect_eq(status.down, 2);
+}

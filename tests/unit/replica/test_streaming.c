@@ -113,6 +113,7 @@ static void move_colliding_keys(uint32_t count) {
     }
     (void)repair(0);
     expect_identical(KEYS);
+    replicas.options.stream_bytes_per_s = UINT64_MAX;
     cr_assert_eq(replicas_open(replicas_add(3, 1), 1), HENGE_OK);
     REPLICAS_AWAIT(replicas_are_settled());
     replicas_run(3000);
