@@ -1,5 +1,5 @@
-/* admin.h - the operator interface (henge/admin.h) of kv and examples/rocks, which HENGE_CONTROL and
- * HENGE_HTTP enable. Its callbacks run on other threads, so they use only the fields below. */
+/* admin.h - the operator interface (henge/admin.h) of kv and examples/rocks, which HENGE_CONTROL
+ * and HENGE_HTTP enable. Its callbacks run on other threads, so they use only the fields below. */
 #ifndef EXAMPLES_KV_ADMIN_H
 #define EXAMPLES_KV_ADMIN_H
 

@@ -5,8 +5,8 @@
  * PORT is the client port; 0 picks a free one. MEMBERS is the cluster size, and must be the same
  * for all processes. With three or more, each key has three replicas. henge is configured through
  * environment variables (henge/config.h). HENGE_DATA_DIR makes the data durable, and
- * HENGE_TOPOLOGY_STORE enables the managed topology. HENGE_CONTROL and HENGE_HTTP enable the `henge`
- * command and the status page.
+ * HENGE_TOPOLOGY_STORE enables the managed topology. HENGE_CONTROL and HENGE_HTTP enable the
+ * `henge` command and the status page.
  *
  * SIGTERM hands the keys off to other members and then leaves. SIGINT hands over only the
  * primaries, for a restart, as SIGTERM does with KV_SIGTERM=stop. A second signal leaves
