@@ -96,13 +96,14 @@ const char *host_port_parse(const char *text, struct host_port *out) {
 }
 
 const char *host_port_parse_seed(const char *text, struct host_port *out) {
-    struct sockaddr_in v4 = {.sin_family = AF_INET};
+    struct in_addr v4;
     const char *error = host_port_parse(text, out);
-    if (!out->is_malformed_ipv4 || !out->has_port || inet_aton(out->host, &v4.sin_addr) == 0) {
+    if (!out->is_malformed_ipv4 || !out->has_port || inet_aton(out->host, &v4) == 0) {
         return error;
     }
-    out->is_numeric =
-        host_port_from_sockaddr((const struct sockaddr *)&v4, out->port, &out->address);
+    out->is_numeric = true;
+    out->address = (struct henge_address){.port = out->port, .family = 4};
+    memcpy(out->address.bytes, &v4, sizeof(v4));
     return NULL;
 }
 
