@@ -145,6 +145,7 @@ static struct henge_storage storage_open(const char *directory) {
     check(mdb_env_create(&env));
     check(mdb_env_set_mapsize(env, (size_t)1 << 36));
     check(mdb_env_open(env, directory, 0, 0600));
+    check(mdb_env_sync(env, true)); /* a killed process may not have synced its last commit */
     check(mdb_txn_begin(env, NULL, 0, &txn));
     check(mdb_dbi_open(txn, NULL, 0, &db));
     if (check(mdb_get(txn, db, &state_key, &state))) {

@@ -225,6 +225,8 @@ struct tree *tree_open(const char *directory, size_t map_bytes, struct store_sta
     files_check(mdb_env_create(&tree->env));
     files_check(mdb_env_set_mapsize(tree->env, map_bytes));
     files_check(mdb_env_open(tree->env, path, MDB_NOSUBDIR | MDB_NOLOCK, 0600));
+    /* The previous process may have been killed before its last commit was synced. */
+    files_check(mdb_env_sync(tree->env, true));
     files_check(mdb_txn_begin(tree->env, NULL, MDB_RDONLY, &tree->snapshot));
     files_check(mdb_dbi_open(tree->snapshot, NULL, 0, &tree->database));
     files_check(mdb_cursor_open(tree->snapshot, tree->database, &tree->cursor));

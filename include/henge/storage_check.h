@@ -29,10 +29,12 @@ struct henge_storage_check {
      * The storage is new if the directory is empty. A simulation keeps several open. */
     enum henge_status (*open)(void *context, const char *directory,
                               struct henge_storage *storage_out);
-    /* Closes a storage, whose `context` is the argument. It need not sync. A call is in flight only
-     * if it has timed out, and must not be completed after this returns. */
+    /* Closes a storage, whose `context` is the argument. It need not sync, and ideally leaves
+     * what a killed process would. A call is in flight only if it has timed out, and must not be
+     * completed after this returns. */
     void (*close)(void *engine);
-    /* Like `close`, but discards what a power failure could lose. */
+    /* Like `close`, but discards what a power failure could lose, including writes from before the
+     * last `open` that have never been synced. */
     void (*crash)(void *engine);
     /* Runs one iteration of the engine's event loop. Called repeatedly while a call is in
      * flight. */
@@ -50,8 +52,8 @@ struct henge_storage_check {
 };
 
 /* Checks each rule on a new storage, and returns the number of violated rules. A call that times
- * out ends the run. The rule about crashes is skipped without a `crash` hook. Any thread. [may
- * block] */
+ * out ends the run. The rules about crashes are skipped without a `crash` hook. Any thread.
+ * [may block] */
 HENGE_PUBLIC unsigned henge_storage_check(const struct henge_storage_check *check);
 
 /* --- Simulation --- */

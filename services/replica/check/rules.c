@@ -439,6 +439,37 @@ static void survives_crash(struct driver *driver) {
     }
 }
 
+/* Closing without a sync stands in for a killed process. Its writes may be lost, but henge relies
+ * on those that it finds, once it has called sync. Each kind of write may be the only one. */
+static void syncs_inherited_writes(struct driver *driver) {
+    static const char when[] = "after a close without a sync, a reopen, a sync and a crash";
+    static const enum call_kind kinds[] = {CALL_MERGE, CALL_REMOVE, CALL_SAVE};
+    for (unsigned i = 0; i < COUNT_OF(kinds); i++) {
+        const struct henge_record record = numbered(driver, 0, i + 1);
+        if (kinds[i] == CALL_REMOVE) {
+            merge(driver, record);
+            driver_sync(driver);
+        }
+        if (kinds[i] == CALL_SAVE) {
+            save(driver, 0);
+        } else {
+            driver_write(driver, kinds[i], &record, 1);
+        }
+        driver_close(driver, driver->check->close);
+        driver_open(driver);
+        const struct henge_storage_state state = driver->storage.state;
+        const struct henge_record *visible = driver_get(driver, &record);
+        driver_sync(driver);
+        crash(driver);
+        if (visible != NULL) {
+            expect_record(driver, when, visible);
+        } else {
+            expect_absent(driver, when, &record);
+        }
+        expect_state(driver, when, &state);
+    }
+}
+
 /* --- Running --- */
 
 static const struct rule {
@@ -467,6 +498,7 @@ static const struct rule {
     {"arguments are valid only until done", copies_arguments},
     {"overlapping reads see whole records", merges_atomically},
     {"synced writes survive a crash", survives_crash},
+    {"the first sync covers an earlier process's writes", syncs_inherited_writes},
 };
 
 unsigned henge_storage_check(const struct henge_storage_check *given) {
@@ -479,7 +511,9 @@ unsigned henge_storage_check(const struct henge_storage_check *given) {
         return 1;
     }
     for (size_t i = 0; i < COUNT_OF(RULES) && !driver.has_timed_out; i++) {
-        if (RULES[i].run == survives_crash && check.crash == NULL) {
+        const bool crashes =
+            RULES[i].run == survives_crash || RULES[i].run == syncs_inherited_writes;
+        if (crashes && check.crash == NULL) {
             continue;
         }
         driver_init(&driver, &check);

@@ -8,17 +8,23 @@
 
 static char path[PATH_MAX];
 
-static enum henge_status open_storage(void *context, const char *directory,
-                                      struct henge_storage *storage_out) {
-    (void)context;
-    snprintf(path, sizeof(path), "%s/shard", directory);
-    return storage_open(path, 1, storage_out) ? HENGE_OK : HENGE_SYSTEM;
-}
-
 static void shell(const char *command) {
     if (setenv("SHARD", path, 1) != 0 || system(command) != 0) {
         abort();
     }
+}
+
+/* A sync covers only the new WAL, so the earlier ones may still be in the page cache. Recovery
+ * must not need them again. */
+static enum henge_status open_storage(void *context, const char *directory,
+                                      struct henge_storage *storage_out) {
+    (void)context;
+    snprintf(path, sizeof(path), "%s/shard", directory);
+    if (!storage_open(path, 1, storage_out)) {
+        return HENGE_SYSTEM;
+    }
+    shell("find \"$SHARD\" -name '*.log' -size +0 -delete");
+    return HENGE_OK;
 }
 
 /* Keeps only what has reached the files, which loses RocksDB's WAL buffer. A background compaction

@@ -27,7 +27,9 @@ struct engine {
     char directory[PATH_MAX];
     struct arena bytes;
     struct table memory, disk;
-    bool has_merged; /* since the last sync */
+    bool has_merged;  /* since the last sync */
+    bool has_written; /* since it was opened */
+    bool is_cached;   /* `memory` has survived the close */
 
     pthread_t thread;
     pthread_mutex_t lock;
@@ -128,6 +130,7 @@ static void run(struct engine *engine, const struct job *job) {
         (job->kind == CALL_MERGE) ? run_merge(engine, job, i)
                                   : run_remove(&engine->memory, &job->records[i]);
     }
+    engine->has_written |= job->count > 0 || job->kind == CALL_SAVE;
     if (job->kind == CALL_GET) {
         const struct henge_record *found =
             find(bug == BUG_READS_ONLY_SYNCED ? &engine->disk : &engine->memory, job->records);
@@ -141,6 +144,7 @@ static void run(struct engine *engine, const struct job *job) {
     } else if (job->kind == CALL_SYNC && bug == BUG_SYNC_OMITS_RECORDS) {
         engine->disk.state = engine->memory.state;
     } else if (job->kind == CALL_SYNC && bug != BUG_SYNC_DOES_NOTHING &&
+               (engine->has_written || bug != BUG_SYNCS_ONLY_OWN_WRITES) &&
                (engine->has_merged || bug != BUG_REMOVE_NOT_DURABLE)) {
         table_copy(&engine->disk, &engine->memory);
         engine->has_merged = false;
@@ -239,12 +243,15 @@ static enum henge_status open_engine(void *context, const char *directory,
         engine->next = engines;
         engines = engine;
     }
-    table_copy(&engine->memory, &engine->disk);
-    engine->is_closing = false;
+    if (!engine->is_cached) {
+        table_copy(&engine->memory, &engine->disk);
+    }
+    const struct henge_storage_state state = engine->memory.state;
+    engine->is_cached = engine->has_written = engine->is_closing = false;
     ASSERT(completion != COMPLETES_ON_THREAD ||
            pthread_create(&engine->thread, NULL, work, engine) == 0);
     *storage_out = (struct henge_storage){
-        sizeof(*storage_out), engine, engine->disk.state, get, scan, merge, erase, save, commit};
+        sizeof(*storage_out), engine, state, get, scan, merge, erase, save, commit};
     return HENGE_OK;
 }
 
@@ -262,9 +269,7 @@ static void crash_engine(void *context) {
 static void close_engine(void *context) {
     struct engine *engine = context;
     crash_engine(engine);
-    if (bug != BUG_REMOVE_NOT_DURABLE) {
-        table_copy(&engine->disk, &engine->memory);
-    }
+    engine->is_cached = bug != BUG_REMOVE_NOT_DURABLE;
 }
 
 void engine_free_disks(void) {

@@ -1,7 +1,8 @@
 /* tests/unit/storage_check/engine.h - a storage engine in memory, with one bug of the test's
  * choice.
  *
- * A sync copies the records to a simulated disk, which `open` finds by its directory. */
+ * A sync copies the records to a simulated disk, which `open` finds by its directory. After a
+ * `close`, the unsynced writes stay visible, as if in the page cache, until a `crash`. */
 #ifndef TESTS_UNIT_STORAGE_CHECK_ENGINE_H
 #define TESTS_UNIT_STORAGE_CHECK_ENGINE_H
 
@@ -34,7 +35,8 @@ enum bug {
     BUG_KEEPS_POINTER,
     BUG_VERSION_BEFORE_VALUE, /* needs COMPLETES_IN_POLL */
     BUG_SYNC_DOES_NOTHING,
-    BUG_SYNC_OMITS_RECORDS
+    BUG_SYNC_OMITS_RECORDS,
+    BUG_SYNCS_ONLY_OWN_WRITES
 };
 
 /* Returns the hooks of an engine, including `crash`. It discards all earlier engines' disks. */

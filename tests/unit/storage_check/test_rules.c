@@ -53,6 +53,7 @@ static const struct {
     {BUG_KEEPS_POINTER, "arguments are valid only until done", "\\xdd"},
     {BUG_VERSION_BEFORE_VALUE, "overlapping reads see whole records", "during a merge"},
     {BUG_SYNC_DOES_NOTHING, "synced writes survive a crash", "yielded nothing"},
+    {BUG_SYNCS_ONLY_OWN_WRITES, "the first sync covers an earlier process's", "yielded nothing"},
 };
 enum { RULES = sizeof(CASES) / sizeof(CASES[0]) };
 
