@@ -1,6 +1,7 @@
 /* services/replica/member.c - drives the topology on shard 0, and turns its events into orders. */
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/background.h"
+#include <stdio.h>
 
 /* A busy shard cannot tell whether the topology's descriptor is readable, so it asks this often. */
 #define BUSY_POLL_NS NS_PER_MS
@@ -63,6 +64,18 @@ static void poll_topology(struct henge_shard *shard) {
     }
 }
 
+/* A node that has lost its name never communicates again, so every operation would time out. */
+static void check_name(struct henge_replica *replica) {
+    if (counter_get(&replica->node->gossip->counters.has_name_conflict) != 0 &&
+        replica_status(replica) == HENGE_OK) {
+        (void)snprintf(replica->reason, sizeof(replica->reason),
+                       "another process has taken the name %s. Stop that process, or give one of "
+                       "the two a unique name and an empty data directory; then restart",
+                       henge_node_name(replica->node));
+        replica_end(replica, HENGE_CONFLICT);
+    }
+}
+
 void member_step(struct henge_shard *shard, bool is_idle) {
     struct henge_replica *replica = shard->replica;
     struct member_state *member = &replica->member;
@@ -70,6 +83,7 @@ void member_step(struct henge_shard *shard, bool is_idle) {
         shard->now_ns >= member->polled_ns + BUSY_POLL_NS) {
         poll_topology(shard);
     }
+    check_name(replica);
     monitor_step(shard);
     stop_member_step(shard);
     shard_wake_at(shard, member->topology_ns);
