@@ -102,6 +102,9 @@ static void describe_name_contested(const struct henge_node *node,
     CONDITION_REMEDY(out, "give a unique name to the process that exited with a name conflict");
 }
 
+/* An application that embeds henge need not have a control socket. */
+#define REJOIN_REMEDY "restart this node or run 'henge join HOST:PORT' to rejoin; otherwise stop it"
+
 static bool is_evicted(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
     return node->gossip->is_evicted;
@@ -110,7 +113,7 @@ static bool is_evicted(const struct henge_node *node, uint64_t now_ns) {
 static void describe_evicted(const struct henge_node *node, struct henge_condition_state *out) {
     CONDITION_CAUSE(out, "%s was evicted from the cluster, so its view is out of date",
                     node->config.name);
-    CONDITION_REMEDY(out, "run 'henge join HOST:PORT' to rejoin, or stop this node");
+    CONDITION_REMEDY(out, REJOIN_REMEDY);
 }
 
 static bool has_left(const struct henge_node *node, uint64_t now_ns) {
@@ -120,7 +123,7 @@ static bool has_left(const struct henge_node *node, uint64_t now_ns) {
 
 static void describe_left(const struct henge_node *node, struct henge_condition_state *out) {
     CONDITION_CAUSE(out, "%s has left the cluster, so its view is out of date", node->config.name);
-    CONDITION_REMEDY(out, "run 'henge join HOST:PORT' to rejoin, or stop this node");
+    CONDITION_REMEDY(out, REJOIN_REMEDY);
 }
 
 static bool is_not_joined(const struct henge_node *node, uint64_t now_ns) {

@@ -101,7 +101,8 @@ static void tell_evicted(const struct node_log *log, const struct gossip_node *n
     }
     log_write(log->log, HENGE_LOG_ERROR,
               "%s: evicted by an operator%s%s: this node is no longer in the cluster; to rejoin, "
-              "run 'henge join HOST:PORT' or call henge_node_join",
+              "run 'henge join HOST:PORT' or call henge_node_join; if it has no control socket, "
+              "restart it",
               log->config->name, by != NULL ? " on " : "", by != NULL ? by : "");
 }
 

@@ -15,7 +15,8 @@ static void hear(void *context, enum henge_log_level level, const char *line) {
     heard->evictions +=
         level == HENGE_LOG_ERROR &&
         strstr(line, "b: evicted by an operator on a: this node is no longer in the cluster; to "
-                     "rejoin, run 'henge join HOST:PORT' or call henge_node_join") != NULL;
+                     "rejoin, run 'henge join HOST:PORT' or call henge_node_join; if it has no "
+                     "control socket, restart it") != NULL;
     heard->conflicts +=
         level == HENGE_LOG_ERROR && strstr(line, "b: name conflict: another process at ") != NULL;
     heard->unanswered +=
