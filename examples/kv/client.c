@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -26,6 +27,12 @@ struct client {
     bool is_at_end;   /* end of file was reached */
     bool is_broken;   /* close immediately */
 };
+
+static atomic_size_t total; /* of all threads */
+
+size_t clients_total(void) {
+    return atomic_load_explicit(&total, memory_order_relaxed);
+}
 
 static void touch(struct client *client) {
     if (!client->is_ready) {
@@ -81,6 +88,7 @@ static void close_client(struct client *client) {
     buffer_free(&client->in);
     clients->by_fd[client->fd] = NULL;
     clients->count--;
+    atomic_fetch_sub_explicit(&total, 1, memory_order_relaxed);
     free(client);
 }
 
@@ -145,5 +153,6 @@ void client_open(struct clients *clients, int fd) {
                               .fd = fd};
     clients->by_fd[fd] = client;
     clients->count++;
+    atomic_fetch_add_explicit(&total, 1, memory_order_relaxed);
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
 }

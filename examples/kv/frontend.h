@@ -171,4 +171,5 @@ void client_open(struct clients *clients, int fd);
 void client_ready(struct client *client, bool has_hung_up);
 /* Reads commands, executes them and writes the replies, batching system calls. */
 void clients_turn(struct clients *clients);
+size_t clients_total(void); /* in the whole process; any thread */
 #endif

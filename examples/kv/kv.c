@@ -72,10 +72,12 @@ static void take_signal(struct server *server) {
     /* After a drain or a stop has begun, the process exits once henge reports that it is
      * complete. */
     cluster->is_hurried = !is_known || cluster->is_leaving;
-    cluster->is_over |=
-        cluster->is_hurried ||
-        !((signal.ssi_signo == SIGTERM && server->sigterm_drains && cluster_drain(cluster)) ||
-          cluster_stop(cluster));
+    if (!cluster->is_hurried && signal.ssi_signo == SIGTERM && server->sigterm_drains &&
+        cluster_drain(cluster)) {
+        drain_begin(&server->drain, now_ns());
+    } else {
+        cluster->is_over |= cluster->is_hurried || !cluster_stop(cluster);
+    }
 }
 
 /* Starts accepting clients, which have waited in the backlog until there was a topology or, in
@@ -96,6 +98,7 @@ static void run(struct server *server) {
         const uint64_t next = cluster_turn(cluster, now);
         if (cluster->is_managed) {
             admin_note_topology(&server->admin);
+            drain_watch(&server->drain, cluster->node, cluster->reader, cluster->replica, now);
         }
         if (!server->is_serving && (cluster->is_managed || cluster_is_settled(cluster))) {
             serve(server);

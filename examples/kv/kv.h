@@ -7,6 +7,7 @@
 #define EXAMPLES_KV_KV_H
 
 #include "examples/kv/admin.h"
+#include "examples/kv/drain.h"
 #include "examples/kv/replicated.h"
 
 #include <henge/henge.h>
@@ -348,6 +349,7 @@ struct server {
     size_t clients_max;
     bool is_serving;
     bool sigterm_drains;
+    struct drain drain;
     struct server_admin admin;
 };
 #endif

@@ -115,7 +115,7 @@ bool server_watch(int epoll, int fd, uint32_t epoll_events) {
 void server_accept(int epoll, int listener, struct clients *clients, size_t clients_max) {
     static const char refusal[] = "-ERR max number of clients reached\r\n";
     const int fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-    if (fd >= 0 && clients->count < clients_max &&
+    if (fd >= 0 && clients_total() < clients_max &&
         server_watch(epoll, fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET)) {
         client_open(clients, fd);
     } else if (fd >= 0) {

@@ -15,8 +15,32 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { JOIN_MS = 10000, LEAVE_MS = 1000, LAST_REPLIES_S = 2, EVENTS_KEPT = 16, FETCHES_MAX = 32 };
+enum { JOIN_MS = 10000, LEAVE_MS = 1000, LAST_REPLIES_S = 2, FETCHES_MAX = 32 };
 enum { READERS_PER_SHARD = 3 }; /* two for henge, and one for the worker */
+/* The node's sockets, data_dir and the operator interface; a worker's event loop and messenger. */
+enum { PROCESS_DESCRIPTORS = 64, WORKER_DESCRIPTORS = 8 };
+
+/* Clients must not take the descriptors that the member needs to stay in the cluster. The number of
+ * connections to other members changes with the cluster, so those get as many as the clients. */
+static void limit_clients(struct member *member) {
+    struct rlimit files;
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
+        files.rlim_cur = files.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &files);
+    }
+    const long limit = sysconf(_SC_OPEN_MAX);
+    const long reserved =
+        PROCESS_DESCRIPTORS +
+        (long)member->shards * (WORKER_DESCRIPTORS + storage_descriptors(member->shards));
+    const long share = (limit - reserved) / 2;
+    member->clients_max = share < 1 ? 1 : share < CLIENTS_MAX ? (size_t)share : CLIENTS_MAX;
+    if (member->clients_max < CLIENTS_MAX) {
+        fprintf(stderr,
+                "rocks: the client limit is %zu, because only %ld files can be open; raise "
+                "`ulimit -n` for more\n",
+                member->clients_max, limit);
+    }
+}
 
 static bool configure(struct member *member, struct henge_config *config, char *reason) {
     member->shards = (uint32_t)server_setting("KV_SHARDS", 1, HENGE_SHARDS_MAX);
@@ -30,11 +54,7 @@ static bool configure(struct member *member, struct henge_config *config, char *
         return false;
     }
     config->readers_max += READERS_PER_SHARD * member->shards;
-    struct rlimit files; /* RocksDB's files and the shards' connections add up */
-    if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
-        files.rlim_cur = files.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &files);
-    }
+    limit_clients(member);
     return true;
 }
 
@@ -62,10 +82,7 @@ static bool open_storages(struct member *member, const struct henge_config *conf
     for (uint32_t i = 0; i < member->shards; i++) {
         snprintf(path, sizeof(path), "%s/shard-%u", config->data_dir, i);
         if (!storage_open(path, member->shards, &member->storages[i])) {
-            snprintf(reason, HENGE_REASON_BYTES,
-                     "cannot open shard-%u. If it is damaged, move the contents of the data "
-                     "directory aside, and the member refills from the others",
-                     i);
+            reason[0] = '\0'; /* it has printed the cause and the remedy */
             return false;
         }
     }
@@ -103,11 +120,7 @@ static void *run_thread(void *worker) {
 }
 
 static bool start_workers(struct member *member, char *reason) {
-    const int epoll = member->workers[0]->epoll;
-    bool is_ok = henge_events_subscribe(member->node, 1 << HENGE_NAME_CONFLICT, EVENTS_KEPT,
-                                        &member->events) == HENGE_OK &&
-                 server_watch(epoll, henge_events_fd(member->events), EPOLLIN) &&
-                 server_watch(epoll, member->signals, EPOLLIN);
+    bool is_ok = server_watch(member->workers[0]->epoll, member->signals, EPOLLIN);
     member->info.name = henge_node_name(member->node);
     for (uint32_t i = 0; is_ok && i < member->shards; i++) {
         struct worker *worker = member->workers[i];
@@ -146,7 +159,9 @@ int main(int argc, char **argv) {
     if (!configure(&member, &config, reason) || !create_workers(&member, &config, reason) ||
         !open_storages(&member, &config, reason) || !open_replica(&member, &config, reason) ||
         !start_workers(&member, reason)) {
-        fprintf(stderr, "rocks: cannot start: %s\n", reason);
+        if (reason[0] != '\0') {
+            fprintf(stderr, "rocks: cannot start: %s\n", reason);
+        }
         _exit(1);
     }
     admin_open(&member.admin, member.node, &config, member.replica);

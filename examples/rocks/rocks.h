@@ -6,6 +6,7 @@
 #define EXAMPLES_ROCKS_ROCKS_H
 
 #include "examples/kv/admin.h"
+#include "examples/kv/drain.h"
 #include "examples/kv/server.h"
 
 #include <pthread.h>
@@ -28,11 +29,12 @@ struct member {
     struct worker *workers[HENGE_SHARDS_MAX];
     uint32_t shards;
     uint32_t timeout_ms; /* of a command */
+    size_t clients_max;  /* of all workers together */
     uint16_t port;
     /* Only for worker 0: */
     int signals;
     struct server_admin admin;
-    struct henge_events *events;
+    struct drain drain;
     bool sigterm_drains;
     bool is_leaving; /* a drain or a graceful stop has begun */
     /* Only shard 0 may use the topology, so it keeps a copy of the status for INFO. */

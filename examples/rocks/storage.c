@@ -30,6 +30,7 @@
 enum { RECORD = 'r', INDEX = 'i', PREFIX_BYTES = 1 + sizeof(uint64_t) };
 enum { CACHE_MB = 256, MEMTABLE_MB = 64, OPEN_FILES = 1024 }; /* for all shards together */
 enum { SHARD_MB_MIN = 8, SHARD_FILES_MIN = 20 };
+enum { UNCACHED_FILES = 16 }; /* the helpers' pipes, and the tables of compactions and scans */
 
 static const char state_key[] = "s", totals_key[] = "t";
 
@@ -57,17 +58,41 @@ struct storage {
 };
 
 /* --- Errors --- */
-/* Logs and frees an error of RocksDB, which may be NULL. The C API has no error codes. */
+#define FREE_SPACE "Free space on the disk or enlarge it, and restart; delete none of these files"
+#define REFILL                                                                                     \
+    "stop this member, move the contents of its data directory aside, and restart it; it then "    \
+    "refills from the others"
+
+/* The C API has no error codes, so errors are recognized by their text. The first match applies. */
+static const struct error_class {
+    const char *text;
+    enum henge_status status;
+    const char *remedy;
+} error_classes[] = {
+    {"No space left", HENGE_FULL, FREE_SPACE},
+    {"quota exceeded", HENGE_FULL, FREE_SPACE},
+    {"File too large", HENGE_FULL, "Raise `ulimit -f`, and restart"},
+    {"Read-only file system", HENGE_SYSTEM, "Check the disk, remount it read-write, and restart"},
+    {"Permission denied", HENGE_SYSTEM, "Give this user access to the files, and restart"},
+    {"Too many open files", HENGE_SYSTEM, "Raise `ulimit -n`, and restart"},
+    {"While lock file", HENGE_SYSTEM, "Stop the other process that is using this directory"},
+    {"While mkdir", HENGE_SYSTEM, "Check HENGE_DATA_DIR"},
+    {"Corruption", HENGE_SYSTEM, "The files are damaged: " REFILL},
+    {"", HENGE_SYSTEM, "Check the disk. If files are damaged or missing, " REFILL},
+};
+
+/* Logs and frees an error of RocksDB, which may be NULL. */
 static enum henge_status status_of(char *error) {
     if (error == NULL) {
         return HENGE_OK;
     }
-    const bool is_full = strstr(error, "No space left") != NULL ||
-                         strstr(error, "quota exceeded") != NULL ||
-                         strstr(error, "File too large") != NULL;
-    fprintf(stderr, "rocks: %s\n", error);
+    const struct error_class *class = error_classes;
+    while (strstr(error, class->text) == NULL) {
+        class ++;
+    }
+    fprintf(stderr, "rocks: %s. %s\n", error, class->remedy);
     rocksdb_free(error);
-    return is_full ? HENGE_FULL : HENGE_SYSTEM;
+    return class->status;
 }
 
 static enum henge_status failure_of(struct storage *storage) {
@@ -77,7 +102,7 @@ static enum henge_status failure_of(struct storage *storage) {
 static enum henge_status note_failure(struct storage *storage, char *error) {
     if (error != NULL) {
         atomic_store_explicit(&storage->failure, status_of(error), memory_order_relaxed);
-        fprintf(stderr, "rocks: this shard accepts no more writes; fix the disk, and restart\n");
+        fprintf(stderr, "rocks: this shard accepts no more writes until the member restarts\n");
     }
     return failure_of(storage);
 }
@@ -368,6 +393,16 @@ static uint32_t share(uint32_t total, uint32_t shards, uint32_t least) {
     return total / shards > least ? total / shards : least;
 }
 
+/* The tables get at most a quarter of the process's descriptors. */
+static uint32_t open_files_max(uint32_t shards) {
+    const long quarter = sysconf(_SC_OPEN_MAX) / 4;
+    return share(quarter < OPEN_FILES ? (uint32_t)quarter : OPEN_FILES, shards, SHARD_FILES_MIN);
+}
+
+uint32_t storage_descriptors(uint32_t shards) {
+    return open_files_max(shards) + UNCACHED_FILES;
+}
+
 static rocksdb_t *open_database(const char *directory, uint32_t shards) {
     char text[1024];
     char *error = NULL;
@@ -380,11 +415,15 @@ static rocksdb_t *open_database(const char *directory, uint32_t shards) {
              /* The default mode would silently drop the synced writes after a damaged one. */
              "wal_recovery_mode=kTolerateCorruptedTailRecords;"
              "track_and_verify_wals_in_manifest=true;"
+             /* A sync covers only the new WAL, so recovery must sync what a killed process left. */
+             "avoid_flush_during_recovery=false;"
+             /* Each part of a sharded table cache would round its share of max_open_files up. */
+             "table_cache_numshardbits=0;"
              /* Write back new tables gradually, so that a WAL sync does not queue behind one. */
              "bytes_per_sync=1M; level_compaction_dynamic_level_bytes=true;"
              "write_buffer_size=%uM; max_write_buffer_number=3; max_open_files=%u;"
              "block_based_table_factory={block_cache=%uM; filter_policy=bloomfilter:10:false}",
-             share(MEMTABLE_MB, shards, SHARD_MB_MIN), share(OPEN_FILES, shards, SHARD_FILES_MIN),
+             share(MEMTABLE_MB, shards, SHARD_MB_MIN), open_files_max(shards),
              share(CACHE_MB, shards, SHARD_MB_MIN));
     rocksdb_options_t *defaults = rocksdb_options_create();
     rocksdb_options_t *options = rocksdb_options_create();

@@ -2,8 +2,6 @@
 #include "examples/rocks/rocks.h"
 
 #include <signal.h>
-#include <stdio.h>
-#include <string.h>
 #include <sys/epoll.h>
 #include <sys/signalfd.h>
 #include <time.h>
@@ -30,19 +28,10 @@ static bool take_signal(struct member *member) {
         info.members <= info.topology.replicas ||
         henge_node_set_ring_state(member->node, HENGE_RING_DRAINING) != HENGE_OK) {
         henge_replica_stop(member->replica, STOP_MS);
+    } else {
+        drain_begin(&member->drain, now_ns());
     }
     return true;
-}
-
-/* Returns false if another process has won a conflict over this member's name; henge logs it. */
-static bool take_events(struct member *member) {
-    struct henge_event event;
-    bool has_name = true;
-    while (henge_events_next(member->events, &event) == HENGE_OK) {
-        has_name &= event.type != HENGE_NAME_CONFLICT ||
-                    strcmp(event.name, henge_node_name(member->node)) != 0;
-    }
-    return has_name;
 }
 
 /* Clients wait in the listener's backlog until there is a topology. */
@@ -65,11 +54,8 @@ static bool dispatch(struct worker *worker, const struct epoll_event *event) {
     if (fd == member->signals) {
         return take_signal(member);
     }
-    if (fd == henge_events_fd(member->events)) {
-        return take_events(member);
-    }
     if (fd == worker->listener) {
-        server_accept(worker->epoll, fd, &worker->clients, CLIENTS_MAX);
+        server_accept(worker->epoll, fd, &worker->clients, member->clients_max);
     } else if (worker->clients.by_fd[fd] != NULL) {
         client_ready(worker->clients.by_fd[fd],
                      (event->events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0);
@@ -92,6 +78,7 @@ static bool wait_for_events(struct worker *worker, uint64_t now, uint64_t next_n
 }
 
 enum henge_status worker_run(struct worker *worker) {
+    struct member *member = worker->member;
     enum henge_status status;
     for (;;) {
         clients_turn(&worker->clients);
@@ -104,11 +91,12 @@ enum henge_status worker_run(struct worker *worker) {
         if (status != HENGE_OK) {
             break;
         }
-        if (worker == worker->member->workers[0]) {
+        if (worker == member->workers[0]) {
             if (worker->is_serving) {
-                admin_note_topology(&worker->member->admin);
+                admin_note_topology(&member->admin);
             }
-            const uint64_t refresh_ns = engine_refresh_info(worker->member, now);
+            drain_watch(&member->drain, member->node, worker->reader, member->replica, now);
+            const uint64_t refresh_ns = engine_refresh_info(member, now);
             next_ns = refresh_ns < next_ns ? refresh_ns : next_ns;
         }
         if (!worker->is_serving) {

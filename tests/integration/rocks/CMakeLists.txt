@@ -6,6 +6,11 @@ henge_integration_test(rocks_storage_check
     LINK henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)
 henge_integration_test(rocks_failures SCRIPT run.py ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_waits(20 rocks_failures)
+foreach(scenario shutdown descriptors)
+    henge_integration_test(rocks_${scenario} SCRIPT ${CMAKE_CURRENT_SOURCE_DIR}/../kv/process.py
+        ARGUMENTS $<TARGET_FILE:example_rocks> ${scenario})
+    henge_waits(20 rocks_${scenario})
+endforeach()
 if(TARGET example_kv)
     henge_integration_test(rolling_restart SCRIPT ${PROJECT_SOURCE_DIR}/bench/growth/run
         ARGUMENTS $<TARGET_FILE:example_kv> $<TARGET_FILE:example_rocks>:2
