@@ -13,7 +13,8 @@ struct storage_totals {
 };
 
 /* Opens or creates the database, which gets 1/shards of the memory and descriptors. On failure,
- * prints the cause and the remedy, and returns false. The `context` of the others is storage_out->context. */
+ * prints the cause and the remedy, and returns false. The other functions take
+ * storage_out->context. */
 bool storage_open(const char *directory, uint32_t shards, struct henge_storage *storage_out);
 void storage_close(void *context);                   /* waits for the calls in flight */
 struct storage_totals storage_totals(void *context); /* any thread */

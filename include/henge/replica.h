@@ -124,8 +124,8 @@ struct henge_replica_options {
  * `reason_out` may be NULL.
  *
  *   HENGE_INVALID   An option is out of range, or a storage lacks a callback.
- *   HENGE_CONFLICT  The storages do not belong together or with data_dir, one is an old copy, or the
- *                   number of shards has changed. Nothing was modified.
+ *   HENGE_CONFLICT  The storages do not belong together or with data_dir, one is an old copy, or
+ *                   the number of shards has changed. Nothing was modified.
  *
  * Also fails like henge_topology_create and henge_messenger_create. [may block, for the disk] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status

@@ -45,7 +45,7 @@ static const struct {
     {BUG_REMOVE_UNGUARDED, "remove spares a newer version", "yielded nothing"},
     {BUG_SIGNED_VERSIONS, "versions are unsigned 128-bit numbers", "version 0:8000000000000000"},
     {BUG_REMOVE_NOT_DURABLE, "synced writes survive a reopen", "should not have"},
-    {BUG_STATE_TRUNCATED, "the state is stored", "byte 24"},
+    {BUG_STATE_TRUNCATED, "the state is stored", "byte 32"},
     {BUG_SCAN_HIDES_TOMBSTONES, "tombstones are records", "skipped key"},
     {BUG_KEYS_ARE_STRINGS, "keys may be empty or binary", "the record of another key"},
     {BUG_EMPTY_IS_DELETED, "values may be empty or binary", "with the value \"\""},
