@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# The README's C is compiled, strictly; its commands and the paths it names must exist.
+# Compiles the C blocks of the README and the embedding guide, and checks that the commands and
+# paths in the manual exist.
 . "$(dirname "$0")/common.sh"
 cd "$top"
 {
@@ -10,7 +11,12 @@ cd "$top"
 } >"$scratch/readme.c"
 expect 0 "" gcc -std=c11 -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror -I include \
     -fsyntax-only "$scratch/readme.c"
-grep -q henge_ring_owner "$scratch/readme.c" || fail "the README has no C block"
+grep -q henge_view_route "$scratch/readme.c" || fail "the README has no C block"
+
+awk '/^```c$/ { on = 1; next } /^```$/ { on = 0 } on' docs/embedding.md >"$scratch/embedding.c"
+expect 0 "" gcc -std=gnu11 -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror -I include \
+    -fsyntax-only "$scratch/embedding.c"
+grep -q henge_open "$scratch/embedding.c" || fail "the embedding guide has no C block"
 
 # The README's own commands are run by the test `demo` and by .ci/run.
 untested=$(awk '/^```sh$/ { on = 1; next } /^```$/ { on = 0 } on' README.md | grep -vE '^\./tools/(demo|test) +#') &&
