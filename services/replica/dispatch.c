@@ -6,6 +6,10 @@
 /* How long a write may still take after a new epoch has made its attempt obsolete. A live member
  * answers by then, which is better than abandoning the attempt and leaving its outcome in doubt. */
 #define OBSOLETE_NS (1500 * NS_PER_MS)
+/* Just after a failover, an owner may reject a round that it would admit a moment later, while the
+ * failed member never answers. Such a round is repeated, after a wait that doubles so that an owner
+ * which is merely slow still gets to vote. */
+#define STALLED_NS (500 * NS_PER_MS)
 
 /* --- Beginning --- */
 
@@ -152,6 +156,10 @@ void dispatch_tick(struct henge_shard *shard) {
             queue_advance(shard, queue);
         } else if (queue->state > QUEUE_WAITING && queue->epoch != shard->epoch) {
             review(shard, queue);
+        } else if (queue->round != NULL &&
+                   round_is_stalled(shard, queue->round, STALLED_NS << queue->stalls)) {
+            queue->stalls++;
+            queue_retry(shard, queue);
         }
     }
     LIST_FOR_EACH(link, &queues->waiting) {

@@ -63,7 +63,7 @@ enum henge_status identity_check(struct henge_replica *replica,
                        proof);
         return HENGE_CONFLICT;
     }
-    options->disk_id = saved->disk_id;
+    options->disk_id = MUTANT(DISK_ID_IGNORED) ? 0 : saved->disk_id;
     options->is_empty |= saved->disk_id == 0 && !MUTANT(EMPTY_STORAGE_TRUSTED);
     options->confirms_refill = !MUTANT(REFILL_UNCONFIRMED);
     return check_epochs(replica, reason);

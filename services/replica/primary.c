@@ -372,7 +372,8 @@ static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
         queue_fail_batch(shard, queue, HENGE_SYSTEM);
     } else if (call->status != HENGE_OK || is_from_the_future(queue, &queue->base)) {
         queue_retry(shard, queue);
-    } else if (is_base_current(queue) || (queue->base.size > 0 && MUTANT(RECOVERY_SKIPPED))) {
+    } else if (is_base_current(queue) || (queue->base.size > 0 && MUTANT(RECOVERY_SKIPPED)) ||
+               (queue->base.size == 0 && MUTANT(ABSENCE_TRUSTED))) {
         execute_on_own_copy(shard, queue);
     } else {
         read_versions(shard, queue, &queue->base, true, read_ended);

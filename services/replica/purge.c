@@ -44,6 +44,10 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
             purge->removed++;
         }
     }
+    if (is_ok && batch == NULL && MUTANT(DROP_IGNORES_ROLLBACK)) {
+        next_page(shard, purge);
+        return;
+    }
     if (is_ok && batch == NULL) {
         batch = commit_open(shard, BATCH_WAIT, 0);
     }

@@ -147,6 +147,7 @@ bool queue_prune(struct henge_shard *shard, struct queue *queue) {
     byte_buffer_free(&shard->blocks, &queue->base);
     byte_buffer_free(&shard->blocks, &queue->write);
     queue->is_in_doubt = false;
+    queue->stalls = 0;
     queue->batch_last = queue->last = NULL;
     for (struct operation **link = &queue->first; *link != NULL;) {
         struct operation *operation = *link;

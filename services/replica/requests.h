@@ -50,6 +50,8 @@ struct round_options {
 struct round *round_start(struct henge_shard *shard, const struct round_options *options);
 /* Frees a round whose `ended` has not been called. Its requests may still be carried out. */
 void round_abandon(struct henge_shard *shard, struct round *round);
+/* Whether it still waits for an owner that is down, this long after another has failed it. */
+bool round_is_stalled(const struct henge_shard *shard, const struct round *round, uint64_t wait_ns);
 /* Runs the callbacks of the rounds that have been decided. Returns false if there were none. */
 bool rounds_complete(struct henge_shard *shard);
 /* Sends one barrier to each shard that reads are waiting for. */
@@ -116,6 +118,7 @@ struct queue {
     struct byte_buffer base;  /* the record to which the batch is applied; empty: none */
     struct byte_buffer write; /* the result, or the version that a READ asks about */
     uint64_t write_token;
+    uint32_t stalls;  /* how often a round of this batch has been given up as stalled */
     bool is_in_doubt; /* `write` changes the value, and has been sent */
 
     size_t key_bytes;

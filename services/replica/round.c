@@ -27,6 +27,7 @@ struct round {
     void *owner;
     struct round_result result;
     enum henge_status storage_status; /* of the last owner whose storage has failed */
+    uint64_t failed_ns;               /* when the first ballot failed; 0: none has */
     bool is_decided, has_rejection, has_own_failure;
     struct ballot ballots[];
 };
@@ -82,6 +83,7 @@ static void count(struct henge_shard *shard, void *owner, const struct answer *a
             round->storage_status = answer->status == ANSWER_FULL ? HENGE_FULL : HENGE_SYSTEM;
             round->has_own_failure |= is_own;
         }
+        round->failed_ns = round->failed_ns != 0 ? round->failed_ns : shard->now_ns;
         round->has_rejection |= answer->status == ANSWER_REJECTED;
         if (henge_quorum_fail(&round->quorum, ballot->slot)) {
             decide(shard, round, false);
@@ -226,6 +228,22 @@ struct round *round_start(struct henge_shard *shard, const struct round_options 
         }
     }
     return round;
+}
+
+bool round_is_stalled(const struct henge_shard *shard, const struct round *round,
+                      uint64_t wait_ns) {
+    if (round->is_decided || round->failed_ns == 0 || shard->now_ns < round->failed_ns + wait_ns) {
+        return false;
+    }
+    for (uint32_t i = 0; i < round->quorum.count; i++) {
+        const struct ballot *ballot = &round->ballots[i];
+        const bool is_open = ballot->call != NULL || !list_is_empty(&ballot->link);
+        const struct topology_member *owner = roster_at(shard->view, ballot->slot);
+        if (is_open && owner != NULL && owner->status == TOPOLOGY_DOWN) {
+            return !MUTANT(AWAITS_SILENT_OWNER);
+        }
+    }
+    return false;
 }
 
 void round_abandon(struct henge_shard *shard, struct round *round) {

@@ -80,7 +80,7 @@ static bool yield_to_scan(struct henge_storage_call *call, const struct henge_re
     }
     /* The next page begins at the next hash, so keys that share one must stay together. */
     if ((call->examined >= call->scan.records_max || call->output.size >= LISTING_BYTES_MAX) &&
-        (record->hash != call->covered || MUTANT(PAGE_SPLITS_HASH))) {
+        record->hash != call->covered) {
         call->is_stopped = true;
         return false;
     }
