@@ -1,7 +1,7 @@
 # The data oracle: a replicated store on real runtimes under random faults. See main.c.
 set(DATA_ORACLE_SOURCES
-    application.c data_dir.c faults.c liveness.c main.c member.c network.c safety.c scenario.c
-    tally.c trace.c view.c world.c writes.c)
+    application.c data_dir.c faults.c liveness.c main.c member.c network.c only.c safety.c
+    scenario.c tally.c trace.c view.c world.c writes.c)
 foreach(name application disks epochs faults fetches gray gray_check history joiners liveness
         messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
@@ -42,6 +42,15 @@ henge_register_test(data_oracle_managed_seed_860 sim 600)
 henge_seeds(seeds 30)
 add_test(NAME data_oracle_replica COMMAND data_oracle --replica --seeds ${seeds})
 henge_register_test(data_oracle_replica sim 600)
+# Without a mutant, every directed scenario must pass.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS replica/directed.c)
+file(READ replica/directed.c scenarios)
+string(REGEX MATCHALL "SCENARIO\\([a-z_]+, [0-9]" scenarios "${scenarios}")
+list(TRANSFORM scenarios REPLACE "SCENARIO\\(([a-z_]+).*" "\\1")
+foreach(name ${scenarios})
+    add_test(NAME data_oracle_directed_${name} COMMAND data_oracle --directed ${name} --seeds 3)
+    henge_register_test(data_oracle_directed_${name} sim 600)
+endforeach()
 
 # The same program with the mutants of base/mutant.h. mutant_protocol has the lower layers.
 if(TARGET mutant_protocol)
@@ -64,49 +73,102 @@ if(TARGET mutant_protocol)
     target_link_libraries(data_oracle_mutants PRIVATE mutant_protocol messenger)
     add_dependencies(sim_tests data_oracle_mutants)
 
-    function(data_oracle_finds mutant)
-        string(TOLOWER data_oracle_finds_${mutant} name)
-        add_test(NAME ${name} COMMAND data_oracle_mutants --mutant ${mutant} --stop ${ARGN})
+    # Searches from seed 1 until one fails. Faults are chosen with --only, or directed, so that a
+    # large share of the seeds do: the search stays short whatever happens to their schedules.
+    function(data_oracle_finds name mutant)
+        string(TOLOWER data_oracle_finds_${name} name)
+        add_test(NAME ${name}
+            COMMAND data_oracle_mutants --mutant ${mutant} --stop --seeds 200 ${ARGN})
         henge_register_test(${name} sim 600)
         set_tests_properties(${name} PROPERTIES PASS_REGULAR_EXPRESSION "\n1 of [0-9]+ seeds failed"
             FAIL_REGULAR_EXPRESSION "aborted")
     endfunction()
-    # Without the code for any one invariant of docs/transfers.md, a seed must fail a check.
-    foreach(mutant DELETES_WITHOUT_EVIDENCE RETURNS_WITHOUT_FETCHING FORMER_OWNERS_FORGOTTEN
-            UNKNOWN_IS_EMPTY RESTART_FORGETS REFETCHES_EVERYTHING)
-        data_oracle_finds(${mutant} --seeds 200)
-    endforeach()
-    # The same for each fencing rule of a managed topology. Each search starts at a seed that is
-    # known to fail, and goes on if a change in henge has altered that seed's schedule.
-    foreach(known
-            # A replica rejects a deposed primary, and syncs an epoch before answering in it.
-            NO_FENCING=1 ANSWERS_BEFORE_SYNC=1
-            # A restarted primary needs a new epoch, and a new primary rewrites what it has read.
-            RESTART_KEEPS_EPOCH=2 RESTART_KEEPS_TOKEN=2 NO_REWRITE=1
-            # A majority of all owners confirms every read.
-            READ_NOT_CONFIRMED=69 DOWN_OWNERS_NOT_COUNTED=1
-            # A write of the old primary is applied before the replica answers the new one.
-            NO_GRACE_PERIOD=3 WRITE_NOT_PINNED=3
-            # A handover is fenced and reads a majority, and an abort discards its progress.
-            PUBLISH_UNFENCED=4 CHANGE_ENDS_UNFENCED=4 SOURCE_NOT_FENCED=7 TOO_FEW_SOURCES=74
-            SWITCHES_BEFORE_ARRIVAL=4 ABORT_KEEPS_PROGRESS=10
-            # An empty disk, or that of another cluster, has no vote.
-            NEW_DISK_UNNOTICED=7 NEW_DISK_UNFENCED=7 EMPTY_DISK_UNRECORDED=34 EMPTY_DISK_VOTES=7
-            FOREIGN_DISK_VOTES=38
-            # Nor has one that was swapped or rolled back, but an intact one survives a crash loop.
-            SWAPPED_DISK_VOTES=63 ROLLBACK_UNNOTICED=5 NO_CHECKPOINTS=18 VOTES_BEFORE_VETTING=12
-            CRASH_LOOP_DISCARDS_DISK=23
-            # No setting gives keys other owners without moving their data.
-            SALT_UNCHECKED=18 CONVERSION_UNCHECKED=60
-            # Both rounds of a recovery use one token.
-            RECOVERY_SPANS_TOKENS=4
-            # The members confirm the stored epoch before every swap.
-            CENSUS_SKIPPED=95
-            # A coordinator acts on gray failures.
-            FAULTS_IGNORED=1
-            # A token follows from the record, even if the primary goes from A to B and back.
-            RETURN_KEEPS_TOKEN=1)
-        string(REPLACE "=" ";--seed;" arguments ${known})
-        data_oracle_finds(${arguments} --managed --seeds 600)
-    endforeach()
+
+    # Each entry is MUTANT=FAULT,... with the names that --only takes, or MUTANT:SCENARIO.
+    function(data_oracle_finds_each prefix mode)
+        foreach(entry ${ARGN})
+            string(REGEX MATCH "^[A-Z_]+" mutant ${entry})
+            string(REGEX REPLACE "[=,]" ";--only;" arguments ${entry})
+            string(REPLACE ":" ";--directed;" arguments "${arguments}")
+            data_oracle_finds(${prefix}${mutant} ${arguments} ${mode})
+        endforeach()
+    endfunction()
+
+    # Each invariant of docs/transfers.md.
+    data_oracle_finds_each("" "" DELETES_WITHOUT_EVIDENCE RETURNS_WITHOUT_FETCHING
+        FORMER_OWNERS_FORGOTTEN UNKNOWN_IS_EMPTY RESTART_FORGETS REFETCHES_EVERYTHING)
+
+    # The rules that a managed topology enforces below any store.
+    set(topology_rules
+        # A handover is fenced, and switches only when the data has arrived.
+        PUBLISH_UNFENCED=faults_join CHANGE_ENDS_UNFENCED=faults_join
+        SWITCHES_BEFORE_ARRIVAL=faults_join
+        # A quorum is a majority of all owners.
+        DOWN_OWNERS_NOT_COUNTED=long_partition
+        # A token follows from the record, even if the primary goes from A to B and back.
+        RETURN_KEEPS_TOKEN=faults_crash
+        # A new or rolled-back disk is noticed, but an intact one survives a crash loop.
+        NEW_DISK_UNFENCED=wipe_disk ROLLBACK_UNNOTICED=rollback NO_CHECKPOINTS=rollback
+        CRASH_LOOP_DISCARDS_DISK=crash_loop
+        # No setting gives keys other owners without moving their data.
+        SALT_UNCHECKED=mistakes_change_settings CONVERSION_UNCHECKED=wrong_conversion
+        # The members confirm the stored epoch before every swap.
+        CENSUS_SKIPPED=roll_back_store
+        # A coordinator acts on gray failures.
+        FAULTS_IGNORED=gray_check)
+
+    data_oracle_finds_each("" --managed ${topology_rules}
+        # A replica rejects a deposed primary, and syncs an epoch before answering in it.
+        NO_FENCING=long_partition ANSWERS_BEFORE_SYNC=faults_crash
+        # A restarted primary needs a new epoch, and a new primary rewrites what it has read.
+        RESTART_KEEPS_EPOCH=bounce,store_outage RESTART_KEEPS_TOKEN=bounce NO_REWRITE=faults_crash
+        # A quorum confirms every read, and both rounds of a recovery use one token.
+        READ_NOT_CONFIRMED=long_partition RECOVERY_SPANS_TOKENS=long_partition,faults_pause
+        # A write of the old primary is applied before the replica answers the new one.
+        NO_GRACE_PERIOD=bounce WRITE_NOT_PINNED=bounce
+        # A source is fenced, and an abort discards the progress of a handover.
+        SOURCE_NOT_FENCED=wipe_disk ABORT_KEEPS_PROGRESS=abort_change
+        # An empty or swapped disk, or that of another cluster, has no vote.
+        EMPTY_DISK_VOTES=wipe_disk SWAPPED_DISK_VOTES=mistakes_swap_disks
+        FOREIGN_DISK_VOTES=mount_foreign_disk)
+
+    data_oracle_finds_each(replica_ --replica ${topology_rules}
+        # The other rules of the topology, which take a precise schedule to show in a history.
+        ANSWERS_BEFORE_SYNC:lone_write RESTART_KEEPS_EPOCH:lone_write RESTART_KEEPS_TOKEN:lone_write
+        NO_GRACE_PERIOD:slow_write TOO_FEW_SOURCES:incomplete_source
+        ABORT_KEEPS_PROGRESS:repeated_drain NEW_DISK_UNNOTICED:cached_refill
+        EMPTY_DISK_UNRECORDED:cached_refill EMPTY_DISK_VOTES:empty_majority
+        VOTES_BEFORE_VETTING:rolled_back_voter
+        # Every request is fenced, a write holds the fence until it is applied, and the primary is
+        # part of its quorum.
+        REPLICA_NOT_FENCED:deposed_primary SOURCE_ADMITS_ALL:lagging_sources
+        WRITE_NOT_HELD:slow_write OWN_VOTE_OPTIONAL:slow_primary
+        # Nothing is acknowledged or confirmed before it is durable.
+        ANSWERS_UNSYNCED:unsynced_read CONFIRMS_UNSYNCED:unsynced_read
+        SYNC_COVERS_LATER_WRITES=hang_syncs FAILURE_SPARES_UNSYNCED=fail_all_disks
+        RESTART_TRUSTS_CACHE:cached_write FETCH_IGNORES_ROLLBACK:rolled_back_refill
+        # Versions begin with the epoch, and each key has one round at a time.
+        VERSION_OF_CLOCK:fast_clock ROUNDS_OVERLAP=repair
+        # An old, absent or doubtful copy is recovered first, under one token.
+        RECOVERY_SKIPPED:lone_write RECOVERY_NOT_WRITTEN:lone_write ABSENCE_TRUSTED:missed_creation
+        FAILED_WRITE_TRUSTED:unsynced_read FORK_TRUSTED:forked_writes
+        RECOVERY_CHANGES_TOKEN:away_and_back_in_recovery
+        # A read is confirmed by a barrier that was sent after it arrived.
+        READ_UNCONFIRMED:deposed_primary BARRIER_IGNORES_EPOCH:deposed_primary
+        BARRIER_JOINED_LATE:late_barrier
+        # An operation takes effect at most once, and its outcome is exact.
+        FORWARD_REPEATED=reset_connections DOUBT_NOT_REPORTED=reset_connections
+        DOUBT_APPLIED_AGAIN:away_and_back DOUBT_REWRITTEN_BLINDLY:away_and_back
+        # The storage belongs with the data_dir, and a refill begins without old records.
+        DISK_ID_IGNORED:mismatched_storage EMPTY_STORAGE_TRUSTED:cached_refill
+        OLD_RECORDS_MERGED:restored_backup REFILL_UNCONFIRMED:restored_backup
+        # Leftovers are invisible and get dropped, which spares later writes and fetches.
+        LEFTOVERS_ARE_READ:leftovers LEFTOVERS_KEPT:leftovers DROP_IGNORES_BOUND:write_before_drop
+        FETCH_OVERTAKES_DELETE:late_drop REPAIRS_LOST_RANGE:late_repair
+        DROP_IGNORES_ROLLBACK:rolled_back_drop
+        # A tombstone is copied, and is collected only when no older version can surface.
+        TOMBSTONES_NOT_COPIED:refilled_tombstone FORGETS_ON_QUORUM:missed_delete
+        FORGETS_DURING_COPY:slow_copy FORGETS_DURING_READ:slow_load
+        # Planned work fails no operation, and a failover does not wait for the failed member.
+        STOPS_ABRUPTLY:graceful_restart NO_HANDOVER:slow_handover AWAITS_SILENT_OWNER:silent_owner)
 endif()

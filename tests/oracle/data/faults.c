@@ -1,6 +1,7 @@
 /* tests/oracle/data/faults.c - see faults.h. */
 #include "tests/oracle/data/faults.h"
 #include "tests/oracle/data/member.h"
+#include "tests/oracle/data/only.h"
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
@@ -265,29 +266,29 @@ static void install_ring(struct member *member) {
 /* --- Schedules --- */
 
 const struct fault gossip_faults[] = {
-    {faults_partition, 8, 1, 70},
-    {faults_lose_packets, 1, 1, 30},
-    {faults_crash, 5, 3, 60},
-    {faults_restart, 3, 3, 50},
-    {faults_pause, 2, 2, 50},
-    {faults_stall, 2, 2, 50},
-    {faults_cold_start, 2, 1, 35},
-    {faults_outlast_tombstones, 1, 1, 20},
-    {faults_join, 3, 3, 50},
-    {drain, 3, 2, 50},
-    {change_weight, 3, 3, 40},
-    {change_health, 3, 4, 40},
-    {change_metadata, 2, 4, 40},
-    {install_ring, 4, 1, 25},
-    {NULL, 0, 0, 0},
+    FAULT(faults_partition, 8, 1, 70),
+    FAULT(faults_lose_packets, 1, 1, 30),
+    FAULT(faults_crash, 5, 3, 60),
+    FAULT(faults_restart, 3, 3, 50),
+    FAULT(faults_pause, 2, 2, 50),
+    FAULT(faults_stall, 2, 2, 50),
+    FAULT(faults_cold_start, 2, 1, 35),
+    FAULT(faults_outlast_tombstones, 1, 1, 20),
+    FAULT(faults_join, 3, 3, 50),
+    FAULT(drain, 3, 2, 50),
+    FAULT(change_weight, 3, 3, 40),
+    FAULT(change_health, 3, 4, 40),
+    FAULT(change_metadata, 2, 4, 40),
+    FAULT(install_ring, 4, 1, 25),
+    {NULL, NULL, 0, 0, 0},
 };
 
 uint32_t faults_choose_kinds(const struct fault *faults) {
     uint32_t kinds = 0;
     for (uint32_t i = 0; faults[i].inject != NULL; i++) {
-        kinds |= roll(100) < faults[i].runs_percent ? 1u << i : 0;
+        kinds |= only_selects(faults[i].name, roll(100) < faults[i].runs_percent) ? 1u << i : 0;
     }
-    return kinds != 0 ? kinds : 1;
+    return kinds != 0 || only_is_set() ? kinds : 1;
 }
 
 void faults_inject(const struct fault *faults, uint32_t kinds) {
@@ -298,8 +299,8 @@ void faults_inject(const struct fault *faults, uint32_t kinds) {
             kind = roll(total) < faults[i].frequency ? i : kind;
         }
     }
-    for (uint32_t count = roll(2) == 0 ? 1 : 1 + roll(faults[kind].members_max); count > 0;
-         count--) {
+    for (uint32_t count = roll(2) == 0 ? 1 : 1 + roll(faults[kind].members_max);
+         count > 0 && kinds != 0; count--) {
         struct member *member = faults_pick_member();
         if (member != NULL && faults[kind].inject != NULL) {
             faults[kind].inject(member);

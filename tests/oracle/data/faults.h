@@ -6,16 +6,21 @@
 
 /* A table of at most 32 kinds, which ends with an empty entry. */
 struct fault {
+    const char *name;
     void (*inject)(struct member *member);
     uint32_t frequency;
     uint32_t members_max; /* it can hit so many members at the same moment */
     uint32_t runs_percent;
 };
 
+#define FAULT(inject, ...)                                                                         \
+    { #inject, inject, __VA_ARGS__ }
+
 extern const struct fault gossip_faults[];
 
 /* Returns a random, non-empty subset of the kinds of fault. Omitting some kinds from a run makes
- * rare combinations of the others more likely (Groce et al., Swarm Testing, ISSTA 2012). */
+ * rare combinations of the others more likely (Groce et al., Swarm Testing, ISSTA 2012).
+ * With --only, it returns the named ones, which may be none. */
 uint32_t faults_choose_kinds(const struct fault *faults);
 /* Starts one fault of these kinds. Most end by themselves, so that they overlap in any order. */
 void faults_inject(const struct fault *faults, uint32_t kinds);

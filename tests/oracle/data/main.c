@@ -8,6 +8,7 @@
 #include "tests/oracle/data/managed/model.h"
 #include "tests/oracle/data/managed/scenario.h"
 #include "tests/oracle/data/member.h"
+#include "tests/oracle/data/only.h"
 #include "tests/oracle/data/replica/scenario.h"
 #include "tests/oracle/data/scenario.h"
 #include "tests/oracle/data/tally.h"
@@ -28,6 +29,8 @@ static const char usage[] =
     "  --managed      test the managed topology instead of gossip mode\n"
     "  --replica      test henge/replica.h on a managed topology\n"
     "  --directed S   the same, with scenario S of replica/directed.c instead of random faults\n"
+    "  --only NAME    inject only this fault, such as wipe_disk, or run only this check of\n"
+    "                 only.c; may be repeated\n"
     "  --seed N       the first seed (1); without --seeds, run only this one, in this process\n"
     "  --seeds COUNT  how many seeds to run, each in a child process (100)\n"
     "  --stop         stop at the first seed that fails\n"
@@ -81,17 +84,13 @@ static bool enable_mutant(const char *text) {
 #endif
 
 static bool parse_options(int argc, char **argv, struct options *options) {
-    static const struct option known[] = {{"seed", required_argument, NULL, 's'},
-                                          {"seeds", required_argument, NULL, 'n'},
-                                          {"stop", no_argument, NULL, 'x'},
-                                          {"verbose", no_argument, NULL, 'v'},
-                                          {"key", required_argument, NULL, 'k'},
-                                          {"debug", no_argument, NULL, 'd'},
-                                          {"mutant", required_argument, NULL, 'm'},
-                                          {"managed", no_argument, NULL, 't'},
-                                          {"replica", no_argument, NULL, 'r'},
-                                          {"directed", required_argument, NULL, 'e'},
-                                          {NULL, 0, NULL, 0}};
+    static const struct option known[] = {
+        {"seed", required_argument, NULL, 's'},   {"seeds", required_argument, NULL, 'n'},
+        {"stop", no_argument, NULL, 'x'},         {"verbose", no_argument, NULL, 'v'},
+        {"key", required_argument, NULL, 'k'},    {"debug", no_argument, NULL, 'd'},
+        {"mutant", required_argument, NULL, 'm'}, {"managed", no_argument, NULL, 't'},
+        {"replica", no_argument, NULL, 'r'},      {"directed", required_argument, NULL, 'e'},
+        {"only", required_argument, NULL, 'o'},   {NULL, 0, NULL, 0}};
     bool is_valid = true, has_seed = false;
     uint64_t key = KEYS;
     for (int option; is_valid && (option = getopt_long(argc, argv, "", known, NULL)) != -1;) {
@@ -105,6 +104,9 @@ static bool parse_options(int argc, char **argv, struct options *options) {
             options->run = replica_scenario_run;
             text_append(&options->mode, " --directed %s", optarg);
             is_valid = replica_scenario_direct(optarg);
+        } else if (option == 'o') {
+            text_append(&options->mode, " --only %s", optarg);
+            is_valid = only_add(optarg);
         } else if (option == 's') {
             is_valid = has_seed = parse_number(optarg, &options->first_seed);
         } else if (option == 'n') {

@@ -6,6 +6,7 @@
 #include "tests/oracle/data/managed/liveness.h"
 #include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/member.h"
+#include "tests/oracle/data/only.h"
 #include "tests/oracle/data/tally.h"
 
 enum { CRASHES = 40, PATIENCE_MS = 60000, CHECKPOINT_MS = 3000 };
@@ -175,9 +176,9 @@ static void crash_repeatedly(struct member *member) {
 bool mistakes_are_survived(void) {
     const uint32_t kind = roll(20);
     struct member *member = pick_owner(NULL);
-    if (kind == 0) {
+    if (only_selects("crash_loop", kind == 0)) {
         crash_repeatedly(member);
-    } else if (kind <= 6 && world.parameters.replicas > 1) {
+    } else if (only_selects("rollback", kind <= 6) && world.parameters.replicas > 1) {
         return survives_rollback(member);
     }
     return failures == 0;

@@ -49,9 +49,10 @@ struct host {
     uint64_t fetched[MANAGED_KEYS]; /* the epoch of the last full fetch that has arrived */
     uint64_t dropped[MANAGED_KEYS]; /* this process's last drop_before */
 
-    bool has_lost_data;  /* but not its data_dir, so the next start passes is_empty */
-    bool is_foreign;     /* it runs on the data_dir of another cluster */
-    uint64_t disk_epoch; /* in which it became ready with this disk; NEVER: not yet */
+    bool has_lost_data;     /* but not its data_dir, so the next start passes is_empty */
+    bool is_foreign;        /* it runs on the data_dir of another cluster */
+    bool has_other_storage; /* than belongs with its data_dir */
+    uint64_t disk_epoch;    /* in which it became ready with this disk; NEVER: not yet */
 
     uint64_t refill_epoch; /* whose old records it has set aside */
     /* From this epoch on, the disk is not the one that primaries count on. NEVER: it is. */

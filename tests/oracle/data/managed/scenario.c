@@ -12,6 +12,7 @@
 #include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/managed/store.h"
 #include "tests/oracle/data/member.h"
+#include "tests/oracle/data/only.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
 
@@ -38,6 +39,10 @@ void managed_choose_parameters(void) {
     model.init_members = chance(70) ? chosen->stores : 0;
     model.out_after_ms = chance(50) ? between(1000, 10000) : UINT32_MAX;
     model.has_members_without_store = chance(20);
+    if (only_is_set()) { /* Most faults and checks need these. */
+        chosen->replicas = 3;
+        model.init_members = only_selects("wrong_conversion", false) ? 0 : chosen->stores;
+    }
     trace(NULL, "%u members, %u replicas, %u zones, %u vnodes, ring.token_choices %u",
           chosen->stores, chosen->replicas, chosen->zones, chosen->vnodes, chosen->token_choices);
     trace(NULL, "init_members %u, out_after_ms %u, keep_ms %u, fetches_max %u%s",
@@ -115,7 +120,7 @@ bool managed_survives_maintenance(void) {
     struct member *member = faults_pick_member();
     const bool is_replacement = chance(35) && world.parameters.replicas > 1 &&
                                 world.stores_used < STORES_MAX && !host_of(member)->is_leaving;
-    if (model.out_after_ms != UINT32_MAX || !chance(40)) {
+    if (model.out_after_ms != UINT32_MAX || !only_selects("maintenance", chance(40))) {
         return true;
     }
     return is_replacement ? is_replaced(member) : reboots(member);
@@ -151,7 +156,7 @@ static bool await_gossip_ring(void) {
 
 /* Every key starts out on its gossip-mode owners, where it must stay. */
 static bool converts(void) {
-    if (chance(15) && await_gossip_ring()) {
+    if (only_selects("wrong_conversion", chance(15)) && await_gossip_ring()) {
         mistakes_convert_wrongly();
     }
     if (!await_gossip_ring()) {
@@ -213,7 +218,7 @@ bool managed_form_cluster(void) {
     if (model.init_members == 0) {
         return converts();
     }
-    if (chance(15)) {
+    if (chance(15) && !only_is_set()) {
         world_run(between(300, 2500));
         return run_round(FAULTS_BEFORE_INIT, 3);
     }
@@ -228,11 +233,13 @@ void managed_scenario_run(void) {
         world.keys[key].hash = draw_u64(DICE_WRITES);
     }
     const uint32_t kinds = faults_choose_kinds(managed_faults);
-    if (chance(12)) {
+    if (only_selects("mount_foreign_disk", chance(12))) {
         form_foreign_cluster();
     }
-    if (managed_form_cluster() && run_round(kinds, 12) && managed_survives_maintenance() &&
-        mistakes_are_survived() && (!chance(20) || managed_survives_dead_joiners()) && chance(50)) {
+    if (managed_form_cluster() && (kinds == 0 || run_round(kinds, 12)) &&
+        managed_survives_maintenance() && mistakes_are_survived() &&
+        (!only_selects("dead_joiners", chance(20)) || managed_survives_dead_joiners()) &&
+        only_selects("gray_check", chance(50))) {
         (void)gray_check();
     }
     member_stop_all();

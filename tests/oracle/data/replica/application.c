@@ -98,7 +98,8 @@ static bool open_replica(struct member *member) {
     const enum henge_status status =
         henge_replica_create(member->node, &options, &process->replica, reason, sizeof(reason));
     trace(member, "creates its replica with %u shards %s", options.shards, reason);
-    if (status == HENGE_CONFLICT && member->has_other_salt) {
+    if (status == HENGE_CONFLICT &&
+        (member->has_other_salt || host_of(member)->has_other_storage)) {
         return false;
     }
     require(status, "henge_replica_create");

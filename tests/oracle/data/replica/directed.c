@@ -2,10 +2,13 @@
  * scenario catches. */
 #include "tests/oracle/data/replica/directed.h"
 #include "tests/oracle/data/managed/disks.h"
+#include "tests/oracle/data/managed/gray.h"
+#include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/managed/store.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/application.h"
+#include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/view.h"
 
@@ -30,24 +33,105 @@ static bool is_fetching(const struct member *member) {
     return member->is_open && process_stats(member).fetches_running > 0;
 }
 
+static void expect_dropped(const struct member *member) {
+    STAGE_AWAIT(!stage_is_stored(member));
+    if (stage_is_stored(member) && !stage_is_owner(member, member)) {
+        fail(FAILURE_SURPLUS, "%s keeps a key that it does not own", member->name);
+    }
+}
+
+/* --- Planned work --- */
+
+/* The primary moves away and back while it always has a write in flight. */
+static void graceful_restart(void) {
+    clients_expect_success = true;
+    stage_begin(stage.third, ACTION_PUT, 0);
+    for (uint32_t ms = 0, back_ms = 0; ms < 15000 && back_ms < 500; ms += TICK_MS) {
+        stage_keep_writing(stage.second);
+        stage_keep_writing(stage.third);
+        world_run(TICK_MS);
+        if (ms == 500) {
+            process_stop(stage.first, 0);
+        }
+        back_ms += stage.first->starts > 1 && stage_primary(stage.third) == stage.first &&
+                           model_status(stage.third).is_settled
+                       ? TICK_MS
+                       : 0;
+    }
+    clients_expect_success = false;
+}
+
+/* A write is on its way to the other owners when its primary is drained. */
+static void slow_handover(void) {
+    stage_drain(stage.first);
+    STAGE_AWAIT(stage_is_stored(stage.outsider) && !is_fetching(stage.second) &&
+                !is_fetching(stage.third) && !is_fetching(stage.outsider));
+    stage_hold_streams(stage.first, stage.second);
+    stage_hold_streams(stage.first, stage.third);
+    clients_expect_success = true;
+    stage_keep_writing(stage.first);
+    clients_expect_success = false;
+    for (uint32_t ms = 0; ms < 600 && stage_primary(stage.second) == stage.first; ms += TICK_MS) {
+        world_run(TICK_MS);
+    }
+    world_run(3 * TICK_MS);
+}
+
 /* --- A deposed primary --- */
 
+static void await_successor(void) {
+    STAGE_AWAIT(stage_primary(stage.second) == stage.second &&
+                stage_primary(stage.third) == stage.second);
+    world_run(2 * TICK_MS); /* until both are ready in that epoch */
+}
+
 static void deposed_primary(void) {
-    stage_depose_secretly();
+    stage_deafen();
+    await_successor();
     stage_hold_streams(stage.second, stage.first);
     stage_execute(stage.second, ACTION_APPEND, 0);
     stage_execute(stage.first, ACTION_GET, SHORT_TIMEOUT_MS);
     stage_execute(stage.first, ACTION_APPEND, SHORT_TIMEOUT_MS);
 }
 
+/* One owner rejects the new primary's first round, and the old primary never answers it. */
+static void silent_owner(void) {
+    stage_execute(stage.second, ACTION_GET, 0); /* opens the connection */
+    gray_begin(stage.third, GRAY_VIEW_PINNED, stage.third, NEVER);
+    stage_depose_secretly();
+    stage_hold_streams(stage.second, stage.first);
+    stage_begin(stage.second, ACTION_APPEND, 0);
+    gray_end_all();
+    world_run(3000);
+    if (clients_in_flight() > 0) {
+        fail(FAILURE_UNAVAILABLE, "an operation waits for %s, which is down", stage.first->name);
+    }
+}
+
+static void fast_clock(void) {
+    stage.first->clock_ahead_ms = 60000;
+    stage_execute(stage.first, ACTION_PUT, 0);
+    stage_deafen();
+    await_successor();
+    stage_execute(stage.second, ACTION_PUT, 0);
+    stage_execute(stage.second, ACTION_GET, 0);
+}
+
 /* A read arrives while the answers to an earlier barrier are on their way. */
 static void late_barrier(void) {
     stage_deafen();
-    world_run(draw(DICE_SCHEDULE, 2200));
-    stage_hold_streams(stage.second, stage.first);
-    stage_hold_streams(stage.third, stage.first);
-    stage_execute(stage.first, ACTION_GET, 2 * TICK_MS);
-    STAGE_AWAIT(stage_primary(stage.second) == stage.second);
+    for (uint32_t ms = 0; ms < 15000 && stage_primary(stage.second) != stage.second;
+         ms += TICK_MS) {
+        if (ms % 800 == 0) { /* a barrier expires after 2 s */
+            stage_release_streams();
+            world_run(2 * TICK_MS);
+            stage_hold_streams(stage.second, stage.first);
+            stage_hold_streams(stage.third, stage.first);
+            stage_execute(stage.first, ACTION_GET, 2 * TICK_MS);
+        }
+        world_run(TICK_MS);
+    }
+    await_successor();
     stage_execute(stage.second, ACTION_PUT, 0);
     stage_begin(stage.first, ACTION_GET, 0);
     stage_release_streams();
@@ -101,6 +185,27 @@ static void unsynced_read(void) {
     world_run(AUDIT_MS);
 }
 
+/* An owner restarts with a failed write in its page cache, and no epoch makes it sync. */
+static void cached_write(void) {
+    stage_pause_effects(stage.second, CALL_SYNC);
+    stage_hold_streams(stage.first, stage.third);
+    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
+    store_faults.down_until_ms = world.now_ms + 8000;
+    process_of(stage.second)->cache_fate = CACHE_KEPT;
+    stage_reboot(stage.second);
+    stage_resume(stage.second);
+    world_run(2500); /* until it votes without an epoch */
+    stage_execute(stage.first, ACTION_GET, 1000);
+    world_run(AUDIT_MS);
+}
+
+/* The other owners are a quorum before the primary has merged its write. */
+static void slow_primary(void) {
+    stage_pause_effects(stage.first, CALL_MERGE);
+    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
+    stage_execute(stage.first, ACTION_GET, SHORT_TIMEOUT_MS);
+}
+
 /* Two updates of the same value time out. The first is read before the second lands. */
 static void forked_writes(void) {
     pause_owners(stage_pause_effects, CALL_MERGE);
@@ -110,6 +215,19 @@ static void forked_writes(void) {
     world_run(2 * TICK_MS);
     stage_begin(stage.first, ACTION_GET, 0);
     world_run(4 * TICK_MS);
+}
+
+/* The primary restarts with a write that reached no other owner, at first without the store. */
+static void lone_write(void) {
+    stage_hold_streams(stage.first, stage.second);
+    stage_hold_streams(stage.first, stage.third);
+    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
+    network_reset_streams(stage.first);
+    store_faults.down_until_ms = world.now_ms + 5000;
+    stage_reboot(stage.first);
+    stage_release_streams();
+    stage_execute(stage.first, ACTION_GET, 0);
+    world_run(AUDIT_MS);
 }
 
 /* --- Deleted keys --- */
@@ -187,6 +305,11 @@ static void restored_backup(void) {
 
 /* --- Moving ranges --- */
 
+static void await_switch(void) {
+    STAGE_AWAIT(!stage_is_owner(stage.second, stage.third));
+    world_run(AUDIT_MS);
+}
+
 /* The new owner still has the deleted key from an earlier ownership. */
 static void leftovers(void) {
     stage_erase();
@@ -238,15 +361,37 @@ static void late_drop(void) {
 
 /* The answer to a repair arrives after the member has dropped the range. */
 static void late_repair(void) {
+    stage_pause_effects(stage.outsider, CALL_SCAN);
+    stage_drain(stage.third);
+    world_run(2000); /* for the other members' fetches */
     stage_plant(stage.third, nothing);
     stage_pause_completions(stage.first, CALL_GET);
     stage_repair(stage.third);
     STAGE_AWAIT(storage_postpone(stage.first, CALL_GET, 0) > 0);
     stage_hold_streams(stage.first, stage.third);
     stage_resume(stage.first);
-    stage_drain(stage.third);
+    stage_resume(stage.outsider);
     STAGE_AWAIT(!stage_is_owner(stage.third, stage.third));
     world_run(2000);
+    stage_release_streams();
+    world_run(500);
+    expect_dropped(stage.third);
+}
+
+/* A removal outlives one failed sync in the cache, and is rolled back by the next. */
+static void rolled_back_drop(void) {
+    stage_plant(stage.outsider, stage.original);
+    stage_pause_effects(stage.outsider, CALL_REMOVE);
+    stage_reboot(stage.outsider);
+    STAGE_AWAIT(storage_postpone(stage.outsider, CALL_REMOVE, 0) > 0);
+    stage_pause_effects(stage.outsider, CALL_SYNC);
+    STAGE_AWAIT(storage_is_dirty(stage.outsider, STAGE_KEY));
+    world_run(4 * TICK_MS);
+    storage_fail_syncs(stage.outsider);
+    world_run(1000);
+    storage_discard(stage.outsider);
+    stage_resume(stage.outsider);
+    expect_dropped(stage.outsider);
 }
 
 /* Two owners do not learn of a change, and commit a write after the new owner has fetched. */
@@ -259,12 +404,32 @@ static void lagging_sources(void) {
     stage.second->poll_due_ns = 0;
     STAGE_AWAIT(view_owners(stage.third, STAGE_KEY).next !=
                 view_owners(stage.first, STAGE_KEY).next);
-    world_run(1000);
+    world_run(1600);
     stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
     for (uint32_t i = 0; i < world.stores_used; i++) {
         stage_pause_effects(&world.members[i], CALL_MERGE);
     }
-    world_run(AUDIT_MS + 500);
+    await_switch();
+}
+
+static void incomplete_source(void) {
+    stage_plant(stage.first, nothing);
+    stage_drain(stage.second);
+    await_switch();
+}
+
+/* The new owner drops what it has fetched when the change is aborted. */
+static void repeated_drain(void) {
+    stage_plant(stage.third, nothing);
+    stage_pause_effects(stage.third, CALL_SCAN); /* its own fetches delay the switch */
+    stage_drain(stage.second);
+    world_run(1200);
+    operator_request(HENGE_CHANGE_ABORT, NULL, NULL, 0);
+    world_run(1200);
+    stage_resume(stage.third);
+    world_run(1000);
+    stage_drain(stage.second);
+    await_switch();
 }
 
 /* --- Refills --- */
@@ -303,20 +468,92 @@ static void rolled_back_refill(void) {
     stage_resume(stage.second);
     world_run(2 * TICK_MS);
     stage_resume(stage.first);
-    world_run(2000 + AUDIT_MS);
+    STAGE_AWAIT(!is_fetching(stage.second));
+    stage_pause_effects(stage.second, CALL_MERGE); /* a repair would hide the loss */
+    STAGE_AWAIT(model_status(stage.second).refill_epoch == 0);
+    world_run(AUDIT_MS);
+}
+
+/* The only owner with the key crashes before the refill has read it. */
+static void empty_majority(void) {
+    wipe_second();
+    member_stop(stage.first, STOP_CRASH, world.now_ms + 5000);
+    stage_execute(stage.third, ACTION_GET, 4000);
+}
+
+/* A deposed primary asks an owner whose disk has gone back to its epoch. */
+static void rolled_back_voter(void) {
+    disks_snapshot(stage.third);
+    stage_deafen();
+    await_successor();
+    stage_execute(stage.second, ACTION_PUT, 0);
+    world_run(3000); /* for a checkpoint */
+    member_stop(stage.third, STOP_CRASH, NEVER);
+    disks_roll_back(stage.third);
+    world.blocked[stage.second->index] = ~(member_set)0;
+    world.deaf = 0;
+    store_faults.unreachable |= set_of(stage.third->index);
+    stage_reboot(stage.third);
+    for (int i = 0; i < 5; i++) { /* after 2 s, it would vote */
+        stage_execute(stage.first, ACTION_GET, SHORT_TIMEOUT_MS);
+    }
+    world.blocked[stage.second->index] = 0;
+    network_changed();
+    stage_restore();
+    world_run(3000);
+}
+
+/* The data_dir is intact, but the storage is that of another disk. */
+static void mismatched_storage(void) {
+    struct host *host = host_of(stage.second);
+    stage_plant(stage.third, nothing);
+    stage_plant(stage.second, nothing);
+    process_of(stage.second)->cache_fate = CACHE_LOST;
+    member_stop(stage.second, STOP_CRASH, world.now_ms);
+    for (uint32_t i = 0; i < SHARDS_MAX; i++) {
+        host->states[i].disk_id ^= 2;
+    }
+    host->has_other_storage = true;
+    host->disk_epoch = NEVER;
+    world_run(3000);
+    if (stage.second->is_open) {
+        fail(FAILURE_FENCING, "%s runs on the storage of another disk", stage.second->name);
+    }
+    if (stage.second->state != MEMBER_DOWN) {
+        member_stop(stage.second, STOP_CRASH, world.now_ms);
+    }
+    host->has_other_storage = false;
+    disks_wipe(stage.second, false);
+}
+
+/* --- Absent keys --- */
+
+/* The next primary has missed the write that created the key. */
+static void missed_creation(void) {
+    stage_plant(stage.second, nothing);
+    member_stop(stage.first, STOP_CRASH, NEVER);
+    await_successor();
+    stage_execute(stage.second, ACTION_APPEND, 0);
 }
 
 #define SCENARIO(name, members, tombstone_age_s)                                                   \
     { #name, members, tombstone_age_s, name }
 
 const struct directed directed_scenarios[] = {
+    SCENARIO(graceful_restart, 3, 1),
+    SCENARIO(slow_handover, 4, 1),
     SCENARIO(deposed_primary, 3, 1),
+    SCENARIO(silent_owner, 3, 1),
+    SCENARIO(fast_clock, 3, 1),
     SCENARIO(late_barrier, 3, 1),
     SCENARIO(slow_write, 3, 1),
     SCENARIO(away_and_back, 3, 1),
     SCENARIO(away_and_back_in_recovery, 3, 1),
     SCENARIO(unsynced_read, 3, 1),
+    SCENARIO(cached_write, 3, 1),
+    SCENARIO(slow_primary, 3, 1),
     SCENARIO(forked_writes, 3, 1),
+    SCENARIO(lone_write, 3, 1),
     SCENARIO(missed_delete, 3, 1),
     SCENARIO(slow_copy, 3, 1),
     SCENARIO(slow_load, 3, 6),
@@ -326,8 +563,15 @@ const struct directed directed_scenarios[] = {
     SCENARIO(write_before_drop, 4, 1),
     SCENARIO(late_drop, 4, 1),
     SCENARIO(late_repair, 4, 1),
+    SCENARIO(rolled_back_drop, 4, 1),
     SCENARIO(lagging_sources, 5, 1),
+    SCENARIO(incomplete_source, 4, 1),
+    SCENARIO(repeated_drain, 4, 1),
     SCENARIO(cached_refill, 3, 1),
     SCENARIO(rolled_back_refill, 3, 1),
+    SCENARIO(empty_majority, 3, 1),
+    SCENARIO(rolled_back_voter, 3, 1),
+    SCENARIO(mismatched_storage, 3, 1),
+    SCENARIO(missed_creation, 3, 1),
     {NULL, 0, 0, NULL},
 };

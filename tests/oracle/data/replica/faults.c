@@ -72,10 +72,10 @@ static void repair(struct member *member) {
 }
 
 const struct fault replica_faults[] = {
-    {hang_disk, 3, 2, 50},         {hang_syncs, 3, 2, 50}, {fail_disk, 4, 2, 60},
-    {fail_all_disks, 3, 1, 40},    {fill_disk, 2, 3, 35},  {stall_shard, 2, 2, 40},
-    {firewall, 3, 1, 40},          {stop, 2, 2, 40},       {repair, 2, 3, 40},
-    {reset_connections, 3, 2, 50}, {NULL, 0, 0, 0},
+    FAULT(hang_disk, 3, 2, 50),         FAULT(hang_syncs, 3, 2, 50), FAULT(fail_disk, 4, 2, 60),
+    FAULT(fail_all_disks, 3, 1, 40),    FAULT(fill_disk, 2, 3, 35),  FAULT(stall_shard, 2, 2, 40),
+    FAULT(firewall, 3, 1, 40),          FAULT(stop, 2, 2, 40),       FAULT(repair, 2, 3, 40),
+    FAULT(reset_connections, 3, 2, 50), {NULL, NULL, 0, 0, 0},
 };
 
 void replica_faults_hang(struct member *member, bool is_disk, uint64_t until_ms) {

@@ -9,6 +9,7 @@
 #include "tests/oracle/data/managed/scenario.h"
 #include "tests/oracle/data/managed/store.h"
 #include "tests/oracle/data/member.h"
+#include "tests/oracle/data/only.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/directed.h"
@@ -50,6 +51,7 @@ static void choose_settings(void) {
         model.has_members_without_store = false;
         world.parameters.zones = 0;
         world.parameters.keep_ms = 200;
+        world.parameters.fetches_max = 256; /* so the key's range is among the first */
         chosen->tombstone_age_s = directed->tombstone_age_s;
         chosen->stream_bytes_per_s = 0;
     }
@@ -98,10 +100,13 @@ static bool survives_faults(void) {
     static const uint32_t longest_gap_ms[] = {300, 1500, 4000, 8000};
     const uint32_t kinds[] = {faults_choose_kinds(managed_faults),
                               faults_choose_kinds(replica_faults)};
+    if ((kinds[0] | kinds[1]) == 0) {
+        return true;
+    }
     storage_slow_percent = roll(3) == 0 ? 0 : 1 + roll(15);
     world.slow_streams_percent = roll(3) == 0 ? 0 : 1 + roll(10);
     for (uint32_t count = 1 + roll(12); count > 0 && failures == 0; count--) {
-        const bool is_own = roll(5) < 2;
+        const bool is_own = (roll(5) < 2 || kinds[0] == 0) && kinds[1] != 0;
         faults_inject(is_own ? replica_faults : managed_faults, kinds[is_own]);
         world_run(roll(longest_gap_ms[roll(4)]));
     }
@@ -235,11 +240,12 @@ static bool survives_random_schedule(void) {
         return false;
     }
     const uint32_t kind = roll(20);
-    return kind < 7    ? does_planned_work()
-           : kind < 9  ? managed_survives_maintenance()
-           : kind < 14 ? mistakes_are_survived()
-           : kind < 15 ? managed_survives_dead_joiners()
-                       : gray_check();
+    return (!only_selects("planned_work", kind < 7) || does_planned_work()) &&
+           (!only_selects("maintenance", kind >= 7 && kind < 9) ||
+            managed_survives_maintenance()) &&
+           (!(only_is_set() || (kind >= 9 && kind < 14)) || mistakes_are_survived()) &&
+           (!only_selects("dead_joiners", kind == 14) || managed_survives_dead_joiners()) &&
+           (!only_selects("gray_check", kind >= 15) || gray_check());
 }
 
 static bool survives_directed_schedule(void) {

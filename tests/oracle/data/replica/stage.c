@@ -29,6 +29,12 @@ void stage_execute(struct member *member, enum action action, uint32_t timeout_m
     STAGE_AWAIT(operation == NULL || operation->ended != 0);
 }
 
+void stage_keep_writing(struct member *member) {
+    if (clients_in_flight() < 4) {
+        (void)submit(member, ACTION_PUT, 0);
+    }
+}
+
 bool stage_is_stored(const struct member *member) {
     return member->is_open && host_of(member)->disk[STAGE_KEY].counter != 0;
 }

@@ -29,6 +29,8 @@ void stage_play(void (*scenario)(void));
 void stage_begin(struct member *member, enum action action, uint32_t timeout_ms);
 /* The same, but waits for its result. */
 void stage_execute(struct member *member, enum action action, uint32_t timeout_ms);
+/* Submits a put, unless several operations are in flight. */
+void stage_keep_writing(struct member *member);
 /* Deletes the key, and waits until the members that are running have no tombstone. */
 void stage_erase(void);
 bool stage_is_stored(const struct member *member);

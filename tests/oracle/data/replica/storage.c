@@ -339,6 +339,17 @@ bool storage_is_dirty(const struct member *member, uint32_t key) {
     return set_has(engines[henge_shard_of(world.keys[key].hash, engines->shards)].cache.keys, key);
 }
 
+void storage_fail_syncs(const struct member *member) {
+    struct device *device = &devices[member->index];
+    for (uint32_t i = device->count; i-- > 0;) {
+        if (device->calls[i].kind == CALL_SYNC) {
+            device->calls[i].engine->is_syncing = false;
+            henge_storage_done(device->calls[i].call, HENGE_SYSTEM);
+            device->calls[i] = device->calls[--device->count];
+        }
+    }
+}
+
 void storage_discard(const struct member *member) {
     for (uint32_t i = 0; i < SHARDS_MAX; i++) {
         devices[member->index].engines[i].cache.keys = 0;

@@ -52,6 +52,8 @@ uint64_t storage_due_ms(const struct member *member);
 uint32_t storage_postpone(const struct member *member, enum call_kind kind, uint64_t ms);
 /* Whether the key has a write that is not synced. */
 bool storage_is_dirty(const struct member *member, uint32_t key);
+/* Fails the syncs in flight, and keeps what they cover in the cache. */
+void storage_fail_syncs(const struct member *member);
 /* Discards all unsynced writes, which fails the syncs in flight. Each dirty shard must have one. */
 void storage_discard(const struct member *member);
 
