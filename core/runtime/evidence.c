@@ -120,18 +120,15 @@ static void entry_replace(_Atomic uint64_t *link, uint64_t entry, uint64_t repla
     }
 }
 
-void evidence_answered(struct evidence *evidence, uint32_t slot) {
-    _Atomic uint64_t *link = &evidence->links[slot % EVIDENCE_LINKS];
+static void series_end(_Atomic uint64_t *table, uint32_t slot) {
+    _Atomic uint64_t *link = &table[slot % EVIDENCE_LINKS];
     if (slot < HENGE_NO_SLOT && slot_of(counter_get(link)) == slot) {
         counter_set(link, 0);
     }
-    if (!atomic_load_explicit(&evidence->has_contact, memory_order_relaxed)) {
-        atomic_store_explicit(&evidence->has_contact, true, memory_order_relaxed);
-    }
 }
 
-void evidence_failed(struct evidence *evidence, uint32_t slot) {
-    _Atomic uint64_t *link = &evidence->links[slot % EVIDENCE_LINKS];
+static void series_extend(const struct evidence *evidence, _Atomic uint64_t *table, uint32_t slot) {
+    _Atomic uint64_t *link = &table[slot % EVIDENCE_LINKS];
     const uint64_t entry = counter_get(link);
     if (slot >= HENGE_NO_SLOT || (entry != 0 && slot_of(entry) != slot)) {
         return;
@@ -142,15 +139,44 @@ void evidence_failed(struct evidence *evidence, uint32_t slot) {
     entry_replace(link, entry, head << TICK_BITS | tick);
 }
 
-struct failing_link evidence_link_at(struct evidence *evidence, uint32_t index) {
-    const uint64_t entry = counter_get(&evidence->links[index]);
+static struct failing_link series_read(const struct evidence *evidence, _Atomic uint64_t *link) {
+    const uint64_t entry = counter_get(link);
     const uint32_t first = entry >> TICK_BITS & TICK_MASK, last = entry & TICK_MASK;
     if (entry == 0 || ns_between(last, tick_of(evidence)) > LINK_EXPIRY_NS) {
-        entry_replace(&evidence->links[index], entry, 0);
+        entry_replace(link, entry, 0);
         return (struct failing_link){.slot = HENGE_NO_SLOT};
     }
     return (struct failing_link){
         .slot = slot_of(entry), .series = first, .span_ns = ns_between(first, last)};
+}
+
+void evidence_answered(struct evidence *evidence, uint32_t slot) {
+    series_end(evidence->links, slot);
+    if (!atomic_load_explicit(&evidence->has_contact, memory_order_relaxed)) {
+        atomic_store_explicit(&evidence->has_contact, true, memory_order_relaxed);
+    }
+}
+
+void evidence_failed(struct evidence *evidence, uint32_t slot) {
+    series_extend(evidence, evidence->links, slot);
+}
+
+void evidence_large_packets(struct evidence *evidence, uint32_t slot, bool have_arrived) {
+    if (have_arrived) {
+        series_end(evidence->black_holes, slot);
+    } else {
+        series_extend(evidence, evidence->black_holes, slot);
+    }
+}
+
+struct failing_link evidence_black_hole_at(struct evidence *evidence, uint32_t index) {
+    return series_read(evidence, &evidence->black_holes[index]);
+}
+
+struct failing_link evidence_link_at(struct evidence *evidence, uint32_t index) {
+    const struct failing_link link = series_read(evidence, &evidence->links[index]);
+    const struct failing_link hole = evidence_black_hole_at(evidence, index);
+    return hole.span_ns > link.span_ns ? hole : link;
 }
 
 void henge_watchdog_request(struct henge_watchdog *watchdog, uint32_t slot, bool is_answered) {

@@ -42,6 +42,8 @@ struct evidence {
     /* The members whose last request failed, by slot % EVIDENCE_LINKS; 0: none. A member whose
      * entry is taken goes unrecorded, which is harmless because only a few can be reported. */
     _Atomic uint64_t links[EVIDENCE_LINKS];
+    /* The same for large packets, about which an ordinary answer says nothing. */
+    _Atomic uint64_t black_holes[EVIDENCE_LINKS];
     char end_padding[EVIDENCE_LINE_BYTES];
 };
 
@@ -67,7 +69,11 @@ struct henge_watchdog *evidence_watchdogs(const struct evidence *evidence);
 /* As henge_watchdog_request. */
 void evidence_answered(struct evidence *evidence, uint32_t slot);
 void evidence_failed(struct evidence *evidence, uint32_t slot);
-/* Returns an entry of `links`, and removes it instead if its last failure is too old. */
+/* Records whether a member that accepts small packets has also received large ones. */
+void evidence_large_packets(struct evidence *evidence, uint32_t slot, bool have_arrived);
+/* Returns an entry of `black_holes`, and removes it instead if its last failure is too old. */
+struct failing_link evidence_black_hole_at(struct evidence *evidence, uint32_t index);
+/* The same for both tables: returns the longer series. */
 struct failing_link evidence_link_at(struct evidence *evidence, uint32_t index);
 
 #endif

@@ -19,13 +19,24 @@ static uint8_t features_of(const struct henge_messenger *messenger) {
     return FEATURE_PING | (messenger->aead.has_aes_gcm ? FEATURE_AES_GCM : 0);
 }
 
+static uint16_t service_of(const struct henge_messenger *messenger,
+                           const struct connection *connection) {
+    return link_is_trial(messenger, connection) ? connection->tried_service : connection->service;
+}
+
+static uint16_t id_of(const struct henge_messenger *messenger,
+                      const struct connection *connection) {
+    const uint16_t id = messenger->inbox->owner_id;
+    return link_is_trial(messenger, connection) ? (uint16_t)(id ^ LINKS_TRIAL_ID_BIT) : id;
+}
+
 /* Writes u16 bytes and a sealed packet. */
 void handshake_begin(struct henge_messenger *messenger, struct connection *connection) {
     const struct seal_keyring *keyring = messenger_keyring(messenger);
-    struct greeting greeting = {.service = connection->service,
+    struct greeting greeting = {.service = service_of(messenger, connection),
                                 .features = features_of(messenger),
                                 .inbox = inbox_field(messenger, connection),
-                                .messenger_id = messenger->inbox->owner_id,
+                                .messenger_id = id_of(messenger, connection),
                                 .generation = messenger->generation};
     uint8_t *packet = connection->greeting_out + FRAME_HEAD_BYTES;
     connection->own_key = keyring->keys[0].fingerprint;
@@ -54,7 +65,7 @@ bool handshake_finish(struct henge_messenger *messenger, struct connection *conn
     connection->features = greeting->features;
     connection->inbox = greeting->inbox;
     connection->messenger_id = greeting->messenger_id;
-    if (key == NULL || greeting->service != connection->service ||
+    if (key == NULL || greeting->service != service_of(messenger, connection) ||
         !seal_session_begin(&connection->session, &messenger->aead, &connection->offer,
                             greeting->public_key, connection->is_server, is_plain)) {
         return false;

@@ -7,14 +7,78 @@
  *
  * After a failure, the messenger probes the member until it answers, because the application's
  * requests stop once the primaries have moved. It also probes a few others, which shows whether the
- * fault is on this side. */
+ * fault is on this side.
+ *
+ * A connection that retransmits is tested with a new one, a trial, because under packet loss TCP
+ * backs off for seconds on a path that still works. Opening the trial counts as an answer. It then
+ * sends more than a packet's worth of ordinary pings, to which the server returns as many pongs. If
+ * the other kernel does not acknowledge them, the path drops large packets: a path MTU black hole
+ * (RFC 2923). Only the sender can tell that from a slow application, so each end reports its own
+ * direction, and a server whose replies are stuck starts trials too. */
 #include "base/hash.h"
 #include "services/messenger/messenger_internal.h"
 
 #define LINKS_TICK_NS (500 * NS_PER_MS)
 /* After a longer gap between polls, the state of the connections is out of date. */
 #define LATE_NS (2 * NS_PER_S)
+#define TRIAL_NS NS_PER_S /* from connecting until a trial is given up */
+/* More than a jumbo frame, but within TCP's initial congestion window. */
+enum { TRIAL_BYTES = 10 * 1024 };
 enum { WITNESSES = 2 };
+
+/* --- Trials --- */
+
+static bool is_probed(const struct henge_view *view, uint32_t slot) {
+    return slot != HENGE_NO_SLOT && slot != henge_view_self(view) && henge_view_is_up(view, slot);
+}
+
+/* Does nothing if a trial is in progress. */
+static void trial_begin(struct henge_messenger *messenger, const struct henge_view *view,
+                        uint32_t slot) {
+    struct connection *trial;
+    if (is_probed(view, slot) &&
+        connection_to(messenger, view, slot, 0, LINKS_TRIAL_SERVICE, &trial) == HENGE_OK &&
+        trial->state == CONNECTION_CONNECTING) {
+        trial->tried_service = messenger->probed_service;
+    }
+}
+
+static bool trial_send(struct henge_messenger *messenger, struct connection *trial) {
+    const struct messenger_header ping = {.kind = MESSAGE_PING};
+    bool is_queued = (trial->features & FEATURE_PING) != 0;
+    for (uint32_t bytes = 0; bytes < TRIAL_BYTES && is_queued; bytes += MESSAGE_HEAD_BYTES) {
+        is_queued = outbox_add(messenger, trial, &ping, NULL, NULL) == HENGE_OK;
+    }
+    outbox_write(messenger, trial);
+    return is_queued;
+}
+
+void links_trial_received(struct henge_messenger *messenger, struct connection *trial) {
+    if (trial->state != CONNECTION_OPEN) {
+        return;
+    }
+    if (trial->received_bytes >= TRIAL_BYTES) {
+        evidence_large_packets(&messenger->node->evidence, trial->slot, true);
+        connection_close(messenger, trial, HENGE_GONE);
+    } else if (trial->blocks_made == 0 && !trial_send(messenger, trial)) {
+        connection_close(messenger, trial, HENGE_GONE);
+    }
+}
+
+/* A trial that is merely slow proves nothing, and makes way for the next one. */
+static void trial_check(struct henge_messenger *messenger, struct connection *trial,
+                        uint64_t now_ns) {
+    if (trial->state == CONNECTION_OPEN &&
+        stream_is_retransmitting(messenger->transport, trial->stream)) {
+        evidence_large_packets(&messenger->node->evidence, trial->slot, false);
+        messenger->probing_ns = now_ns + LINKS_PROBING_NS;
+        connection_close(messenger, trial, HENGE_GONE);
+    } else if (trial->state != CONNECTION_CONNECTING && now_ns > trial->attempt_ns + TRIAL_NS) {
+        connection_close(messenger, trial, HENGE_GONE);
+    }
+}
+
+/* --- Probes --- */
 
 static bool is_stuck(struct henge_messenger *messenger, const struct connection *connection,
                      uint64_t now_ns) {
@@ -30,7 +94,7 @@ static bool is_stuck(struct henge_messenger *messenger, const struct connection 
 /* A handshake is as good as a ping. Returns false if the member is suspected or gone. */
 static bool probe(struct henge_messenger *messenger, const struct henge_view *view, uint32_t slot) {
     struct connection *connection;
-    if (slot == HENGE_NO_SLOT || slot == henge_view_self(view) || !henge_view_is_up(view, slot)) {
+    if (!is_probed(view, slot)) {
         return false;
     }
     if (connection_to(messenger, view, slot, 0, messenger->probed_service, &connection) !=
@@ -39,8 +103,7 @@ static bool probe(struct henge_messenger *messenger, const struct henge_view *vi
     }
     if (stream_is_retransmitting(messenger->transport, connection->stream) &&
         connection->state != CONNECTION_CONNECTING) {
-        /* Under packet loss, TCP backs off for seconds on a path that still works. */
-        (void)connection_to(messenger, view, slot, 0, LINKS_TRIAL_SERVICE, &connection);
+        trial_begin(messenger, view, slot);
     } else if (connection->state == CONNECTION_OPEN) {
         connection_ping(messenger, connection);
     }
@@ -48,22 +111,51 @@ static bool probe(struct henge_messenger *messenger, const struct henge_view *vi
 }
 
 static void probe_all(struct henge_messenger *messenger, const struct henge_view *view) {
-    uint32_t probed = 0;
+    struct evidence *evidence = &messenger->node->evidence;
+    bool has_probed = false, has_black_hole = false;
     for (uint32_t i = 0; i < EVIDENCE_LINKS; i++) {
-        probed += probe(messenger, view, evidence_link_at(&messenger->node->evidence, i).slot);
+        const uint32_t hole = evidence_black_hole_at(evidence, i).slot;
+        has_probed |= probe(messenger, view, evidence_link_at(evidence, i).slot);
+        has_black_hole |= is_probed(view, hole);
+        trial_begin(messenger, view, hole);
+    }
+    if (!has_probed && !has_black_hole) {
+        return;
     }
     /* The walk may also return this member, and one that has just been probed. */
     uint16_t witnesses[WITNESSES + 2];
-    const size_t count = probed == 0 ? 0
-                                     : henge_ring_walk(henge_view_ring(view, HENGE_RING_CURRENT),
-                                                       hash64_text(messenger->node->config.name),
-                                                       WITNESSES + 2, witnesses);
+    const size_t count =
+        henge_ring_walk(henge_view_ring(view, HENGE_RING_CURRENT),
+                        hash64_text(messenger->node->config.name), WITNESSES + 2, witnesses);
     for (size_t i = 0; i < count; i++) {
         (void)probe(messenger, view, witnesses[i]);
+        if (has_black_hole) {
+            trial_begin(messenger, view, witnesses[i]);
+        }
+    }
+}
+
+static void check_all(struct henge_messenger *messenger, const struct henge_view *view,
+                      uint64_t now_ns) {
+    for (struct list_link *link = messenger->live.next; link != &messenger->live;) {
+        struct connection *connection = LIST_ITEM(link, struct connection, live);
+        link = link->next;
+        if (link_is_trial(messenger, connection)) {
+            trial_check(messenger, connection, now_ns);
+        } else if (!connection->is_server) {
+            if (is_stuck(messenger, connection, now_ns)) {
+                link_failed(messenger, connection);
+            }
+        } else if (stream_is_retransmitting(messenger->transport, connection->stream)) {
+            messenger->probing_ns = now_ns + LINKS_PROBING_NS;
+            messenger->probed_service = connection->service;
+            trial_begin(messenger, view, connection->slot);
+        }
     }
 }
 
 void links_tick(struct henge_messenger *messenger, uint64_t now_ns) {
+    const struct henge_view *view;
     if (now_ns < messenger->links_ns) {
         return;
     }
@@ -73,18 +165,11 @@ void links_tick(struct henge_messenger *messenger, uint64_t now_ns) {
     if (is_late || !links_are_watched(messenger)) {
         return;
     }
-    for (struct list_link *link = messenger->live.next; link != &messenger->live;
-         link = link->next) {
-        const struct connection *connection = LIST_ITEM(link, struct connection, live);
-        if (!connection->is_server && is_stuck(messenger, connection, now_ns)) {
-            link_failed(messenger, connection);
-        }
-    }
+    henge_reader_begin(messenger->reader, &view);
+    messenger_look(messenger, view);
+    check_all(messenger, view, now_ns);
     if (messenger->probing_ns != 0) {
-        const struct henge_view *view;
-        henge_reader_begin(messenger->reader, &view);
-        messenger_look(messenger, view);
         probe_all(messenger, view);
-        henge_reader_end(messenger->reader);
     }
+    henge_reader_end(messenger->reader);
 }

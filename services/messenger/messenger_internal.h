@@ -175,6 +175,8 @@ struct connection {
     bool was_unresponsive;
     bool is_authenticated; /* a record of the other side has been decrypted */
 
+    uint16_t tried_service; /* links.c: the service that a trial asks for */
+
     /* hints.c */
     uint64_t received_at_tick;
     uint32_t silent_ticks;
@@ -369,9 +371,10 @@ void hints_tick(struct henge_messenger *messenger, uint64_t now_ns);
 
 /* links.c */
 #define LINKS_PROBING_NS (10 * NS_PER_S)
-/* A trial connection only tests whether a member can be reached, and closes before the handshake.
- * It is filed under a service that a watched messenger never uses. */
-enum { LINKS_TRIAL_SERVICE = HENGE_SERVICE_DAEMON };
+/* A trial connection only tests the path to a member. It is filed under a service that a watched
+ * messenger never uses. It also greets with another messenger ID, so that the server closes the
+ * previous trial, whose FIN may never arrive, and not the messenger's regular connection. */
+enum { LINKS_TRIAL_SERVICE = HENGE_SERVICE_DAEMON, LINKS_TRIAL_ID_BIT = 0x8000 };
 
 static inline bool link_is_trial(const struct henge_messenger *messenger,
                                  const struct connection *connection) {
@@ -380,6 +383,8 @@ static inline bool link_is_trial(const struct henge_messenger *messenger,
 }
 
 void links_tick(struct henge_messenger *messenger, uint64_t now_ns);
+/* Call it after connection_received. May close the trial. */
+void links_trial_received(struct henge_messenger *messenger, struct connection *trial);
 
 static inline bool links_are_watched(const struct henge_messenger *messenger) {
     const struct evidence *evidence = &messenger->node->evidence;

@@ -28,10 +28,10 @@ static void on_connected(void *context, uint32_t stream, int error) {
         hints_connection_failed(messenger, connection);
         link_failed(messenger, connection);
         connection_closed(messenger, connection);
-    } else if (connection != NULL && link_is_trial(messenger, connection)) {
-        link_answered(messenger, connection);
-        connection_close(messenger, connection, HENGE_GONE);
     } else if (connection != NULL) {
+        if (link_is_trial(messenger, connection)) {
+            link_answered(messenger, connection);
+        }
         connection_connected(messenger, connection);
     }
     notify_loop(messenger);
@@ -43,6 +43,9 @@ static void on_read(void *context, uint32_t stream, int32_t bytes) {
     if (connection != NULL && bytes > 0) {
         link_answered(messenger, connection);
         connection_received(messenger, connection, (uint32_t)bytes);
+        if (link_is_trial(messenger, connection)) {
+            links_trial_received(messenger, connection);
+        }
     } else if (connection != NULL) {
         hints_connection_failed(messenger, connection);
         connection_lost(messenger, connection);

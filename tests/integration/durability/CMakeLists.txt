@@ -17,6 +17,7 @@ henge_durability_test(partition_4_3 run.py partition $<TARGET_FILE:file_store> 4
 henge_durability_test(partition_3_2 run.py partition $<TARGET_FILE:file_store> 3 2)
 henge_durability_test(cold_start run.py cold-start $<TARGET_FILE:file_store>)
 henge_durability_test(cold_start_data_dir run.py cold-start $<TARGET_FILE:file_store> data-dir)
+henge_durability_test(black_hole black_hole.py $<TARGET_FILE:example_kv>)
 # Like tests/compat, this needs a build of the release, which has no sanitizers.
 if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
     henge_durability_test(upgrade upgrade.sh ${PROJECT_BINARY_DIR} $<TARGET_FILE:file_store>)

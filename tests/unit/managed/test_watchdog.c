@@ -1,5 +1,6 @@
 /* tests/unit/managed/test_watchdog.c - what a member concludes from the evidence of its data path.
  * The data oracle covers the failover. */
+#include "core/runtime/runtime_internal.h"
 #include "tests/unit/managed/fleet.h"
 #include <criterion/criterion.h>
 #include <string.h>
@@ -121,6 +122,27 @@ Test(watchdog, a_failing_link_between_the_last_two_owners_is_an_outage) {
     cr_expect(is_raised(fleet, "keys_unavailable"));
     cr_expect(strstr(fleet_status(fleet, 0).advice, "repair the network") != NULL);
     FLEET_AWAIT(fleet, !is_raised(fleet, "keys_unavailable"));
+    fleet_destroy(fleet);
+}
+
+/* tests/integration/durability/black_hole.py covers the messenger's part. */
+Test(watchdog, small_answers_do_not_hide_links_that_drop_large_packets) {
+    struct fleet *fleet = fleet_settled(3);
+    struct evidence *evidence = &fleet->members[2].node->evidence;
+    for (int i = 0; i < 20; i++) {
+        for (uint32_t peer = 0; peer < 2; peer++) {
+            evidence_large_packets(evidence, slot_of(fleet, peer), false);
+            evidence_answered(evidence, slot_of(fleet, peer));
+        }
+        fleet_run(fleet, 500);
+        cr_assert(!is_down(fleet, 0) && !is_down(fleet, 1));
+    }
+    cr_expect(is_down(fleet, 2) && is_raised(fleet, "links_failing"));
+    evidence_large_packets(evidence, slot_of(fleet, 0), true);
+    evidence_large_packets(evidence, slot_of(fleet, 1), true);
+    fleet_run(fleet, 3000); /* long before the evidence would expire */
+    cr_expect_not(is_raised(fleet, "links_failing"));
+    fleet_settle(fleet, 3);
     fleet_destroy(fleet);
 }
 
