@@ -120,7 +120,8 @@ static const struct change {
     {"recover", NOTHING,
      "Rewrites a store that was wiped or restored from a backup, using the newest record among the "
      "members and an epoch far ahead. Every member must answer or be named with --lost. This is also the way out when most members are gone for good. "
-     "Stop them first: if they are only partitioned, a key can have two primaries."},
+     "Stop them first: if they are only partitioned, a key can have two primaries. It is "
+     "refused if this member's store is outdated but another coordinator's is current."},
 };
 
 struct change_input {

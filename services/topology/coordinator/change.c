@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 enum { TIMEOUT_MS = 10000 };
 
@@ -111,6 +112,22 @@ void change_settle(struct coordinator *coordinator, struct round *round) {
 
 enum verdict { PROCEED, WAIT, REFUSE };
 
+/* Returns another member that reports a usable store, or NULL. The report of one that hangs or is
+ * being declared lost is out of date. */
+static const char *find_store_user(const struct change *change, const struct round *round) {
+    const struct survey *survey = round->situation.survey;
+    for (const struct peer *peer = survey->peers; peer < survey->peers + survey->count; peer++) {
+        if (peer_is_live(peer) && peer->report.store == HENGE_STORE_OK &&
+            peer->report.cluster_id == round->record->cluster_id &&
+            (peer->faults.flags & FAULTS_HUNG) == 0 &&
+            strcmp(peer->gossip.name, round->situation.self) != 0 &&
+            !batch_has(change->copy.batch, HENGE_CHANGE_LOST, peer->gossip.name)) {
+            return peer->gossip.name;
+        }
+    }
+    return NULL;
+}
+
 static enum verdict check_recovery(struct coordinator *coordinator, const struct round *round) {
     struct change *change = &coordinator->change;
     if (round->awaited != NULL) {
@@ -118,6 +135,17 @@ static enum verdict check_recovery(struct coordinator *coordinator, const struct
                 "%s did not answer, and may hold a later epoch; start it, or declare it lost",
                 round->awaited);
         return peer_is_live(survey_find(round->situation.survey, round->awaited)) ? WAIT : REFUSE;
+    }
+    /* Recovering a second store would leave the other coordinators with one that is behind. If it
+     * is the same store, they notice the damage while the request waits. */
+    const char *user =
+        coordinator->session.health != HENGE_STORE_OK ? find_store_user(change, round) : NULL;
+    if (user != NULL) {
+        explain(change,
+                "%s reports a current store, so check this member's topology.store; to move to a "
+                "new store, first delete the record from the old one",
+                user);
+        return WAIT;
     }
     if (round->record->epoch < coordinator->session.floor) {
         explain(change, "epoch %" PRIu64 " has not reached this member; try again",

@@ -124,6 +124,34 @@ Test(store, a_wiped_store_needs_a_recovery_that_hears_from_everyone) {
     cr_assert(!entry('e')->is_lost);
 }
 
+Test(store, a_recovery_is_refused_while_another_coordinator_has_a_current_store) {
+    world_begin_managed(5, 1);
+    node_of('e')->store_error = HENGE_NOT_FOUND; /* its topology.store names another key */
+    cr_assert(change('e', "recover") == HENGE_REFUSED);
+    expect_text(world.reason, "a reports a current store");
+    cr_assert(latest()->epoch == 1u);
+}
+
+Test(store, a_recovery_waits_for_the_other_coordinators_to_notice_the_damage) {
+    world_begin_managed(5, 1);
+    node_of('b')->is_stalled = true;
+    world.store.current = NULL;
+    cr_assert(change_begin('e', "recover", 0) == HENGE_OK);
+    world_run(3000);
+    cr_assert(!world.has_change_ended);
+    node_of('b')->is_stalled = false;
+    cr_assert(change_wait() == HENGE_OK, "%s", world.reason);
+    world_settle();
+}
+
+Test(store, a_hung_coordinator_does_not_block_a_recovery) {
+    world_begin_managed(5, 1);
+    node_of('b')->is_stalled = true;
+    world.store.current = NULL;
+    fault_report_write(&(struct fault_report){.flags = FAULT_STALLED}, node_of('b')->faults);
+    cr_assert(change('e', "recover") == HENGE_OK, "%s", world.reason);
+}
+
 Test(store, a_restored_store_is_noticed_even_if_its_revision_repeats) {
     world_begin_managed(5, 1);
     cr_assert(change('a', "hold") == HENGE_OK);
