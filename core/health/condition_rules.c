@@ -496,6 +496,8 @@ const struct condition_rule condition_rules[CONDITION_COUNT] = {
         .is_present = rings_differ_holds, .describe = rings_differ_describe},
     [CONDITION_STORE_UNREACHABLE] = {"store_unreachable", WARNING, .hold_ms = STORE_HOLD_MS,
         .is_present = store_unreachable_holds, .describe = store_unreachable_describe},
+    [CONDITION_COORDINATORS_FAILING] = {"coordinators_failing", WARNING, .hold_ms = STORE_HOLD_MS,
+        .is_present = coordinators_failing_holds, .describe = coordinators_failing_describe},
     [CONDITION_SETTINGS_DIFFER] = {"settings_differ", WARNING,
         .is_present = settings_differ_holds, .describe = settings_differ_describe},
     [CONDITION_NAME_CONTESTED] = {"name_contested", WARNING,

@@ -52,7 +52,8 @@ void topology_inputs_sample(struct henge_node *node, uint64_t now_ns) {
         return;
     }
     const struct topology_record *record = &node->gossip->topology->record;
-    if (advice_take(&health->advice)) {
+    const bool has_new_cause = advice_take(&health->store_access);
+    if (advice_take(&health->advice) || has_new_cause) {
         node->conditions.report.conditions.is_current = false;
     }
     const uint64_t unsynced_epoch = counter_get(&health->unsynced_epoch);
@@ -264,6 +265,18 @@ void store_unreachable_describe(const struct henge_node *node, struct henge_cond
     }
 }
 
+bool coordinators_failing_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return health_of(node)->store_access.taken[0] != '\0';
+}
+
+void coordinators_failing_describe(const struct henge_node *node,
+                                   struct henge_condition_state *out) {
+    CONDITION_CAUSE(out, "%s", health_of(node)->store_access.taken);
+    CONDITION_REMEDY(out, "check topology.store, the credentials and the network on those members, "
+                          "one at a time; their logs have the error");
+}
+
 /* --- The roster, compared with gossip --- */
 
 bool keys_unavailable_holds(const struct henge_node *node, uint64_t now_ns) {
@@ -282,7 +295,8 @@ void keys_unavailable_describe(const struct henge_node *node, struct henge_condi
     } else if ((causes & OUTAGE_LINKS) != 0) {
         cause = "requests to or from their primary get no answer";
     } else if ((causes & OUTAGE_NO_SOURCES) != 0) {
-        cause = "too many of their owners have started with an empty disk";
+        cause =
+            "too many of their owners have started with an empty disk, or with a backup, which counts as empty";
     } else if ((causes & OUTAGE_NO_FAILOVER) == 0 && (causes & OUTAGE_GONE) != 0) {
         cause = "too many of their owners are down";
     } else if ((causes & OUTAGE_SILENT) != 0) {

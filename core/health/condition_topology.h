@@ -26,6 +26,10 @@ void store_unusable_describe(const struct henge_node *node, struct henge_conditi
 bool store_unreachable_holds(const struct henge_node *node, uint64_t now_ns);
 void store_unreachable_describe(const struct henge_node *node, struct henge_condition_state *out);
 
+bool coordinators_failing_holds(const struct henge_node *node, uint64_t now_ns);
+void coordinators_failing_describe(const struct henge_node *node,
+                                   struct henge_condition_state *out);
+
 bool keys_unavailable_holds(const struct henge_node *node, uint64_t now_ns);
 void keys_unavailable_describe(const struct henge_node *node, struct henge_condition_state *out);
 

@@ -33,6 +33,7 @@ enum condition_id {
     CONDITION_KEYS_UNAVAILABLE,
     CONDITION_RINGS_DIFFER,
     CONDITION_STORE_UNREACHABLE,
+    CONDITION_COORDINATORS_FAILING,
     CONDITION_SETTINGS_DIFFER,
     CONDITION_NAME_CONTESTED,
     CONDITION_NODE_SLOW,
@@ -129,6 +130,7 @@ struct topology_health {
      * limit, or NULL. */
     _Atomic(const char *) exceeded_limit;
     struct advice_mailbox advice;
+    struct advice_mailbox store_access; /* the cause of coordinators_failing, or "" */
 
     /* Written by the gossip thread, from its newest record. */
     counter members, down, catching_up, changes, is_held;

@@ -213,7 +213,8 @@ enum henge_change_kind {
     HENGE_CHANGE_HOLD,     /* take no member out automatically, until RELEASE */
     HENGE_CHANGE_RELEASE,
     /* Rewrite a store that was wiped or restored from a backup, with an epoch far ahead. Every
-     * member must answer, or be named by a LOST in the same call. */
+     * member must answer, or be named by a LOST in the same call. It is refused if this member's
+     * store is outdated or damaged while another coordinator reports a current one. */
     HENGE_CHANGE_RECOVER,
     /* `name` or its disk is gone for good: give up the writes that no other member has. Unless it
      * is running with an empty disk, it is also taken out as by OUT, once enough members remain.
@@ -295,8 +296,8 @@ struct henge_topology_status {
     bool is_held;
     bool is_ready; /* this member has synced the epoch, and the epoch knows this process */
     /* All members are up, have caught up and are HENGE_PRESENCE_RECORDED, none reports a stall or a
-     * failing link, no change is pending, and the store is HENGE_STORE_OK. It is then safe to stop
-     * one member. */
+     * failing link, no change is pending, and the store is HENGE_STORE_OK. If a coordinator cannot
+     * use the store, two others can. It is then safe to stop one member. */
     bool is_settled;
     enum henge_store_health store;
     const char *store_reason; /* "" if there is no problem, or only another member knows it */

@@ -127,7 +127,7 @@ static void say_loss(struct writer *writer) {
 static void say_last_resort(struct writer *writer, const char *command, const char *prefix,
                             struct group lost) {
     say(writer, "; only if %s gone for good, stop %s and ",
-        by_number(writer, lost, "it is", "they are"), by_number(writer, lost, "it", "them"));
+        by_number(writer, lost, "it is", "all of them are"), by_number(writer, lost, "it", "them"));
     say_command(writer, command, prefix, lost);
     say_loss(writer);
 }
@@ -207,6 +207,8 @@ static bool advise_majority(struct writer *writer) {
 
 /* --- Keys are unavailable --- */
 
+/* A range needs only some of its missing owners, so these are alternatives. Whichever returns, the
+ * next advice no longer names it, and puts fewer keys at risk or none. */
 static bool advise_data(struct writer *writer) {
     const struct group needed = {.all = MEMBER_NEEDED};
     const struct group stopped = {.all = MEMBER_NEEDED | MEMBER_GONE};
@@ -221,16 +223,21 @@ static bool advise_data(struct writer *writer) {
         say(writer, " with %s data or repair the network",
             by_number(writer, stopped, "its", "their"));
     }
+    if (unmounted_count > 0) {
+        say_names(writer, stopped_count > 0 ? ", or restart" : "restart", unmounted);
+        say(writer, " with %s original data_dir", by_number(writer, unmounted, "its", "their"));
+    }
+    const bool has_alternatives = stopped_count + unmounted_count > 1;
+    if (has_alternatives) {
+        say(writer, " (any one may be enough)");
+    }
     if (stopped_count == count_of(writer, needed)) {
         say_last_resort(writer, "lost", " ", needed);
         return true;
     }
-    if (unmounted_count > 0) {
-        say_names(writer, stopped_count > 0 ? ", and restart" : "restart", unmounted);
-        say(writer, " with %s original data_dir", by_number(writer, unmounted, "its", "their"));
-    }
     if (stopped_count + unmounted_count > 0) {
-        say(writer, "; only if that data is gone for good, %s",
+        say(writer, "; only if %s is gone for good, %s",
+            has_alternatives ? "the data of all of them" : "that data",
             stopped_count > 0 ? "stop those that are down and " : "");
     } else {
         say(writer, "the lost disks cannot return, so ");
@@ -385,9 +392,20 @@ static bool advise_waiting(struct writer *writer) {
     return true;
 }
 
+/* This may take a restart, so it comes up only when the data is safe. */
+static void say_store_access(struct writer *writer) {
+    const struct store_access *access = &writer->facts->access;
+    say(writer, "correct the topology.store of %s, or its access to the store",
+        access->failing[0].name);
+    say(writer, "; until then do not stop %s, the only coordinator that is known to work",
+        access->first_usable);
+}
+
 static void advise_leftovers(struct writer *writer) {
     const struct group removed = {.all = MEMBER_REMOVED};
-    if (writer->facts->record->is_held) {
+    if (store_access_is_fragile(&writer->facts->access)) {
+        say_store_access(writer);
+    } else if (writer->facts->record->is_held) {
         say(writer, "run 'henge topology release' once the maintenance is over");
     } else if (count_of(writer, removed) > 0) {
         say_names(writer, "stop", removed);

@@ -10,6 +10,7 @@
 #include "henge/conditions.h"
 #include "henge/topology.h"
 #include "ring/topology_record.h"
+#include "services/topology/coordinator/interface.h"
 
 enum { ADVICE_BYTES = 2048 };
 
@@ -42,6 +43,7 @@ struct advice_facts {
     const struct topology_record *record;
     const uint16_t *marks; /* enum member_mark, by roster index */
     enum henge_store_health store;
+    struct store_access access;
     bool lacks_quorum, next_lacks_quorum;      /* some range of the current ring, and of the next */
     bool is_change_stalled;                    /* the condition change_stalled */
     const struct topology_queued *replacement; /* queued, and its new member is not running */

@@ -163,9 +163,11 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
     if (record->change_epoch != 0) {
         tally_ring(topology, &next);
     }
+    const struct coordinator_cluster cluster = steering_cluster(topology);
     const struct advice_facts facts = {.record = record,
                                        .marks = marks,
                                        .store = store,
+                                       .access = coordinator_store_access(&cluster),
                                        .lacks_quorum = current.lacks_quorum,
                                        .next_lacks_quorum = next.lacks_quorum,
                                        .is_change_stalled = topology->advice.is_change_stalled,

@@ -179,6 +179,14 @@ static struct links *links_survey(struct henge_topology *topology) {
     return links;
 }
 
+/* A suspect normally counts as present, because it soon refutes or is replaced. Without a majority
+ * there is no failover, and too few members may be left to confirm the suspicion quickly. */
+static void impair_suspects(const struct henge_topology *topology, uint8_t *impairments) {
+    for (uint32_t i = 0; i < topology->record->members_count; i++) {
+        impairments[i] |= presence_of(topology, i).kind == HENGE_PRESENCE_SUSPECT ? OUTAGE_GONE : 0;
+    }
+}
+
 bool availability_measure(struct henge_topology *topology, struct availability *result_out) {
     const struct topology_record *record = topology->record;
     uint8_t *impairments =
@@ -188,6 +196,7 @@ bool availability_measure(struct henge_topology *topology, struct availability *
     }
     struct availability result = {.causes = 0};
     bool is_any_impaired = false, has_failing_links = false;
+    uint32_t owners = 0, absent = 0;
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
         if (member->weight == 0 && member->next_weight == 0) {
@@ -196,11 +205,19 @@ bool availability_measure(struct henge_topology *topology, struct availability *
         const struct presence presence = presence_of(topology, i);
         impairments[i] = impairment_of(member, &presence);
         is_any_impaired |= impairments[i] != 0;
+        const bool is_owner = member->weight != 0 && !member->is_lost;
+        owners += is_owner;
+        absent += is_owner &&
+                  (presence.kind == HENGE_PRESENCE_SUSPECT || presence.kind == HENGE_PRESENCE_GONE);
         has_failing_links |= presence.faults.peers_count > 0;
         result.unrecorded += presence_is_unrecorded(presence.kind, member);
         if (presence.is_in_other_zone && result.misplaced++ == 0) {
             result.first_misplaced = i;
         }
+    }
+    if (2 * absent >= owners) {
+        impair_suspects(topology, impairments);
+        is_any_impaired = true;
     }
     struct links *links = has_failing_links ? links_survey(topology) : NULL;
     if (is_any_impaired || links != NULL) {

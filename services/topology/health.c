@@ -2,6 +2,7 @@
  * conditions: see struct topology_health. */
 #include "core/health/condition_advice.h"
 #include "services/topology/topology_internal.h"
+#include <stdio.h>
 
 #define SAMPLE_NS (500 * NS_PER_MS)
 /* Comparing the record with gossip takes every member's report, so a larger roster waits longer. */
@@ -32,6 +33,25 @@ static void change_sample(struct henge_topology *topology) {
     counter_set(&health->is_blocked, is_blocked);
 }
 
+/* If no coordinator can use the store, store_unusable or store_unreachable says so instead. */
+static void store_access_sample(struct henge_topology *topology) {
+    const struct coordinator_cluster cluster = steering_cluster(topology);
+    const struct store_access access = coordinator_store_access(&cluster);
+    char cause[HENGE_CONDITION_TEXT_BYTES] = "";
+    for (uint32_t i = 0; i < access.failing_count && access.usable_count > 0; i++) {
+        const size_t used = strlen(cause);
+        (void)snprintf(cause + used, sizeof(cause) - used, "%s%s (%s)",
+                       i > 0 ? ", " : "some coordinators cannot use the topology store: ",
+                       access.failing[i].name, henge_store_health_text(access.failing[i].store));
+    }
+    if (store_access_is_fragile(&access)) {
+        const size_t used = strlen(cause);
+        (void)snprintf(cause + used, sizeof(cause) - used, "; failover may depend on %s alone",
+                       access.first_usable);
+    }
+    advice_post(&health_of(topology)->store_access, cause);
+}
+
 static void availability_sample(struct henge_topology *topology, uint64_t peers_version) {
     struct availability availability;
     struct topology_health *health = health_of(topology);
@@ -52,6 +72,7 @@ static void availability_sample(struct henge_topology *topology, uint64_t peers_
     topology->availability_ns =
         topology->now_ns + topology->record->members_count * AVAILABILITY_NS_PER_MEMBER;
     advice_post(&health->advice, remedy);
+    store_access_sample(topology);
     counter_set(&health->outage_causes, availability.causes);
     counter_set(&health->unavailable_ppm, availability.unavailable_ppm);
     counter_set(&health->unrecorded, availability.unrecorded);
@@ -119,5 +140,6 @@ void health_withdraw(struct henge_topology *topology) {
     }
     limit_publish(health, LIMIT_NONE);
     advice_post(&health->advice, "");
+    advice_post(&health->store_access, "");
     heartbeat(topology, false);
 }

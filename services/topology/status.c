@@ -183,7 +183,9 @@ void survey_refresh(struct henge_topology *topology) {
                    coordinator != NULL ? coordinator : "");
     survey->status.store = coordinator != NULL ? report.store : HENGE_STORE_UNKNOWN;
     /* Without the store nothing fails over, so it is not safe to stop a member. */
-    survey->status.is_settled &= survey->status.store == HENGE_STORE_OK;
+    const struct store_access access = coordinator_store_access(&cluster);
+    survey->status.is_settled &=
+        survey->status.store == HENGE_STORE_OK && !store_access_is_fragile(&access);
 }
 
 /* Refreshes at most once between two polls, which keeps the strings valid. */

@@ -62,6 +62,28 @@ const char *coordinator_find(const struct coordinator_cluster *cluster,
     return name;
 }
 
+struct store_access coordinator_store_access(const struct coordinator_cluster *cluster) {
+    struct store_access access = {0};
+    uint32_t seen = 0;
+    for (size_t i = 0; i < cluster->peers_count &&
+                       seen < (access.usable_count > 0 ? COORDINATORS : COORDINATORS_MAX);
+         i++) {
+        struct peer peer = {0};
+        cluster->peer_at(cluster->context, i, &peer.gossip);
+        if (!is_candidate(cluster, &peer)) {
+            continue;
+        }
+        seen++;
+        if (peer.report.store > HENGE_STORE_OK) {
+            access.failing[access.failing_count].name = peer.gossip.name;
+            access.failing[access.failing_count++].store = peer.report.store;
+        } else if (peer.report.store == HENGE_STORE_OK && access.usable_count++ == 0) {
+            access.first_usable = peer.gossip.name;
+        }
+    }
+    return access;
+}
+
 void reach_add(struct reach *reach, const struct topology_member *member, bool is_reached) {
     if (member_is_elector(member)) {
         const bool is_up = member->status != TOPOLOGY_DOWN;

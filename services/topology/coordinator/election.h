@@ -7,10 +7,6 @@
 
 #include "services/topology/coordinator/survey.h"
 
-/* The first COORDINATORS live members with a store are coordinators. If none of them can act, the
- * following ones try in turn, up to COORDINATORS_MAX. */
-enum { COORDINATORS = 3, COORDINATORS_MAX = 8 };
-
 struct election {
     bool is_coordinator;
     uint32_t rank; /* how many coordinators before this member can act */

@@ -138,4 +138,26 @@ enum henge_status coordinator_plan(struct memory *memory, const struct coordinat
 const char *coordinator_find(const struct coordinator_cluster *cluster,
                              struct topology_report *report_out);
 
+/* The first COORDINATORS live members with a store are coordinators. If none of them can act, the
+ * following ones try in turn, up to COORDINATORS_MAX. */
+enum { COORDINATORS = 3, COORDINATORS_MAX = 8 };
+
+/* Which coordinators can use the store. Other members do not read it, so theirs is unknown. The
+ * names are the cluster's. */
+struct store_access {
+    uint32_t usable_count, failing_count;
+    const char *first_usable;
+    struct {
+        const char *name;
+        enum henge_store_health store;
+    } failing[COORDINATORS_MAX];
+};
+
+struct store_access coordinator_store_access(const struct coordinator_cluster *cluster);
+
+/* Others have failed, and only one coordinator is known to work. */
+static inline bool store_access_is_fragile(const struct store_access *access) {
+    return access->failing_count > 0 && access->usable_count == 1;
+}
+
 #endif

@@ -45,6 +45,8 @@ static void store_begin(void *context, const struct henge_store_request *request
     }
     if (fleet->is_store_down) {
         *result = (struct henge_store_result){.status = HENGE_TIMEOUT, .reason = "no answer"};
+    } else if (member->has_other_store) {
+        *result = (struct henge_store_result){.status = HENGE_NOT_FOUND};
     } else if (!request->is_swap) {
         memcpy(member->record_read, fleet->record, fleet->record_bytes);
         result->status = fleet->record_bytes > 0 ? HENGE_OK : HENGE_NOT_FOUND;

@@ -26,6 +26,7 @@ struct fleet_member {
     uint64_t next_ns;
     struct henge_store_result result;
     bool has_result;
+    bool has_other_store; /* its topology.store names a key that does not exist */
     uint8_t record_read[FLEET_RECORD_BYTES];
 
     uint64_t versions[FLEET_KEYS]; /* epoch << 32 | counter; 0: not stored */

@@ -80,6 +80,26 @@ Test(managed_advice, data_is_given_up_only_when_nothing_else_works) {
     fleet_destroy(fleet);
 }
 
+Test(managed_advice, one_intact_member_is_enough_although_another_has_lost_its_disk) {
+    struct fleet *fleet = fleet_settled(3);
+    fleet_kill(fleet, 1);
+    fleet_wipe(fleet, 1);
+    fleet->members[1].fetches_left = 0;
+    fleet_start(fleet, 1);
+    FLEET_AWAIT(fleet, fleet_roster(fleet, 0, 1).is_empty);
+    fleet_kill(fleet, 2);
+    fleet->members[1].fetches_left = UINT32_MAX;
+    FLEET_AWAIT(fleet, strstr(remedy_of(fleet, "keys_unavailable"), "'henge topology lost m1 m2'"));
+    cr_expect(advises(fleet, "restart m2 with its data or repair the network, or restart m1 with "
+                             "its original data_dir (any one may be enough); only if the data of "
+                             "all of them is gone for good"),
+              "%s", fleet_status(fleet, 0).advice);
+    fleet_start(fleet, 2);
+    fleet_settle(fleet, 3);
+    fleet_expect_in_place(fleet);
+    fleet_destroy(fleet);
+}
+
 Test(managed_advice, a_step_that_is_done_is_not_repeated) {
     struct fleet *fleet = fleet_settled(4);
     fleet_kill(fleet, 3);

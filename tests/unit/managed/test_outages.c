@@ -282,3 +282,36 @@ Test(managed_outages, a_replacement_in_another_zone_does_not_take_over) {
     FLEET_AWAIT(fleet, !has_condition(fleet, "zone_mismatch", ""));
     fleet_destroy(fleet);
 }
+
+Test(managed_outages, coordinators_that_cannot_use_the_store_are_named) {
+    struct fleet *fleet = fleet_settled(4);
+    fleet->members[0].has_other_store = true;
+    FLEET_AWAIT(fleet, has_condition(fleet, "coordinators_failing", "store: m0 (behind)"));
+    cr_expect(fleet_status(fleet, 0).is_settled, "any member can still be stopped");
+
+    fleet->members[1].has_other_store = true;
+    FLEET_AWAIT(fleet, has_condition(fleet, "coordinators_failing", "m0 (behind), m1 (behind)"));
+    const struct henge_topology_status status = fleet_status(fleet, 0);
+    cr_expect(!status.is_settled && status.store == HENGE_STORE_OK);
+    cr_expect(strstr(status.advice, "topology.store of m0") && strstr(status.advice, "not stop m2"),
+              "%s", status.advice);
+
+    fleet->members[2].has_other_store = true; /* m3 takes over */
+    FLEET_AWAIT(fleet, has_condition(fleet, "coordinators_failing", "depend on m3 alone"));
+    for (uint32_t i = 0; i < 3; i++) {
+        fleet->members[i].has_other_store = false;
+    }
+    fleet_settle(fleet, 4);
+    FLEET_AWAIT(fleet, !has_condition(fleet, "coordinators_failing", ""));
+    fleet_destroy(fleet);
+}
+
+Test(managed_outages, keys_are_unavailable_while_the_majority_is_still_only_suspected) {
+    struct fleet *fleet = fleet_settled(3);
+    fleet_kill(fleet, 1);
+    fleet_kill(fleet, 2);
+    FLEET_AWAIT(fleet, unavailable_share(fleet) > 0.99);
+    cr_expect(fleet_roster(fleet, 0, 1).presence == HENGE_PRESENCE_SUSPECT &&
+              fleet_roster(fleet, 0, 2).presence == HENGE_PRESENCE_SUSPECT);
+    fleet_destroy(fleet);
+}
