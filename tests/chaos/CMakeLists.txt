@@ -3,8 +3,10 @@ if(TARGET mutant_protocol)
     get_target_property(sources henged SOURCES)
     get_target_property(links henged LINK_LIBRARIES)
     list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/tools/)
-    list(REMOVE_ITEM links henge_static)
-    add_executable(henged_mutant EXCLUDE_FROM_ALL mutant.c ${sources})
+    list(REMOVE_ITEM links henge_static henge_stores_static)
+    add_executable(henged_mutant EXCLUDE_FROM_ALL mutant.c ${sources}
+        ${PROJECT_SOURCE_DIR}/services/stores/network/store_open.c) # without the network stores
     henge_tool_settings(henged_mutant)
-    target_link_libraries(henged_mutant PRIVATE ${links} mutant_protocol messenger connections)
+    target_link_libraries(henged_mutant PRIVATE ${links} mutant_protocol messenger connections
+        topology stores)
 endif()

@@ -4,6 +4,7 @@
 #include "tools/common/json_tools.h"
 #include "tools/control/protocol.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 const struct henge_config *reload_init(struct reload *reload,
@@ -134,12 +135,16 @@ static json_t *apply(struct worker_context *context, const struct henged_options
 
 json_t *change_reload(struct worker_context *context, const json_t *request) {
     const struct reload *reload = context->parts.reload;
-    struct henged_options fresh;
+    struct henged_options *fresh = calloc(1, sizeof(*fresh));
     (void)request;
-    json_t *reply = reload->source(reload->context, &reload->in_force, &fresh);
-    if (reply == NULL) {
-        reply = apply(context, &fresh);
+    if (fresh == NULL) {
+        return control_error(henge_status_text(HENGE_NO_MEMORY), "reload: out of memory");
     }
-    explicit_bzero(&fresh.config, sizeof(fresh.config)); /* it has a copy of the key */
+    json_t *reply = reload->source(reload->context, &reload->in_force, fresh);
+    if (reply == NULL) {
+        reply = apply(context, fresh);
+    }
+    explicit_bzero(fresh, sizeof(*fresh)); /* it has a copy of the key */
+    free(fresh);
     return reply;
 }
