@@ -3,7 +3,7 @@ henge_room(membership
     SOURCES
         membership.c messages.c own_record.c reactions.c reports.c returns.c step.c
         departures.c rules/profile.c
-        state/belief.c state/change.c state/dissemination_bound.c state/forgetting.c
+        state/precedence.c state/change.c state/dissemination_bound.c state/forgetting.c
         state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
         state/merge.c state/node_state.c state/record.c
         state/record_store.c state/suspicion.c state/table.c state/targets.c

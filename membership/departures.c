@@ -33,7 +33,7 @@ void membership_departures_ask(struct membership *membership, const struct dead_
     struct node_state *state = &membership->state;
     state->now_ns = now_ns;
     state->outbox = outbox;
-    const struct member *peer = node_state_can_speak(state) ? random_live_peer(state) : NULL;
+    const struct member *peer = node_state_is_active(state) ? random_live_peer(state) : NULL;
     if (peer == NULL) {
         return;
     }
@@ -78,7 +78,7 @@ void departures_receive_query(struct node_state *state, struct incoming_message 
             departed[departed_count++] = held;
         }
     }
-    if (incoming_is_good(state, incoming, !incoming->reader.failed) && departed_count > 0 &&
+    if (incoming_validate(state, incoming, !incoming->reader.failed) && departed_count > 0 &&
         incoming->source->stream == 0) {
         send_departures(state, incoming, departed, departed_count);
     }
@@ -92,14 +92,14 @@ enum henge_status membership_evict_forgotten(struct membership *membership,
     const uint64_t generation = held.liveness.generation > member->generation
                                     ? held.liveness.generation
                                     : member->generation;
-    if (generation == 0 || has_departed(&held, member) || !node_state_can_speak(state) ||
+    if (generation == 0 || has_departed(&held, member) || !node_state_is_active(state) ||
         table_find(&state->table, member->name_hash) != NO_SLOT) {
         return HENGE_NOT_FOUND;
     }
     const struct update eviction = {.name_hash = member->name_hash,
                                     .liveness = {generation, VERSION_MAX, HENGE_LEFT},
                                     .proof = {.kind = PROOF_EVICTED, .evictor = state->name_hash}};
-    if (membership_merge(membership, &eviction, MERGE_COMMAND).outcome != MERGE_NEWS) {
+    if (membership_merge(membership, &eviction, MERGE_COMMAND).outcome != MERGE_CHANGED) {
         return HENGE_NOT_FOUND;
     }
     state->counters.evictions++;

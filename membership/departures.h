@@ -1,14 +1,14 @@
-/* membership/departures.h - evicts members that are no longer in the table, and finds out about
- * evictions and leaves that this node missed.
+/* membership/departures.h - evicts members that are no longer in the table, and discovers evictions
+ * and leaves that this node missed.
  *
  * Fingerprints cover live members only, so anti-entropy never notices that one node considers a
  * member dead while the others know that it was evicted. A node that still counts dead members
- * therefore asks a random peer about them from time to time:
+ * therefore queries a random peer about them periodically:
  *
  *     DEPARTURE_QUERY   u8 count, then for each member: u64 name hash, u64 generation
  *
- * The peer answers with a GOSSIP_REPLY that holds its LEFT updates for that generation or a later
- * one, or not at all. Gossip thread only. */
+ * The peer replies with a GOSSIP_REPLY that contains its LEFT updates for that generation or a
+ * later one, and stays silent if it has none. Gossip thread only. */
 #ifndef MEMBERSHIP_DEPARTURES_H
 #define MEMBERSHIP_DEPARTURES_H
 

@@ -6,12 +6,12 @@ void membership_diagnose(const struct membership *membership, struct diagnosis *
     const struct node_state *state = &membership->state;
     const struct join *join = &membership->join;
     *diagnosis_out = (struct diagnosis){.members_known = table_size(&state->table)};
-    if (!node_state_can_speak(state)) {
+    if (!node_state_is_active(state)) {
         return;
     }
     if (state->is_udp_blocked && state->table.live_count > 0) {
         diagnosis_out->udp = UDP_BLOCKED_PROBES;
-    } else if (join->state == JOIN_UNDER_WAY &&
+    } else if (join->state == JOIN_IN_PROGRESS &&
                seed_locator_is_stream_only(&membership->seed_locator, state)) {
         diagnosis_out->udp = UDP_BLOCKED_JOIN;
     }

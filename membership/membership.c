@@ -1,5 +1,5 @@
-/* membership/membership.c - creation, the owner's commands, and queries. messages.c has
- * membership_receive, reports.c membership_report, and step.c membership_step. */
+/* membership/membership.c - creation, commands and queries. membership_receive is in messages.c,
+ * membership_report in reports.c, and membership_step in step.c. */
 #include "membership/membership.h"
 #include "base/assert.h"
 #include "base/hash.h"
@@ -19,18 +19,18 @@ struct membership *membership_create(const struct membership_settings *settings,
         return NULL;
     }
     struct node_state *state = &membership->state;
-    bool is_made = node_state_init(state, settings, observer, store, memory, now_ns);
+    bool is_initialized = node_state_init(state, settings, observer, store, memory, now_ns);
     suspicions_init(state);
     gossip_init(&membership->gossip, state);
     anti_entropy_init(&membership->anti_entropy, memory, store);
     broadcasts_init(&membership->broadcasts, state);
     join_init(&membership->join, memory);
     lazy_push_init(&membership->lazy_push);
-    membership->eviction_notice.tell_ns = TIME_NEVER;
+    membership->eviction_notice.send_ns = TIME_NEVER;
     partition_healing_init(&membership->partition_healing, memory);
     membership->identity_queries.next_ns = TIME_NEVER;
     flap_damping_init(&membership->flap_damping, settings->self->ring_state);
-    if (!is_made || !own_record_create(membership, settings->self)) {
+    if (!is_initialized || !own_record_create(membership, settings->self)) {
         membership_destroy(membership);
         return NULL;
     }
@@ -79,7 +79,7 @@ void membership_reconfigure(struct membership *membership,
     }
 }
 
-/* What the owner reports and orders. */
+/* Notifications and commands from the owner. */
 
 void membership_wall_set(struct membership *membership, uint64_t wall_ms, uint64_t now_ns) {
     membership->state.settings.wall_ms = wall_ms;
@@ -118,8 +118,8 @@ bool membership_is_catching_up(const struct membership *membership) {
                                     pull_is_active(pulls, state, PULL_FOR_OFFER));
 }
 
-/* Another process may have taken this node's name while it did not run. A rival that was reported
- * before the pause may still be alive. This node asks it when the rival is reported again. */
+/* Another process may have taken this node's name while it was paused. A rival that was reported
+ * before the pause may still be alive, and is queried when it is next reported. */
 static void restart_name(struct membership *membership) {
     name_conflict_paused(&membership->name_conflict, &membership->state);
     membership->refutation.reported_generation = 0;
@@ -129,7 +129,7 @@ void membership_paused(struct membership *membership, uint64_t gap_ns, uint64_t 
     struct pause *pause = &membership->pause;
     uint64_t from_ns = now_ns > gap_ns ? now_ns - gap_ns : 0;
     uint64_t new_ns = gap_ns;
-    if (from_ns < pause->until_ns) { /* both threads report one pause, each a part of it */
+    if (from_ns < pause->until_ns) { /* the two threads report overlapping parts of one pause */
         new_ns = now_ns - pause->until_ns;
         new_ns += from_ns < pause->from_ns ? pause->from_ns - from_ns : 0;
         from_ns = from_ns < pause->from_ns ? from_ns : pause->from_ns;
@@ -174,7 +174,7 @@ void membership_seeds_set(struct membership *membership, const struct henge_addr
 }
 
 void membership_seeds_forget(struct membership *membership) {
-    if (membership->join.state != JOIN_UNDER_WAY) {
+    if (membership->join.state != JOIN_IN_PROGRESS) {
         seeds_set(&membership->join.seeds, NULL, 0,
                   &member_own(&membership->state)->record->address);
     }
@@ -190,7 +190,7 @@ void membership_join(struct membership *membership, const struct henge_address *
                      uint64_t now_ns) {
     struct node_state *state = &membership->state;
     state->now_ns = now_ns;
-    /* A process that has lost its name does not join again. */
+    /* A process that has lost its name never rejoins. */
     if (state->has_yielded) {
         return;
     }
@@ -203,15 +203,15 @@ void membership_join(struct membership *membership, const struct henge_address *
         }
         restart_name(membership);
         membership->name_conflict.is_returning = true;
-        /* No suspect could have refuted while this node had left. */
+        /* No refutation could have reached this node while it was out of the cluster. */
         suspicions_thaw(&state->suspicions, left_ns, now_ns);
     }
     membership->leave = (struct leave){.state = LEAVE_NONE};
     if (flap_damping_must_choose_tokens(&membership->flap_damping, state)) {
-        /* Without memory the node keeps its first tokens. */
+        /* If out of memory, the node keeps its initial tokens. */
         membership->flap_damping.is_choosing_tokens = own_record_renew(membership) == HENGE_OK;
     }
-    if (membership->join.state != JOIN_UNDER_WAY) {
+    if (membership->join.state != JOIN_IN_PROGRESS) {
         seed_locator_begin(&membership->seed_locator, state);
     }
     join_begin(&membership->join, state);
@@ -221,9 +221,9 @@ enum membership_join_state membership_join_state(const struct membership *member
     return membership->join.state;
 }
 
-bool membership_join_is_lacking(const struct membership *membership) {
-    return membership->join.state == JOIN_UNDER_WAY &&
-           join_progress_is_lacking(&membership->join.progress, &membership->state);
+bool membership_join_is_incomplete(const struct membership *membership) {
+    return membership->join.state == JOIN_IN_PROGRESS &&
+           join_progress_is_incomplete(&membership->join.progress, &membership->state);
 }
 
 void membership_join_seeds_only(struct membership *membership, uint64_t until_ns) {
@@ -239,12 +239,13 @@ uint32_t membership_join_outcomes(const struct membership *membership) {
 }
 
 bool membership_join_report(const struct membership *membership, uint32_t index, char *text,
-                            size_t room) {
+                            size_t capacity) {
     const struct join *join = &membership->join;
     const bool is_fetching =
-        join->state == JOIN_UNDER_WAY &&
+        join->state == JOIN_IN_PROGRESS &&
         pull_is_active(&membership->anti_entropy.pulls, &membership->state, PULL_FOR_JOIN);
-    return seeds_report(&join->seeds, index, is_fetching ? &join->pulled_from : NULL, text, room);
+    return seeds_report(&join->seeds, index, is_fetching ? &join->pulled_from : NULL, text,
+                        capacity);
 }
 
 void membership_leave(struct membership *membership, uint64_t now_ns, uint64_t deadline_ns) {
@@ -253,14 +254,14 @@ void membership_leave(struct membership *membership, uint64_t now_ns, uint64_t d
     if (membership->leave.state != LEAVE_NONE) {
         return;
     }
-    if (!node_state_can_speak(state)) {
+    if (!node_state_is_active(state)) {
         membership->leave.state = LEAVE_DONE;
         return;
     }
     struct liveness liveness = {member_generation(member_own(state)), VERSION_OF_LEAVE, HENGE_LEFT};
     state->own_proof = leave_proof_own(state);
     merge_self(state, &liveness, NULL);
-    gossip_own_news(&membership->gossip, state);
+    gossip_enqueue_own(&membership->gossip, state);
     membership->join.state = JOIN_IDLE;
     leave_begin(&membership->leave, state, deadline_ns);
 }
@@ -281,24 +282,24 @@ bool membership_is_evicted(const struct membership *membership, uint32_t slot) {
 enum henge_status membership_evict(struct membership *membership, uint32_t slot, uint64_t now_ns) {
     membership->state.now_ns = now_ns;
     if (slot == 0 || slot >= membership->state.table.count ||
-        !node_state_can_speak(&membership->state)) {
+        !node_state_is_active(&membership->state)) {
         return HENGE_NOT_FOUND;
     }
     const struct member *member = member_at(&membership->state, slot);
     if (member->record == NULL || member->status == HENGE_LEFT) {
         return HENGE_NOT_FOUND;
     }
-    struct update verdict = {
+    struct update eviction = {
         .name_hash = member->record->name_hash,
         .liveness = {member_generation(member), VERSION_MAX, HENGE_LEFT},
         .proof = {.kind = PROOF_EVICTED, .evictor = membership->state.name_hash}};
     struct henge_address address = member->record->address;
-    const struct merge_result result = membership_merge(membership, &verdict, MERGE_COMMAND);
-    if (result.outcome != MERGE_NEWS) {
+    const struct merge_result result = membership_merge(membership, &eviction, MERGE_COMMAND);
+    if (result.outcome != MERGE_CHANGED) {
         return result.outcome == MERGE_REFUSED ? HENGE_NO_MEMORY : HENGE_NOT_FOUND;
     }
     membership->state.counters.evictions++;
-    eviction_notice_start(&membership->eviction_notice, &membership->state, &verdict, &address);
+    eviction_notice_start(&membership->eviction_notice, &membership->state, &eviction, &address);
     return HENGE_OK;
 }
 
@@ -438,7 +439,7 @@ void membership_counters_get(struct membership *membership, struct membership_co
     out->left = table->statuses[HENGE_LEFT];
     out->agreement_permille =
         anti_entropy_agreement_permille(&membership->anti_entropy, &membership->state);
-    /* A member that is known to have another ring counts even if no probe has reached it lately. */
+    /* A member known to have a different ring counts even if it has not been probed recently. */
     const uint32_t others = comparison_other_rings(&membership->comparison);
     if (others > 0 && others <= table->live_count) {
         const uint64_t bound = UINT64_C(1000) * (table->live_count - others) / table->live_count;

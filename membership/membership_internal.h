@@ -1,17 +1,18 @@
-/* membership/membership_internal.h - the state of one node, shared by the files directly in
+/* membership/membership_internal.h - the state of one node, shared by the top-level files of
  * membership/.
  *
- *     messages.c     what happens when a message arrives
- *     reactions.c    merges an update and carries out what follows from the change
- *     membership.c   what happens when a deadline passes; creation, commands and queries
- *     reports.c      what the detector reports
- *     returns.c      what happens when a member that was considered dead returns
- *     diagnosis.c    what is wrong with the network, or differs between members
+ *     messages.c     message handlers
+ *     reactions.c    merges an update and triggers the reactions to the change
+ *     step.c         timers and deadlines
+ *     membership.c   creation, commands and queries
+ *     reports.c      detector report handlers
+ *     returns.c      handles the return of a member that was considered dead
+ *     diagnosis.c    network faults, and differences between members
  *     topology.c     topology records and the census
- *     own_record.c   what this node says about itself
+ *     own_record.c   this node's own record
  *
- * These files connect the behaviours in protocol/, which do not know each other. A struct
- * membership belongs to one thread (in the runtime: gossip). */
+ * These files connect the modules in protocol/, which are independent of each other. A struct
+ * membership belongs to one thread (the gossip thread, in the runtime). */
 #ifndef MEMBERSHIP_MEMBERSHIP_INTERNAL_H
 #define MEMBERSHIP_MEMBERSHIP_INTERNAL_H
 
@@ -40,13 +41,13 @@
 #include "membership/protocol/stale_peer_check.h"
 #include "membership/protocol/suspicion_check.h"
 #include "membership/protocol/topology_spread.h"
-#include "membership/state/belief.h"
+#include "membership/state/precedence.h"
 #include "membership/state/forgetting.h"
 #include "membership/state/leave_proof.h"
 #include "membership/state/merge.h"
 #include "membership/state/node_state.h"
 
-/* The last pause of this process, on its own clock. */
+/* The last pause of this process, by its own clock. */
 struct pause {
     uint64_t from_ns, until_ns;
 };
@@ -54,9 +55,9 @@ struct pause {
 struct membership {
     struct node_state state;
     struct pause pause;
-    /* The own generation is a reading of this node's clock, not one above another generation. */
+    /* This node's generation was read from its clock, rather than raised above another one. */
     bool is_generation_of_clock;
-    bool is_health_dirty; /* the own record does not show load_shedding and slow_reports yet */
+    bool is_health_dirty; /* load_shedding or slow_reports has changed since the last record */
 
     struct absence absence;
     struct anti_entropy anti_entropy;
@@ -84,23 +85,22 @@ struct membership {
 
 /* reactions.c */
 
-/* Merges a finding or a command of this node, and reacts to the change. */
+/* Merges a local finding or command, and reacts to the change. */
 struct merge_result membership_merge(struct membership *membership, const struct update *update,
                                      enum merge_origin origin);
-/* Merges one update of a message, about this node or another one, and reacts to the change.
- * `fields` has those of the update's record, or is room for them if the record is in the store. */
+/* Merges one update from a message, about this node or another, and reacts to the change. `fields`
+ * holds the decoded record, or is scratch space if the record is already in the store. */
 struct merge_result membership_apply(struct membership *membership, const struct update *update,
                                      struct record_fields *fields, enum merge_origin origin,
                                      const struct incoming_message *incoming);
 
-/* Handles an update of another node about this one. */
+/* Handles another node's update about this one. */
 struct merge_result membership_apply_to_self(struct membership *membership,
                                              const struct update *update,
                                              const struct record_fields *fields,
                                              const struct incoming_message *incoming);
 
-/* Declares a member dead: the verdict of this node on its own suspicion. */
-/* False: no memory. */
+/* Declares a member dead because its suspicion has expired. Returns false if out of memory. */
 bool membership_declare_dead(struct membership *membership, uint32_t slot);
 
 /* returns.c */
@@ -117,9 +117,9 @@ void returns_receive_notice(struct membership *membership, const struct update *
 
 /* messages.c */
 
-/* Reports to the join how the stream pull of the table has ended. JOIN_PULL_OPEN: it has not. */
+/* Passes the result of the table pull to the join. Does nothing for JOIN_PULL_OPEN. */
 void end_join_pull(struct membership *membership, enum join_pull pull);
-/* Carries out the outcome of a conflict between two processes of this node's name. */
+/* Applies the outcome of a conflict over this node's name. */
 void settle_name(struct membership *membership, const struct conflict_outcome *outcome,
                  const struct henge_address *address);
 
@@ -130,25 +130,26 @@ void topology_step(struct membership *membership);
 
 /* own_record.c */
 
-/* Creates this node's own member in slot 0. False: no memory, or the fields break a limit. */
+/* Creates this node's own member in slot 0. Returns false if out of memory or if a field exceeds a
+ * limit. */
 bool own_record_create(struct membership *membership, const struct record_fields *settings);
-/* Begins a generation above `received` and above the present one. False: no memory, or `received`
- * is too far in the future. */
+/* Starts a generation above both `received` and the current one. Returns false if out of memory or
+ * if `received` is too far in the future. */
 bool own_record_raise_generation(struct membership *membership, uint64_t received);
-/* Ends the present generation and begins this one. It may be lower only if no member has accepted
- * the present one. False: no memory. */
+/* Replaces the current generation with this one, which may be lower only if no member has accepted
+ * the current one. Returns false if out of memory. */
 bool own_record_begin_generation(struct membership *membership, uint64_t generation);
 /* The detector has raised the version. */
 void own_record_set_version(struct membership *membership, uint64_t generation, uint32_t version);
 enum henge_status own_record_set(struct membership *membership, const struct record_fields *fields);
-/* Publishes the same content under a higher payload version, with the ring state of
+/* Republishes the record under a higher payload version, with the ring state from
  * flap_damping.h. */
 enum henge_status own_record_renew(struct membership *membership);
-/* A node that has no tokens yet takes back those that it had before its restart. */
+/* Restores the tokens from before a restart, if the node has not chosen any yet. */
 void own_record_keep_choices(struct membership *membership, const uint8_t *choices,
                              uint8_t choices_bytes);
-/* Replaces a provisional record by a final one that has the predecessor's place in the ring, if
- * this node can take it (resumption.h). */
+/* Replaces a provisional record with a final one, which takes over the predecessor's place in the
+ * ring if possible (resumption.h). */
 void own_record_resume(struct membership *membership, const struct record_fields *former);
 void own_record_step(struct membership *membership);
 uint64_t own_record_deadline(const struct membership *membership);

@@ -1,16 +1,16 @@
-/* membership/messages.c - what happens when a message arrives: one function for each type.
+/* membership/messages.c - message handlers, one per type.
  *
- * All updates go through apply_updates. The whole message has been checked by then. Each update is
- * merged, and its reactions follow before the next one. */
+ * All updates go through apply_updates, after the whole message has been validated. Each update is
+ * merged, and its reactions run, before the next one is read. */
 #include "membership/departures.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
 #include "membership/state/cluster_merge.h"
 
-/* Tells the sender of gossip what it has missed: a verdict, a refutation or a new generation. A
- * GOSSIP_REPLY is never answered, so two nodes cannot reply to each other without end.
+/* Sends a gossiping node the updates that it has missed: a death, a refutation or a new generation.
+ * A GOSSIP_REPLY is never answered, so two nodes cannot reply to each other forever.
  *
- * The updates are written after the whole packet has been applied, because a later update of the
+ * The reply is encoded only after the whole packet has been applied, because a later update in the
  * packet may replace a record that an earlier one refers to. */
 enum { REPLY_UPDATES_MAX = 16 };
 
@@ -20,8 +20,8 @@ struct gossip_reply {
     uint32_t count;
 };
 
-/* Notes the member of an outdated update if the sender would otherwise believe something wrong. An
- * older version that is also ALIVE needs no reply. */
+/* Adds the subject of an outdated update to the reply if the sender's view of it is wrong. An older
+ * version that is also ALIVE needs no reply. */
 static void note_reply(const struct node_state *state, struct gossip_reply *reply,
                        const struct update *received) {
     const uint32_t slot = table_find(&state->table, received->name_hash);
@@ -67,7 +67,7 @@ static void send_reply(struct node_state *state, const struct gossip_reply *repl
     message_answer(state, incoming, &writer);
 }
 
-/* Merges the `count` updates that incoming_check has checked. */
+/* Merges the `count` updates that incoming_check has validated. */
 static void apply_updates(struct membership *membership, struct incoming_message *incoming,
                           uint32_t count, enum merge_origin origin) {
     struct node_state *state = &membership->state;
@@ -81,7 +81,7 @@ static void apply_updates(struct membership *membership, struct incoming_message
         if (origin == MERGE_GOSSIP && result.outcome == MERGE_SAME) {
             gossip_feedback(&membership->gossip, state, result.slot, &update);
         }
-        if (incoming->head.type == MESSAGE_GOSSIP && result.outcome == MERGE_BEHIND) {
+        if (incoming->header.type == MESSAGE_GOSSIP && result.outcome == MERGE_BEHIND) {
             note_reply(state, &reply, &update);
         }
     }
@@ -102,8 +102,7 @@ static void receive_sync(struct membership *membership, struct incoming_message 
     const struct membership_observer *observer = &membership->state.observer;
     const bool is_request =
         anti_entropy_receive(&membership->anti_entropy, &membership->state, incoming);
-    /* An unreachable node has received a SYNC that it did not ask for: a member tries to contact
-     * it. */
+    /* An unsolicited SYNC shows an unreachable node that a member is trying to contact it. */
     if (is_request && membership->flap_damping.is_unreachable && observer->on_contacted != NULL) {
         observer->on_contacted(observer->context);
     }
@@ -111,21 +110,21 @@ static void receive_sync(struct membership *membership, struct incoming_message 
 
 void end_join_pull(struct membership *membership, enum join_pull pull) {
     if (pull != JOIN_PULL_OPEN) {
-        join_pull_over(&membership->join, &membership->state, pull == JOIN_PULL_WHOLE);
+        join_pull_over(&membership->join, &membership->state, pull == JOIN_PULL_COMPLETE);
     }
 }
 
 static void receive_records(struct membership *membership, struct incoming_message *incoming) {
     struct node_state *state = &membership->state;
     struct wire_records records;
-    (void)wire_records_get(&incoming->reader, &records); /* incoming_check looks at the reader */
+    (void)wire_records_get(&incoming->reader, &records); /* incoming_check detects a failure */
     if (!incoming_check(state, incoming, records.count)) {
         return;
     }
     const uint64_t fingerprint = state->table.fingerprint;
     apply_updates(membership, incoming, records.count, MERGE_SYNC);
     if (state->table.fingerprint != fingerprint) {
-        anti_entropy_brought(&membership->anti_entropy, state);
+        anti_entropy_repaired(&membership->anti_entropy, state);
     }
     end_join_pull(membership,
                   pull_applied(&membership->anti_entropy.pulls, state, incoming, &records));
@@ -140,9 +139,9 @@ static void receive_compare(struct membership *membership, struct incoming_messa
     }
 }
 
-/* Crowds. */
+/* Join bursts. */
 
-static void pause_for_crowd(struct membership *membership, uint32_t members) {
+static void pause_for_burst(struct membership *membership, uint32_t members) {
     const struct node_state *state = &membership->state;
     anti_entropy_pause(&membership->anti_entropy, state, lazy_push_pause_ns(state, members));
 }
@@ -152,7 +151,7 @@ static void receive_offer(struct membership *membership, struct incoming_message
         lazy_push_receive(&membership->lazy_push, &membership->state, incoming);
     if (members > 0) {
         table_expect(&membership->state.table, members);
-        pause_for_crowd(membership, members);
+        pause_for_burst(membership, members);
         join_hint(&membership->join, &membership->state, &incoming->source->address);
     }
 }
@@ -161,9 +160,9 @@ static void receive_offer(struct membership *membership, struct incoming_message
 
 static void receive_join(struct membership *membership, struct incoming_message *incoming) {
     struct node_state *state = &membership->state;
-    const bool has_room = stream_payloads_have_room(&membership->anti_entropy.pulls.payloads);
+    const bool can_stream = stream_payloads_available(&membership->anti_entropy.pulls.payloads);
     struct join_request request;
-    if (!join_request_get(&membership->join, state, incoming, has_room, &request)) {
+    if (!join_request_get(&membership->join, state, incoming, can_stream, &request)) {
         return;
     }
     if (request.is_admitted &&
@@ -171,35 +170,35 @@ static void receive_join(struct membership *membership, struct incoming_message 
                 .outcome == MERGE_REFUSED) {
         join_request_refuse(state, &request);
     }
-    request.reply.has_crowd = lazy_push_is_holding(&membership->lazy_push);
-    if (request.reply.has_crowd) {
-        pause_for_crowd(membership, table_size(&state->table));
+    request.reply.has_join_burst = lazy_push_is_holding(&membership->lazy_push);
+    if (request.reply.has_join_burst) {
+        pause_for_burst(membership, table_size(&state->table));
     }
     join_request_answer(state, incoming, &request.reply);
     if (request.is_admitted && membership_topology(membership) != NULL) {
-        topology_spread_greet(membership->topology, state, incoming);
+        topology_spread_notify_joiner(membership->topology, state, incoming);
     } else if (request.is_admitted) {
-        ring_spread_greet(&membership->ring_spread, state, incoming);
+        ring_spread_notify_joiner(&membership->ring_spread, state, incoming);
     }
 }
 
-static void take_table(struct membership *membership, struct incoming_message *incoming,
-                       const struct wire_join_reply *reply) {
+static void apply_join_table(struct membership *membership, struct incoming_message *incoming,
+                             const struct wire_join_reply *reply) {
     struct join *join = &membership->join;
     const struct henge_address *seed = &incoming->source->address;
     const struct node_state *state = &membership->state;
     if (join->had_members && reply->members_total > 0) {
-        cluster_merge_check(&membership->state, incoming->head.source_name_hash, seed,
+        cluster_merge_check(&membership->state, incoming->header.source_name_hash, seed,
                             reply->members_total - 1);
     }
     apply_updates(membership, incoming, reply->count, MERGE_SYNC);
     join->seeds.has_alias |= !table_is_live_address(&state->table, seed);
-    if (join->state != JOIN_UNDER_WAY) {
-        return; /* this node has joined through another seed; anti-entropy brings the rest */
+    if (join->state != JOIN_IN_PROGRESS) {
+        return; /* already joined through another seed; anti-entropy fetches the rest */
     }
-    /* The crowd may grow to any size. Its offer, which is still to come, shortens the pause. */
-    if (reply->has_crowd && reply->members_total > membership->lazy_push.heard_members) {
-        pause_for_crowd(membership, membership->state.table.max);
+    /* A join burst may grow to any size. The OFFER that follows will shorten the pause. */
+    if (reply->has_join_burst && reply->members_total > membership->lazy_push.heard_members) {
+        pause_for_burst(membership, membership->state.table.max);
     }
     if (reply->is_complete) {
         /* The sender may itself know only a part of the cluster that another seed has reported. */
@@ -210,7 +209,7 @@ static void take_table(struct membership *membership, struct incoming_message *i
     }
     join_progress_admitted(&join->progress, state, seed, reply->members_total);
     if (pull_by_stream(&membership->anti_entropy.pulls, &membership->state, PULL_FOR_JOIN, seed,
-                       incoming->head.source_generation, BUCKETS_ALL)) {
+                       incoming->header.source_generation, BUCKETS_ALL)) {
         join->pulled_from = *seed;
         table_expect(&membership->state.table, reply->members_total);
     }
@@ -222,17 +221,17 @@ static void receive_join_reply(struct membership *membership, struct incoming_me
     if (!join_reply_get(&membership->join, state, incoming, &reply)) {
         return;
     }
-    const bool is_rival = join_is_held_elsewhere(state, &reply);
-    if (is_rival) {
+    const bool is_name_conflict = join_is_held_elsewhere(state, &reply);
+    if (is_name_conflict) {
         name_conflict_ask(&membership->name_conflict, state, &reply.held_address,
                           reply.held.generation);
     }
     if (reply.has_tokens) {
         own_record_keep_choices(membership, reply.choices, reply.choices_bytes);
     }
-    if (join_must_rise(state, &reply)) {
-        if (!is_rival && own_record_raise_generation(membership, reply.held.generation)) {
-            join_again(&membership->join, state);
+    if (join_needs_new_generation(state, &reply)) {
+        if (!is_name_conflict && own_record_raise_generation(membership, reply.held.generation)) {
+            join_retry(&membership->join, state);
         }
         return;
     }
@@ -240,7 +239,7 @@ static void receive_join_reply(struct membership *membership, struct incoming_me
         struct update held = {.name_hash = state->name_hash, .liveness = reply.held};
         (void)membership_apply_to_self(membership, &held, NULL, incoming);
     }
-    take_table(membership, incoming, &reply);
+    apply_join_table(membership, incoming, &reply);
 }
 
 static void receive_locate(struct membership *membership, struct incoming_message *incoming) {
@@ -250,7 +249,7 @@ static void receive_locate(struct membership *membership, struct incoming_messag
                               &membership->anti_entropy.pulls.payloads, incoming, &address)) {
         return;
     }
-    if (membership->join.state == JOIN_UNDER_WAY) {
+    if (membership->join.state == JOIN_IN_PROGRESS) {
         seeds_hint(&membership->join.seeds, &address);
     } else if (!table_is_live_address(&state->table, &address)) {
         anti_entropy_send(state, &address, 0, 0);
@@ -269,9 +268,9 @@ static void receive_leave(struct membership *membership, struct incoming_message
     }
 }
 
-/* Names. */
+/* Name conflicts. */
 
-/* This node has lost its name. It stops taking part for good. */
+/* This node has lost its name, and stops participating permanently. */
 static void yield_name(struct membership *membership, const struct henge_address *address,
                        uint64_t generation) {
     struct node_state *state = &membership->state;
@@ -279,7 +278,7 @@ static void yield_name(struct membership *membership, const struct henge_address
     state->counters.conflicts++;
     membership->join.state = JOIN_REFUSED;
     membership->join.reason = "another live process is using this name";
-    if (membership->leave.state == LEAVE_UNDER_WAY) {
+    if (membership->leave.state == LEAVE_IN_PROGRESS) {
         membership->leave.state = LEAVE_DONE;
     }
     if (state->observer.on_conflict != NULL) {
@@ -295,14 +294,14 @@ void settle_name(struct membership *membership, const struct conflict_outcome *o
     case CONFLICT_OPEN:
         return;
     case CONFLICT_KEPT:
-        /* A node that has left raises its generation when it joins again. */
-        if (outcome->generation >= own && node_state_can_speak(state) &&
+        /* A node that has left raises its generation when it rejoins. */
+        if (outcome->generation >= own && node_state_is_active(state) &&
             own_record_raise_generation(membership, outcome->generation)) {
-            join_again(&membership->join, state);
+            join_retry(&membership->join, state);
         }
         return;
     case CONFLICT_BEHIND:
-        refutation_surpass(&membership->refutation, state, outcome->generation);
+        refutation_supersede(&membership->refutation, state, outcome->generation);
         return;
     case CONFLICT_DISPUTED:
         state->counters.name_disputes++;
@@ -337,11 +336,11 @@ static void receive_identity_reply(struct membership *membership,
     }
 }
 
-/* Any message. */
+/* Dispatch. */
 
 static void dispatch(struct membership *membership, struct incoming_message *incoming) {
     struct node_state *state = &membership->state;
-    switch (incoming->head.type) {
+    switch (incoming->header.type) {
     case MESSAGE_JOIN:
         receive_join(membership, incoming);
         return;
@@ -401,11 +400,11 @@ static void dispatch(struct membership *membership, struct incoming_message *inc
     }
 }
 
-/* What a message from another node shows about a join in progress. */
+/* Records what a message from another node implies for a join in progress. */
 static void note_contact(struct membership *membership, const struct incoming_message *incoming) {
-    const uint8_t type = incoming->head.type;
-    if (membership->join.state != JOIN_UNDER_WAY || incoming->source->stream != 0 ||
-        incoming->head.source_name_hash == membership->state.name_hash) {
+    const uint8_t type = incoming->header.type;
+    if (membership->join.state != JOIN_IN_PROGRESS || incoming->source->stream != 0 ||
+        incoming->header.source_name_hash == membership->state.name_hash) {
         return;
     }
     membership->seed_locator.first_answer_ns = 0;
@@ -426,39 +425,40 @@ void membership_receive(struct membership *membership, const uint8_t *message, s
         state->counters.malformed++;
         return;
     }
-    /* The sender means an earlier or later incarnation of this node. */
+    /* The message is addressed to an earlier or later incarnation of this node. */
     if (source->destination_generation != 0 &&
         source->destination_generation != member_generation(member_own(state))) {
         state->counters.misdirected++;
         return;
     }
-    const uint8_t type = incoming.head.type;
-    /* A LOCATE has no replay protection, so it must not count as a sign of life. */
+    const uint8_t type = incoming.header.type;
+    /* A LOCATE has no replay protection, so it must not count as evidence that the sender is
+     * alive. */
     if (type == MESSAGE_LOCATE) {
         receive_locate(membership, &incoming);
         return;
     }
     const bool is_join = type == MESSAGE_JOIN || type == MESSAGE_JOIN_REPLY;
     const bool is_identity = type == MESSAGE_IDENTITY_QUERY || type == MESSAGE_IDENTITY_REPLY;
-    /* A message under this node's own name is its own echo, or comes from another process with that
-     * name. These types tell the two apart and settle which process keeps the name. */
-    if (incoming.head.source_name_hash == state->name_hash && !is_join && !is_identity) {
+    /* A message under this node's own name is either an echo or from another process with that
+     * name. Only these types are needed to distinguish the two and resolve the conflict. */
+    if (incoming.header.source_name_hash == state->name_hash && !is_join && !is_identity) {
         return;
     }
-    /* A process that has lost its name only answers questions about that name. */
+    /* A process that has lost its name only answers queries about that name. */
     if (state->has_yielded && type != MESSAGE_IDENTITY_QUERY) {
         return;
     }
     /* The sender's generation is too far in the future, so one of the two clocks is wrong. This
-     * node accepts no record of the sender, and therefore sends it none. Otherwise the sender would
-     * become a member on one side only. */
-    if (!merge_is_sane(state, incoming.head.source_generation) && !is_join) {
+     * node would reject the sender's records, so it must not send any either, or the membership
+     * would be one-sided. */
+    if (!merge_is_plausible(state, incoming.header.source_generation) && !is_join) {
         state->counters.updates_refused++;
         return;
     }
     state->isolation.received_ns = now_ns;
     note_contact(membership, &incoming);
-    leave_remind(&membership->leave, state, &incoming);
+    leave_resend(&membership->leave, state, &incoming);
     dispatch(membership, &incoming);
     incoming_end(state, &incoming);
 }

@@ -1,15 +1,15 @@
-/* membership/own_record.c - what this node says about itself: its generation, version and payload.
+/* membership/own_record.c - this node's own record: its generation, version and payload.
  *
- * Every change is gossiped before all other news. flap_damping.h decides the ring state: a node
- * that it keeps out of the ring says JOINING, even if its operator wants ACTIVE. In the same way
- * load_shedding.h may lower the weight or the vnodes that the owner has set. */
+ * Every change is gossiped ahead of all other updates. flap_damping.h determines the ring state: a
+ * node that it holds out of the ring advertises JOINING even if the operator requested ACTIVE.
+ * Similarly, load_shedding.h may lower the weight or vnodes that the owner has set. */
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
 #include <string.h>
 
-/* Without the feature the payload version has no marks: record_marks.h. */
+/* The payload version carries marks only with this feature (record_marks.h). */
 static bool has_marks(const struct membership *membership) {
     return (record_features(member_own(&membership->state)->record) & HENGE_FEATURE_HEALTH) != 0;
 }
@@ -51,7 +51,7 @@ bool own_record_create(struct membership *membership, const struct record_fields
     }
     ASSERT(slot == 0);
     state->name_hash = record->name_hash;
-    /* The observer is not called here, because it does not have the membership yet. */
+    /* The observer is not called here, because it has no pointer to the membership yet. */
     struct membership_observer observer = state->observer;
     state->observer = (struct membership_observer){0};
     struct liveness liveness = {record->generation, 0, HENGE_ALIVE};
@@ -60,8 +60,8 @@ bool own_record_create(struct membership *membership, const struct record_fields
     return true;
 }
 
-/* Makes a new record of this node. `changed` NULL: with the present content. Its payload version is
- * at least the given one. Returns NULL without memory. */
+/* Builds a record for this node from `changed`, or from the current content if that is NULL. Its
+ * payload version is at least the given one. Returns NULL if out of memory. */
 static struct record *record_with(const struct membership *membership,
                                   const struct record_fields *changed, uint64_t generation,
                                   uint32_t payload_version) {
@@ -105,13 +105,13 @@ bool own_record_begin_generation(struct membership *membership, uint64_t generat
         state->observer.on_generation(state->observer.context, generation);
     }
     refutation_new_generation(&membership->refutation, state);
-    gossip_own_news(&membership->gossip, state);
+    gossip_enqueue_own(&membership->gossip, state);
     return true;
 }
 
 bool own_record_raise_generation(struct membership *membership, uint64_t received) {
     const uint64_t own = member_generation(member_own(&membership->state));
-    if (!merge_may_surpass(&membership->state, received)) {
+    if (!merge_may_supersede(&membership->state, received)) {
         return false;
     }
     bool is_behind = received > own && !MUTANT(GENERATION_OF_CLOCK);
@@ -122,22 +122,22 @@ bool own_record_raise_generation(struct membership *membership, uint64_t receive
 void own_record_set_version(struct membership *membership, uint64_t generation, uint32_t version) {
     struct node_state *state = &membership->state;
     const struct member *own = member_own(&membership->state);
-    /* The version is known already, or belongs to an earlier generation. */
+    /* The version is already known, or belongs to an earlier generation. */
     if (generation != member_generation(own) || version <= own->version) {
         return;
     }
-    suspicion_check_accused(&membership->suspicion_check, state);
-    if (version >= VERSION_MAX && node_state_can_speak(state)) {
-        /* Without memory the next accusation tries again. */
+    suspicion_check_self_suspected(&membership->suspicion_check, state);
+    if (version >= VERSION_MAX && node_state_is_active(state)) {
+        /* If out of memory, the next suspicion triggers a retry. */
         (void)own_record_raise_generation(membership, member_generation(own));
         return;
     }
     struct liveness liveness = {generation, version, own->status};
-    /* The detector raises the version after an accusation or a pause. Both restart a hold. */
-    flap_damping_suspected(&membership->flap_damping, state);
+    /* The detector raises the version after a suspicion or a pause. Both restart a hold. */
+    flap_damping_restart_hold(&membership->flap_damping, state);
     merge_self(state, &liveness, NULL);
     refutation_new_version(&membership->refutation, version);
-    gossip_own_news(&membership->gossip, state);
+    gossip_enqueue_own(&membership->gossip, state);
 }
 
 static enum henge_status check(const struct membership *membership,
@@ -150,14 +150,14 @@ static enum henge_status check(const struct membership *membership,
     if (record_fields_check(fields) != NULL) {
         return HENGE_INVALID;
     }
-    /* A record that fits into no datagram could not be gossiped, and its node could not join. */
+    /* A record larger than a datagram could not be gossiped, and its node could not join. */
     return record_encoding_bytes(fields) + RECORD_MESSAGE_BYTES >
                    membership->state.settings.payload_bytes_max
                ? HENGE_FULL
                : HENGE_OK;
 }
 
-/* `fields` may point into the present record's texts. */
+/* `fields` may point into the strings of the current record. */
 static enum henge_status put_payload(struct membership *membership,
                                      const struct record_fields *fields) {
     struct refutation *refutation = &membership->refutation;
@@ -190,7 +190,7 @@ static enum henge_status put_payload(struct membership *membership,
     membership->is_health_dirty = false;
     struct liveness liveness = {member_generation(own), own->version, own->status};
     merge_self(&membership->state, &liveness, record);
-    gossip_own_news(&membership->gossip, &membership->state);
+    gossip_enqueue_own(&membership->gossip, &membership->state);
     return HENGE_OK;
 }
 
@@ -207,7 +207,7 @@ static enum henge_status set_payload(struct membership *membership,
 enum henge_status own_record_set(struct membership *membership,
                                  const struct record_fields *fields) {
     struct flap_damping before = membership->flap_damping;
-    /* The ring state in `fields` is not a command. It can only complete the choice of tokens. */
+    /* The ring state in `fields` is not a command. It can only complete token selection. */
     if (before.is_choosing_tokens && fields->ring_state == HENGE_RING_ACTIVE) {
         flap_damping_tokens_chosen(&membership->flap_damping);
     }
@@ -234,7 +234,7 @@ void own_record_keep_choices(struct membership *membership, const uint8_t *choic
     fields.choices = choices;
     fields.choices_bytes = choices_bytes;
     fields.ring_state = HENGE_RING_ACTIVE;
-    (void)own_record_set(membership, &fields); /* if this fails, the node chooses new tokens */
+    (void)own_record_set(membership, &fields); /* on failure, the node chooses new tokens */
 }
 
 void own_record_resume(struct membership *membership, const struct record_fields *former) {
@@ -257,7 +257,8 @@ void own_record_resume(struct membership *membership, const struct record_fields
     if (is_in_time && was_owner) {
         flap_damping_resume(&membership->flap_damping);
     }
-    /* Also if this fails: the next step then publishes a final record without the place. */
+    /* Set even if the update fails, so that the next step publishes a final record, albeit without
+     * the predecessor's place in the ring. */
     membership->refutation.reported_payload_version = PAYLOAD_VERSION_FINAL;
     if (set_payload(membership, &fields) != HENGE_OK) {
         membership->flap_damping = before;
@@ -285,7 +286,7 @@ uint64_t membership_eviction_undone(const struct membership *membership, uint64_
 }
 
 static bool is_health_due(const struct membership *membership) {
-    return membership->is_health_dirty && node_state_can_speak(&membership->state);
+    return membership->is_health_dirty && node_state_is_active(&membership->state);
 }
 
 void own_record_step(struct membership *membership) {
@@ -311,7 +312,7 @@ uint64_t own_record_deadline(const struct membership *membership) {
     const struct node_state *state = &membership->state;
     const uint64_t health_ns = is_health_due(membership)
                                    ? state->now_ns + RETRY_NS
-                                   : time_earlier(membership->load_shedding.look_ns,
+                                   : time_earlier(membership->load_shedding.check_ns,
                                                   slow_reports_deadline(&membership->slow_reports));
     return time_earlier(health_ns,
                         time_earlier(flap_damping_deadline(&membership->flap_damping, state),

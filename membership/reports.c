@@ -1,7 +1,7 @@
-/* membership/reports.c - what the detector reports: failed probes, answers, and the state of this
- * node itself.
+/* membership/reports.c - handles detector reports: failed probes, replies, and this node's own
+ * state.
  *
- * A report is about one incarnation. If the table has a newer one by now, the report is ignored. */
+ * A report concerns one incarnation, and is ignored if the table already has a newer one. */
 #include "base/prefetch.h"
 #include "base/mutant.h"
 #include "membership/membership.h"
@@ -14,79 +14,80 @@ static struct merge_result merge_status(struct membership *membership, const str
     struct update update = {.name_hash = member->record->name_hash,
                             .liveness = {member_generation(member), version, status}};
     if (status == HENGE_SUSPECT) {
-        update.accusers_count = 1;
-        update.accusers[0] = membership->state.name_hash;
+        update.reporters_count = 1;
+        update.reporters[0] = membership->state.name_hash;
     }
     return membership_merge(membership, &update, origin);
 }
 
-static void accuse(struct membership *membership, const struct member *member, uint32_t slot) {
+static void suspect(struct membership *membership, const struct member *member, uint32_t slot) {
     struct node_state *state = &membership->state;
     const bool starts = member->status == HENGE_ALIVE;
     const uint32_t suspicion = suspicion_of(&state->suspicions, slot);
-    /* There is nothing left to accuse, or this node has accused the member already. */
-    if (member->status >= HENGE_DEAD || !node_state_can_speak(state) ||
+    /* The member is already gone, or this node has already reported it. */
+    if (member->status >= HENGE_DEAD || !node_state_is_active(state) ||
         (!starts && suspicion_has(&state->suspicions, suspicion, state->name_hash))) {
         return;
     }
-    /* The rate limit of this node is used up (suspicion.h). */
+    /* This node has exceeded its suspicion rate limit (suspicion.h). */
     if (!suspicions_spend(state, starts)) {
         return;
     }
     struct merge_result result =
         merge_status(membership, member, member->version + MUTANT(ACCUSES_AHEAD),
-                     MUTANT(MISSED_PING_KILLS) ? HENGE_DEAD : HENGE_SUSPECT, MERGE_VERDICT);
-    state->counters.accusations += starts && result.outcome == MERGE_NEWS;
+                     MUTANT(MISSED_PING_KILLS) ? HENGE_DEAD : HENGE_SUSPECT, MERGE_DETECTED);
+    state->counters.accusations += starts && result.outcome == MERGE_CHANGED;
 }
 
-static void hear(struct membership *membership, const struct member *member,
-                 const struct detector_report *report) {
+static void note_alive(struct membership *membership, const struct member *member,
+                       const struct detector_report *report) {
     const uint64_t known = member_generation(member);
     if (report->generation > known) {
-        /* A new generation is merged only with its payload, which a SYNC brings. */
+        /* A new generation is merged only with its payload, which a SYNC fetches. */
         membership->anti_entropy.wanted_slot = report->slot;
     } else if (report->generation == known && report->version > member->version &&
                member->status != HENGE_LEFT) {
-        /* Pings do not show that a member has left. So a LEFT stays valid within its generation. */
+        /* Pings do not show that a member has left, so LEFT stays valid within its generation. */
         (void)merge_status(membership, member, report->version, HENGE_ALIVE, MERGE_DIRECT);
     }
 }
 
-/* True if a step may have something to do. */
-static bool take_mismatches(struct membership *membership, const struct detector_report *report) {
+/* Returns true if a step may have work to do. */
+static bool handle_mismatches(struct membership *membership, const struct detector_report *report) {
     const struct node_state *state = &membership->state;
-    const bool is_of_ring = (report->number & MISMATCH_RING) != 0 &&
-                            comparison_is_ring_settled(&membership->comparison, state);
-    const bool differs = is_of_ring || (report->number & MISMATCH_SETTINGS) != 0;
+    const bool is_ring_mismatch = (report->number & MISMATCH_RING) != 0 &&
+                                  comparison_is_ring_settled(&membership->comparison, state);
+    const bool differs = is_ring_mismatch || (report->number & MISMATCH_SETTINGS) != 0;
     if (differs) {
-        comparison_mismatch(&membership->comparison, state, report->slot, is_of_ring);
+        comparison_mismatch(&membership->comparison, state, report->slot, is_ring_mismatch);
     }
-    return anti_entropy_peer_ring(&membership->anti_entropy, report->slot, is_of_ring) || differs;
+    return anti_entropy_peer_ring(&membership->anti_entropy, report->slot, is_ring_mismatch) ||
+           differs;
 }
 
 /* Anti-entropy may deliver the member list that a join could not fetch. */
 static bool completes_list(struct membership *membership, const struct detector_report *report) {
     const struct node_state *state = &membership->state;
     struct join_progress *progress = &membership->join.progress;
-    if (!membership_join_is_lacking(membership) ||
+    if (!membership_join_is_incomplete(membership) ||
         report->fingerprint != state->table.fingerprint ||
         !join_progress_has_enough(progress, state)) {
         return false;
     }
-    progress->is_lacking = false;
+    progress->is_incomplete = false;
     return true;
 }
 
-static bool take_fingerprint(struct membership *membership, const struct member *member,
-                             const struct detector_report *report) {
+static bool handle_fingerprint(struct membership *membership, const struct member *member,
+                               const struct detector_report *report) {
     struct node_state *state = &membership->state;
     if (member == NULL) {
-        return state->isolation.is_cut_off;
+        return state->isolation.is_isolated;
     }
     const bool is_new = anti_entropy_peer_fingerprint(
         &membership->anti_entropy, state, report->slot, report->fingerprint, report->time_ns);
-    const bool differs = take_mismatches(membership, report);
-    return completes_list(membership, report) || is_new || differs || state->isolation.is_cut_off;
+    const bool differs = handle_mismatches(membership, report);
+    return completes_list(membership, report) || is_new || differs || state->isolation.is_isolated;
 }
 
 bool membership_report(struct membership *membership, const struct detector_report *report,
@@ -96,36 +97,37 @@ bool membership_report(struct membership *membership, const struct detector_repo
     const bool is_member =
         slot > 0 && slot < state->table.count && member_at(state, slot)->record != NULL;
     const struct member *member = is_member ? member_at(state, slot) : NULL;
-    /* A fingerprint has no generation, and is not worth a cache miss in the record. */
-    const bool is_present = report->kind != REPORT_PEER_FINGERPRINT && is_member &&
+    /* A fingerprint report has no generation, so avoid the cache miss on the record. */
+    const bool is_current = report->kind != REPORT_PEER_FINGERPRINT && is_member &&
                             member_generation(member) == report->generation;
     state->now_ns = now_ns;
     switch (report->kind) {
     case REPORT_PROBE_FAILED:
-        if (is_present && member->version == report->version) {
-            accuse(membership, member, slot);
+        if (is_current && member->version == report->version) {
+            suspect(membership, member, slot);
             suspicion_probed(state, slot, report->flag, report->is_port_closed);
         }
         return true;
     case REPORT_PEER_ALIVE:
         state->isolation.received_ns = now_ns;
         if (is_member) {
-            hear(membership, member, report);
+            note_alive(membership, member, report);
         }
         return true;
     case REPORT_NOT_ME:
-        /* A lie to the member may have made it take a new generation, which is on its way here. */
-        if (is_present && state->settings.verifies_verdicts) {
-            accuse(membership, member, slot);
-        } else if (is_present && member->status < HENGE_DEAD) {
+        /* A forged update may have pushed the member into a generation that is not known here
+         * yet. */
+        if (is_current && state->settings.verifies_verdicts) {
+            suspect(membership, member, slot);
+        } else if (is_current && member->status < HENGE_DEAD) {
             state->counters.verdicts +=
                 merge_status(membership, member, member->version, HENGE_DEAD, MERGE_DIRECT)
-                    .outcome == MERGE_NEWS;
+                    .outcome == MERGE_CHANGED;
         }
         return true;
     case REPORT_PEER_FINGERPRINT:
         state->isolation.received_ns = now_ns;
-        return take_fingerprint(membership, member, report);
+        return handle_fingerprint(membership, member, report);
     case REPORT_SELF_VERSION:
         own_record_set_version(membership, report->generation, report->version);
         return true;
@@ -143,7 +145,7 @@ bool membership_report(struct membership *membership, const struct detector_repo
         }
         return true;
     case REPORT_PEER_SLOW:
-        /* With a backlog the answer may have waited here. */
+        /* With a backlog, the reply may have been delayed in this node's own queue. */
         return is_member && !membership->gossip.has_backlog &&
                slow_reports_note(&membership->slow_reports, state, slot);
     case REPORT_PROBES:
@@ -152,7 +154,7 @@ bool membership_report(struct membership *membership, const struct detector_repo
     case REPORT_PAUSED:
         membership_paused(membership, report->time_ns, now_ns);
         return true;
-    default: /* for the owner */
+    default: /* handled by the owner */
         return false;
     }
 }

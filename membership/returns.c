@@ -1,6 +1,6 @@
-/* membership/returns.c - what happens when a member that was considered dead returns, both on the
- * nodes that see it return and on the member itself. Connects absence.h, return_notice.h,
- * resumption.h, death_times.h and flap_damping.h. */
+/* membership/returns.c - handles the return of a member that was considered dead, both on the nodes
+ * that observe it and on the member itself. Connects absence.h, return_notice.h, resumption.h,
+ * death_times.h and flap_damping.h. */
 #include "membership/membership_internal.h"
 #include "membership/state/dissemination_bound.h"
 #include "membership/state/suspicion.h"
@@ -23,7 +23,7 @@ static bool may_be_forgotten(const struct membership *membership, const struct m
 static void notice_schedule(struct membership *membership, const struct member *member,
                             const struct merge_result *result, uint32_t side) {
     struct node_state *state = &membership->state;
-    /* Older releases see only the status. They would take a DEAD from a minority at face value. */
+    /* Older releases see only the status, and would accept a DEAD from a minority at face value. */
     const bool is_authoritative =
         result->has_returned && 2 * side > membership->absence.partition.size && side > 1;
     const struct return_notice notice = {
@@ -67,8 +67,9 @@ void returns_react(struct membership *membership, const struct merge_result *res
         }
         return;
     }
-    /* A node that has only just heard of the death, perhaps from a stale table, has no evidence. */
-    if (result->is_hearsay) {
+    /* A node that has only just learned of the death, perhaps from a stale table, has no
+     * evidence. */
+    if (result->is_unconfirmed_death) {
         return;
     }
     absence_returned(&membership->absence, state, name_hash,
@@ -99,12 +100,12 @@ static void receive_resume(struct membership *membership, const struct record_fi
                            const struct incoming_message *incoming) {
     struct node_state *state = &membership->state;
     if (former->generation >= member_generation(member_own(state)) ||
-        !node_state_can_speak(state)) {
+        !node_state_is_active(state)) {
         return;
     }
     own_record_resume(membership, former);
     const struct update own = merge_update_of(state, 0, true);
-    /* Without memory the record is still provisional, and sending it would start a loop. */
+    /* If allocation failed, the record is still provisional, and sending it would start a loop. */
     if (!resumption_is_provisional(member_own(state)->record->payload_version) &&
         token_bucket_take(&state->replies, state->now_ns)) {
         (void)message_send_update(state, &own, &incoming->source->address);
@@ -115,7 +116,7 @@ void returns_receive_notice(struct membership *membership, const struct update *
                             const struct record_fields *fields,
                             const struct incoming_message *incoming) {
     struct node_state *state = &membership->state;
-    const uint64_t sender = incoming->head.source_name_hash;
+    const uint64_t sender = incoming->header.source_name_hash;
     const uint8_t kind = update->notice.kind;
     if (kind == NOTICE_ACK && update->name_hash == sender) {
         return_notices_acknowledged(&membership->return_notices, state, update);

@@ -1,59 +1,59 @@
-/* membership/step.c - what happens when time passes: the step of each behaviour in its order, and
- * the deadline of the next one. */
+/* membership/step.c - timers: steps each protocol module in order, and computes the next
+ * deadline. */
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
 #include "membership/state/isolation.h"
 #include "membership/state/suspicion.h"
 
-/* Gossips a suspicion of this node once more, as if it were news. */
-static void tell_again(struct membership *membership, uint32_t slot) {
-    struct merge_result again = {.outcome = MERGE_NEWS, .slot = slot};
-    gossip_news(&membership->gossip, &membership->state, &again);
+/* Gossips one of this node's suspicions again, as if it were new. */
+static void regossip(struct membership *membership, uint32_t slot) {
+    struct merge_result again = {.outcome = MERGE_CHANGED, .slot = slot};
+    gossip_enqueue(&membership->gossip, &membership->state, &again);
 }
 
-/* Nobody has confirmed a suspicion in time. The suspect is probed again. If this node is the only
- * accuser, it also gossips the accusation again, because a member that knows of a refutation
- * answers it. */
-static void look_again(struct membership *membership, uint32_t slot) {
+/* A suspicion was not confirmed in time, so the suspect is probed again. If this node is the only
+ * reporter, it also gossips the suspicion again, which prompts a reply from any member that knows
+ * of a refutation. */
+static void recheck_suspect(struct membership *membership, uint32_t slot) {
     const struct node_state *state = &membership->state;
-    if (!membership->refutation.is_accused) {
-        suspicion_check_again(&membership->suspicion_check, &membership->state, slot);
+    if (!membership->refutation.is_suspected) {
+        suspicion_check_repeat(&membership->suspicion_check, &membership->state, slot);
     }
-    if (state->suspicions.entries[suspicion_of(&state->suspicions, slot)].accusers_count == 1) {
-        tell_again(membership, slot);
+    if (state->suspicions.entries[suspicion_of(&state->suspicions, slot)].reporters_count == 1) {
+        regossip(membership, slot);
     }
 }
 
-static void judge_suspicions(struct membership *membership, uint64_t watermark_ns) {
+static void check_suspicions(struct membership *membership, uint64_t watermark_ns) {
     struct node_state *state = &membership->state;
-    struct judgement judgement;
-    if (!suspicions_judge(state, &judgement, watermark_ns, isolation_deadline(state))) {
+    struct suspicion_scan scan;
+    if (!suspicions_scan_begin(state, &scan, watermark_ns, isolation_deadline(state))) {
         return;
     }
     uint32_t slot;
-    enum verdict verdict;
-    while ((verdict = suspicions_next_verdict(state, &judgement, &slot)) != VERDICT_NONE) {
-        if (verdict == VERDICT_DEAD) {
+    enum suspicion_action action;
+    while ((action = suspicions_scan_next(state, &scan, &slot)) != SUSPICION_NO_ACTION) {
+        if (action == SUSPICION_EXPIRED) {
             if (!membership_declare_dead(membership, slot)) {
-                judgement.next_ns = state->now_ns + RETRY_NS;
+                scan.next_ns = state->now_ns + RETRY_NS;
             }
-        } else if (verdict == VERDICT_FIRM) {
+        } else if (action == SUSPICION_FIRM) {
             state->observer.on_firm_suspicion(state->observer.context, slot);
-        } else if (verdict == VERDICT_ASK) {
+        } else if (action == SUSPICION_QUERY) {
             member_check_ask(&membership->identity_queries, state, slot);
         } else {
-            look_again(membership, slot);
+            recheck_suspect(membership, slot);
         }
     }
 }
 
-/* Gossips this node's suspicions again after an isolation, since nobody received them meanwhile. */
+/* Gossips this node's suspicions again after an isolation, during which no node received them. */
 static void repeat_suspicions(struct membership *membership) {
     const struct suspicions *suspicions = &membership->state.suspicions;
     for (uint32_t id = 0; id < suspicions->reached; id++) {
         if (suspicions->entries[id].slot != NO_SLOT &&
             suspicion_has(suspicions, id, membership->state.name_hash)) {
-            tell_again(membership, suspicions->entries[id].slot);
+            regossip(membership, suspicions->entries[id].slot);
         }
     }
 }
@@ -74,15 +74,15 @@ static void forget_members(struct membership *membership) {
     }
 }
 
-/* Replaces a generation that is more than a year away from the clock. Either the clock was set
- * after the generation began, or the process is that old. A generation from a clock that was years
- * ahead was accepted by nobody, so a lower one may follow. A generation that was raised above an
- * earlier one is kept: then the present clock is wrong. */
+/* Replaces a generation that is more than a year away from the clock, either because the clock was
+ * set after the generation started or because the process is that old. No node has accepted a
+ * generation from a clock that was years ahead, so a lower one may follow it. A generation that was
+ * raised above an earlier one is kept, since it is then the current clock that is wrong. */
 static void renew_generation(struct membership *membership) {
     const uint64_t own = member_generation(member_own(&membership->state));
     const uint64_t wall_ms = node_state_wall_ms(&membership->state);
     if (merge_is_far_behind(own, wall_ms)) {
-        /* Without memory the next round tries again. */
+        /* If out of memory, the next round retries. */
         membership->is_generation_of_clock = own_record_raise_generation(membership, wall_ms);
     } else if (merge_is_far_behind(wall_ms, own) && membership->is_generation_of_clock &&
                !membership->name_conflict.is_settled) {
@@ -93,7 +93,7 @@ static void renew_generation(struct membership *membership) {
 static void step_join(struct membership *membership) {
     struct node_state *state = &membership->state;
     struct join *join = &membership->join;
-    if (join->state != JOIN_UNDER_WAY) {
+    if (join->state != JOIN_IN_PROGRESS) {
         return;
     }
     const bool is_pulling = pull_is_active(&membership->anti_entropy.pulls, state, PULL_FOR_JOIN);
@@ -115,7 +115,7 @@ static void step_names(struct membership *membership) {
     struct node_state *state = &membership->state;
     struct name_conflict *conflict = &membership->name_conflict;
     conflict->is_settled = conflict->is_settled || membership->join.state == JOIN_DONE;
-    conflict->is_returning = conflict->is_returning && membership->join.state == JOIN_UNDER_WAY;
+    conflict->is_returning = conflict->is_returning && membership->join.state == JOIN_IN_PROGRESS;
     const struct conflict_outcome outcome = name_conflict_step(conflict, state);
     settle_name(membership, &outcome, NULL);
     const struct wire_claim claim = name_conflict_claim(conflict, state);
@@ -130,8 +130,8 @@ static void heal_partitions(struct membership *membership) {
     const struct seeds *seeds = &membership->join.seeds;
     struct healing_contact contact;
     while (partition_healing_next(&membership->partition_healing, state, seeds, &contact)) {
-        if (contact.verdict.liveness.generation != 0) {
-            (void)message_send_update(state, &contact.verdict, &contact.address);
+        if (contact.death.liveness.generation != 0) {
+            (void)message_send_update(state, &contact.death, &contact.address);
         }
         anti_entropy_send(state, &contact.address, 0, 0);
         seed_locator_heal(&membership->seed_locator, state,
@@ -153,7 +153,7 @@ void membership_step(struct membership *membership, uint64_t now_ns, uint64_t wa
         if (isolation_check(state)) {
             repeat_suspicions(membership);
         }
-        judge_suspicions(membership, watermark_ns);
+        check_suspicions(membership, watermark_ns);
         suspicion_check_step(&membership->suspicion_check, state);
     }
     forget_members(membership);
@@ -166,7 +166,7 @@ void membership_step(struct membership *membership, uint64_t now_ns, uint64_t wa
     return_notices_step(&membership->return_notices, state);
     if (!is_gone) {
         lazy_push_step(&membership->lazy_push, state, &membership->anti_entropy.pulls,
-                       membership->join.state == JOIN_UNDER_WAY);
+                       membership->join.state == JOIN_IN_PROGRESS);
         anti_entropy_step(&membership->anti_entropy, state);
         heal_partitions(membership);
         death_times_step(&membership->death_times, state, &membership->anti_entropy.pulls);
@@ -192,7 +192,7 @@ uint64_t membership_deadline(const struct membership *membership) {
         own_record_deadline(membership),
         join_deadline(&membership->join),
         leave_deadline(&membership->leave),
-        membership->eviction_notice.tell_ns,
+        membership->eviction_notice.send_ns,
         name_conflict_deadline(&membership->name_conflict),
         membership->identity_queries.next_ns,
         gossip_deadline(&membership->gossip),

@@ -1,12 +1,12 @@
-/* membership/topology.c - connects a membership to the spreading of topology records and to the
- * census. Their state is allocated on first use, so gossip mode pays only for a pointer. */
+/* membership/topology.c - connects a membership to topology record dissemination and to the census.
+ * Their state is allocated on first use, so gossip mode pays only for a pointer. */
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
 
 /* Members that use a managed topology advertise this metadata key. */
 static const char REPORT_KEY[] = "henge.topology";
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 static struct topology_spread *spread_of(struct membership *membership) {
     if (membership->topology == NULL) {
         membership->topology =
@@ -79,8 +79,8 @@ void membership_census_end(struct membership *membership) {
 void topology_receive(struct membership *membership, struct incoming_message *incoming) {
     struct node_state *state = &membership->state;
     struct wire_ring body;
-    if (!incoming_is_good(state, incoming, wire_topology_get(&incoming->reader, &body)) ||
-        !node_state_can_speak(state)) {
+    if (!incoming_validate(state, incoming, wire_topology_get(&incoming->reader, &body)) ||
+        !node_state_is_active(state)) {
         return;
     }
     if ((body.flags & TOPOLOGY_CENSUS) != 0) {
@@ -114,7 +114,7 @@ void topology_step(struct membership *membership) {
     if (membership->topology == NULL) {
         return;
     }
-    topology_spread_step(membership->topology, state, membership->join.state == JOIN_UNDER_WAY);
+    topology_spread_step(membership->topology, state, membership->join.state == JOIN_IN_PROGRESS);
     if (membership_topology(membership) != NULL) {
         ring_spread_stop(&membership->ring_spread);
     }

@@ -93,7 +93,7 @@ static int socket_to_member(void) {
 static bool record(void) {
     struct seal_keyring keyring;
     struct seal_sender sender = {0}, later = {.counter = RECORDED};
-    const struct probe_message ping = {.head = {MESSAGE_PING, 1, 1},
+    const struct probe_message ping = {.header = {MESSAGE_PING, 1, 1},
                                        .name_hash = henge_ring_hash("member", 6),
                                        .generation = stats_now().generation};
     const struct seal_envelope envelope = {.channel = CHANNEL_DETECTOR,

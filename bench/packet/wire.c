@@ -72,12 +72,12 @@ static uint32_t probe_encode(const struct packet *set) {
 
 /* As incoming_check and incoming_next do. */
 static uint32_t gossip_decode(const struct packet *set, struct record_store *store) {
-    struct message_head head;
+    struct message_header head;
     struct update update;
     struct record_fields fields;
     for (int i = 0; i < PACKETS; i++) {
         struct bytes_reader reader = bytes_reader_of(set[i].bytes, set[i].size);
-        (void)message_head_get(&reader, &head);
+        (void)message_header_get(&reader, &head);
         const uint16_t count = bytes_get_u16(&reader);
         for (uint16_t at = 0; at < count; at++) {
             findings.failures += !wire_update_check(&reader, store, &update);
@@ -149,7 +149,7 @@ static uint32_t merge_known(const struct packet *set) {
 
 static uint32_t merge_news(const struct packet *set) {
     (void)set;
-    return merge(world.busy, MERGE_NEWS);
+    return merge(world.busy, MERGE_CHANGED);
 }
 
 static uint32_t copy(const struct packet *set) {

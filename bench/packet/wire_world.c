@@ -66,7 +66,7 @@ static struct membership *node_create(struct wire_world *world, uint32_t number)
                                       .encoded_bytes = (uint16_t)bytes_written(&writer)};
         const struct merge_result result =
             merge_update(&node->state, &update, &fields, MERGE_SYNC, 1);
-        if (result.outcome != MERGE_NEWS) {
+        if (result.outcome != MERGE_CHANGED) {
             membership_destroy(node);
             return NULL;
         }
@@ -77,7 +77,7 @@ static struct membership *node_create(struct wire_world *world, uint32_t number)
 
 static void probes_make(struct packet *set, uint8_t type) {
     for (uint32_t i = 0; i < PACKETS; i++) {
-        const struct probe_message message = {.head = {type, hash64_pair(i, 1), GENERATION},
+        const struct probe_message message = {.header = {type, hash64_pair(i, 1), GENERATION},
                                               .sequence = i,
                                               .name_hash = hash64_pair(i, 2),
                                               .generation = GENERATION,
@@ -113,8 +113,8 @@ void wire_world_destroy(struct wire_world *world) {
 void wire_gossip_put(struct wire_world *world, struct packet *packet, bool is_full, bool is_news,
                      uint32_t *next) {
     struct bytes_writer writer = bytes_writer_of(packet->bytes, PACKET_BYTES);
-    const struct message_head head = {MESSAGE_GOSSIP, hash64("speaker", 7), GENERATION};
-    message_head_put(&writer, &head);
+    const struct message_header head = {MESSAGE_GOSSIP, hash64("speaker", 7), GENERATION};
+    message_header_put(&writer, &head);
     uint8_t *count_at = writer.at;
     bytes_put_u16(&writer, 0); /* known at the end */
     packet->updates = 0;

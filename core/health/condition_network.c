@@ -132,7 +132,7 @@ static const char *const setting_names[SHARED_SETTINGS] = {
     [SHARED_MEMBERS_MAX] = "members_max",
     [SHARED_PROFILE] = "profile",
     [SHARED_PROBE_PERIOD_MS] = "probe.period_ms",
-    [SHARED_ILL_MEMBERS_PERCENT] = "health.members_percent"};
+    [SHARED_HEALTH_MEMBERS_PERCENT] = "health.members_percent"};
 
 enum { VALUE_BYTES = 12 };
 

@@ -134,7 +134,7 @@ static bool is_not_joined(const struct henge_node *node, uint64_t now_ns) {
 
 static void describe_not_joined(const struct henge_node *node, struct henge_condition_state *out) {
     const char *seeds = inputs_of(node)->seeds;
-    if (membership_join_is_lacking(node->gossip->membership)) {
+    if (membership_join_is_incomplete(node->gossip->membership)) {
         CONDITION_CAUSE(out, "%s has reached its cluster, but does not have the member list yet",
                         node->config.name);
         CONDITION_REMEDY(out, "wait: if this persists, join_incomplete names the likely cause");
@@ -159,7 +159,7 @@ static bool lacks_majority(const struct henge_node *node, uint64_t now_ns) {
 /* While a node joins, its restored down members can outnumber the live ones it has found so far. */
 static bool is_majority_dead(const struct henge_node *node, uint64_t now_ns) {
     return down_count(node) >= live_count(node) && !is_not_joined(node, now_ns) &&
-           membership_join_state(node->gossip->membership) != JOIN_UNDER_WAY;
+           membership_join_state(node->gossip->membership) != JOIN_IN_PROGRESS;
 }
 
 static void describe_no_majority(const struct henge_node *node, struct henge_condition_state *out) {

@@ -84,8 +84,8 @@ void detector_node_message(struct detector_node *node, const struct role_message
         detector_contacted(detector);
         break;
     case ROLE_ACCUSED:
-        detector_accused(detector, message->as.incarnation.generation,
-                         message->as.incarnation.version);
+        detector_suspected(detector, message->as.incarnation.generation,
+                           message->as.incarnation.version);
         break;
     case ROLE_VERIFY:
         detector_verify(detector, message->as.incarnation.slot, message->as.incarnation.generation,

@@ -82,13 +82,13 @@ static void event_because(struct gossip_node *node, enum henge_event_type type,
     struct pending_event *event = event_member(node, type, change->slot);
     event->cause = (uint8_t)cause;
     if (cause == HENGE_CAUSE_SILENT || cause == HENGE_CAUSE_EVICTED) {
-        event->accusers = change->accusers_count;
+        event->accusers = change->reporters_count;
         event->by = change->by < HENGE_NO_SLOT ? (uint16_t)change->by : HENGE_NO_SLOT;
     }
 }
 
 enum henge_event_cause gossip_node_failure_cause(const struct member_change *change) {
-    if (change->accusers_count > 0) {
+    if (change->reporters_count > 0) {
         return HENGE_CAUSE_SILENT;
     }
     return change->origin == CHANGE_DIRECT ? HENGE_CAUSE_DISPLACED : HENGE_CAUSE_REPORTED;

@@ -92,7 +92,7 @@ static void on_change(void *context, const struct member_change *change) {
     }
 }
 
-static bool on_accused(void *context, uint64_t generation, uint32_t version) {
+static bool on_suspected(void *context, uint64_t generation, uint32_t version) {
     struct gossip_node *node = context;
     struct role_message message = {.kind = ROLE_ACCUSED, .node = node->settings.id};
     message.as.incarnation.generation = generation;
@@ -126,14 +126,14 @@ static void on_conflict(void *context, uint32_t slot, const struct henge_address
 }
 
 /* The detector has to know first that the member is a suspect: it tells it so with the probe. */
-static bool on_verify(void *context, uint32_t slot, bool is_witness) {
+static bool on_verify(void *context, uint32_t slot, bool reports_failure) {
     struct gossip_node *node = context;
     if (!gossip_node_detector_updates(node)) {
         return false;
     }
     const struct member *member = membership_member(node->membership, slot);
     struct role_message message = {
-        .kind = ROLE_VERIFY, .flag = is_witness, .node = node->settings.id};
+        .kind = ROLE_VERIFY, .flag = reports_failure, .node = node->settings.id};
     message.as.incarnation.slot = slot;
     message.as.incarnation.generation = member_generation(member);
     message.as.incarnation.version = member->version;
@@ -236,7 +236,7 @@ struct gossip_node *gossip_node_create(const struct gossip_node_settings *settin
                      settings->publish_window_max_ns, profile == NULL || profile->is_ring_batched);
     struct membership_observer observer = {.context = node,
                                            .on_change = on_change,
-                                           .on_accused = on_accused,
+                                           .on_suspected = on_suspected,
                                            .on_contacted = on_contacted,
                                            .on_generation = on_generation,
                                            .on_conflict = on_conflict,

@@ -315,7 +315,7 @@ void gossip_node_count(struct gossip_node *node) {
     counter_set(&out->generation, member_generation(self));
     counter_set(&out->version, self->version);
     /* Knowing a seed is not enough for a first join. */
-    const bool has_list = node->has_joined || !membership_join_is_lacking(node->membership);
+    const bool has_list = node->has_joined || !membership_join_is_incomplete(node->membership);
     const bool is_joined = self->status != HENGE_LEFT && !node->is_silent &&
                            (membership_join_state(node->membership) == JOIN_DONE ||
                             (in.alive + in.suspect > 1 && has_list));

@@ -189,7 +189,7 @@ void gossip_node_token_selection(struct gossip_node *node, uint64_t now_ns) {
     }
     bool is_alone = gossip_node_membership(node).alive <= 1;
     if (node->tokens_until_ns == TIME_NEVER) {
-        if (state == JOIN_UNDER_WAY && is_alone) {
+        if (state == JOIN_IN_PROGRESS && is_alone) {
             return; /* JOINING or not, it owns everything */
         }
         const uint64_t bound_ns = membership_dissemination_bound_ns(membership);

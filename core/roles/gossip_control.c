@@ -127,7 +127,7 @@ static void join_begin(struct gossip_role *role, const struct control *control, 
     if (control->has_other_seeds || counter_get(&node->gossip->counters.is_joined) != 0) {
         membership_join_seeds_only(membership, control->deadline_ns);
     }
-    node->join_told = JOIN_UNDER_WAY;
+    node->join_told = JOIN_IN_PROGRESS;
     node->conditions.inputs.has_requested_join |= control->has_other_seeds;
     const bool is_logged =
         control->only_begins && control->seeds_count > 0; /* else: seed_names.c */
@@ -162,7 +162,7 @@ static bool join(struct gossip_role *role, struct control *control, uint64_t now
         control->result = HENGE_STOPPED;
         return true;
     }
-    if (!control->has_begun && membership_leave_state(membership) != LEAVE_UNDER_WAY) {
+    if (!control->has_begun && membership_leave_state(membership) != LEAVE_IN_PROGRESS) {
         control->has_begun = true;
         join_begin(role, control, now_ns);
     }
@@ -202,7 +202,7 @@ static bool leave(struct gossip_role *role, struct control *control, uint64_t no
         role_loop_touch(&role->loop, node->id);
         look_again(role, now_ns); /* joins end by it */
     }
-    if (membership_leave_state(membership) == LEAVE_UNDER_WAY && now_ns < control->deadline_ns) {
+    if (membership_leave_state(membership) == LEAVE_IN_PROGRESS && now_ns < control->deadline_ns) {
         look_again(role, control->deadline_ns);
         return false;
     }
@@ -215,11 +215,11 @@ static bool leave(struct gossip_role *role, struct control *control, uint64_t no
 static void join_outcome(struct henge_node *node, uint64_t now_ns) {
     const enum membership_join_state state = membership_join_state(node->gossip->membership);
     const enum membership_join_state told = node->join_told;
-    if (state == JOIN_UNDER_WAY && now_ns >= node->join_log_ns) {
+    if (state == JOIN_IN_PROGRESS && now_ns >= node->join_log_ns) {
         node->join_log_ns = now_ns + JOIN_LOG_NS;
         node_log_not_joined(&node->log, node->gossip, false, now_ns);
     }
-    if (state == JOIN_UNDER_WAY || state == told) {
+    if (state == JOIN_IN_PROGRESS || state == told) {
         return;
     }
     node->join_told = state;
@@ -228,7 +228,7 @@ static void join_outcome(struct henge_node *node, uint64_t now_ns) {
         node_event_tell(node, HENGE_JOIN_ENDED, HENGE_OK, now_ns);
     } else if (state == JOIN_REFUSED) {
         node_event_tell(node, HENGE_JOIN_ENDED, HENGE_REFUSED, now_ns);
-    } else if (told == JOIN_UNDER_WAY) {
+    } else if (told == JOIN_IN_PROGRESS) {
         node_event_tell(node, HENGE_JOIN_ENDED, HENGE_STOPPED, now_ns);
     }
 }
@@ -236,7 +236,7 @@ static void join_outcome(struct henge_node *node, uint64_t now_ns) {
 void gossip_role_outcomes(struct henge_node *node, uint64_t now_ns) {
     join_outcome(node, now_ns);
     if (node->is_leave_open &&
-        membership_leave_state(node->gossip->membership) != LEAVE_UNDER_WAY) {
+        membership_leave_state(node->gossip->membership) != LEAVE_IN_PROGRESS) {
         node->is_leave_open = false;
         node_event_tell(node, HENGE_LEAVE_ENDED, leave_result(node), now_ns);
     }
@@ -310,7 +310,7 @@ static enum henge_status install_ring(struct control *control, uint64_t now_ns) 
 static enum henge_status maintain(const struct control *control) {
     const struct henge_node *node = control->node;
     struct membership *membership = node->gossip->membership;
-    const bool is_joining = membership_join_state(membership) == JOIN_UNDER_WAY;
+    const bool is_joining = membership_join_state(membership) == JOIN_IN_PROGRESS;
     const struct seed_addresses lists[] = {
         {control->seeds, control->seeds_count},
         {node->named_seeds, is_joining ? node->named_seeds_count : 0},

@@ -30,7 +30,7 @@ enum {
 #define REMOVE_AFTER_NS NS_PER_S
 
 struct keys_message {
-    struct message_head head;
+    struct message_header head;
     uint8_t flags;
     struct key_set_id id;
     const uint8_t *public_key;
@@ -65,7 +65,7 @@ static bool tell(struct key_spread *spread, const struct henge_address *address,
     const struct henge_node *node = spread->loop->current;
     const struct key_set_id id = key_set_id_of(held(spread));
     const struct packet_target target = {.address = *address, .channel = CHANNEL_GOSSIP};
-    const struct message_head head = {
+    const struct message_header head = {
         .type = MESSAGE_KEYS,
         .source_name_hash = hash64_text(node->config.name),
         .source_generation = member_generation(membership_member(node->gossip->membership, 0))};
@@ -75,7 +75,7 @@ static bool tell(struct key_spread *spread, const struct henge_address *address,
         return false;
     }
     struct bytes_writer writer = bytes_writer_of(bytes, room);
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     bytes_put_u8(&writer, node_files_lack_keys(&node->files, id) ? flags | KEYS_UNSAVED : flags);
     bytes_put_u64(&writer, id.version);
     bytes_put_u64(&writer, id.digest);
@@ -169,7 +169,7 @@ static void confirm(const struct henge_node *node, const struct keys_message *me
 static bool decode(const struct buffer *buffer, struct keys_message *message) {
     struct bytes_reader reader =
         bytes_reader_of(buffer->packet + SEAL_HEADER_BYTES, buffer->payload_bytes);
-    (void)message_head_get(&reader, &message->head);
+    (void)message_header_get(&reader, &message->head);
     message->flags = bytes_get_u8(&reader);
     message->id.version = bytes_get_u64(&reader);
     message->id.digest = bytes_get_u64(&reader);
@@ -291,7 +291,7 @@ bool key_spread_round(struct key_spread *spread, struct control *control, uint64
         return control->result != HENGE_TIMEOUT || now_ns >= control->deadline_ns;
     }
     /* A node that changes the keys without its cluster could never return to it. */
-    if (is_out(control->node) || membership_join_state(gossip->membership) == JOIN_UNDER_WAY ||
+    if (is_out(control->node) || membership_join_state(gossip->membership) == JOIN_IN_PROGRESS ||
         gossip_node_is_isolated(gossip)) {
         control->result = HENGE_REFUSED;
         return true;

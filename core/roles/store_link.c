@@ -46,7 +46,7 @@ void store_notes_clear(struct store_notes *notes, struct memory *memory) {
 }
 
 size_t store_datagram_bytes_max(const struct henge_node *node) {
-    return node->config.datagram_bytes - (size_t)SEAL_OVERHEAD_BYTES - MESSAGE_HEAD_BYTES;
+    return node->config.datagram_bytes - (size_t)SEAL_OVERHEAD_BYTES - MESSAGE_HEADER_BYTES;
 }
 
 /* --- Recording --- */
@@ -153,8 +153,8 @@ bool store_links_evict(struct henge_node *node, const char *name) {
 bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t size,
                          const struct packet_source *source) {
     struct bytes_reader reader = bytes_reader_of(message, size);
-    struct message_head head;
-    if (node->store_links == NULL || !message_head_get(&reader, &head) ||
+    struct message_header head;
+    if (node->store_links == NULL || !message_header_get(&reader, &head) ||
         head.type != MESSAGE_STORE) {
         return false;
     }
@@ -171,8 +171,8 @@ bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t
             continue;
         }
         struct store_note *note =
-            store_note_create(&node->runtime->memory, STORE_DATAGRAM, message + MESSAGE_HEAD_BYTES,
-                              size - MESSAGE_HEAD_BYTES);
+            store_note_create(&node->runtime->memory, STORE_DATAGRAM,
+                              message + MESSAGE_HEADER_BYTES, size - MESSAGE_HEADER_BYTES);
         if (note != NULL) {
             note->member = head.source_name_hash;
             note->generation = head.source_generation;
@@ -407,16 +407,16 @@ static bool send_datagram(const struct role_loop *loop, const struct henge_node 
                                              membership_member(membership, slot)->record->address,
                                          .generation = note->generation,
                                          .channel = CHANNEL_GOSSIP};
-    const struct message_head head = {.type = MESSAGE_STORE,
-                                      .source_name_hash = self->record->name_hash,
-                                      .source_generation = member_generation(self)};
+    const struct message_header head = {.type = MESSAGE_STORE,
+                                        .source_name_hash = self->record->name_hash,
+                                        .source_generation = member_generation(self)};
     size_t capacity = 0;
     uint8_t *bytes = loop->outbox.begin(loop->outbox.context, &capacity);
     if (bytes == NULL) {
         return false;
     }
     struct bytes_writer writer = bytes_writer_of(bytes, capacity);
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     bytes_put(&writer, note->bytes, note->size);
     loop->outbox.commit(loop->outbox.context, &target, writer.failed ? 0 : bytes_written(&writer));
     return true;

@@ -80,8 +80,8 @@ bool broadcast_rate_take(struct henge_node *node, uint64_t now_ns) {
 }
 
 size_t broadcast_payload_max(const struct henge_node *node) {
-    const size_t others =
-        SEAL_OVERHEAD_BYTES + MESSAGE_HEAD_BYTES + WIRE_COUNT_BYTES + (size_t)WIRE_BROADCAST_BYTES;
+    const size_t others = SEAL_OVERHEAD_BYTES + MESSAGE_HEADER_BYTES + WIRE_COUNT_BYTES +
+                          (size_t)WIRE_BROADCAST_BYTES;
     const size_t room = node->config.datagram_bytes - others;
     return room < BROADCAST_BYTES_MAX ? room : BROADCAST_BYTES_MAX;
 }

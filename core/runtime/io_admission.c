@@ -88,9 +88,10 @@ struct seal_opened admission_readdress(const struct admission *admission,
 void heard_runs_note(struct heard_runs *heard, const struct buffer *buffer, uint64_t now_ns) {
     struct bytes_reader reader =
         bytes_reader_of(buffer->packet + SEAL_HEADER_BYTES, buffer->payload_bytes);
-    struct message_head head;
+    struct message_header head;
     /* The head in a challenge is that of its receiver. */
-    const bool has_head = buffer->channel != CHANNEL_CHALLENGE && message_head_get(&reader, &head);
+    const bool has_head =
+        buffer->channel != CHANNEL_CHALLENGE && message_header_get(&reader, &head);
     const uint32_t address_tag = seal_address_tag(&buffer->peer);
     struct heard_run *run = &heard->cells[address_tag % HEARD_RUNS];
     if (run->address_tag != address_tag || run->run_tag != buffer->run_tag) {

@@ -195,7 +195,7 @@ struct henge_node {
     size_t named_seeds_count;                          /* of the configuration */
     _Atomic uint32_t leaves; /* leaves begun; each ends the joins that were called before it */
     /* How joins and leaves end is told by events: gossip_role_outcomes. */
-    enum membership_join_state join_told; /* JOIN_UNDER_WAY: the program waits for the end */
+    enum membership_join_state join_told; /* JOIN_IN_PROGRESS: the program waits for the end */
     uint64_t join_log_ns;                 /* when to log that no seed has accepted the node */
     bool is_leave_open;                   /* the same of a leave */
     bool had_peers;                       /* there were members to tell of the leave */

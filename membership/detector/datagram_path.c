@@ -1,16 +1,16 @@
 /* membership/detector/datagram_path.c - detects that this node's datagrams are blocked.
  *
  * Stream probes keep such a node alive, although it cannot gossip. Whichever direction is blocked,
- * its own probes are answered over streams only. Any answer by datagram, from any member, disproves
- * the suspicion, so additional pings separate a blocked port from packet loss, and from a block at
- * the probed member. */
+ * its own probes are answered only over streams. A datagram reply from any member disproves the
+ * diagnosis, so extra pings distinguish a blocked port from packet loss, and from a block at the
+ * probed member. */
 #include "membership/detector/detector_internal.h"
 
 enum {
     BLOCKED_PROBES = 5,
     BLOCKED_PERIODS = 8,
     EXTRA_PINGS = 4,
-    /* After so many failed probes in a row, streams do not work either. */
+    /* This many consecutive failed probes mean that streams do not work either. */
     FAILED_PROBES_MASK = 0x0f
 };
 

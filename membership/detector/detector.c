@@ -1,5 +1,5 @@
-/* membership/detector/detector.c - the entry points of the detector, and its list of peers.
- * detector.h says what they promise; detector_internal.h lists the files that do the work. */
+/* membership/detector/detector.c - the detector's entry points and peer list. detector.h documents
+ * the interface, and detector_internal.h lists the other source files. */
 #include "membership/detector/detector.h"
 
 #include "base/assert.h"
@@ -14,7 +14,7 @@ struct detector *detector_create(const struct detector_settings *settings,
                                  struct peer_interning *peer_interning, struct memory *memory,
                                  uint64_t now_ns) {
     ASSERT(settings->period_ns > 0 && settings->timeout_min_ns <= settings->timeout_max_ns);
-    ASSERT(settings->indirect <= PROBE_HELPERS_MAX);
+    ASSERT(settings->indirect <= PROBE_RELAYS_MAX);
     struct detector *detector = memory_alloc_zeroed(memory, sizeof(*detector), HENGE_MEMORY_MEMBER);
     if (detector == NULL) {
         return NULL;
@@ -26,23 +26,24 @@ struct detector *detector_create(const struct detector_settings *settings,
     detector->observer = *observer;
     detector->memory = memory;
     detector->random = random_of_seed(settings->random_seed);
-    (void)random_u64(&detector->random); /* recorded runs of the simulator begin with the second */
+    (void)random_u64(&detector->random); /* discarded, to keep recorded simulator runs valid */
     peers_init(&detector->peers, peer_interning, memory, settings->peers_max);
     detector->peers.expected = settings->slots_expected;
     detector->relays.memory = memory;
     detector->late_answers.memory = memory;
-    detector->unanswereds.memory = memory;
-    detector->pendings.memory = memory;
+    detector->unanswered_peers.memory = memory;
+    detector->pending_reports.memory = memory;
     detector->now_ns = now_ns;
     detector->generation = settings->generation;
     detector->fingerprint_since_ns = now_ns;
     detector->next_period_ns = TIME_NEVER;
-    detector->retell_ns = TIME_NEVER;
+    detector->report_retry_ns = TIME_NEVER;
     detector->peers_due_ns = TIME_NEVER;
     detector->periods_to_dead = DEAD_PERIODS;
     detector->is_unscheduled = true;
     detector->health.max = detector->settings.profile->has_local_health ? LOCAL_HEALTH_MAX : 0;
-    /* A random start keeps late answers to an earlier incarnation from matching. */
+    /* A random initial sequence number keeps late replies to an earlier incarnation from
+     * matching. */
     detector->sequence = (uint32_t)random_u64(&detector->random);
     if (!probing_grow(detector)) {
         detector_destroy(detector);
@@ -58,8 +59,8 @@ void detector_destroy(struct detector *detector) {
     peers_deinit(&detector->peers);
     relays_deinit(&detector->relays);
     late_answers_deinit(&detector->late_answers);
-    unanswereds_deinit(&detector->unanswereds);
-    pendings_deinit(&detector->pendings);
+    unanswered_peers_deinit(&detector->unanswered_peers);
+    pending_reports_deinit(&detector->pending_reports);
     send_deinit(detector);
     memory_release(detector->memory, detector->probes,
                    detector->probes_count * sizeof(*detector->probes), HENGE_MEMORY_MEMBER);
@@ -73,16 +74,16 @@ static uint64_t protocol_deadline(const struct detector *detector) {
         time_earlier(schedule_deadline(detector), relays_deadline(&detector->relays)));
 }
 
-/* Begins a turn, for a packet as well as for a deadline. A turn long after its deadline shows a
- * pause. Waiting reports and requested verifications do not count as deadlines here. The gossip
- * half creates them between two turns, with the time of the last turn. */
-static void begin_turn(struct detector *detector, uint64_t now_ns) {
+/* Advances the clock before a packet or a deadline is handled. A call long after the deadline
+ * indicates a pause. Pending reports and requested verifications do not count as deadlines here,
+ * because gossip creates them between calls, stamped with the time of the previous one. */
+static void advance_clock(struct detector *detector, uint64_t now_ns) {
     uint64_t deadline_ns = protocol_deadline(detector);
     if (now_ns > detector->now_ns) {
         detector->now_ns = now_ns;
     }
     if (!detector->is_unscheduled && deadline_ns < detector->now_ns && !MUTANT(WAKES_BLIND)) {
-        own_turn_late(detector, detector->now_ns - deadline_ns);
+        own_step_late(detector, detector->now_ns - deadline_ns);
     }
 }
 
@@ -91,14 +92,14 @@ void detector_receive(struct detector *detector, const uint8_t *message, size_t 
     struct bytes_reader reader = bytes_reader_of(message, bytes);
     struct probe_message decoded;
     detector->outbox = outbox;
-    begin_turn(detector, now_ns);
+    advance_clock(detector, now_ns);
     if (detector->is_silent) {
         return;
     }
     switch (probe_wire_get(&reader, &decoded)) {
     case PROBE_WIRE_OK:
         if (bytes_left(&reader) > 0) {
-            detector->counters.unknown_type++; /* fields of a later version, which are skipped */
+            detector->counters.unknown_type++; /* fields from a later version, which are skipped */
         }
         receive_message(detector, &decoded, source);
         break;
@@ -114,7 +115,7 @@ void detector_receive(struct detector *detector, const uint8_t *message, size_t 
 void detector_step(struct detector *detector, uint64_t now_ns, uint64_t watermark_ns,
                    struct outbox *outbox) {
     detector->outbox = outbox;
-    begin_turn(detector, now_ns);
+    advance_clock(detector, now_ns);
     if (detector->is_silent) {
         return;
     }
@@ -135,7 +136,7 @@ uint64_t detector_deadline(const struct detector *detector) {
         return detector->now_ns;
     }
     return time_earlier(protocol_deadline(detector),
-                        time_earlier(detector->peers_due_ns, detector->retell_ns));
+                        time_earlier(detector->peers_due_ns, detector->report_retry_ns));
 }
 
 bool detector_wants_watermark(const struct detector *detector) {
@@ -160,7 +161,7 @@ uint32_t detector_prefetch(const struct detector *detector, uint64_t sender, uin
 
 void detector_refused(struct detector *detector, const struct henge_address *address,
                       uint64_t now_ns) {
-    begin_turn(detector, now_ns);
+    advance_clock(detector, now_ns);
     detector->counters.refused++;
     for (uint32_t i = 0; i < detector->probes_count; i++) {
         struct probe *probe = &detector->probes[i];
@@ -173,14 +174,14 @@ void detector_refused(struct detector *detector, const struct henge_address *add
 }
 
 void detector_hint(struct detector *detector, uint64_t name_hash, uint64_t now_ns) {
-    begin_turn(detector, now_ns);
+    advance_clock(detector, now_ns);
     const struct peer *peer = peers_find(&detector->peers, name_hash);
     if (peer != NULL && !detector->is_silent && detector->settings.profile->takes_hints) {
         schedule_hint(detector, peer);
     }
 }
 
-/* How a peer differs from the one that was in its slot. */
+/* How a peer differs from the previous occupant of its slot. */
 struct difference {
     bool is_other_member, is_other_generation, is_other_version, has_moved, has_died;
 };
@@ -201,11 +202,11 @@ static struct difference difference_of(const struct peers *peers, uint32_t slot,
     };
 }
 
-/* Drops waiting reports that the new state of the peer makes pointless. */
-static void overtake_reports(struct detector *detector, uint32_t slot,
-                             const struct detector_peer *peer,
-                             const struct difference *difference) {
-    const struct pending *pending = pending_find(&detector->pendings, slot);
+/* Drops pending reports that the peer's new state makes obsolete. */
+static void drop_obsolete_reports(struct detector *detector, uint32_t slot,
+                                  const struct detector_peer *peer,
+                                  const struct difference *difference) {
+    const struct pending *pending = pending_find(&detector->pending_reports, slot);
     if (pending == NULL) {
         return;
     }
@@ -221,7 +222,7 @@ static void overtake_reports(struct detector *detector, uint32_t slot,
          peer->version >= pending->alive_version)) {
         reports |= PENDING_ALIVE;
     }
-    pending_drop(&detector->pendings, slot, reports);
+    pending_drop(&detector->pending_reports, slot, reports);
 }
 
 void detector_peers_expect(struct detector *detector, uint32_t slots) {
@@ -234,19 +235,19 @@ void detector_peer_set(struct detector *detector, uint32_t slot, const struct de
         return; /* this node is not its own peer */
     }
     const struct difference difference = difference_of(peers, slot, peer);
-    /* A probe and its failure are about one incarnation at one address. */
+    /* A probe and its failure apply to one incarnation at one address. */
     const bool is_same =
         !difference.is_other_member && !difference.is_other_generation && !difference.has_moved;
     if (!peers_is_probed(peer->status) || !is_same) {
         probing_abandon(detector, slot);
     }
     if (!is_same) {
-        unanswered_drop(&detector->unanswereds, slot);
+        unanswered_drop(&detector->unanswered_peers, slot);
     } else if (difference.has_died) {
-        unanswered_died(&detector->unanswereds, slot);
+        unanswered_died(&detector->unanswered_peers, slot);
     }
     if (difference.is_other_member) {
-        pending_drop(&detector->pendings, slot, PENDING_ALL);
+        pending_drop(&detector->pending_reports, slot, PENDING_ALL);
     }
     bool was_idle = peers->probed.count == 0;
     if (!peers_set(peers, &detector->random, slot, peer)) {
@@ -256,7 +257,7 @@ void detector_peer_set(struct detector *detector, uint32_t slot, const struct de
         }
         return;
     }
-    overtake_reports(detector, slot, peer, &difference);
+    drop_obsolete_reports(detector, slot, peer, &difference);
     bool has_first = was_idle && peers->probed.count > 0;
     if (has_first || detector->next_period_ns == TIME_NEVER) {
         detector->is_unscheduled = true;
@@ -265,15 +266,15 @@ void detector_peer_set(struct detector *detector, uint32_t slot, const struct de
 
 void detector_peer_remove(struct detector *detector, uint32_t slot) {
     probing_abandon(detector, slot);
-    unanswered_drop(&detector->unanswereds, slot);
-    pending_drop(&detector->pendings, slot, PENDING_ALL);
+    unanswered_drop(&detector->unanswered_peers, slot);
+    pending_drop(&detector->pending_reports, slot, PENDING_ALL);
     peers_remove(&detector->peers, slot);
 }
 
 void detector_peers_clear(struct detector *detector) {
     probing_end_all(detector);
-    unanswered_drop_all(&detector->unanswereds);
-    pending_drop_all(&detector->pendings, PENDING_ALL);
+    unanswered_drop_all(&detector->unanswered_peers);
+    pending_drop_all(&detector->pending_reports, PENDING_ALL);
     peers_clear(&detector->peers);
 }
 

@@ -4,15 +4,15 @@
  *     packets, time  ->  detector  ->  PING, ACK, ... (outbox), reports about peers (observer)
  *
  * The probe is SWIM's (Das, Gupta, Motivala, DSN 2002, section 3), with Lifeguard's local health
- * and nacks (Dadgar, Phillips, Currey, DSN 2018, sections IV A-C). Like membership.h this module is
- * a calculation. It has its own list of peers and shares nothing with the gossip half. So a stalled
- * gossip thread delays verdicts, but the node still answers pings. All calls come from the one
- * thread that owns the detector.
+ * and NACKs (Dadgar, Phillips, Currey, DSN 2018, sections IV A-C). Like membership.h, this module
+ * is a sans-I/O state machine. It keeps its own peer list and shares no state with gossip, so a
+ * stalled gossip thread delays the declaration of deaths but the node still answers pings. All
+ * calls must come from the thread that owns the detector.
  *
- * No probe counts as failed before the receive watermark (membership.h) has passed its end. A step
- * that comes more than min(period, 500 ms) after its deadline shows that this node was paused. Then
- * active probes end without a judgement, and local health gets worse. After a pause of two periods
- * or more the other members suspect this node, so it also raises its version. */
+ * A probe cannot fail until the receive watermark (membership.h) has passed its end. A step that
+ * runs more than min(period, 500 ms) late indicates that this node was paused, which abandons the
+ * active probes and worsens local health. After a pause of two periods or more the other members
+ * will suspect this node, so it also raises its version. */
 #ifndef MEMBERSHIP_DETECTOR_DETECTOR_H
 #define MEMBERSHIP_DETECTOR_DETECTOR_H
 
@@ -31,84 +31,83 @@ struct detector *detector_create(const struct detector_settings *settings,
                                  const struct detector_observer *observer,
                                  struct peer_interning *peer_interning, struct memory *memory,
                                  uint64_t now_ns);
-/* May run on another thread than that of `peer_interning` if detector_peers_clear was called on
- * that thread before. */
+/* May be called from a thread other than that of `peer_interning`, provided that the latter has
+ * called detector_peers_clear first. */
 void detector_destroy(struct detector *detector);
 
-/* The three entry points: a packet has arrived, a deadline has passed, and the time of the next
- * deadline. */
+/* The three entry points: handle a packet, run expired timers, and get the next deadline. */
 void detector_receive(struct detector *detector, const uint8_t *message, size_t bytes,
                       const struct packet_source *source, uint64_t now_ns, struct outbox *outbox);
 void detector_step(struct detector *detector, uint64_t now_ns, uint64_t watermark_ns,
                    struct outbox *outbox);
 uint64_t detector_deadline(const struct detector *detector);
-/* True if a judgement waits for the watermark. */
+/* True if a timed-out probe is waiting for the watermark. */
 bool detector_wants_watermark(const struct detector *detector);
 
-/* One stage (base/prefetch.h) of loading what a packet from this name hash needs, or with 0
- * what the next probe needs. Returns the likely slot of that peer; UINT32_MAX: not known yet. */
+/* Runs one prefetch stage (base/prefetch.h) for a packet from this name hash, or for the next probe
+ * if it is 0. Returns the peer's likely slot, or UINT32_MAX if that is not yet known. */
 enum { DETECTOR_PREFETCH_STAGES = 4 };
 uint32_t detector_prefetch(const struct detector *detector, uint64_t sender, uint32_t stage);
 
-/* What the runtime observes. */
+/* Input from the runtime. */
 
-/* A stream does not need its payload (outbox.h) any more. */
+/* A stream has finished with its payload (outbox.h). */
 void detector_stream_payload_done(struct detector *detector, uint64_t token);
-/* The host at this address has answered that the port is closed (ECONNREFUSED). A probe that waits
- * for this peer uses indirect probes immediately. The message can be forged, so a periodic probe
- * does not fail any sooner. One that a hint or a suspicion has prompted gives the helpers two
- * timeouts. If a refused probe fails, the suspicion is shorter (state/suspicion.h). */
+/* The host at this address has reported a closed port (ECONNREFUSED). A probe that is waiting for
+ * this peer starts its indirect stage immediately. The error can be forged, so a periodic probe
+ * does not fail any sooner, but one prompted by a hint or a suspicion gives the relays only two
+ * timeouts. If a refused probe fails, the suspicion timeout is shorter (state/suspicion.h). */
 void detector_refused(struct detector *detector, const struct henge_address *address,
                       uint64_t now_ns);
 /* Other traffic suggests that this peer has failed, so it is probed immediately. The probe alone
  * decides, and its success does not improve local health. Hints are limited to two per peer and
  * eight in total per period; the others are dropped. */
 void detector_hint(struct detector *detector, uint64_t name_hash, uint64_t now_ns);
-/* Reports the load of this thread since the last call: how late its turns came, how full its inbox
- * was, and how many packets the socket dropped. Overload worsens local health before answers are
- * missed, by at most one per period. */
+/* Reports this thread's load since the last call: its scheduling delay, how full its inbox was, and
+ * how many packets the socket dropped. Overload worsens local health, by at most one point per
+ * period, before any replies are missed. */
 void detector_strain(struct detector *detector, uint64_t lateness_ns, uint32_t inbox_permille,
                      uint64_t drops);
-/* Reports for how long this process has had more to read than it could; 0: it has read everything.
- * Answers may be that late here, and also at peers on the same machine. So probes wait longer until
+/* Reports how long this process has been behind on its input, or 0 if it has caught up. Replies may
+ * be delayed by that much, both here and at peers on the same machine, so probes wait longer until
  * the next call. */
 void detector_backlog(struct detector *detector, uint64_t backlog_ns);
-/* The machine was suspended for gap_ns, which the clock of now_ns did not count. If that is long
- * enough it counts as a pause. The next step handles it, after the packets that have waited. */
+/* The machine was suspended for gap_ns, which is not reflected in now_ns. A long enough gap counts
+ * as a pause. The next step handles it, after the queued packets. */
 void detector_suspended(struct detector *detector, uint64_t gap_ns);
 
-/* What the gossip half decides. */
+/* Input from gossip. */
 
-/* So many slots are allocated at once when more are needed; 0: not known. */
+/* A sizing hint: the number of slots to allocate at the next growth, or 0 if unknown. */
 void detector_peers_expect(struct detector *detector, uint32_t slots);
 void detector_peer_set(struct detector *detector, uint32_t slot, const struct detector_peer *peer);
 void detector_peer_remove(struct detector *detector, uint32_t slot);
 /* Removes all peers, before the detector is destroyed. */
 void detector_peers_clear(struct detector *detector);
-/* Probes this suspect at once, in addition to the periodic probe: a direct ping, then helpers and a
- * second ping, each within the peer's own timeout. REPORT_PROBE_FAILED tells of
- * silence, and REPORT_PEER_ALIVE of a higher version. If all verifications are in use, the call has
- * no effect. If local health is bad, or `is_witness` is false, the suspect gets one ping, and
- * silence is not reported. */
+/* Probes this suspect immediately, in addition to the periodic probe: a direct ping, then indirect
+ * probes and a retry, each with the peer's own timeout. A failure is reported as
+ * REPORT_PROBE_FAILED, and a higher version as REPORT_PEER_ALIVE. Has no effect if all verification
+ * probes are in use. If local health is poor or `reports_failure` is false, the suspect gets a
+ * single ping and no failure is reported. */
 void detector_verify(struct detector *detector, uint32_t slot, uint64_t generation,
-                     uint32_t version, bool is_witness);
-/* Refutes an accusation in this generation. The new version is max(own, reported) + 1.
- * REPORT_SELF_VERSION tells it. */
-void detector_accused(struct detector *detector, uint64_t generation, uint32_t version);
-/* Another member tries to contact this node, perhaps without knowing it as a member. Only an
+                     uint32_t version, bool reports_failure);
+/* Refutes a suspicion in this generation. The new version, max(own, reported) + 1, is reported as
+ * REPORT_SELF_VERSION. */
+void detector_suspected(struct detector *detector, uint64_t generation, uint32_t version);
+/* Another member is trying to contact this node, perhaps without knowing it as a member. Only an
  * unreachable node reacts (reachability.h). */
 void detector_contacted(struct detector *detector);
-/* Begins a new generation. It also ends the effect of detector_silence. */
+/* Starts a new generation, and undoes detector_silence. */
 void detector_generation_set(struct detector *detector, uint64_t generation);
-/* This node is not a member any more. It neither sends nor answers from now on. */
+/* This node is no longer a member, so it stops sending and replying. */
 void detector_silence(struct detector *detector);
-/* The membership fingerprint that pings and acks carry. */
+/* Sets the member table fingerprint that PINGs and ACKs carry. */
 void detector_fingerprint_set(struct detector *detector, uint64_t fingerprint, uint64_t since_ns);
-/* The ring fingerprint and the hash of the cluster-wide settings that probes compare. */
+/* Sets the ring fingerprint and the hash of the cluster-wide settings, which probes compare. */
 void detector_checksums_set(struct detector *detector, uint64_t ring, uint64_t shared_settings);
 
 uint32_t detector_version(const struct detector *detector);
-uint32_t detector_health(const struct detector *detector); /* 0 (good) to 8 */
+uint32_t detector_health(const struct detector *detector); /* 0 (healthy) to 8 */
 void detector_counters_get(const struct detector *detector, struct detector_counters *out);
 
 #endif

@@ -1,16 +1,16 @@
-/* membership/detector/detector_internal.h - the state of a detector, shared by its files only.
+/* membership/detector/detector_internal.h - the state of a detector, private to this directory.
  *
- *     detector.c      create, receive, step, deadline, and the list of peers
- *     schedule.c      when probes begin, and how long they wait for an answer
- *     probe.c         the stages of a probe, up to the judgement
- *     receive.c       one handler per message
- *     relay.c         indirect probes for other nodes
+ *     detector.c      create, receive, step, deadline, and the peer list
+ *     schedule.c      when probes start, and their timeouts
+ *     probe.c         the stages of a probe, up to its result
+ *     receive.c       message handlers
+ *     relay.c         indirect probes on behalf of other nodes
  *     send.c          outgoing messages, by datagram and by stream
- *     notify.c        reports to the observer, repeated until it takes them
- *     own_liveness.c  this node itself: its version, its local health, its pauses
+ *     notify.c        reports to the observer, retried until it accepts them
+ *     own_liveness.c  this node's version, local health and pauses
  *     datagram_path.c whether this node's datagrams are blocked
  *
- * Everything here belongs to the thread of the detector. */
+ * Detector thread only. */
 #ifndef MEMBERSHIP_DETECTOR_DETECTOR_INTERNAL_H
 #define MEMBERSHIP_DETECTOR_DETECTOR_INTERNAL_H
 
@@ -23,27 +23,27 @@
 #include "membership/wire/probe_wire.h"
 
 enum {
-    DEAD_PERIODS = 10,  /* periods between two pings of DEAD peers */
-    RETRY_DIVISOR = 10, /* what could not be sent or reported is tried again after period / 10 */
+    DEAD_PERIODS = 10,  /* periods between pings to DEAD peers */
+    RETRY_DIVISOR = 10, /* a failed send or report is retried after period / 10 */
     VERIFICATIONS_MAX = 8,
     PROBES_MAX = 1 + VERIFICATIONS_MAX,
     RELAYS_MAX = 64,
-    RELAY_NACK_PERCENT = 80, /* of the remaining time: the nack must arrive before the judgement */
-    PENDINGS_MAX = 64,
-    HINTED_PEERS_MAX = 4,  /* peers that may be probed on a hint within half a period */
-    PROBE_HELPERS_MAX = 8, /* the limit of probe.indirect in henge/config.h */
-    PROBE_AGAIN_MAX = 5    /* further pings after the direct one: one per timeout until the end */
+    RELAY_NACK_PERCENT = 80, /* of the remaining time, so the NACK arrives before the probe ends */
+    PENDING_REPORTS_MAX = 64,
+    HINTED_PEERS_MAX = 4, /* peers that may be probed on a hint within half a period */
+    PROBE_RELAYS_MAX = 8, /* the limit of probe.indirect in henge/config.h */
+    PROBE_RETRIES_MAX = 5 /* pings after the first: one per timeout until the probe ends */
 };
 
-/* One probe (SWIM, DSN 2002, section 3.1): the periodic one, the verification of a suspect, or
- * one that a hint has prompted.
+/* One probe (SWIM, DSN 2002, section 3.1): the periodic probe, the verification of a suspect, or a
+ * hinted probe.
  *
- *   IDLE -> (ASKED ->) UNSENT -> DIRECT -> INDIRECT -> (WAITING ->) judged, IDLE
- *                       ping sent   timeout        end of its time
+ *   IDLE -> (ASKED ->) UNSENT -> DIRECT -> INDIRECT -> (WAITING ->) failed, IDLE
+ *                       ping sent   timeout        end of the probe
  *
- * ASKED: gossip has requested a verification, which begins with the detector's next turn. WAITING:
- * the time is over, but the receive watermark (membership.h) has not passed the end yet, so an
- * answer may still wait to be read. An ack ends a probe in any stage. */
+ * In ASKED, gossip has requested a verification, which starts at the next step. In WAITING, the
+ * probe has timed out but the receive watermark (membership.h) has not yet passed its end, so a
+ * reply may still be queued. An ACK completes a probe in any stage. */
 enum probe_stage {
     PROBE_IDLE = 0,
     PROBE_ASKED,
@@ -55,46 +55,45 @@ enum probe_stage {
 
 struct probe_target {
     uint32_t slot;
-    uint32_t version; /* when the probe began; a failure accuses this version */
+    uint32_t version; /* at the start of the probe; a failure suspects this version */
     uint64_t name_hash;
     uint64_t generation;
 };
 
 struct probe {
     enum probe_stage stage;
-    bool is_witness; /* a verification that reports silence; else it is a single ping */
-    bool is_hinted;  /* if it is not a witness, it reports silence only at a closed port */
-    bool is_refused; /* the target's host says that the port is closed: a longer wait is useless */
+    bool reports_failure; /* a full verification, rather than a single ping */
+    bool is_hinted;       /* without reports_failure, it fails only on a closed port */
+    bool is_refused; /* the target's host reported a closed port, so waiting longer is useless */
     struct probe_target target;
-    uint64_t end_ns;  /* answers received until then count */
-    uint64_t next_ns; /* when this stage ends or is tried again */
+    uint64_t end_ns;  /* replies received up to this time count */
+    uint64_t next_ns; /* when this stage ends or is retried */
     uint64_t timeout_ns;
-    /* Every message has its own sequence number; 0: not sent. */
+    /* Each message has a distinct sequence number; 0 if it was not sent. */
     uint32_t sequence_direct, sequence_indirect, sequence_stream;
-    uint32_t sequences_again[PROBE_AGAIN_MAX];
-    uint32_t agains;
-    uint64_t direct_sent_ns, again_sent_ns; /* when the last of them was sent */
-    uint32_t helpers_asked;
-    uint32_t nacked;                     /* bit i: helpers[i] has sent its nack */
-    uint64_t helpers[PROBE_HELPERS_MAX]; /* name hashes */
+    uint32_t retry_sequences[PROBE_RETRIES_MAX];
+    uint32_t retries;
+    uint64_t direct_sent_ns, retry_sent_ns; /* retry_sent_ns is that of the latest retry */
+    uint32_t relays_asked;
+    uint32_t nacked;                   /* bit i is set once relays[i] has sent its NACK */
+    uint64_t relays[PROBE_RELAYS_MAX]; /* name hashes */
 };
 
 /* Pings that are answered after their probe has ended.
  *
- * The answers of a peer whose round trip exceeds the timeout always arrive too late. If only
- * answers in time were measured, its timeout would never grow, and every probe would accuse it. So
- * the first ping of a probe that ends without its answer is remembered for a while. When the answer
- * comes, one more ping measures the round trip, however long it takes. The late answer itself is
- * not measured, because the peer may just have been stopped for a moment. Memory is allocated when
- * the first probe ends this way. */
+ * If a peer's round-trip time exceeds the timeout, all its replies are late. If only timely replies
+ * were measured, its timeout would never grow and every probe would fail. The first ping of a probe
+ * is therefore remembered if it is still unanswered when the probe ends. When its reply arrives,
+ * another ping measures the round-trip time, however long that takes. The late reply itself is not
+ * measured, because the peer may only have stalled briefly. The list is allocated on first use. */
 enum { LATE_PINGS_MAX = 16 }; /* the oldest is replaced first */
 
 struct late_ping {
     uint64_t name_hash; /* of the pinged peer */
     uint64_t generation;
     uint64_t sent_ns;
-    uint32_t sequence; /* 0: unused, or answered */
-    bool is_measuring; /* sent to measure the round trip, not by a probe */
+    uint32_t sequence; /* 0 if unused or answered */
+    bool is_measuring; /* sent to measure the round-trip time, not by a probe */
 };
 
 struct late_answers {
@@ -102,18 +101,18 @@ struct late_answers {
     struct late_ping *pings;
     uint32_t capacity; /* up to LATE_PINGS_MAX */
     uint32_t count;
-    uint32_t oldest; /* index of the oldest one when the list is full */
+    uint32_t oldest; /* index of the oldest entry, once the list is full */
 };
 
-/* An indirect probe that this node carries out for another one, the origin. */
+/* An indirect probe that this node performs on behalf of another node, the origin. */
 struct relay {
-    uint32_t sequence; /* of this node's ping; 0: the entry is free */
+    uint32_t sequence; /* of this node's ping; 0 if the entry is free */
     uint32_t origin_sequence;
     struct henge_address origin;
     uint64_t origin_generation;
     uint64_t target_name_hash;
     uint64_t target_generation;
-    uint64_t next_ns; /* when the nack is due; after that, when the origin has judged */
+    uint64_t next_ns; /* when the NACK is due; after that, when the origin's probe ends */
     uint64_t end_ns;
     bool is_nacked;
 };
@@ -125,66 +124,66 @@ struct relays {
     uint32_t count;
 };
 
-/* Reports about one peer that the observer could not take yet. */
+/* Reports about one peer that the observer has not yet accepted. */
 enum { PENDING_FAILED = 1, PENDING_ALIVE = 2, PENDING_NOT_ME = 4, PENDING_ALL = 7 };
 
 struct pending {
     uint64_t alive_generation; /* the generation that PENDING_ALIVE reports */
     uint32_t alive_version;
     uint16_t slot;
-    uint8_t reports; /* a set of PENDING_*; 0: the entry can be removed */
+    uint8_t reports; /* PENDING_* flags; 0 if the entry can be removed */
 };
 
-/* This list is empty unless the gossip half is stalled. Reports that do not fit are dropped. The
- * next probe finds a failure again, and the next answer a higher version. */
-struct pendings {
+/* Empty unless the gossip thread is stalled. Reports that do not fit are dropped, since the next
+ * probe rediscovers a failure and the next reply a higher version. */
+struct pending_reports {
     struct memory *memory;
     struct pending *table;
-    uint32_t capacity; /* up to PENDINGS_MAX */
+    uint32_t capacity; /* up to PENDING_REPORTS_MAX */
     uint32_t count;
 };
 
-/* Messages that are lent to streams. When all are in use, or without memory, no probe goes over a
- * stream and none is answered there. */
+/* Message buffers lent to streams. If all are in use or allocation fails, stream probes are neither
+ * sent nor answered. */
 struct lent_payload {
     uint8_t bytes[2 + PROBE_WIRE_BYTES_MAX]; /* [u16 bytes][message] */
     bool is_lent;
 };
 
 struct datagram_path {
-    uint32_t streamed; /* probes answered over a stream since the last answer by datagram */
+    uint32_t streamed; /* probes answered over a stream since the last datagram reply */
     bool is_blocked;
     uint64_t since_ns; /* when the first of them was answered */
 };
 
 struct recent_hint {
     uint64_t name_hash;
-    uint64_t until_ns; /* the entry is free from then on */
+    uint64_t until_ns; /* the entry is free after this time */
 };
 
 struct detector {
     struct detector_settings settings;
     struct detector_observer observer;
     struct memory *memory;
-    struct outbox *outbox; /* of the present turn */
+    struct outbox *outbox; /* valid during the current call */
     struct random random;
     struct peers peers;
     struct probe *probes; /* the periodic probe, followed by the verifications */
     uint32_t probes_count;
     struct relays relays;
     struct late_answers late_answers;
-    struct unanswereds unanswereds;
-    /* NULL: not allocated yet. */
+    struct unanswered_peers unanswered_peers;
+    /* Allocated on first use. */
     struct lent_payload *stream_payloads[DETECTOR_STREAM_PAYLOADS_MAX];
     struct detector_counters counters;
-    uint64_t now_ns; /* the time of the present turn */
+    uint64_t now_ns; /* the time of the current call */
     uint32_t sequence;
-    struct rtt rtt_of_all; /* of all peers together; used for a peer that was never measured */
-    uint64_t backlog_ns;   /* the part that counts: detector_backlog */
+    struct rtt rtt_of_all; /* across all peers; used for a peer that has not been measured */
+    uint64_t backlog_ns;   /* as capped by detector_backlog */
 
     /* Schedule. */
-    uint64_t next_period_ns;  /* TIME_NEVER: there is no peer to probe */
-    uint32_t periods_to_dead; /* periods until the next ping of a DEAD peer */
+    uint64_t next_period_ns;  /* TIME_NEVER if there is no peer to probe */
+    uint32_t periods_to_dead; /* periods until the next ping to a DEAD peer */
     bool is_unscheduled;      /* the next step picks a random phase for the first period */
 
     /* This node. */
@@ -196,22 +195,22 @@ struct detector {
     struct datagram_path datagram_path;
     struct local_health health;
     struct own_reach reach;
-    uint64_t strained_ns; /* when overload last worsened local health; 0: never */
-    /* How late this turn came, if that shows a pause; the next step handles it. */
+    uint64_t strained_ns; /* when overload last worsened local health, or 0 */
+    /* The length of a detected pause, which the next step handles. */
     uint64_t pause_ns;
     bool is_silent; /* set by detector_silence */
 
-    /* Reports that the observer has not taken yet. */
-    struct pendings pendings;
-    uint64_t retell_ns;    /* when to repeat them; TIME_NEVER: there are none */
-    uint64_t peers_due_ns; /* when to ask for all peers again; TIME_NEVER: all are here */
-    uint64_t pause_untold_ns;
+    /* Reports that the observer has not yet accepted. */
+    struct pending_reports pending_reports;
+    uint64_t report_retry_ns; /* TIME_NEVER if there are none */
+    uint64_t peers_due_ns;    /* when to request all peers again; TIME_NEVER if none is missing */
+    uint64_t pause_pending_ns;
     bool is_version_pending;
     bool is_reach_pending;
     bool is_path_pending;
     bool is_probes_pending;
-    uint8_t failed_told;
-    uint8_t outcomes; /* of the last 8 periodic probes, a bit each, 1 = failed */
+    uint8_t failed_reported;
+    uint8_t outcomes; /* one bit for each of the last 8 periodic probes; 1 = failed */
 
     struct recent_hint hints[HINTED_PEERS_MAX];
 };
@@ -221,79 +220,78 @@ void schedule_step(struct detector *detector);
 uint64_t schedule_deadline(const struct detector *detector);
 void schedule_hint(struct detector *detector, const struct peer *peer);
 bool schedule_is_verification_due(const struct detector *detector);
-/* How long the direct ping of a probe waits for its answer. */
+/* The timeout of a probe's direct ping. */
 uint64_t schedule_direct_timeout(const struct detector *detector, const struct peer *peer);
-/* True if two round trips to this peer do not fit into the longest timeout. Then other settings are
- * better. */
+/* True if two round trips to this peer exceed the maximum timeout, in which case the operator
+ * should change the settings. */
 bool schedule_is_far(const struct detector *detector, const struct peer *peer);
-/* The time that a backlog may delay an answer: the backlog of this node, and as much at the
- * peer. */
+/* How long backlogs may delay a reply: this node's backlog, plus as much again at the peer. */
 uint64_t schedule_backlogs(const struct detector *detector);
-/* How long to wait before a failed attempt to send or report is repeated. */
+/* The delay before a failed send or report is retried. */
 uint64_t schedule_retry(const struct detector *detector);
 
 /* probe.c */
-/* Adds at least one probe. False: no memory, or PROBES_MAX are there. */
+/* Adds at least one probe. Returns false if out of memory or already at PROBES_MAX. */
 bool probing_grow(struct detector *detector);
-/* Begins a probe of this length with its first ping. */
+/* Starts a probe of the given duration and sends its first ping. */
 void probing_begin(struct detector *detector, struct probe *probe, struct probe_target target,
                    uint64_t length_ns);
-/* The target's host has answered that the port is closed. */
+/* The target's host has reported a closed port. */
 void probing_refused(struct detector *detector, struct probe *probe);
-/* Advances the active probes, and judges those whose time is over. */
+/* Advances the active probes, and concludes those that have timed out. */
 void probing_step(struct detector *detector, uint64_t watermark_ns);
 uint64_t probing_deadline(const struct detector *detector);
-/* The probe that is answered by this sequence number and incarnation, or NULL. */
+/* The probe that matches this sequence number and incarnation, or NULL. */
 struct probe *probing_find(struct detector *detector, uint32_t sequence, uint64_t name_hash,
                            uint64_t generation);
-/* An answer ends the probe: the target is alive, or another incarnation is there. */
+/* Completes a probe on a reply: either the target is alive, or another incarnation answered. */
 void probing_answered(struct detector *detector, struct probe *probe, uint32_t sequence);
-bool probing_is_under_way(const struct detector *detector, uint32_t slot);
-/* Ends the probes of a peer that has changed, since they mean nothing any more. */
+bool probing_is_active(const struct detector *detector, uint32_t slot);
+/* Abandons the probes of a peer that has changed, since they are now meaningless. */
 void probing_abandon(struct detector *detector, uint32_t slot);
-/* Ends all probes without a judgement. */
+/* Ends all probes without a result. */
 void probing_end_all(struct detector *detector);
 
-/* When the direct ping with this number was sent; 0: there is none. */
+/* When the direct ping with this sequence number was sent, or 0 if there is none. */
 uint64_t probe_sent_ns(const struct probe *probe, uint32_t sequence);
-/* Counts the nack of a helper, once. False: this probe has not asked that helper. */
-bool probe_nacked(struct probe *probe, uint32_t sequence, uint64_t helper_name_hash);
+/* Counts a relay's NACK, at most once. Returns false if this probe did not use that relay. */
+bool probe_nacked(struct probe *probe, uint32_t sequence, uint64_t relay_name_hash);
 
 void late_answers_deinit(struct late_answers *answers);
-/* Remembers a ping. */
+/* Remembers an unanswered ping. */
 void late_answers_expect(struct late_answers *answers, const struct late_ping *ping);
-/* Returns the ping with this number and incarnation, and forgets it. False: there is none. */
+/* Removes and returns the ping with this sequence number and incarnation, or returns false. */
 bool late_answers_take(struct late_answers *answers, uint32_t sequence, uint64_t name_hash,
                        uint64_t generation, struct late_ping *ping_out);
 
 /* receive.c */
-/* The message that is being handled. */
+/* The message being handled. */
 struct incoming {
     const struct probe_message *message;
     const struct packet_source *source;
-    struct peer *peer;    /* the sender, if it is the incarnation that this node knows; else NULL */
+    struct peer *peer;    /* the sender if its incarnation is known, otherwise NULL */
     uint64_t received_ns; /* never later than now */
-    bool is_direct;       /* it came from the peer's own address, or answers a ping to it */
+    bool is_direct;       /* it came from the peer's address, or answers a ping to it */
 };
 void receive_message(struct detector *detector, const struct probe_message *message,
                      const struct packet_source *source);
 
 /* relay.c */
 void relay_ping_req(struct detector *detector, const struct incoming *incoming);
-/* Passes the ack on to the node that asked for it. False: it answers no relayed ping. */
+/* Forwards an ACK to the origin. Returns false if it matches no relayed ping. */
 bool relay_ack(struct detector *detector, const struct probe_message *ack);
 void relay_step(struct detector *detector);
 
 void relays_deinit(struct relays *relays);
-/* Adds an entry with its sequence and times. It is valid until the next call. NULL: all are in use,
- * or no memory. */
+/* Adds an entry, which is valid until the next call. Returns NULL if the table is full or out of
+ * memory. */
 struct relay *relays_add(struct relays *relays, uint32_t sequence, uint64_t asked_ns,
                          uint64_t remaining_ns);
 void relays_remove(struct relays *relays, struct relay *relay);
-/* The relay whose ping is answered by this sequence number and incarnation, or NULL. */
+/* The relay whose ping matches this sequence number and incarnation, or NULL. */
 struct relay *relays_find(struct relays *relays, uint32_t sequence, uint64_t target_name_hash,
                           uint64_t target_generation);
-/* True if this request is active already. The network may duplicate it. */
+/* True if this request is already active. The network may duplicate requests. */
 bool relays_has(const struct relays *relays, const struct henge_address *origin,
                 uint32_t origin_sequence);
 /* A relay that is due, or NULL. */
@@ -301,27 +299,28 @@ struct relay *relays_due(struct relays *relays, uint64_t now_ns);
 uint64_t relays_deadline(const struct relays *relays);
 
 /* send.c */
-/* Counts 1, 2, ... and wraps round. It skips 0, which means "not sent". */
+/* Returns the next sequence number. On wraparound it skips 0, which means "not sent". */
 uint32_t send_next_sequence(struct detector *detector);
-/* Fills in the head and sends the message. False: no room. */
+/* Fills in the header and sends the message. Returns false if no buffer is available. */
 bool send_message(struct detector *detector, const struct henge_address *address,
                   uint64_t generation, uint8_t type, struct probe_message *message);
-/* The same, to the stream or address from which the question came. */
+/* Like send_message, but replies to the stream or address of the request. */
 bool send_answer(struct detector *detector, const struct incoming *question, uint8_t type,
                  struct probe_message *message);
-/* `held` NULL: the status at which this node holds the peer. */
+/* If `held` is NULL, the ping carries this node's view of the peer's status. */
 bool send_ping(struct detector *detector, const struct peer *peer, uint32_t sequence,
                const struct held *held);
 bool send_ping_by_stream(struct detector *detector, const struct peer *peer, uint32_t sequence,
                          const struct held *held);
-/* The status at which this node holds the peer, as messages carry it. */
+/* This node's view of the peer's status, in its wire form. */
 struct held send_held(const struct detector *detector, const struct peer *peer);
 struct vitals send_vitals(const struct detector *detector);
 uint8_t send_checksums(const struct detector *detector, uint32_t sequence);
 void send_deinit(struct detector *detector);
 
 /* notify.c */
-/* Passes a report to the observer. False: it has no room now. The functions below repeat theirs. */
+/* Passes a report to the observer, and returns false if its queue is full. The functions below
+ * retry in that case. */
 bool notify(const struct detector *detector, const struct detector_report *report);
 void notify_failed(struct detector *detector, const struct peer *peer, bool is_port_closed);
 void notify_alive(struct detector *detector, const struct peer *peer, uint64_t generation,
@@ -331,40 +330,40 @@ void notify_version(struct detector *detector);
 void notify_reachable(struct detector *detector);
 void notify_datagram_path(struct detector *detector);
 void notify_paused(struct detector *detector, uint64_t gap_ns);
-/* Notes how a periodic probe has ended. */
+/* Records the result of a periodic probe. */
 void notify_outcome(struct detector *detector, bool has_failed);
-/* Repeats the reports that the observer could not take. */
+/* Retries the reports that the observer has not accepted. */
 void notify_step(struct detector *detector);
 
-void pendings_deinit(struct pendings *pendings);
-/* The waiting reports about this peer, or NULL. */
-struct pending *pending_find(struct pendings *pendings, uint32_t slot);
-/* Adds a report. NULL: the table is full, or no memory. */
-struct pending *pending_add(struct pendings *pendings, uint32_t slot, uint8_t report);
-void pending_drop(struct pendings *pendings, uint32_t slot, uint8_t reports);
-void pending_drop_all(struct pendings *pendings, uint8_t reports);
-/* Removes finished entries. Returns how many are left. */
-uint32_t pending_compact(struct pendings *pendings);
+void pending_reports_deinit(struct pending_reports *pending_reports);
+/* The pending reports about this peer, or NULL. */
+struct pending *pending_find(struct pending_reports *pending_reports, uint32_t slot);
+/* Adds a report. Returns NULL if the table is full or out of memory. */
+struct pending *pending_add(struct pending_reports *pending_reports, uint32_t slot, uint8_t report);
+void pending_drop(struct pending_reports *pending_reports, uint32_t slot, uint8_t reports);
+void pending_drop_all(struct pending_reports *pending_reports, uint8_t reports);
+/* Removes completed entries and returns the number that remain. */
+uint32_t pending_compact(struct pending_reports *pending_reports);
 
 /* datagram_path.c */
-/* A probe of this peer was answered over a stream, and not by datagram. */
+/* A probe of this peer was answered over a stream but not by datagram. */
 void datagram_path_bypassed(struct detector *detector, uint32_t slot);
-/* An answer has arrived by datagram. */
+/* A reply has arrived by datagram. */
 void datagram_path_reset(struct detector *detector);
-/* After notify_outcome. */
+/* Call after notify_outcome. */
 void datagram_path_probe_failed(struct detector *detector);
 
 /* own_liveness.c */
-/* Refutes an accusation with a higher version, unless this node's version is higher already.
- * `accuser`: its name hash; 0: not known. */
-void own_refute(struct detector *detector, uint32_t received, uint64_t accuser);
-/* A turn came gap_ns late. That is a pause if it is long enough and the profile has a pause
+/* Refutes a suspicion with a higher version, unless this node's version is already higher.
+ * `reporter` is a name hash, or 0 if unknown. */
+void own_refute(struct detector *detector, uint32_t received, uint64_t reporter);
+/* A step ran gap_ns late. That counts as a pause if it is long enough and the profile has a pause
  * guard. */
-void own_turn_late(struct detector *detector, uint64_t gap_ns);
+void own_step_late(struct detector *detector, uint64_t gap_ns);
 void own_resume(struct detector *detector);
-/* A ping has reached this node at the address in its record. */
+/* A ping has reached this node at its advertised address. */
 void own_pinged(struct detector *detector);
-/* Raises the version of an unreachable node now and then, so that a member pings it. */
-void own_speak_up(struct detector *detector, bool is_contacted);
+/* Periodically raises the version of an unreachable node, to prompt a member to ping it. */
+void own_announce(struct detector *detector, bool is_contacted);
 
 #endif

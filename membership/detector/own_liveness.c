@@ -1,5 +1,5 @@
-/* membership/detector/own_liveness.c - this node itself: it refutes accusations with a higher
- * version, rates its own health, and detects pauses. */
+/* membership/detector/own_liveness.c - this node's own liveness: refutes suspicions with a higher
+ * version, tracks local health, and detects pauses. */
 #include "membership/detector/detector.h"
 #include "membership/detector/detector_internal.h"
 
@@ -7,32 +7,29 @@
 #include "base/mutant.h"
 #include "membership/rules/limits.h"
 
-/* A turn that comes this late after its deadline shows a pause. So does one that is a period
- * late. */
+/* A step that is this late, or a full period late, indicates a pause. */
 #define PAUSE_NS (500 * NS_PER_MS)
 
-/* After a pause of this length the node raises its version at once, before it receives an
- * accusation. After a shorter one there is rarely anything to refute, and a higher version has a
- * cost: a thousand nodes in one process that were paused together would each send news to all
- * others. */
+/* After a pause of this length, the node raises its version without waiting for a suspicion. After
+ * a shorter one there is rarely anything to refute, and a new version has a cost: a thousand nodes
+ * paused together in one process would each send an update to all the others. */
 enum { LONG_PAUSE_PERIODS = 2 };
 
-/* Timeouts are measured with an empty inbox. The messages of a half-full one are read too late for
- * them. */
+/* Timeouts are calibrated with an empty inbox. Once it is half full, replies are read too late to
+ * meet them. */
 enum { STRAIN_INBOX_PERMILLE = 500 };
 
 enum { BACKLOG_PERIODS_MAX = 8 };
 
-/* Raises the version, up to VERSION_MAX. When gossip learns of VERSION_MAX it begins a new
- * generation. */
+/* Raises the version, up to VERSION_MAX, at which point gossip starts a new generation. */
 static void raise_version(struct detector *detector, uint32_t received) {
     uint32_t highest = received > detector->version ? received : detector->version;
     detector->version = highest < VERSION_MAX ? highest + 1 : VERSION_MAX;
     notify_version(detector);
 }
 
-void own_refute(struct detector *detector, uint32_t received, uint64_t accuser) {
-    /* An unreachable node does not refute, since it would only be accused again. */
+void own_refute(struct detector *detector, uint32_t received, uint64_t reporter) {
+    /* An unreachable node does not refute, since it would only be suspected again. */
     if (received < detector->version || MUTANT(NEVER_REFUTES) || detector->reach.is_unreachable) {
         return;
     }
@@ -40,7 +37,7 @@ void own_refute(struct detector *detector, uint32_t received, uint64_t accuser) 
     local_health_worsen(&detector->health, 1);
     raise_version(detector, received);
     if (detector->settings.profile->has_self_quarantine &&
-        own_reach_refuted(&detector->reach, accuser, detector->settings.period_ns,
+        own_reach_refuted(&detector->reach, reporter, detector->settings.period_ns,
                           detector->now_ns)) {
         notify_reachable(detector);
     }
@@ -52,19 +49,19 @@ void own_pinged(struct detector *detector) {
     }
 }
 
-void own_speak_up(struct detector *detector, bool is_contacted) {
+void own_announce(struct detector *detector, bool is_contacted) {
     const uint64_t period_ns = detector->settings.period_ns;
-    if (own_reach_may_speak(&detector->reach, is_contacted, period_ns, detector->now_ns)) {
+    if (own_reach_may_announce(&detector->reach, is_contacted, period_ns, detector->now_ns)) {
         (void)own_reach_refuted(&detector->reach, 0, period_ns, detector->now_ns);
         raise_version(detector, detector->version);
     }
 }
 
 void detector_contacted(struct detector *detector) {
-    own_speak_up(detector, true);
+    own_announce(detector, true);
 }
 
-void own_turn_late(struct detector *detector, uint64_t gap_ns) {
+void own_step_late(struct detector *detector, uint64_t gap_ns) {
     const uint64_t period_ns = detector->settings.period_ns;
     if (detector->settings.profile->has_pause_guard &&
         gap_ns > (period_ns < PAUSE_NS ? period_ns : PAUSE_NS)) {
@@ -72,8 +69,8 @@ void own_turn_late(struct detector *detector, uint64_t gap_ns) {
     }
 }
 
-/* Handles a pause. Active probes and waiting failures say nothing about the other members now.
- * After a long pause the others suspect this node. */
+/* Handles a pause. Active probes and pending failures no longer say anything about other members,
+ * and after a long pause those members suspect this node. */
 void own_resume(struct detector *detector) {
     const uint64_t pause_ns = detector->pause_ns;
     detector->pause_ns = 0;
@@ -81,8 +78,8 @@ void own_resume(struct detector *detector) {
     detector->counters.pauses++;
     notify_paused(detector, pause_ns);
     probing_end_all(detector);
-    pending_drop_all(&detector->pendings, PENDING_FAILED);
-    unanswered_drop_all(&detector->unanswereds);
+    pending_drop_all(&detector->pending_reports, PENDING_FAILED);
+    unanswered_drop_all(&detector->unanswered_peers);
     if (!detector->reach.is_unreachable) {
         detector->reach = (struct own_reach){0};
     }
@@ -93,7 +90,7 @@ void own_resume(struct detector *detector) {
 }
 
 void detector_suspended(struct detector *detector, uint64_t gap_ns) {
-    own_turn_late(detector, gap_ns);
+    own_step_late(detector, gap_ns);
 }
 
 void detector_strain(struct detector *detector, uint64_t lateness_ns, uint32_t inbox_permille,
@@ -110,8 +107,8 @@ void detector_strain(struct detector *detector, uint64_t lateness_ns, uint32_t i
     local_health_worsen(&detector->health, 1);
 }
 
-/* A thread may be busy all the time and still answer at once. So a backlog counts for more than a
- * period only as far as the latest round trips were that long. */
+/* A thread can be permanently busy and still reply promptly, so a backlog counts for more than a
+ * period only to the extent that recent round trips were that long. */
 void detector_backlog(struct detector *detector, uint64_t backlog_ns) {
     const uint64_t period_ns = detector->settings.period_ns;
     if (backlog_ns > period_ns) {
@@ -121,13 +118,13 @@ void detector_backlog(struct detector *detector, uint64_t backlog_ns) {
     detector->backlog_ns = detector->settings.profile->has_pause_guard ? backlog_ns : 0;
 }
 
-void detector_accused(struct detector *detector, uint64_t generation, uint32_t version) {
-    /* An accusation against an earlier generation needs no refutation. */
+void detector_suspected(struct detector *detector, uint64_t generation, uint32_t version) {
+    /* A suspicion of an earlier generation needs no refutation. */
     if (generation != detector->generation) {
         return;
     }
     if (version < detector->version) {
-        /* The version is higher already, but gossip has not received it. */
+        /* The version is already higher, but gossip has not received it. */
         notify_version(detector);
         return;
     }
@@ -144,7 +141,7 @@ void detector_generation_set(struct detector *detector, uint64_t generation) {
     if (detector->is_silent) {
         detector->is_silent = false;
         detector->pause_ns = 0;
-        detector->is_unscheduled = true; /* the time without taking part is not a pause */
+        detector->is_unscheduled = true; /* time spent outside the cluster is not a pause */
     }
 }
 

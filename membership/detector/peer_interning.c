@@ -1,7 +1,7 @@
 /* membership/detector/peer_interning.c - see peer_interning.h.
  *
- * The identities of one name form a chain. Usually a name has one. It has two while the nodes learn
- * of a change, and rarely more. */
+ * The identities with the same name are chained. A chain normally has one entry, two while a change
+ * propagates, and rarely more. */
 #include "membership/detector/peer_interning.h"
 
 #include "base/assert.h"
@@ -71,8 +71,8 @@ static uint32_t add(struct peer_interning *interning, const struct detector_peer
     return index;
 }
 
-uint32_t peer_interning_take(struct peer_interning *peer_interning,
-                             const struct detector_peer *known) {
+uint32_t peer_interning_acquire(struct peer_interning *peer_interning,
+                                const struct detector_peer *known) {
     const uint32_t index = find(peer_interning, known);
     if (index == IDENTITY_NONE) {
         return add(peer_interning, known);
@@ -81,7 +81,7 @@ uint32_t peer_interning_take(struct peer_interning *peer_interning,
     return index;
 }
 
-void peer_interning_give_back(struct peer_interning *peer_interning, uint32_t index) {
+void peer_interning_release(struct peer_interning *peer_interning, uint32_t index) {
     struct identity *identity = &peer_interning->all[index];
     ASSERT(identity->references > 0);
     if (--identity->references > 0) {

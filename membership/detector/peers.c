@@ -8,16 +8,16 @@
 #include <string.h>
 
 enum {
-    /* A sample is drawn at random, with this many draws for each peer that is wanted. If the draws
-     * may not be enough, the whole list is searched. */
+    /* Random draws per requested peer. If they do not yield enough peers, the whole list is
+     * scanned. */
     SAMPLE_DRAWS = 8,
-    SAMPLE_DRAWN_FROM = 64, /* a shorter list is searched at once */
+    SAMPLE_DRAWN_FROM = 64, /* a shorter list is always scanned */
     DRAWS_AHEAD = 8
 };
 
 static const enum henge_memory_tag TAG = HENGE_MEMORY_MEMBER;
 
-/* Starts to load the positions that the next insertions will draw. They come in runs, when a
+/* Prefetches the positions that the next insertions will draw. Insertions come in batches when a
  * snapshot is merged. */
 static void prefetch_draws(const struct rotation *rotation, struct random random) {
     for (uint32_t i = 1; i <= DRAWS_AHEAD; i++) {
@@ -35,11 +35,11 @@ void rotation_insert(struct rotation *rotation, struct random *random, uint32_t 
     /* Each displaced slot stays on its side of the cursor. The chain ends in the new last
      * position. */
     if (position < rotation->cursor) {
-        uint32_t border = rotation->cursor++;
-        if (border != end) {
-            slots[end] = slots[border];
+        uint32_t boundary = rotation->cursor++;
+        if (boundary != end) {
+            slots[end] = slots[boundary];
         }
-        slots[border] = slots[position];
+        slots[boundary] = slots[position];
     } else if (position != end) {
         slots[end] = slots[position];
     }
@@ -50,9 +50,9 @@ void rotation_remove(struct rotation *rotation, uint32_t slot) {
     uint32_t hole = slot_search(rotation->slots, rotation->count, (uint16_t)slot);
     ASSERT(hole < rotation->count);
     if (hole < rotation->cursor) {
-        uint32_t border = --rotation->cursor;
-        rotation->slots[hole] = rotation->slots[border];
-        hole = border;
+        uint32_t boundary = --rotation->cursor;
+        rotation->slots[hole] = rotation->slots[boundary];
+        hole = boundary;
     }
     rotation->slots[hole] = rotation->slots[--rotation->count];
 }
@@ -90,7 +90,7 @@ static uint32_t groups_of(uint32_t slots) {
     return (slots + RTT_GROUP_SLOTS - 1) / RTT_GROUP_SLOTS;
 }
 
-/* One block has by_slot, then the slots of the rotation of the probed, and then group_numbers. */
+/* A single allocation holds by_slot, probed.slots and group_numbers, in that order. */
 static size_t block_bytes(uint32_t capacity) {
     return capacity * (sizeof(struct peer) + sizeof(uint16_t)) +
            groups_of(capacity) * sizeof(uint16_t);
@@ -105,7 +105,7 @@ void peers_deinit(struct peers *peers) {
     name_index_deinit(&peers->by_name, peers->memory, TAG);
 }
 
-/* A failure changes nothing. */
+/* Changes nothing on failure. */
 static bool grow(struct peers *peers, uint32_t slot) {
     if (slot >= peers->capacity_max) {
         return false;
@@ -130,7 +130,7 @@ static bool grow(struct peers *peers, uint32_t slot) {
     return true;
 }
 
-/* NULL: no slot of its group was measured. */
+/* Returns NULL if no slot in the group has been measured. */
 static struct rtt *rtt_at(const struct peers *peers, uint32_t slot) {
     const uint32_t number = peers->group_numbers[slot / RTT_GROUP_SLOTS];
     return number > 0 ? &peers->groups[number - 1].of_slot[slot % RTT_GROUP_SLOTS] : NULL;
@@ -162,8 +162,8 @@ void peers_rtt_set(struct peers *peers, const struct peer *peer, struct rtt rtt)
     peers->groups[*number - 1].of_slot[slot % RTT_GROUP_SLOTS] = rtt;
 }
 
-/* Few peers are DEAD, so their list has its own, smaller memory. */
-static bool has_room(struct peers *peers, uint8_t status) {
+/* Few peers are DEAD, so their list is a separate, smaller allocation. */
+static bool reserve_dead(struct peers *peers, uint8_t status) {
     return status != HENGE_DEAD ||
            memory_make_room(peers->memory, &peers->dead.slots, &peers->dead_capacity,
                             peers->dead.count, peers->capacity_max, sizeof(uint16_t), TAG);
@@ -196,16 +196,16 @@ static void move_to(struct peers *peers, struct random *random, uint32_t slot, u
     }
 }
 
-/* Takes the identity, and notes the slot as that of its name. IDENTITY_NONE: no memory. */
+/* Acquires the identity and indexes the slot by name. Returns IDENTITY_NONE if out of memory. */
 static uint32_t take(struct peers *peers, uint32_t slot, const struct detector_peer *known) {
     struct peer_interning *interning = peers->peer_interning;
-    const uint32_t identity = peer_interning_take(interning, known);
+    const uint32_t identity = peer_interning_acquire(interning, known);
     if (identity == IDENTITY_NONE) {
         return IDENTITY_NONE;
     }
     const uint32_t number = interning->all[identity].name_number;
     if (!name_index_reserve(&peers->by_name, &interning->names, number, peers->expected)) {
-        peer_interning_give_back(interning, identity);
+        peer_interning_release(interning, identity);
         return IDENTITY_NONE;
     }
     peers->by_name.slots[number] = (uint16_t)slot;
@@ -218,7 +218,7 @@ bool peers_set(struct peers *peers, struct random *random, uint32_t slot,
     if (peer != NULL && peers_known(peers, peer)->name_hash != known->name_hash) {
         peers_remove(peers, slot);
     }
-    if ((slot >= peers->capacity && !grow(peers, slot)) || !has_room(peers, known->status)) {
+    if ((slot >= peers->capacity && !grow(peers, slot)) || !reserve_dead(peers, known->status)) {
         return false;
     }
     const uint32_t identity = take(peers, slot, known);
@@ -231,20 +231,20 @@ bool peers_set(struct peers *peers, struct random *random, uint32_t slot,
         if (!peers_is_at(peers, peer, &known->address)) {
             rtt_clear(peers, slot);
         }
-        peer_interning_give_back(peers->peer_interning, peer->identity);
+        peer_interning_release(peers->peer_interning, peer->identity);
     }
     peer->identity = identity;
     return true;
 }
 
-/* All but the rotations. The name may be in a new slot already. */
+/* Clears a slot, except for the rotations. The name may already have moved to a new slot. */
 static void release(struct peers *peers, uint32_t slot) {
     struct peer *peer = &peers->by_slot[slot];
     uint16_t *named = &peers->by_name.slots[peers->peer_interning->all[peer->identity].name_number];
     if (*named == slot) {
         *named = NAME_INDEX_NONE;
     }
-    peer_interning_give_back(peers->peer_interning, peer->identity);
+    peer_interning_release(peers->peer_interning, peer->identity);
     peer->identity = IDENTITY_NONE;
     rtt_clear(peers, slot);
 }
@@ -279,7 +279,7 @@ uint32_t peers_slot(const struct peers *peers, const struct peer *peer) {
     return (uint32_t)(peer - peers->by_slot);
 }
 
-/* The place that has the slot of the name, or of the next probe. NULL: there is none. */
+/* Points to the slot number of this name, or of the next probe target. May return NULL. */
 static const uint16_t *slot_place(const struct peers *peers, uint64_t name_hash) {
     if (name_hash == 0) {
         const struct rotation *probed = &peers->probed;
@@ -334,8 +334,7 @@ static bool is_among(const uint32_t *slots, uint32_t count, uint32_t slot) {
     return false;
 }
 
-/* Draws until it has enough distinct candidates. Returns how many it has found when the draws are
- * used up. */
+/* Draws until it has enough distinct candidates or runs out of draws. Returns the number found. */
 static uint32_t draw(const struct peers *peers, struct random *random, uint32_t except,
                      uint32_t *slots_out, uint32_t want) {
     uint32_t found = 0;

@@ -1,11 +1,12 @@
-/* membership/detector/peers.h - the detector's own list of peers, by slot and by name hash, and the
- * order in which it probes them.
+/* membership/detector/peers.h - the detector's peer list, indexed by slot and by name hash, and its
+ * probe order.
  *
- * The detector thread owns the list. Gossip fills it through detector_peer_set. A peer takes 4
- * bytes and 4 of indices, because a simulation of ten thousand nodes holds 10^8 of them. What
- * gossip says of it is stored once for all detectors (peer_interning.h). Memory grows by an eighth
- * at a time, for slots 0..peers_max. Round trips get their 4 bytes when they are first measured,
- * which takes hours in a large cluster: a node probes one peer in each period. */
+ * The detector thread owns the list, and gossip populates it through detector_peer_set. A
+ * simulation of ten thousand nodes holds 10^8 peers, so each takes only 4 bytes plus 4 bytes of
+ * indexes. The state supplied by gossip is shared between detectors (peer_interning.h). The arrays
+ * grow by an eighth at a time, for slots 0..peers_max. The 4 bytes for a round-trip time are
+ * allocated at its first measurement, which can be hours away in a large cluster because a node
+ * probes one peer per period. */
 #ifndef MEMBERSHIP_DETECTOR_PEERS_H
 #define MEMBERSHIP_DETECTOR_PEERS_H
 
@@ -18,19 +19,19 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The shuffled round-robin order of SWIM (DSN 2002, section 4.3).
+/* SWIM's shuffled round-robin order (DSN 2002, section 4.3).
  *
- *      slots:   [ had their turn | still to come ]
- *                                ^cursor          ^count
+ *      slots:   [ already visited | still to visit ]
+ *                                 ^cursor           ^count
  *
- * Every slot has one turn per round. The order is shuffled again for the next round, so at most
- * 2N-2 other turns lie between two turns of one slot. A new slot gets a random position. Neither
- * inserting nor removing moves another slot across the cursor. So no slot misses its turn or gets
- * two. Removing searches the slots.
+ * Every slot is visited once per round, and the order is reshuffled between rounds, so at most 2N -
+ * 2 other visits separate two visits to a slot. A new slot gets a random position. Insertion and
+ * removal never move another slot across the cursor, so none is skipped or visited twice. Removal
+ * is a linear search.
  *
- * The owner provides the memory. Slots are below 65535. */
+ * The caller provides the memory. Slots must be below 65535. */
 struct rotation {
-    uint16_t *slots; /* with room for all that are inserted */
+    uint16_t *slots; /* must be large enough for all insertions */
     uint32_t count;
     uint32_t cursor;
 };
@@ -41,33 +42,34 @@ struct rotation {
 void rotation_insert(struct rotation *rotation, struct random *random, uint32_t slot);
 /* The slot must be in this rotation. */
 void rotation_remove(struct rotation *rotation, uint32_t slot);
-/* The slot whose turn it is; ROTATION_NONE: the rotation is empty. */
+/* The next slot to visit, or ROTATION_NONE if the rotation is empty. */
 uint32_t rotation_next(struct rotation *rotation, struct random *random);
 
-/* Slots have 16 bits, and the last value means "none". henge/config.h allows 65534 members. */
+/* Slots are 16 bits wide, and the highest value means "none". henge/config.h allows 65534
+ * members. */
 enum { PEER_SLOTS_MAX = NAME_INDEX_NONE };
 
 struct peer {
-    uint32_t identity; /* peers_known; IDENTITY_NONE: the slot is not in use */
+    uint32_t identity; /* see peers_known; IDENTITY_NONE if the slot is unused */
 };
 
 _Static_assert(sizeof(struct peer) == 4, "the memory of a simulation hangs on it");
 
 enum { RTT_GROUP_SLOTS = 8 };
 
-/* The round trips of neighbouring slots. */
+/* The round-trip times of adjacent slots. */
 struct rtt_group {
     struct rtt of_slot[RTT_GROUP_SLOTS];
 };
 
 struct peers {
     struct peer *by_slot;
-    uint32_t capacity; /* slots with memory */
+    uint32_t capacity; /* slots allocated */
     uint32_t capacity_max;
-    uint32_t expected; /* slots to allocate at once; 0: not known; set after peers_init */
+    uint32_t expected; /* slots to preallocate, or 0 if unknown; set after peers_init */
     uint32_t dead_capacity;
     struct rotation probed, dead; /* ALIVE and SUSPECT; DEAD */
-    uint16_t *group_numbers; /* by slot / RTT_GROUP_SLOTS: 1 + its index in `groups`; 0: none */
+    uint16_t *group_numbers;      /* by slot / RTT_GROUP_SLOTS: 1 + the index in `groups`, or 0 */
     struct rtt_group *groups;
     uint32_t groups_count, groups_capacity;
     struct name_index by_name;
@@ -79,8 +81,8 @@ void peers_init(struct peers *peers, struct peer_interning *peer_interning, stru
                 uint32_t peers_max);
 void peers_deinit(struct peers *peers);
 
-/* Adds or changes the peer in this slot. False: the slot does not exist, or no memory. Then the
- * slot is unchanged, or empty if it had another name. */
+/* Adds or updates the peer in this slot. Returns false if the slot is out of range or allocation
+ * fails, leaving the slot unchanged, or empty if it had a different name. */
 bool peers_set(struct peers *peers, struct random *random, uint32_t slot,
                const struct detector_peer *known);
 void peers_remove(struct peers *peers, uint32_t slot);
@@ -95,27 +97,26 @@ static inline struct peer *peers_at(const struct peers *peers, uint32_t slot) {
 }
 struct peer *peers_find(const struct peers *peers, uint64_t name_hash);
 uint32_t peers_slot(const struct peers *peers, const struct peer *peer);
-/* One of three stages of loading the peer with this name hash, or with 0 the next one to be probed.
- * Returns its likely slot, or ROTATION_NONE. */
+/* Runs one of three prefetch stages for the peer with this name hash, or for the next probe target
+ * if it is 0. Returns its likely slot, or ROTATION_NONE. */
 uint32_t peers_prefetch(const struct peers *peers, uint64_t name_hash, uint32_t stage);
 
-/* What gossip has said of a peer. Valid until the next peers_set of any detector with the same
- * store. */
+/* The peer's state as supplied by gossip. Valid until the next peers_set on any detector that
+ * shares the store. */
 static inline const struct detector_peer *peers_known(const struct peers *peers,
                                                       const struct peer *peer) {
     return &peers->peer_interning->all[peer->identity].known;
 }
 uint64_t peers_generation(const struct peers *peers, const struct peer *peer);
-/* Zero if the peer was not measured at its present address. */
+/* Zero if the peer has not been measured at its current address. */
 struct rtt peers_rtt(const struct peers *peers, const struct peer *peer);
-/* Without memory the peer stays as not measured. */
+/* If allocation fails, the peer remains unmeasured. */
 void peers_rtt_set(struct peers *peers, const struct peer *peer, struct rtt rtt);
 bool peers_is_at(const struct peers *peers, const struct peer *peer,
                  const struct henge_address *address);
 
-/* Picks up to `want` distinct ALIVE peers other than `except`. Each set is equally likely, and
- * there are fewer only if no more exist. Takes O(want) while most peers are ALIVE, and O(number of
- * peers) at worst. */
+/* Picks up to `want` distinct ALIVE peers other than `except`, uniformly at random, and returns
+ * fewer only if no more exist. Takes O(want) while most peers are ALIVE, and O(peers) at worst. */
 uint32_t peers_sample_alive(const struct peers *peers, struct random *random, uint32_t except,
                             uint32_t *slots_out, uint32_t want);
 

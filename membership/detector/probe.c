@@ -1,9 +1,8 @@
-/* membership/detector/probe.c - the stages of a probe, from its first ping to the judgement. The
- * periodic probe and the verifications have the same stages. Only the periodic one affects the
- * period.
+/* membership/detector/probe.c - the stages of a probe, from its first ping to its result. The
+ * periodic probe and verifications share the same stages, but only the former affects the period.
  *
- * A failure is reported only if it cannot be this node's fault: the ping was sent, a second one was
- * sent, and everything that arrived in time was read. Otherwise the probe is abandoned. */
+ * A failure is reported only if this node cannot be at fault: the ping was sent, a second one was
+ * sent, and all input that arrived in time has been read. Otherwise the probe is abandoned. */
 #include "membership/detector/detector_internal.h"
 
 #include "base/assert.h"
@@ -11,9 +10,9 @@
 #include "base/mutant.h"
 #include "henge/members.h"
 
-enum { REFUSED_TIMEOUTS = 2 }; /* a helper's answer takes two round trips */
+enum { REFUSED_TIMEOUTS = 2 }; /* an indirect reply takes two round trips */
 
-/* Late answers. */
+/* Late replies. */
 
 void late_answers_deinit(struct late_answers *answers) {
     memory_release(answers->memory, answers->pings, answers->capacity * sizeof(*answers->pings),
@@ -54,15 +53,15 @@ static void expect_late(struct detector *detector, const struct probe *probe) {
     }
 }
 
-/* The stages. */
+/* Probe stages. */
 
 static bool is_periodic(const struct detector *detector, const struct probe *probe) {
     return probe == &detector->probes[0];
 }
 
-/* Ends the probe before it is judged. A periodic probe that waited for the watermark may have
- * outlasted its period. The next period then gets a new phase, so that its late start does not look
- * like a pause. */
+/* Ends a probe before it has failed. A periodic probe that was waiting for the watermark may have
+ * overrun its period. The next period then gets a new phase, so that its late start is not mistaken
+ * for a pause. */
 static void end_early(struct detector *detector, struct probe *probe) {
     probe->stage = PROBE_IDLE;
     if (is_periodic(detector, probe) && detector->next_period_ns <= detector->now_ns) {
@@ -75,8 +74,8 @@ static void abandon(struct detector *detector, struct probe *probe) {
     detector->counters.probes_abandoned++;
 }
 
-/* The status that the ping tells its target. A verification may begin before gossip has set the
- * target to SUSPECT here. */
+/* The held status to send to the target. A verification may start before gossip has marked the
+ * target SUSPECT in the detector. */
 static struct held held_of_target(const struct detector *detector, const struct probe *probe,
                                   const struct peer *peer) {
     if (!is_periodic(detector, probe) && !probe->is_hinted &&
@@ -116,7 +115,7 @@ static void send_direct(struct detector *detector, struct probe *probe) {
 void probing_begin(struct detector *detector, struct probe *probe, struct probe_target target,
                    uint64_t length_ns) {
     *probe = (struct probe){.stage = PROBE_UNSENT,
-                            .is_witness = probe->is_witness,
+                            .reports_failure = probe->reports_failure,
                             .is_hinted = probe->is_hinted,
                             .target = target,
                             .end_ns = detector->now_ns + length_ns,
@@ -124,9 +123,10 @@ void probing_begin(struct detector *detector, struct probe *probe, struct probe_
     send_direct(detector, probe);
 }
 
-static void ask_helpers(struct detector *detector, struct probe *probe, const struct held *held) {
+static void send_ping_reqs(struct detector *detector, struct probe *probe,
+                           const struct held *held) {
     const struct peers *peers = &detector->peers;
-    uint32_t slots[PROBE_HELPERS_MAX];
+    uint32_t slots[PROBE_RELAYS_MAX];
     const uint32_t count = peers_sample_alive(peers, &detector->random, probe->target.slot, slots,
                                               detector->settings.indirect);
     const uint64_t remaining_us = (probe->end_ns - detector->now_ns) / NS_PER_US;
@@ -137,36 +137,36 @@ static void ask_helpers(struct detector *detector, struct probe *probe, const st
         .held = *held,
         .remaining_us = remaining_us > UINT32_MAX ? UINT32_MAX : (uint32_t)remaining_us};
     for (uint32_t i = 0; i < count; i++) {
-        const struct detector_peer *helper = peers_known(peers, peers_at(peers, slots[i]));
-        if (send_message(detector, &helper->address, helper->generation, MESSAGE_PING_REQ,
+        const struct detector_peer *relay = peers_known(peers, peers_at(peers, slots[i]));
+        if (send_message(detector, &relay->address, relay->generation, MESSAGE_PING_REQ,
                          &request)) {
             probe->sequence_indirect = request.sequence;
-            probe->helpers[probe->helpers_asked++] = helper->name_hash;
+            probe->relays[probe->relays_asked++] = relay->name_hash;
         }
     }
 }
 
-/* Sends one more direct ping in addition to the helpers' pings. It helps if the earlier ones were
- * only lost. It costs little compared with an accusation and a refutation that go to all members.
- * Schedules another one if there is time for its answer. */
-static void send_again(struct detector *detector, struct probe *probe, const struct peer *peer,
+/* Sends another direct ping alongside the indirect ones, in case the earlier pings were merely
+ * lost. This is cheap compared with gossiping a suspicion and a refutation to all members.
+ * Schedules a further retry if there is time for its reply. */
+static void send_retry(struct detector *detector, struct probe *probe, const struct peer *peer,
                        const struct held *held) {
     const uint32_t sequence = send_next_sequence(detector);
     if (send_ping(detector, peer, sequence, held)) {
-        ASSERT(probe->agains < PROBE_AGAIN_MAX);
-        probe->sequences_again[probe->agains++] = sequence;
-        probe->again_sent_ns = detector->now_ns;
+        ASSERT(probe->retries < PROBE_RETRIES_MAX);
+        probe->retry_sequences[probe->retries++] = sequence;
+        probe->retry_sent_ns = detector->now_ns;
     }
     if (detector->settings.profile->is_ping_repeated) {
         const uint64_t next_ns = detector->now_ns + probe->timeout_ns;
-        const bool is_worth_it =
-            probe->agains < PROBE_AGAIN_MAX && next_ns + probe->timeout_ns <= probe->end_ns;
-        probe->next_ns = is_worth_it ? next_ns : probe->end_ns;
+        const bool has_time =
+            probe->retries < PROBE_RETRIES_MAX && next_ns + probe->timeout_ns <= probe->end_ns;
+        probe->next_ns = has_time ? next_ns : probe->end_ns;
     }
 }
 
-/* A closed port corroborates the hint or suspicion that prompted the probe. Retries are pointless
- * then, but the helpers and the stream can still show that the target is alive. */
+/* A closed port corroborates the hint or suspicion that prompted the probe. Retries are then
+ * pointless, but the relays and the stream can still show that the target is alive. */
 static bool is_corroborated(const struct detector *detector, const struct probe *probe) {
     return probe->is_refused && !is_periodic(detector, probe);
 }
@@ -188,7 +188,7 @@ void probing_refused(struct detector *detector, struct probe *probe) {
     }
 }
 
-/* The probe then lasts for at least one more timeout, even if this turn is late. */
+/* Starts the indirect stage, which lasts at least one timeout even if this step is late. */
 static void go_indirect(struct detector *detector, struct probe *probe) {
     const struct peer *peer = peers_at(&detector->peers, probe->target.slot);
     const struct held held = held_of_target(detector, probe, peer);
@@ -197,40 +197,40 @@ static void go_indirect(struct detector *detector, struct probe *probe) {
     probe->end_ns = probe->end_ns < least_ns ? least_ns : probe->end_ns;
     probe->next_ns = probe->end_ns;
     shorten_if_corroborated(detector, probe);
-    ask_helpers(detector, probe, &held);
-    send_again(detector, probe, peer, &held);
+    send_ping_reqs(detector, probe, &held);
+    send_retry(detector, probe, peer, &held);
     if (detector->settings.profile->has_stream_probe) {
-        /* The last attempt goes over a stream, since the path may lose datagrams. */
+        /* The last attempt goes over a stream, in case the path is losing datagrams. */
         const uint32_t sequence = send_next_sequence(detector);
         if (send_ping_by_stream(detector, peer, sequence, &held)) {
             probe->sequence_stream = sequence;
         }
     }
-    detector->counters.probes_indirect += probe->helpers_asked > 0;
+    detector->counters.probes_indirect += probe->relays_asked > 0;
 }
 
-/* What a failed probe costs local health (Lifeguard, section IV B). If all nacks have arrived, this
- * node's own network works and only the target is silent. If one is missing, or no helper was
- * asked, the fault may be here. */
+/* The local health penalty for a failed probe (Lifeguard, section IV B). If all NACKs arrived, this
+ * node's network works and only the target is silent. If one is missing, or no relay was asked,
+ * this node may be at fault. */
 static uint32_t cost_of_failure(const struct detector *detector, const struct probe *probe) {
     const struct profile *profile = detector->settings.profile;
-    if (probe->helpers_asked == 0 || !profile->has_nacks) {
+    if (probe->relays_asked == 0 || !profile->has_nacks) {
         return 1;
     }
-    const uint32_t missing = probe->helpers_asked - (uint32_t)__builtin_popcount(probe->nacked);
+    const uint32_t missing = probe->relays_asked - (uint32_t)__builtin_popcount(probe->nacked);
     return profile->is_nack_costly || missing == 0 ? missing : 1;
 }
 
-/* Adjusts local health after a failure. The failure may be this node's own fault, unless the peer
- * has not answered for a while. After the failure of such a peer the next period begins at a random
- * time. If the peer always refuted at the same point of a period, no verdict could come before its
+/* Adjusts local health after a failure. This node may be at fault, unless the peer has been
+ * unresponsive for a while. In that case the next period starts at a random time: if the peer
+ * always refuted at the same point in the period, it could never be declared dead before its
  * refutation. */
 static void adjust_health(struct detector *detector, const struct probe *probe) {
     /* The refusal shows that this node's network works, and the NACKs may not be due yet. */
     if (is_corroborated(detector, probe)) {
         return;
     }
-    if (unanswered_is_expected(&detector->unanswereds, probe->target.slot)) {
+    if (unanswered_is_expected(&detector->unanswered_peers, probe->target.slot)) {
         if (!probe->is_hinted) {
             local_health_improve(&detector->health);
         }
@@ -240,15 +240,15 @@ static void adjust_health(struct detector *detector, const struct probe *probe) 
     }
 }
 
-static void judge(struct detector *detector, struct probe *probe) {
+static void conclude(struct detector *detector, struct probe *probe) {
     /* An unhealthy node's traffic stalls with every peer, so its hints need corroboration. */
-    if (probe->is_hinted && !probe->is_witness && !probe->is_refused) {
+    if (probe->is_hinted && !probe->reports_failure && !probe->is_refused) {
         abandon(detector, probe);
         return;
     }
     adjust_health(detector, probe);
-    /* Nothing was sent after the direct ping, so the failure may be this node's fault. */
-    if (probe->helpers_asked == 0 && probe->agains == 0) {
+    /* Nothing was sent after the direct ping, so this node may be at fault. */
+    if (probe->relays_asked == 0 && probe->retries == 0) {
         abandon(detector, probe);
         return;
     }
@@ -256,7 +256,8 @@ static void judge(struct detector *detector, struct probe *probe) {
     const struct peer *peer = peers_at(&detector->peers, target->slot);
     expect_late(detector, probe);
     if (detector->settings.profile->has_self_quarantine && !probe->is_hinted) {
-        unanswered_add(&detector->unanswereds, target->slot, target->version, detector->now_ns);
+        unanswered_add(&detector->unanswered_peers, target->slot, target->version,
+                       detector->now_ns);
     }
     probe->stage = PROBE_IDLE;
     if (is_periodic(detector, probe)) {
@@ -268,25 +269,25 @@ static void judge(struct detector *detector, struct probe *probe) {
     } else {
         detector->counters.verifications_failed++;
     }
-    /* A version that has risen meanwhile shows that the peer is alive. */
+    /* A version that has risen in the meantime shows that the peer is alive. */
     if (peers_known(&detector->peers, peer)->version == target->version) {
         notify_failed(detector, peer, probe->is_refused);
     }
 }
 
-static void judge_if_all_was_read(struct detector *detector, struct probe *probe,
-                                  uint64_t watermark_ns) {
+static void conclude_if_drained(struct detector *detector, struct probe *probe,
+                                uint64_t watermark_ns) {
     if (watermark_ns >= probe->end_ns || MUTANT(WAKES_BLIND)) {
-        judge(detector, probe);
+        conclude(detector, probe);
     } else if (probe->stage != PROBE_WAITING || probe->next_ns <= detector->now_ns) {
         probe->stage = PROBE_WAITING;
         probe->next_ns = detector->now_ns + detector->settings.period_ns;
     }
 }
 
-/* A backlog that began after the ping was sent delays its answer, and would delay the helpers'
- * answers too. So the probe waits for twice the backlog before it asks them. */
-static bool is_put_off(const struct detector *detector, struct probe *probe) {
+/* A backlog that started after the ping was sent delays its reply, and would delay indirect replies
+ * too. The probe therefore waits for twice the backlog before it asks the relays. */
+static bool is_deferred(const struct detector *detector, struct probe *probe) {
     uint64_t until_ns = probe->direct_sent_ns + schedule_backlogs(detector);
     if (probe->is_refused || detector->backlog_ns < probe->timeout_ns ||
         until_ns <= detector->now_ns) {
@@ -311,7 +312,7 @@ static void advance(struct detector *detector, struct probe *probe, uint64_t wat
         if (is_due && MUTANT(MISSED_PING_KILLS)) {
             notify_failed(detector, peers_at(&detector->peers, probe->target.slot), false);
         }
-        if (is_due && !is_put_off(detector, probe)) {
+        if (is_due && !is_deferred(detector, probe)) {
             go_indirect(detector, probe);
         }
         break;
@@ -319,13 +320,13 @@ static void advance(struct detector *detector, struct probe *probe, uint64_t wat
         if (is_due && detector->now_ns < probe->end_ns) {
             const struct peer *peer = peers_at(&detector->peers, probe->target.slot);
             const struct held held = held_of_target(detector, probe, peer);
-            send_again(detector, probe, peer, &held);
+            send_retry(detector, probe, peer, &held);
         } else if (is_due) {
-            judge_if_all_was_read(detector, probe, watermark_ns);
+            conclude_if_drained(detector, probe, watermark_ns);
         }
         break;
     case PROBE_WAITING:
-        judge_if_all_was_read(detector, probe, watermark_ns);
+        conclude_if_drained(detector, probe, watermark_ns);
         break;
     }
 }
@@ -336,7 +337,7 @@ void probing_step(struct detector *detector, uint64_t watermark_ns) {
     }
 }
 
-/* Answers. */
+/* Replies. */
 
 uint64_t probe_sent_ns(const struct probe *probe, uint32_t sequence) {
     if (sequence == 0) {
@@ -345,16 +346,16 @@ uint64_t probe_sent_ns(const struct probe *probe, uint32_t sequence) {
     if (sequence == probe->sequence_direct) {
         return probe->direct_sent_ns;
     }
-    bool is_last = probe->agains > 0 && sequence == probe->sequences_again[probe->agains - 1];
-    return is_last ? probe->again_sent_ns : 0;
+    bool is_last = probe->retries > 0 && sequence == probe->retry_sequences[probe->retries - 1];
+    return is_last ? probe->retry_sent_ns : 0;
 }
 
-bool probe_nacked(struct probe *probe, uint32_t sequence, uint64_t helper_name_hash) {
+bool probe_nacked(struct probe *probe, uint32_t sequence, uint64_t relay_name_hash) {
     if (probe->stage <= PROBE_ASKED || sequence == 0 || sequence != probe->sequence_indirect) {
         return false;
     }
-    for (uint32_t i = 0; i < probe->helpers_asked; i++) {
-        if (probe->helpers[i] == helper_name_hash && (probe->nacked & (1U << i)) == 0) {
+    for (uint32_t i = 0; i < probe->relays_asked; i++) {
+        if (probe->relays[i] == relay_name_hash && (probe->nacked & (1U << i)) == 0) {
             probe->nacked |= 1U << i;
             return true;
         }
@@ -366,9 +367,9 @@ void probing_answered(struct detector *detector, struct probe *probe, uint32_t s
     if (probe_sent_ns(probe, sequence) == 0) {
         expect_late(detector, probe);
     }
-    unanswered_drop(&detector->unanswereds, probe->target.slot);
+    unanswered_drop(&detector->unanswered_peers, probe->target.slot);
     end_early(detector, probe);
-    /* If only the stream brought an answer, this says nothing about this node's health. */
+    /* A reply that arrived only over the stream says nothing about this node's health. */
     if (sequence == probe->sequence_stream) {
         detector->counters.probes_streamed++;
         datagram_path_bypassed(detector, probe->target.slot);
@@ -383,8 +384,8 @@ void probing_answered(struct detector *detector, struct probe *probe, uint32_t s
 static bool has_sent(const struct probe *probe, uint32_t sequence) {
     bool has_sent = sequence == probe->sequence_direct || sequence == probe->sequence_indirect ||
                     sequence == probe->sequence_stream;
-    for (uint32_t i = 0; i < probe->agains; i++) {
-        has_sent |= sequence == probe->sequences_again[i];
+    for (uint32_t i = 0; i < probe->retries; i++) {
+        has_sent |= sequence == probe->retry_sequences[i];
     }
     return has_sent && sequence != 0;
 }
@@ -401,9 +402,9 @@ struct probe *probing_find(struct detector *detector, uint32_t sequence, uint64_
     return NULL;
 }
 
-/* All probes. */
+/* Operations on all probes. */
 
-bool probing_is_under_way(const struct detector *detector, uint32_t slot) {
+bool probing_is_active(const struct detector *detector, uint32_t slot) {
     for (uint32_t i = 0; i < detector->probes_count; i++) {
         if (detector->probes[i].stage != PROBE_IDLE && detector->probes[i].target.slot == slot) {
             return true;

@@ -1,25 +1,25 @@
 /* membership/detector/reachability.h - detects members that can send but cannot be reached.
  *
- * A member that advertises a wrong address, or is behind a closed port, still sends messages to all
- * others and gets their answers. So it refutes each accusation, is never declared dead, and keeps
- * keys that nobody can ask it for. Both sides can detect this.
+ * A member that advertises a wrong address, or is behind a closed port, can still send to all
+ * others and receive their replies. It would refute every suspicion, never be declared dead, and
+ * keep ranges that it cannot serve. Both sides can detect this.
  *
- * The other members: UNANSWERED_PROBES probes in a row had no answer, over UNANSWERED_PERIODS,
- * although the peer refuted in between. (Each probe tries it directly, through helpers, and by
- * stream.) The failure report then shortens the suspicion, if the others agree (suspicion.h). After
- * the first UNANSWERED_DEATHS deaths each further one takes twice as many probes.
+ * Its peers detect it when UNANSWERED_PROBES consecutive probes (direct, indirect and by stream)
+ * have failed over UNANSWERED_PERIODS, although the member refuted in between. The failure report
+ * then shortens the suspicion, if the other reporters agree (suspicion.h). After the first
+ * UNANSWERED_DEATHS deaths, each further one takes twice as many probes.
  *
- * The member itself: no ping has come for UNREACHED_PERIODS, although UNREACHED_ACCUSATIONS
- * accusations from at least two members have. A healthy member is pinged about once a period, and
- * by several members as soon as it is suspected. A single accuser may be wrong or lie. Then the
- * time is UNREACHED_ALONE_PERIODS, in which a healthy member misses all pings with a probability of
- * 10^-9.
+ * The member itself detects it when no ping has arrived for UNREACHED_PERIODS, despite
+ * UNREACHED_SUSPICIONS suspicions from at least two reporters. A healthy member is pinged about
+ * once per period, and by several members as soon as it is suspected. A single reporter may be
+ * mistaken or malicious, so the threshold is then UNREACHED_ALONE_PERIODS, over which a healthy
+ * member misses every ping with probability 10^-9.
  *
- * An unreachable node leaves the ring and stops refuting, so the others hold it DEAD until a ping
- * reaches it. At first they ping it now and then. Later they forget it and only contact it with a
- * SYNC that it has not asked for. That SYNC may also have gone to another address, where this node
- * is a seed. So the node raises its version once and waits for a ping. If none comes, it reacts to
- * the next SYNC only after twice the time. Without any SYNC it raises its version every
+ * An unreachable node leaves the ring and stops refuting, so the others consider it dead until a
+ * ping reaches it. At first they ping it periodically. Once they have forgotten it, they only send
+ * it unsolicited SYNCs. Such a SYNC may have been sent to another address at which this node is a
+ * seed, so the node raises its version once and waits for a ping. If none arrives, it doubles the
+ * time before it reacts to another SYNC. In the absence of SYNCs, it raises its version every
  * UNREACHED_SILENT_PERIODS. */
 #ifndef MEMBERSHIP_DETECTOR_REACHABILITY_H
 #define MEMBERSHIP_DETECTOR_REACHABILITY_H
@@ -32,63 +32,63 @@ enum {
     UNANSWERED_PROBES = 4,
     UNANSWERED_PERIODS = 5,
     UNANSWERED_DEATHS = 4,
-    UNANSWERED_MAX = 64, /* peers; another one replaces the one with the fewest failures */
+    UNANSWERED_MAX = 64, /* peers tracked; a new one replaces the one with the fewest failures */
     UNREACHED_PERIODS = 10,
     UNREACHED_ALONE_PERIODS = 20,
-    UNREACHED_ACCUSATIONS = 3,
+    UNREACHED_SUSPICIONS = 3,
     UNREACHED_SILENT_PERIODS = 600
 };
 
-/* A peer that has answered no probe since the first failure, or since it was declared dead. */
+/* A peer that has answered no probe since its first failure, or since it was declared dead. */
 struct unanswered {
     uint64_t since_ns;
     uint32_t probes;
-    /* The peer's version at the first failure; if it has risen, the peer sends messages. */
+    /* The peer's version at the first failure. If it has risen since, the peer can send. */
     uint32_t version;
     uint16_t slot;
     uint8_t deaths;
 };
 
-struct unanswereds {
+struct unanswered_peers {
     struct memory *memory;
     struct unanswered *peers;
     uint32_t count, capacity; /* up to UNANSWERED_MAX */
 };
 
-void unanswereds_deinit(struct unanswereds *unanswereds);
-/* Counts one more probe without an answer. */
-void unanswered_add(struct unanswereds *unanswereds, uint32_t slot, uint32_t version,
+void unanswered_peers_deinit(struct unanswered_peers *unanswered_peers);
+/* Counts another unanswered probe. */
+void unanswered_add(struct unanswered_peers *unanswered_peers, uint32_t slot, uint32_t version,
                     uint64_t now_ns);
-/* The peer was declared dead. Later failures are counted from 0. */
-void unanswered_died(struct unanswereds *unanswereds, uint32_t slot);
-/* The peer has answered, or its slot has another peer. Forgets its failures. */
-void unanswered_drop(struct unanswereds *unanswereds, uint32_t slot);
-void unanswered_drop_all(struct unanswereds *unanswereds);
-/* True if the peer has not answered for a while, or until it was declared dead. One more failure
- * then says nothing about this node. */
-bool unanswered_is_expected(const struct unanswereds *unanswereds, uint32_t slot);
-bool unanswered_is_unreachable(const struct unanswereds *unanswereds, uint32_t slot,
+/* The peer was declared dead, which resets its failure count. */
+void unanswered_died(struct unanswered_peers *unanswered_peers, uint32_t slot);
+/* Forgets a peer's failures, because it has replied or its slot has been reused. */
+void unanswered_drop(struct unanswered_peers *unanswered_peers, uint32_t slot);
+void unanswered_drop_all(struct unanswered_peers *unanswered_peers);
+/* True if the peer has been unresponsive for a while, or was until it was declared dead. Another
+ * failure then says nothing about this node. */
+bool unanswered_is_expected(const struct unanswered_peers *unanswered_peers, uint32_t slot);
+bool unanswered_is_unreachable(const struct unanswered_peers *unanswered_peers, uint32_t slot,
                                uint32_t version, uint64_t period_ns, uint64_t now_ns);
 
-/* Whether this node itself can be reached at its own address. */
+/* Whether this node is reachable at its advertised address. */
 struct own_reach {
-    uint32_t accusations; /* accusations refuted since the last ping */
+    uint32_t suspicions; /* refuted since the last ping */
     bool is_unreachable;
-    bool has_accusers;          /* at least two members accused this node */
-    uint8_t tries;              /* how often it has raised its version without getting a ping */
-    uint64_t accuser;           /* name hash of the first accuser */
-    uint64_t first_ns, last_ns; /* times of the first and the last accusation */
+    bool has_many_reporters;    /* at least two members have suspected this node */
+    uint8_t tries;              /* version increments that were not followed by a ping */
+    uint64_t reporter;          /* name hash of the first reporter */
+    uint64_t first_ns, last_ns; /* times of the first and last suspicion */
 };
 
-/* A ping has reached this node. True: this changes is_unreachable. */
+/* A ping has reached this node. Returns true if is_unreachable changed. */
 bool own_reach_pinged(struct own_reach *reach);
-/* This node has refuted an accusation. `accuser`: its name hash; 0: not known. True: this changes
- * is_unreachable. */
-bool own_reach_refuted(struct own_reach *reach, uint64_t accuser, uint64_t period_ns,
+/* This node has refuted a suspicion. `reporter` is a name hash, or 0 if unknown. Returns true if
+ * is_unreachable changed. */
+bool own_reach_refuted(struct own_reach *reach, uint64_t reporter, uint64_t period_ns,
                        uint64_t now_ns);
-/* True if an unreachable node may raise its version now. `is_contacted`: another member has tried
- * to contact it. */
-bool own_reach_may_speak(const struct own_reach *reach, bool is_contacted, uint64_t period_ns,
-                         uint64_t now_ns);
+/* True if an unreachable node may raise its version now. `is_contacted` is set if another member
+ * has tried to contact it. */
+bool own_reach_may_announce(const struct own_reach *reach, bool is_contacted, uint64_t period_ns,
+                            uint64_t now_ns);
 
 #endif

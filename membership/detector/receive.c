@@ -1,7 +1,7 @@
-/* membership/detector/receive.c - one handler per message.
+/* membership/detector/receive.c - the detector's message handlers.
  *
- * An answer goes to the address or stream from which the packet came, never to an address inside
- * the packet. */
+ * A reply goes to the address or stream that the packet came from, never to an address inside the
+ * packet. */
 #include "membership/detector/detector_internal.h"
 
 #include "base/clock.h"
@@ -13,8 +13,8 @@ static void contact(struct detector *detector, const struct incoming *incoming, 
         return;
     }
     uint32_t slot = peers_slot(&detector->peers, incoming->peer);
-    /* The peer is alive, so a failure that was not reported yet is void. */
-    pending_drop(&detector->pendings, slot, PENDING_FAILED);
+    /* The peer is alive, so cancel any failure that has not been reported yet. */
+    pending_drop(&detector->pending_reports, slot, PENDING_FAILED);
     observer->on_contact(observer->context, slot, incoming->received_ns, rtt_us);
 }
 
@@ -28,14 +28,14 @@ static uint32_t mismatches_of(const struct detector *detector,
            ((bits & CHECKSUM_SETTINGS) != 0 ? MISMATCH_SETTINGS : 0U);
 }
 
-/* Takes what a member says about itself, possibly passed on by a helper. A generation or version
- * above the one from gossip is reported. */
+/* Handles a member's vitals, which may have been relayed. Reports a generation or version above the
+ * one known from gossip. */
 static void learn_version(struct detector *detector, uint64_t name_hash, uint64_t generation,
                           const struct probe_message *message) {
     const struct vitals *vitals = &message->vitals;
     struct peer *peer = peers_find(&detector->peers, name_hash);
     const uint64_t known = peer != NULL ? peers_generation(&detector->peers, peer) : UINT64_MAX;
-    /* An unknown member, or an old generation of a known one, brings no news. */
+    /* Ignore unknown members, and old generations of known ones. */
     if (peer == NULL || generation < known) {
         return;
     }
@@ -52,8 +52,8 @@ static void learn_version(struct detector *detector, uint64_t name_hash, uint64_
     }
 }
 
-/* Answers what the sender holds of this node. */
-static void answer_accusation(struct detector *detector, const struct incoming *incoming) {
+/* Reacts to the sender's view of this node's status. */
+static void handle_held_status(struct detector *detector, const struct incoming *incoming) {
     const struct held *held = &incoming->message->held;
     if ((held->flags & HELD_DEAD) != 0) {
         const struct detector_report report = {
@@ -64,7 +64,7 @@ static void answer_accusation(struct detector *detector, const struct incoming *
         (void)notify(detector, &report);
     }
     if (held->flags != 0) {
-        own_refute(detector, held->version, incoming->message->head.source_name_hash);
+        own_refute(detector, held->version, incoming->message->header.source_name_hash);
     }
 }
 
@@ -76,7 +76,7 @@ static void answer_not_me(struct detector *detector, const struct incoming *inco
 static void receive_ping(struct detector *detector, const struct incoming *incoming) {
     const struct probe_message *ping = incoming->message;
     contact(detector, incoming, 0);
-    learn_version(detector, ping->head.source_name_hash, ping->head.source_generation, ping);
+    learn_version(detector, ping->header.source_name_hash, ping->header.source_generation, ping);
     /* The ping is for another member or another incarnation at this address. */
     if (ping->name_hash != detector->settings.name_hash ||
         ping->generation != detector->generation) {
@@ -84,8 +84,8 @@ static void receive_ping(struct detector *detector, const struct incoming *incom
         return;
     }
     own_pinged(detector);
-    /* The refutation comes first, so that the ack has the new version. */
-    answer_accusation(detector, incoming);
+    /* Refute first, so that the ACK carries the new version. */
+    handle_held_status(detector, incoming);
     struct probe_message reply = *ping;
     reply.held =
         incoming->peer != NULL ? send_held(detector, incoming->peer) : (struct held){.flags = 0};
@@ -94,8 +94,8 @@ static void receive_ping(struct detector *detector, const struct incoming *incom
     detector->counters.acks_sent += send_answer(detector, incoming, MESSAGE_ACK, &reply);
 }
 
-/* Finds the ping that this ack answers. sent_ns 0: there is none. `probe` is the active probe that
- * it answers, or NULL. */
+/* Finds the ping that this ACK answers; sent_ns is 0 if there is none. `probe` is the matching
+ * active probe, or NULL. */
 static struct late_ping ping_answered(struct detector *detector, const struct probe *probe,
                                       const struct probe_message *ack) {
     struct late_ping ping = {.is_measuring = true};
@@ -109,9 +109,9 @@ static struct late_ping ping_answered(struct detector *detector, const struct pr
     return ping;
 }
 
-/* Sends one more ping after a late answer. It shows whether the peer is far away or was only
- * stopped for a moment. */
-static void measure_again(struct detector *detector, const struct peer *peer) {
+/* Sends another ping after a late reply, to find out whether the peer is distant or only stalled
+ * briefly. */
+static void measure_retry(struct detector *detector, const struct peer *peer) {
     const struct detector_peer *identity = peers_known(&detector->peers, peer);
     struct late_ping ping = {.name_hash = identity->name_hash,
                              .generation = identity->generation,
@@ -123,7 +123,8 @@ static void measure_again(struct detector *detector, const struct peer *peer) {
     }
 }
 
-/* Measures the round trip. Returns the smoothed value in us; 0: it cannot be measured. */
+/* Records a round-trip time. Returns the smoothed value in microseconds, or 0 if it cannot be
+ * measured. */
 static uint32_t measure(struct detector *detector, const struct incoming *incoming,
                         uint64_t sent_ns) {
     if (incoming->received_ns < sent_ns) {
@@ -151,34 +152,34 @@ static uint32_t measure(struct detector *detector, const struct incoming *incomi
     return smoothed_us;
 }
 
-/* Handles an ack. An answer to this node's ping comes from its target, whatever its source address
- * is. A host with several addresses may answer from any of them, and only the target knows the
+/* Handles an ACK. A reply to this node's ping is attributed to the target whatever its source
+ * address, since a multihomed host may reply from any address and only the target knows the
  * sequence number. */
 static void receive_ack(struct detector *detector, struct incoming *incoming) {
     const struct probe_message *ack = incoming->message;
     struct probe *probe = probing_find(detector, ack->sequence, ack->name_hash, ack->generation);
-    /* If not, a helper passes on the target's ack. */
-    const bool is_own = ack->name_hash == ack->head.source_name_hash &&
-                        ack->generation == ack->head.source_generation;
+    /* Otherwise a relay has forwarded the target's ACK. */
+    const bool is_own = ack->name_hash == ack->header.source_name_hash &&
+                        ack->generation == ack->header.source_generation;
     const struct late_ping ping =
         is_own ? ping_answered(detector, probe, ack) : (struct late_ping){0};
     const bool has_ping = ping.sent_ns != 0 && incoming->peer != NULL;
     uint32_t rtt_us = 0;
     if (has_ping) {
         incoming->is_direct = true;
-        unanswered_drop(&detector->unanswereds, peers_slot(&detector->peers, incoming->peer));
+        unanswered_drop(&detector->unanswered_peers, peers_slot(&detector->peers, incoming->peer));
         rtt_us = ping.is_measuring ? measure(detector, incoming, ping.sent_ns) : 0;
     }
     contact(detector, incoming, rtt_us);
     if (has_ping && !ping.is_measuring && detector->settings.profile->has_rtt_timeouts) {
-        measure_again(detector, incoming->peer);
+        measure_retry(detector, incoming->peer);
     }
     if (probe != NULL || is_own) {
         learn_version(detector, ack->name_hash, ack->generation, ack);
     }
-    /* A status about this node has no generation. The packet's destination has it. */
+    /* The held status has no generation field, so the packet's destination generation applies. */
     if (is_own && incoming->source->destination_generation == detector->generation) {
-        answer_accusation(detector, incoming);
+        handle_held_status(detector, incoming);
     }
     if (probe != NULL) {
         probing_answered(detector, probe, ack->sequence);
@@ -191,7 +192,7 @@ static void receive_nack(struct detector *detector, const struct incoming *incom
     contact(detector, incoming, 0);
     for (uint32_t i = 0; i < detector->probes_count; i++) {
         if (probe_nacked(&detector->probes[i], incoming->message->sequence,
-                         incoming->message->head.source_name_hash)) {
+                         incoming->message->header.source_name_hash)) {
             detector->counters.nacks_received++;
             return;
         }
@@ -199,20 +200,19 @@ static void receive_nack(struct detector *detector, const struct incoming *incom
     detector->counters.answers_late++;
 }
 
-/* Handles the answer that the asked incarnation is not there. It counts only if it comes from the
- * address of that incarnation. If the sender is an older incarnation of the same name, it is the
- * same process, and its detector has not learnt of the new generation yet. Then the probe goes
- * on. */
+/* Handles a NOT_ME, which counts only if it comes from the address of the probed incarnation. If
+ * the sender is an older incarnation of the same name, it is the same process, whose detector has
+ * not yet learned of the new generation, and the probe continues. */
 static void receive_not_me(struct detector *detector, const struct incoming *incoming) {
     const struct probe_message *not_me = incoming->message;
-    const struct message_head *head = &not_me->head;
+    const struct message_header *header = &not_me->header;
     const struct peers *peers = &detector->peers;
     struct peer *asked = peers_find(peers, not_me->name_hash);
     contact(detector, incoming, 0);
     if (asked == NULL || peers_generation(peers, asked) != not_me->generation ||
         !peers_is_at(peers, asked, &incoming->source->address) ||
-        (head->source_name_hash == not_me->name_hash &&
-         head->source_generation <= not_me->generation)) {
+        (header->source_name_hash == not_me->name_hash &&
+         header->source_generation <= not_me->generation)) {
         detector->counters.answers_late++;
         return;
     }
@@ -232,9 +232,9 @@ static struct incoming incoming_of(const struct detector *detector,
                                ? source->received_ns
                                : detector->now_ns;
     const struct peers *peers = &detector->peers;
-    incoming.peer = peers_find(peers, message->head.source_name_hash);
+    incoming.peer = peers_find(peers, message->header.source_name_hash);
     if (incoming.peer != NULL &&
-        peers_generation(peers, incoming.peer) != message->head.source_generation) {
+        peers_generation(peers, incoming.peer) != message->header.source_generation) {
         incoming.peer = NULL;
     }
     incoming.is_direct =
@@ -249,31 +249,31 @@ static bool is_for_streams(uint8_t type) {
 void receive_message(struct detector *detector, const struct probe_message *message,
                      const struct packet_source *source) {
     struct incoming incoming = incoming_of(detector, message, source);
-    if (message->head.source_name_hash == detector->settings.name_hash) {
-        detector->counters.misdirected++; /* the gossip half settles name conflicts */
+    if (message->header.source_name_hash == detector->settings.name_hash) {
+        detector->counters.misdirected++; /* gossip resolves name conflicts */
         return;
     }
     /* The packet is for an earlier incarnation of this node. A ping is answered with NOT_ME. */
     if (source->destination_generation != 0 &&
         source->destination_generation != detector->generation) {
-        if (message->head.type == MESSAGE_PING) {
+        if (message->header.type == MESSAGE_PING) {
             answer_not_me(detector, &incoming);
         } else {
             detector->counters.misdirected++;
         }
         return;
     }
-    /* Streams carry only pings and their answers. */
-    if (source->stream != 0 && !is_for_streams(message->head.type)) {
+    /* Streams carry only pings and their replies. */
+    if (source->stream != 0 && !is_for_streams(message->header.type)) {
         detector->counters.misdirected++;
         return;
     }
-    /* An answer by datagram proves that datagrams pass in both directions. */
-    if (source->stream == 0 && message->head.type != MESSAGE_PING &&
-        message->head.type != MESSAGE_PING_REQ) {
+    /* A datagram reply proves that datagrams pass in both directions. */
+    if (source->stream == 0 && message->header.type != MESSAGE_PING &&
+        message->header.type != MESSAGE_PING_REQ) {
         datagram_path_reset(detector);
     }
-    switch (message->head.type) {
+    switch (message->header.type) {
     case MESSAGE_PING:
         receive_ping(detector, &incoming);
         break;

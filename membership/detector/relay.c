@@ -1,10 +1,11 @@
-/* membership/detector/relay.c - indirect probes for other nodes (SWIM, DSN 2002, section 3.1).
+/* membership/detector/relay.c - indirect probes on behalf of other nodes (SWIM, DSN 2002, section
+ * 3.1).
  *
  *     origin --PING_REQ--> this node --PING--> target
  *     origin <----ACK----- this node <---ACK-- target
- *     origin <---NACK----- this node           after 4/5 of the time without an answer
+ *     origin <---NACK----- this node           after 4/5 of the time without a reply
  *
- * The NACK shows the origin that at least this node is alive (Lifeguard, DSN 2018, section IV
+ * The NACK shows the origin that at least this node is reachable (Lifeguard, DSN 2018, section IV
  * A). */
 #include "membership/detector/detector_internal.h"
 
@@ -125,11 +126,11 @@ void relay_ping_req(struct detector *detector, const struct incoming *incoming) 
         return;
     }
     if (relay->next_ns < detector->now_ns) {
-        /* The request waited in the inbox, so the nack is due at once. */
+        /* The request was delayed in the inbox, so the NACK is due immediately. */
         relay->next_ns = detector->now_ns;
     }
     relay->origin = source->address;
-    relay->origin_generation = incoming->message->head.source_generation;
+    relay->origin_generation = incoming->message->header.source_generation;
     relay->origin_sequence = request->sequence;
     relay->target_name_hash = request->name_hash;
     relay->target_generation = request->generation;
@@ -148,13 +149,13 @@ bool relay_ack(struct detector *detector, const struct probe_message *ack) {
     struct probe_message reply = *ack;
     reply.sequence = relay->origin_sequence;
     reply.held = (struct held){0};
-    reply.checksums = 0; /* they were salted with the sequence number of this node */
+    reply.checksums = 0; /* they were salted with this node's sequence number */
     (void)send_message(detector, &relay->origin, relay->origin_generation, MESSAGE_ACK, &reply);
     relays_remove(&detector->relays, relay);
     return true;
 }
 
-/* Sends the nacks that are due, and ends the relays whose origin has judged. */
+/* Sends the NACKs that are due, and removes the relays whose origin's probe has ended. */
 void relay_step(struct detector *detector) {
     struct relay *relay = relays_due(&detector->relays, detector->now_ns);
     while (relay != NULL) {

@@ -1,8 +1,8 @@
-/* membership/detector/schedule.c - when probes begin, and how long they wait for an answer.
+/* membership/detector/schedule.c - when probes start, and their timeouts.
  *
- * One probe begins in each period that is not skipped. A verification begins at once when gossip
- * requests it. So several members probe a suspect within a few round trips, where SWIM needs a
- * round of the list. */
+ * One probe starts in each period that is not skipped. A verification starts as soon as gossip
+ * requests it, so several members probe a suspect within a few round trips, whereas SWIM needs a
+ * pass through the member list. */
 #include "membership/detector/detector.h"
 #include "membership/detector/detector_internal.h"
 
@@ -10,23 +10,23 @@
 #include "henge/members.h"
 
 enum {
-    /* With worse local health than this, the node is no reliable witness. */
+    /* Above this local health score, the node is too unreliable to confirm a suspicion. */
     VERIFY_HEALTH_MAX = 1,
-    /* The longest direct timeout, in periods, of a peer that is further away than the settings
-     * expect. */
+    /* The maximum direct timeout, in periods, for a peer that is more distant than the settings
+     * allow for. */
     FAR_PERIODS = 2,
-    STEADY_DIVISOR = 8, /* round trips are steady if their deviation is below 1/8 of their mean */
-    /* The length of the indirect stage, in direct timeouts. The helpers send their nacks after 4/5
-     * of it, and the last fifth is for their way back. */
+    STEADY_DIVISOR = 8, /* an RTT is steady if its deviation is below 1/8 of its mean */
+    /* The length of the indirect stage, in direct timeouts. Relays send their NACKs after 4/5 of
+     * it, which leaves the last fifth for delivery. */
     INDIRECT_TIMEOUTS = 5
 };
 
-/* The probe period, stretched by local health. */
+/* The probe period, scaled by local health. */
 static uint64_t probe_period(const struct detector *detector) {
-    return local_health_stretch(&detector->health, detector->settings.period_ns);
+    return local_health_scale(&detector->health, detector->settings.period_ns);
 }
 
-/* The time from one periodic probe to the next, for a period of this length. */
+/* The interval between periodic probes, for a period of this length. */
 static uint64_t probe_interval(const struct detector *detector, uint64_t period_ns) {
     return period_ns * (1 + (uint64_t)detector->settings.skipped_periods);
 }
@@ -40,20 +40,20 @@ uint64_t schedule_retry(const struct detector *detector) {
     return retry_ns > 0 ? retry_ns : 1;
 }
 
-/* The estimate for a peer. One that was never measured gets the estimate of all peers together. */
+/* A peer's round-trip estimate, or the estimate across all peers if it has not been measured. */
 static struct rtt rtt_of(const struct detector *detector, const struct peer *peer) {
     const struct rtt rtt = peers_rtt(&detector->peers, peer);
     return rtt.smoothed != 0 ? rtt : detector->rtt_of_all;
 }
 
-/* The smoothed round trip plus a quarter for its variation; 0: never measured. */
+/* The smoothed round-trip time plus a 25% margin, or 0 if it has not been measured. */
 static uint64_t round_trip(const struct detector *detector, const struct peer *peer) {
     const struct rtt rtt = rtt_of(detector, peer);
     uint64_t smoothed_ns = rtt_smoothed_us(&rtt) * NS_PER_US;
     return smoothed_ns + smoothed_ns / 4;
 }
 
-/* The longest direct timeout that the settings allow. */
+/* The maximum direct timeout that the settings allow. */
 static uint64_t longest_timeout(const struct detector_settings *settings) {
     uint64_t half_ns = settings->period_ns / 2;
     return settings->timeout_max_ns < half_ns ? settings->timeout_max_ns : half_ns;
@@ -65,8 +65,8 @@ static bool is_far(const struct detector *detector, const struct peer *peer) {
            round_trip(detector, peer) > longest_timeout(settings);
 }
 
-/* Only steady round trips count. A few long ones during a burst of load are no reason to change the
- * settings. */
+/* Only steady round-trip times count. A few outliers during a load spike are no reason to change
+ * the settings. */
 bool schedule_is_far(const struct detector *detector, const struct peer *peer) {
     const struct rtt rtt = peers_rtt(&detector->peers, peer);
     uint64_t smoothed_ns = rtt_smoothed_us(&rtt) * NS_PER_US;
@@ -75,13 +75,13 @@ bool schedule_is_far(const struct detector *detector, const struct peer *peer) {
            2 * smoothed_ns > longest_timeout(&detector->settings);
 }
 
-/* The timeout of a peer that is further away than the settings expect: what it needs, up to
+/* A peer that is more distant than the settings allow for gets the timeout that it needs, up to
  * FAR_PERIODS. Otherwise every probe of it would fail. */
 static uint64_t far_timeout(const struct detector *detector, const struct peer *peer) {
     uint64_t timeout_ns = round_trip(detector, peer);
     uint64_t longest_ns = FAR_PERIODS * detector->settings.period_ns;
     timeout_ns = timeout_ns < longest_ns ? timeout_ns : longest_ns;
-    return local_health_stretch(&detector->health, timeout_ns) + schedule_backlogs(detector);
+    return local_health_scale(&detector->health, timeout_ns) + schedule_backlogs(detector);
 }
 
 /* At most half of the period, because the indirect stage needs the other half. */
@@ -96,12 +96,12 @@ uint64_t schedule_direct_timeout(const struct detector *detector, const struct p
             ? rtt_timeout_ns(&rtt, settings->timeout_min_ns, settings->timeout_max_ns)
             : settings->timeout_max_ns;
     uint64_t half_ns = probe_period(detector) / 2;
-    timeout_ns = local_health_stretch(&detector->health, timeout_ns) + schedule_backlogs(detector);
+    timeout_ns = local_health_scale(&detector->health, timeout_ns) + schedule_backlogs(detector);
     return timeout_ns < half_ns ? timeout_ns : half_ns;
 }
 
-/* How long a probe lasts. In SWIM it is the whole period. If the round trips are known, a probe can
- * end after a few of them. A later answer is unlikely, and the accused member still has time to
+/* The duration of a probe. In SWIM it is the whole period, but with known round-trip times a probe
+ * can end after a few of them: a later reply is unlikely, and the suspect still has time to
  * refute. */
 static uint64_t probe_length(const struct detector *detector, const struct peer *peer) {
     uint64_t period_ns = probe_period(detector);
@@ -110,13 +110,13 @@ static uint64_t probe_length(const struct detector *detector, const struct peer 
     }
     uint64_t timeout_ns = schedule_direct_timeout(detector, peer);
     uint64_t length_ns = (1 + INDIRECT_TIMEOUTS) * timeout_ns;
-    /* The ping of the indirect stage must have time for its answer, also from a far peer. */
+    /* The indirect stage must leave time for a reply, even from a distant peer. */
     uint64_t longest_ns = 2 * timeout_ns > period_ns ? 2 * timeout_ns : period_ns;
     return length_ns < longest_ns ? length_ns : longest_ns;
 }
 
-/* Pings a DEAD member. If it is alive, it learns of its verdict this way and refutes it. If it does
- * not answer, nothing changes. */
+/* Pings a DEAD member, so that it learns of its death and refutes it if it is alive. Nothing
+ * changes if it does not reply. */
 static void ping_dead(struct detector *detector) {
     if (detector->periods_to_dead > 1) {
         detector->periods_to_dead--;
@@ -141,8 +141,7 @@ static struct probe_target target_of(const struct detector *detector, const stru
 static void begin_period(struct detector *detector) {
     struct peers *peers = &detector->peers;
     if (peers->probed.count == 0) {
-        /* Only DEAD peers are left, or none. There is nothing to do in the periods between their
-         * pings. */
+        /* At most DEAD peers remain, so skip the periods between their pings. */
         detector->periods_to_dead = 1;
         ping_dead(detector);
         detector->next_period_ns =
@@ -150,7 +149,7 @@ static void begin_period(struct detector *detector) {
                                    : detector->now_ns + DEAD_PERIODS * detector->settings.period_ns;
         return;
     }
-    own_speak_up(detector, false);
+    own_announce(detector, false);
     const uint32_t slot = rotation_next(&peers->probed, &detector->random);
     const struct peer *peer = peers_at(peers, slot);
     const struct probe_target target = target_of(detector, peer);
@@ -160,15 +159,15 @@ static void begin_period(struct detector *detector) {
     ping_dead(detector);
 }
 
-/* Chooses a random phase, so that nodes that started or resumed together do not probe at the same
- * moments. */
+/* Chooses a random phase, so that nodes that started or resumed together do not probe in
+ * lockstep. */
 static void pick_phase(struct detector *detector) {
     detector->is_unscheduled = false;
     const uint64_t interval_ns = probe_interval(detector, detector->settings.period_ns);
     detector->next_period_ns = detector->now_ns + random_below(&detector->random, interval_ns);
 }
 
-/* A free verification; NULL: all are in use. */
+/* Returns an idle verification probe, or NULL if all are in use. */
 static struct probe *free_verification(struct detector *detector) {
     uint32_t count = detector->probes_count;
     for (uint32_t i = 1; i < count; i++) {
@@ -180,23 +179,24 @@ static struct probe *free_verification(struct detector *detector) {
 }
 
 void detector_verify(struct detector *detector, uint32_t slot, uint64_t generation,
-                     uint32_t version, bool is_witness) {
+                     uint32_t version, bool reports_failure) {
     const struct peer *peer = peers_at(&detector->peers, slot);
     bool is_wanted = peer != NULL && peers_is_probed(peers_known(&detector->peers, peer)->status) &&
                      peers_generation(&detector->peers, peer) == generation &&
                      peers_known(&detector->peers, peer)->version <= version &&
-                     !probing_is_under_way(detector, slot);
+                     !probing_is_active(detector, slot);
     struct probe *free = is_wanted ? free_verification(detector) : NULL;
     if (free == NULL) {
         detector->counters.verifications_dropped++;
         return;
     }
-    *free = (struct probe){
-        .stage = PROBE_ASKED, .is_witness = is_witness, .target = target_of(detector, peer)};
+    *free = (struct probe){.stage = PROBE_ASKED,
+                           .reports_failure = reports_failure,
+                           .target = target_of(detector, peer)};
     free->target.version = version;
 }
 
-/* NULL: the peer was probed on a hint a moment ago, or too many others were. */
+/* Returns NULL if this peer, or too many others, have just been probed on a hint. */
 static struct recent_hint *hint_entry(struct detector *detector, uint64_t name_hash) {
     struct recent_hint *unused = NULL;
     for (struct recent_hint *hint = detector->hints; hint < detector->hints + HINTED_PEERS_MAX;
@@ -214,7 +214,7 @@ void schedule_hint(struct detector *detector, const struct peer *peer) {
     const struct probe_target target = target_of(detector, peer);
     struct recent_hint *hint = hint_entry(detector, target.name_hash);
     if (hint == NULL || !peers_is_probed(peers_known(&detector->peers, peer)->status) ||
-        probing_is_under_way(detector, target.slot)) {
+        probing_is_active(detector, target.slot)) {
         return;
     }
     struct probe *probe = free_verification(detector);
@@ -229,14 +229,14 @@ static void begin_verification(struct detector *detector, struct probe *probe) {
     const struct peer *peer = peers_at(&detector->peers, probe->target.slot);
     const bool is_refuted = peers_known(&detector->peers, peer)->version > probe->target.version;
     const bool is_healthy = detector->health.score <= VERIFY_HEALTH_MAX;
-    if (((is_healthy && probe->is_witness) || probe->is_hinted) && !is_refuted) {
-        probe->is_witness = is_healthy;
+    if (((is_healthy && probe->reports_failure) || probe->is_hinted) && !is_refuted) {
+        probe->reports_failure = is_healthy;
         probing_begin(detector, probe, probe->target, probe_length(detector, peer));
         return;
     }
-    detector->counters.verifications_dropped += probe->is_witness;
+    detector->counters.verifications_dropped += probe->reports_failure;
     probe->stage = PROBE_IDLE;
-    /* A single ping may still show that the suspect is alive. Silence is not reported. */
+    /* A single ping may still show that the suspect is alive, but a timeout is not reported. */
     if (!is_refuted) {
         (void)send_ping(detector, peer, send_next_sequence(detector), NULL);
     }

@@ -1,7 +1,7 @@
-/* membership/detector/send.c - outgoing messages of the detector.
+/* membership/detector/send.c - the detector's outgoing messages.
  *
- * Most are datagrams. A PING and its answer can also use a stream. If the path loses datagrams but
- * lets streams pass, as some firewalls do, this last attempt of a probe shows that the member is
+ * Most are datagrams, but a PING and its reply can also use a stream. If the path drops datagrams
+ * but passes streams, as some firewalls do, this last attempt of a probe shows that the member is
  * alive. */
 #include "membership/detector/detector.h"
 #include "membership/detector/detector_internal.h"
@@ -19,7 +19,7 @@ uint32_t send_next_sequence(struct detector *detector) {
     return detector->sequence;
 }
 
-/* Only some profiles tell a peer that it is suspected. All tell it that it is held DEAD. */
+/* All profiles notify a peer that it is considered dead, but only some that it is suspected. */
 struct held send_held(const struct detector *detector, const struct peer *peer) {
     const struct detector_peer *known = peers_known(&detector->peers, peer);
     if (known->status == HENGE_DEAD) {
@@ -45,30 +45,30 @@ uint8_t send_checksums(const struct detector *detector, uint32_t sequence) {
     return probe_wire_checksums(detector->ring, detector->shared_settings, sequence);
 }
 
-static struct message_head head_of(const struct detector *detector, uint8_t type) {
-    return (struct message_head){.type = type,
-                                 .source_name_hash = detector->settings.name_hash,
-                                 .source_generation = detector->generation};
+static struct message_header header_of(const struct detector *detector, uint8_t type) {
+    return (struct message_header){.type = type,
+                                   .source_name_hash = detector->settings.name_hash,
+                                   .source_generation = detector->generation};
 }
 
 bool send_message(struct detector *detector, const struct henge_address *address,
                   uint64_t generation, uint8_t type, struct probe_message *message) {
     const struct outbox *outbox = detector->outbox;
     size_t capacity = 0;
-    uint8_t *room = outbox->begin(outbox->context, &capacity);
-    if (room == NULL) {
+    uint8_t *buffer = outbox->begin(outbox->context, &capacity);
+    if (buffer == NULL) {
         return false;
     }
     struct packet_target target = {
         .address = *address, .generation = generation, .channel = CHANNEL_DETECTOR};
-    struct bytes_writer writer = bytes_writer_of(room, capacity);
-    message->head = head_of(detector, type);
+    struct bytes_writer writer = bytes_writer_of(buffer, capacity);
+    message->header = header_of(detector, type);
     probe_wire_put(&writer, message);
     outbox->commit(outbox->context, &target, writer.failed ? 0 : bytes_written(&writer));
     return !writer.failed;
 }
 
-/* The index of a free payload; DETECTOR_STREAM_PAYLOADS_MAX: there is none. */
+/* The index of a free payload, or DETECTOR_STREAM_PAYLOADS_MAX if there is none. */
 static uint32_t free_payload(struct detector *detector) {
     for (uint32_t i = 0; i < DETECTOR_STREAM_PAYLOADS_MAX; i++) {
         struct lent_payload **payload = &detector->stream_payloads[i];
@@ -83,7 +83,7 @@ static uint32_t free_payload(struct detector *detector) {
     return DETECTOR_STREAM_PAYLOADS_MAX;
 }
 
-/* Lends the message to a new stream to `target`. If that is NULL, it answers on `stream`. */
+/* Sends the message on a new stream to `target`, or as a reply on `stream` if that is NULL. */
 static bool send_by_stream(struct detector *detector, const struct packet_target *target,
                            uint32_t stream, const struct probe_message *message) {
     const struct outbox *outbox = detector->outbox;
@@ -127,17 +127,17 @@ bool send_answer(struct detector *detector, const struct incoming *question, uin
                  struct probe_message *message) {
     const struct packet_source *source = question->source;
     if (source->stream == 0) {
-        return send_message(detector, &source->address, question->message->head.source_generation,
+        return send_message(detector, &source->address, question->message->header.source_generation,
                             type, message);
     }
-    message->head = head_of(detector, type);
+    message->header = header_of(detector, type);
     return send_by_stream(detector, NULL, source->stream, message);
 }
 
 static struct probe_message ping_of(const struct detector *detector, const struct peer *peer,
                                     uint32_t sequence, const struct held *held) {
     const struct detector_peer *target = peers_known(&detector->peers, peer);
-    return (struct probe_message){.head = head_of(detector, MESSAGE_PING),
+    return (struct probe_message){.header = header_of(detector, MESSAGE_PING),
                                   .sequence = sequence,
                                   .name_hash = target->name_hash,
                                   .generation = target->generation,

@@ -3,16 +3,15 @@
 
 #include "base/clock.h"
 
-/* One minute. It is far above every timeout, and low enough for the sums below to fit into 32
- * bits. */
+/* One minute: far above any timeout, and low enough for the sums below to fit in 32 bits. */
 #define SAMPLE_MAX_US UINT32_C(60000000)
 
 enum { MANTISSA_BITS = 12, MANTISSA = 1 << MANTISSA_BITS };
 
 static uint32_t expand(uint16_t packed) {
-    uint32_t doublings = (uint32_t)packed >> MANTISSA_BITS;
+    uint32_t exponent = (uint32_t)packed >> MANTISSA_BITS;
     uint32_t mantissa = packed & (MANTISSA - 1);
-    return doublings == 0 ? mantissa : (MANTISSA + mantissa) << (doublings - 1);
+    return exponent == 0 ? mantissa : (MANTISSA + mantissa) << (exponent - 1);
 }
 
 /* Rounds to the nearest value. us must be below 2^27. */
@@ -79,6 +78,6 @@ void local_health_improve(struct local_health *health) {
     }
 }
 
-uint64_t local_health_stretch(const struct local_health *health, uint64_t duration_ns) {
+uint64_t local_health_scale(const struct local_health *health, uint64_t duration_ns) {
     return duration_ns * (1 + (uint64_t)health->score);
 }

@@ -19,10 +19,10 @@ static bool is_recent(const struct node_state *state, uint64_t at_ns) {
 void absence_lost(struct absence *absence, const struct node_state *state,
                   uint32_t members_before) {
     struct partition *partition = &absence->partition;
-    const uint64_t apart_ns = 2 * suspicion_max_ns(state, members_before);
+    const uint64_t gap_ns = 2 * suspicion_max_ns(state, members_before);
     const bool has_healed =
         partition->returned_ns > partition->lost_ns && members_before >= partition->size;
-    if (partition->lost_ns == 0 || state->now_ns - partition->lost_ns > apart_ns || has_healed) {
+    if (partition->lost_ns == 0 || state->now_ns - partition->lost_ns > gap_ns || has_healed) {
         partition->size = partition->least_live = partition->least_alive = members_before;
     }
     if (has_healed) {
@@ -102,7 +102,7 @@ void absence_discovered(struct absence *absence, const struct node_state *state,
 }
 
 void absence_paused(struct absence *absence, const struct node_state *state, uint64_t pause_ns) {
-    absence->woke_ns = state->now_ns;
+    absence->resumed_ns = state->now_ns;
     absence->pause_ns = pause_ns;
 }
 
@@ -128,9 +128,9 @@ static bool was_away(const struct absence *absence, const struct node_state *sta
            (is_recent(state, partition->returned_ns) && is_returned(partition, name_hash));
 }
 
-bool absence_doubts_verdict(const struct absence *absence, const struct node_state *state,
-                            uint32_t slot, uint64_t sender) {
-    /* While other members return, even a relayed verdict must leave time for a refutation. */
+bool absence_doubts_death(const struct absence *absence, const struct node_state *state,
+                          uint32_t slot, uint64_t sender) {
+    /* While other members are returning, even a relayed death must leave time for a refutation. */
     const struct partition *partition = &absence->partition;
     const bool is_healing = partition->returned_ns != 0 &&
                             state->now_ns - partition->returned_ns < suspicion_min_ns(state) &&
@@ -156,7 +156,7 @@ static uint32_t members_here(const struct absence *absence, const struct node_st
 }
 
 uint32_t absence_side(const struct absence *absence, const struct node_state *state) {
-    if (is_recent(state, absence->woke_ns) || isolation_was_cut_off_ns(state) != 0) {
+    if (is_recent(state, absence->resumed_ns) || isolation_recent_ns(state) != 0) {
         return 1;
     }
     const uint32_t here = members_here(absence, state);
@@ -172,16 +172,15 @@ static enum side side_of(const struct absence *absence, const struct node_state 
     const uint32_t here = members_here(absence, state);
     /* After this long both sides have finished declaring each other dead. */
     const bool is_settled = dead_ns >= suspicion_max_ns(state, size);
-    if (isolation_was_cut_off_ns(state) != 0 || 2 * here < size) {
+    if (isolation_recent_ns(state) != 0 || 2 * here < size) {
         return SIDE_MINORITY;
     }
     /* An unknown sender may have joined the other side, or have been forgotten. */
-    const bool is_stranger =
-        partition->lost_ns != 0 && table_find(&state->table, sender) == NO_SLOT;
-    if (!is_stranger && !was_away(absence, state, sender)) {
+    const bool is_unknown = partition->lost_ns != 0 && table_find(&state->table, sender) == NO_SLOT;
+    if (!is_unknown && !was_away(absence, state, sender)) {
         const bool is_outvoted = sender_side != 0 && 2 * sender_side < here;
         const bool may_be_unnoticed = here < live && !is_settled;
-        return (is_outvoted || may_be_unnoticed) && !is_recent(state, absence->woke_ns)
+        return (is_outvoted || may_be_unnoticed) && !is_recent(state, absence->resumed_ns)
                    ? SIDE_UNCLEAR
                    : SIDE_MINORITY;
     }
@@ -190,7 +189,7 @@ static enum side side_of(const struct absence *absence, const struct node_state 
     if (is_settled && sender_side >= own_side) {
         return sender_side > own_side ? SIDE_MINORITY : SIDE_UNCLEAR;
     }
-    /* Until then, both sides may believe that they are the majority. */
+    /* Until then, each side may consider itself the majority. */
     const bool is_disputed = !is_settled && 2 * sender_side > size;
     return 2 * here == size || is_disputed ? SIDE_UNCLEAR : SIDE_MAJORITY;
 }
@@ -200,7 +199,7 @@ static enum side side_of(const struct absence *absence, const struct node_state 
 static uint64_t estimated_dead_ns(const struct absence *absence, const struct node_state *state,
                                   uint64_t sender) {
     const struct partition *partition = &absence->partition;
-    uint64_t away_ns = is_recent(state, absence->woke_ns) ? absence->pause_ns : 0;
+    uint64_t away_ns = is_recent(state, absence->resumed_ns) ? absence->pause_ns : 0;
     const uint32_t slot = table_find(&state->table, sender);
     if (slot != NO_SLOT && member_at(state, slot)->status == HENGE_DEAD) {
         const uint64_t lost_ns = table_status_age_ns(&state->table, slot, state->now_ns);
@@ -215,13 +214,14 @@ static uint64_t estimated_dead_ns(const struct absence *absence, const struct no
 struct report {
     enum side side;
     uint64_t dead_ns;
-    uint32_t versions; /* one more than the version declared dead; 0: not in this generation */
-    /* When the sender saw this node return; 0: it has not. */
+    uint32_t versions; /* one more than the version declared dead; 0 for an earlier generation */
+    /* When the sender saw this node return, or 0 if it has not. */
     uint64_t returned_ns;
 };
 
-/* True if the report is about a later death than the mark, or says that the death lasted well past
- * the mark. The latter happens when this node hears of its death long before it is heard again. */
+/* True if the report is about a later death than the mark, or shows that the death lasted well past
+ * the mark. The latter happens when this node learns of its death long before its own messages get
+ * through again. */
 static bool mark_advance(struct absence_mark *mark, const struct node_state *state,
                          const struct report *report) {
     const uint64_t spread_ns = 2 * dissemination_bound_ns(state) + state->settings.probe_period_ns;
@@ -242,7 +242,7 @@ static struct absence_result take(struct absence *absence, const struct node_sta
                                   const struct report *report, bool may_be_removed) {
     struct absence_result result = {0};
     /* The majority has missed nothing, whatever the other side says. */
-    if (report->side == SIDE_MAJORITY || !node_state_can_speak(state)) {
+    if (report->side == SIDE_MAJORITY || !node_state_is_active(state)) {
         return result;
     }
     if (mark_advance(&absence->counted, state, report)) {
@@ -291,6 +291,6 @@ struct absence_result absence_notified(struct absence *absence, const struct nod
     /* This node may be unsure of its side, while the sender has stayed with most members. */
     result.was_in_minority |= report.side == SIDE_UNCLEAR &&
                               2 * notice->side > table_size(&state->table) &&
-                              node_state_can_speak(state);
+                              node_state_is_active(state);
     return result;
 }

@@ -24,25 +24,25 @@ struct node_state;
 
 enum {
     RETURNS_WORDS = 8,
-    RETURNS_PERIODS = 20, /* a member that has returned counts as part of the other side so long */
-    SILENT_PERIODS = 2    /* a reachable member refutes a suspicion, or a DEAD, sooner */
+    RETURNS_PERIODS = 20, /* how long a returned member counts as part of the other side */
+    SILENT_PERIODS = 2    /* a reachable member refutes a suspicion or a DEAD sooner than this */
 };
 
 /* A partition as this node saw it: members died in quick succession and later came back alive. */
 struct partition {
-    uint64_t lost_ns;     /* the last of these deaths; 0: none yet */
+    uint64_t lost_ns;     /* the last of these deaths, or 0 */
     uint32_t size;        /* the cluster size before the first of them */
     uint32_t least_live;  /* the fewest ALIVE and SUSPECT members after any of them */
     uint32_t least_alive; /* the same without SUSPECT members */
     uint32_t returned_count;
-    uint64_t returned_ns; /* the last return; 0: none yet */
+    uint64_t returned_ns; /* the last return, or 0 */
     /* The members that returned, as a Bloom filter of name hashes. */
     uint64_t returned[RETURNS_WORDS];
 };
 
 /* The latest report that had an effect. Repeated reports of the same death have none. */
 struct absence_mark {
-    uint64_t at_ns;         /* 0: none */
+    uint64_t at_ns;         /* 0 if there is none */
     uint32_t versions_seen; /* one more than the highest version reported dead */
 };
 
@@ -50,8 +50,8 @@ struct absence {
     struct partition partition;
     uint32_t count; /* membership_absences */
     struct absence_mark counted, removed;
-    uint64_t woke_ns;  /* the end of the last pause long enough to be declared dead; 0: none */
-    uint64_t pause_ns; /* its length */
+    uint64_t resumed_ns; /* the end of the last pause long enough to be declared dead, or 0 */
+    uint64_t pause_ns;   /* its length */
 };
 
 /* What a report means for this node. */
@@ -80,8 +80,8 @@ void absence_new_generation(struct absence *absence);
 
 /* True if a DEAD that `sender` gossips about the member in `slot` may stem from the other side of a
  * partition, which considers this whole side dead. */
-bool absence_doubts_verdict(const struct absence *absence, const struct node_state *state,
-                            uint32_t slot, uint64_t sender);
+bool absence_doubts_death(const struct absence *absence, const struct node_state *state,
+                          uint32_t slot, uint64_t sender);
 /* The number of members that this node stayed in contact with, for its return notices. */
 uint32_t absence_side(const struct absence *absence, const struct node_state *state);
 

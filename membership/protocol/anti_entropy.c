@@ -11,7 +11,8 @@
 /* As fractions of the dissemination bound: the mean time until the first random SYNC, and until the
  * one after a repair that changed something. */
 enum { FIRST_DIVISOR = 2, SOON_DIVISOR = 4 };
-/* Between two pulls of a node whose datagrams are blocked. Each may bring most of the table. */
+/* The minimum interval between pulls while datagrams are blocked, since each may transfer most of
+ * the table. */
 enum { STREAM_PULL_PERIODS = 3 };
 
 void anti_entropy_init(struct anti_entropy *anti_entropy, struct memory *memory,
@@ -38,8 +39,8 @@ static bool is_recent(const struct node_state *state, const struct peer_report *
     return state->now_ns - report->received_ns <= recent_ns(state);
 }
 
-/* The entry for a peer's report: its own one, or the oldest if that is not recent any more, or a
- * new one. When all are in use and recent, the oldest. NULL: no memory for the first one. */
+/* Returns the entry for a peer's report: its existing one, else the oldest if that has expired,
+ * else a new one, else the oldest. Returns NULL if the first entry cannot be allocated. */
 static struct peer_report *report_entry(struct anti_entropy *anti_entropy, struct node_state *state,
                                         uint32_t slot) {
     struct peer_report *oldest = anti_entropy->reports;
@@ -55,15 +56,16 @@ static struct peer_report *report_entry(struct anti_entropy *anti_entropy, struc
     if (anti_entropy->reports_count > 0 && !is_recent(state, oldest)) {
         return oldest;
     }
-    bool has_room = memory_make_room(anti_entropy->memory, &anti_entropy->reports,
-                                     &anti_entropy->reports_capacity, anti_entropy->reports_count,
-                                     PEER_REPORTS_MAX, sizeof(*oldest), HENGE_MEMORY_MEMBER);
-    return has_room ? &anti_entropy->reports[anti_entropy->reports_count++] : oldest;
+    bool has_space = memory_make_room(anti_entropy->memory, &anti_entropy->reports,
+                                      &anti_entropy->reports_capacity, anti_entropy->reports_count,
+                                      PEER_REPORTS_MAX, sizeof(*oldest), HENGE_MEMORY_MEMBER);
+    return has_space ? &anti_entropy->reports[anti_entropy->reports_count++] : oldest;
 }
 
-/* Tells how long this node and a peer had different members. In a large cluster the reports of most
- * peers are soon replaced. So one that agrees may do so since long ago, and have been counted. */
-static void convergence_tell(const struct node_state *state, uint64_t peer_age_ns) {
+/* Reports how long this node and a peer had different tables. In a large cluster most peers'
+ * entries are soon replaced, so a peer that agrees may have done so for a long time and been
+ * counted already. */
+static void report_convergence(const struct node_state *state, uint64_t peer_age_ns) {
     const struct membership_observer *observer = &state->observer;
     const uint64_t own_age_ns = state->now_ns - state->table.fingerprint_since_ns;
     const uint64_t longer_ns = own_age_ns > peer_age_ns ? own_age_ns : peer_age_ns;
@@ -73,7 +75,7 @@ static void convergence_tell(const struct node_state *state, uint64_t peer_age_n
     }
 }
 
-/* Stores a peer's fingerprint. False: it equals the peer's last one. */
+/* Stores a peer's fingerprint. Returns false if it is unchanged. */
 static bool report_put(struct anti_entropy *anti_entropy, struct node_state *state, uint32_t slot,
                        uint64_t fingerprint, uint64_t age_ns) {
     uint64_t now_ns = state->now_ns, age_ms = age_ns / NS_PER_MS;
@@ -84,7 +86,7 @@ static bool report_put(struct anti_entropy *anti_entropy, struct node_state *sta
     bool is_new = report->slot != slot || report->fingerprint != fingerprint;
     if (fingerprint == state->table.fingerprint &&
         (is_new || report->received_ns < state->table.fingerprint_since_ns)) {
-        convergence_tell(state, age_ns);
+        report_convergence(state, age_ns);
     }
     *report =
         (struct peer_report){.fingerprint = fingerprint,
@@ -120,8 +122,8 @@ static uint64_t longest_interval(const struct node_state *state) {
     return periods * state->settings.probe_period_ns;
 }
 
-void anti_entropy_no_room(struct anti_entropy *anti_entropy, struct node_state *state) {
-    anti_entropy->no_room_until_ns = state->now_ns + longest_interval(state);
+void anti_entropy_table_full(struct anti_entropy *anti_entropy, struct node_state *state) {
+    anti_entropy->full_until_ns = state->now_ns + longest_interval(state);
 }
 
 void anti_entropy_pause(struct anti_entropy *anti_entropy, const struct node_state *state,
@@ -132,14 +134,14 @@ void anti_entropy_pause(struct anti_entropy *anti_entropy, const struct node_sta
 
 static uint64_t pause_end_ns(const struct anti_entropy *anti_entropy,
                              const struct node_state *state) {
-    return anti_entropy->paused_ns + node_state_stretched_ns(state, anti_entropy->pause_ns);
+    return anti_entropy->paused_ns + node_state_scaled_ns(state, anti_entropy->pause_ns);
 }
 
 static bool is_paused(const struct anti_entropy *anti_entropy, const struct node_state *state) {
     return state->now_ns < pause_end_ns(anti_entropy, state);
 }
 
-void anti_entropy_brought(struct anti_entropy *anti_entropy, struct node_state *state) {
+void anti_entropy_repaired(struct anti_entropy *anti_entropy, struct node_state *state) {
     if (state->settings.profile->is_sync_full || anti_entropy->random_due_ns == TIME_NEVER) {
         return;
     }
@@ -162,7 +164,7 @@ bool anti_entropy_peer_fingerprint(struct anti_entropy *anti_entropy, struct nod
     }
     /* One SYNC at a time is enough, and a full table cannot be repaired. */
     if (state->settings.profile->is_sync_full || anti_entropy->wanted_slot != NO_SLOT ||
-        state->now_ns < anti_entropy->no_room_until_ns) {
+        state->now_ns < anti_entropy->full_until_ns) {
         return true;
     }
     uint64_t bound_ns = dissemination_bound_ns(state);
@@ -191,7 +193,7 @@ static struct agreement agreement_of(const struct anti_entropy *anti_entropy,
             found.until_ns = time_earlier(found.until_ns, now_ns + bound_ns - age_ns);
             continue;
         }
-        /* A member that has left or died can no longer come to agree. */
+        /* A member that has left or died can no longer converge. */
         const struct member *peer = member_at(state, report->slot);
         if (peer->record == NULL || peer->status >= HENGE_DEAD) {
             continue;
@@ -231,8 +233,8 @@ void anti_entropy_send(struct node_state *state, const struct henge_address *add
 
 /* If no folded sum differs but the fingerprints do, all buckets are pulled. A folded sum hides a
  * difference with probability 2^-32. */
-static uint64_t buckets_that_differ(const struct node_state *state,
-                                    const struct wire_sync *received) {
+static uint64_t differing_buckets(const struct node_state *state,
+                                  const struct wire_sync *received) {
     uint64_t buckets = 0;
     for (uint32_t i = 0; i < SYNC_BUCKETS; i++) {
         if (received->sums[i] != table_sum_folded(&state->table, i) || MUTANT(REPAIR_WHOLE_TABLE)) {
@@ -243,16 +245,16 @@ static uint64_t buckets_that_differ(const struct node_state *state,
     return buckets == 0 && differs ? BUCKETS_ALL : buckets;
 }
 
-/* Tells the sender that its name belongs to a process at another address here. The fingerprints may
- * not show this. */
-static void tell_displaced(struct node_state *state, const struct incoming_message *incoming) {
-    uint32_t slot = table_find(&state->table, incoming->head.source_name_hash);
+/* Notifies the sender if this node has its name at another address, which the fingerprints may not
+ * show. */
+static void notify_displaced(struct node_state *state, const struct incoming_message *incoming) {
+    uint32_t slot = table_find(&state->table, incoming->header.source_name_hash);
     if (slot == NO_SLOT || slot == 0) {
         return;
     }
     const struct member *member = member_at(state, slot);
     if (member->status >= HENGE_DEAD ||
-        member_generation(member) < incoming->head.source_generation ||
+        member_generation(member) < incoming->header.source_generation ||
         memcmp(&member->record->address, &incoming->source->address,
                sizeof(member->record->address)) == 0 ||
         !token_bucket_take(&state->replies, state->now_ns)) {
@@ -262,12 +264,12 @@ static void tell_displaced(struct node_state *state, const struct incoming_messa
     (void)message_send_update(state, &held, &incoming->source->address);
 }
 
-/* Each bucket that differs has at least one record to send. So the number of buckets shows when
- * datagrams are not enough. */
+/* Each differing bucket has at least one record, so the number of buckets indicates when datagrams
+ * will not suffice. */
 static void pull(struct anti_entropy *anti_entropy, struct node_state *state, uint64_t buckets,
                  const struct incoming_message *incoming) {
     const struct henge_address *address = &incoming->source->address;
-    const uint64_t generation = incoming->head.source_generation;
+    const uint64_t generation = incoming->header.source_generation;
     if (__builtin_popcountll(buckets) > RECORDS_DATAGRAMS_MAX * RECORDS_DATAGRAM_TYPICAL) {
         (void)pull_by_stream(&anti_entropy->pulls, state, PULL_FOR_SYNC, address, generation,
                              buckets);
@@ -280,25 +282,25 @@ bool anti_entropy_receive(struct anti_entropy *anti_entropy, struct node_state *
                           struct incoming_message *incoming) {
     struct wire_sync received;
     const struct packet_source *source = incoming->source;
-    const uint64_t generation = incoming->head.source_generation;
-    if (!incoming_is_good(state, incoming, wire_sync_get(&incoming->reader, &received))) {
+    const uint64_t generation = incoming->header.source_generation;
+    if (!incoming_validate(state, incoming, wire_sync_get(&incoming->reader, &received))) {
         return false;
     }
     if (received.ring_parameters != state->settings.ring_parameters) {
         state->counters.misdirected++; /* another cluster, which must not merge with this one */
         return false;
     }
-    /* The table of a node that has left becomes outdated, so nobody should learn the cluster from
-     * it. Streams carry no SYNC. */
-    if (source->stream != 0 || !node_state_can_speak(state)) {
+    /* Ignore SYNCs on streams, and after a leave: the table then goes stale, so no node should
+     * learn the cluster from it. */
+    if (source->stream != 0 || !node_state_is_active(state)) {
         return false;
     }
     if (state->now_ns - state->created_ns >
         CLUSTER_ESTABLISHED_PERIODS * state->settings.probe_period_ns) {
-        cluster_merge_check(state, incoming->head.source_name_hash, &source->address,
+        cluster_merge_check(state, incoming->header.source_name_hash, &source->address,
                             cluster_merge_foreign_buckets(state, received.sums));
     }
-    tell_displaced(state, incoming);
+    notify_displaced(state, incoming);
     if (is_paused(anti_entropy, state)) {
         return false;
     }
@@ -311,7 +313,7 @@ bool anti_entropy_receive(struct anti_entropy *anti_entropy, struct node_state *
     if (is_request && token_bucket_take(&state->replies, state->now_ns)) {
         anti_entropy_send(state, &source->address, generation, SYNC_IS_ANSWER);
     }
-    const uint64_t buckets = buckets_that_differ(state, &received);
+    const uint64_t buckets = differing_buckets(state, &received);
     if (buckets != 0 && !MUTANT(REPAIR_NEVER)) {
         pull(anti_entropy, state, buckets, incoming);
     }
@@ -328,9 +330,9 @@ static uint64_t full_interval(const struct node_state *state) {
     return (size > SYNC_FULL_MEMBERS ? steps : 1) * SYNC_FULL_NS;
 }
 
-/* The time to the next random SYNC. A new member misses updates that spread while its snapshot is
- * on the way: some neighbours know them from a snapshot too and do not gossip them. So the first
- * random SYNCs come early, and the mean then doubles. */
+/* The time until the next random SYNC. A new member can miss updates that spread while its snapshot
+ * is in flight, because some of its neighbors also got them from a snapshot and do not gossip them.
+ * The first random SYNCs are therefore sent early, and the mean interval then doubles. */
 static uint64_t random_interval(struct anti_entropy *anti_entropy, struct node_state *state) {
     if (state->settings.profile->is_sync_full) {
         uint64_t interval_ns = full_interval(state);
@@ -346,7 +348,7 @@ static uint64_t random_interval(struct anti_entropy *anti_entropy, struct node_s
     return mean_ns / 2 + random_below(&state->random, mean_ns + 1);
 }
 
-/* Two members exchange their whole tables. */
+/* Exchanges whole tables with a member. */
 static void full_sync(struct anti_entropy *anti_entropy, struct node_state *state, uint32_t slot) {
     const struct member *member = member_at(state, slot);
     const struct henge_address *address = &member->record->address;
@@ -394,7 +396,7 @@ void anti_entropy_step(struct anti_entropy *anti_entropy, struct node_state *sta
     if (member->record == NULL) {
         return;
     }
-    /* Generation 0, so that an incarnation that is not known here yet accepts it too. */
+    /* Address generation 0, so that an incarnation that is not yet known here also accepts it. */
     anti_entropy_send(state, &member->record->address, 0, 0);
     /* Without datagrams, a pull over a stream is the only way to follow the cluster. */
     if (state->is_udp_blocked && state->now_ns >= anti_entropy->stream_due_ns &&

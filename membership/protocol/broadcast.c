@@ -6,15 +6,15 @@
 #include "membership/state/targets.h"
 #include "membership/wire/wire.h"
 
-enum { PASSED_ON_SHARE = 3, PASSED_ON_OF = 4 };
+enum { DUPLICATE_NUMERATOR = 3, DUPLICATE_DENOMINATOR = 4 };
 
-/* One that is passed on. */
+/* A broadcast that is being forwarded. */
 struct broadcast {
     struct list_link link;
-    struct wire_broadcast wire; /* its payload is the one below */
+    struct wire_broadcast wire; /* wire.payload points to `payload` */
     uint64_t due_ns;
     uint32_t copies;   /* sent */
-    uint32_t received; /* copies of other members */
+    uint32_t received; /* copies received from other members */
     uint8_t payload[];
 };
 
@@ -27,7 +27,7 @@ void broadcasts_init(struct broadcasts *broadcasts, const struct node_state *sta
     *broadcasts = (struct broadcasts){
         .memory = state->memory,
         .packets = token_bucket_of(settings->packets_per_s, settings->packets_burst)};
-    list_init(&broadcasts->under_way);
+    list_init(&broadcasts->active);
 }
 
 static void end(struct broadcasts *broadcasts, struct broadcast *broadcast) {
@@ -38,8 +38,8 @@ static void end(struct broadcasts *broadcasts, struct broadcast *broadcast) {
 }
 
 static void end_all(struct broadcasts *broadcasts) {
-    while (!list_is_empty(&broadcasts->under_way)) {
-        end(broadcasts, broadcast_of(broadcasts->under_way.next));
+    while (!list_is_empty(&broadcasts->active)) {
+        end(broadcasts, broadcast_of(broadcasts->active.next));
     }
 }
 
@@ -50,10 +50,10 @@ void broadcasts_deinit(struct broadcasts *broadcasts) {
                    HENGE_MEMORY_MEMBER);
 }
 
-/* What was received of each origin. */
+/* Duplicate detection. */
 
-/* The index of the first origin that does not come before this name hash. */
-static uint32_t origin_place(const struct broadcasts *broadcasts, uint64_t name_hash) {
+/* The index of the first origin whose name hash is not below this one. */
+static uint32_t origin_lower_bound(const struct broadcasts *broadcasts, uint64_t name_hash) {
     uint32_t first = 0, end = broadcasts->origins_count;
     while (first < end) {
         const uint32_t middle = first + (end - first) / 2;
@@ -71,8 +71,8 @@ static void origin_remove(struct broadcasts *broadcasts, uint32_t index) {
     memmove(origin, origin + 1, (--broadcasts->origins_count - index) * sizeof(*origin));
 }
 
-/* Forgets members that are not in the table any more. What they have sent is not accepted. */
-static void origins_tidy(struct broadcasts *broadcasts, const struct node_state *state) {
+/* Removes origins that are no longer in the table, whose broadcasts are not accepted anyway. */
+static void origins_prune(struct broadcasts *broadcasts, const struct node_state *state) {
     for (uint32_t i = broadcasts->origins_count; i > 0; i--) {
         if (table_find(&state->table, broadcasts->origins[i - 1].name_hash) == NO_SLOT) {
             origin_remove(broadcasts, i - 1);
@@ -80,16 +80,16 @@ static void origins_tidy(struct broadcasts *broadcasts, const struct node_state 
     }
 }
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 static struct broadcast_origin *origin_take(struct broadcasts *broadcasts,
                                             const struct node_state *state, uint64_t name_hash) {
-    uint32_t index = origin_place(broadcasts, name_hash);
+    uint32_t index = origin_lower_bound(broadcasts, name_hash);
     if (index < broadcasts->origins_count && broadcasts->origins[index].name_hash == name_hash) {
         return &broadcasts->origins[index];
     }
     if (broadcasts->origins_count == state->settings.members_max) {
-        origins_tidy(broadcasts, state);
-        index = origin_place(broadcasts, name_hash);
+        origins_prune(broadcasts, state);
+        index = origin_lower_bound(broadcasts, name_hash);
     }
     if (!memory_make_room(broadcasts->memory, &broadcasts->origins, &broadcasts->origins_capacity,
                           broadcasts->origins_count, state->settings.members_max,
@@ -102,7 +102,7 @@ static struct broadcast_origin *origin_take(struct broadcasts *broadcasts,
     return origin;
 }
 
-/* Notes the number as received. False: it was before, or it is too old to tell. */
+/* Marks a sequence number as received. Returns false if it is a duplicate or outside the window. */
 static bool origin_note(struct broadcast_origin *origin, uint64_t sequence) {
     if (sequence > origin->highest) {
         const uint64_t ahead = sequence - origin->highest;
@@ -118,9 +118,9 @@ static bool origin_note(struct broadcast_origin *origin, uint64_t sequence) {
     return is_new;
 }
 
-/* True if this node receives the broadcast for the first time. */
-static bool is_news(struct broadcasts *broadcasts, const struct node_state *state,
-                    const struct wire_broadcast *wire) {
+/* True if this node has not received the broadcast before. */
+static bool is_first_receipt(struct broadcasts *broadcasts, const struct node_state *state,
+                             const struct wire_broadcast *wire) {
     struct broadcast_origin *origin = origin_take(broadcasts, state, wire->origin);
     if (origin == NULL || wire->generation < origin->generation) {
         return false;
@@ -132,11 +132,11 @@ static bool is_news(struct broadcasts *broadcasts, const struct node_state *stat
     return origin_note(origin, wire->sequence);
 }
 
-/* What is passed on. */
+/* Forwarding. */
 
 static struct broadcast *find(const struct broadcasts *broadcasts,
                               const struct wire_broadcast *wire) {
-    for (const struct list_link *link = broadcasts->under_way.next; link != &broadcasts->under_way;
+    for (const struct list_link *link = broadcasts->active.next; link != &broadcasts->active;
          link = link->next) {
         struct broadcast *broadcast = broadcast_of(link);
         if (broadcast->wire.sequence == wire->sequence && broadcast->wire.origin == wire->origin &&
@@ -147,12 +147,12 @@ static struct broadcast *find(const struct broadcasts *broadcasts,
     return NULL;
 }
 
-/* Ends the broadcast that was sent most often, if there is no room for another one of this origin.
- */
-static void make_room(struct broadcasts *broadcasts, uint64_t origin) {
+/* If another broadcast from this origin would exceed a limit, drops the one with the most
+ * transmissions. */
+static void evict_if_full(struct broadcasts *broadcasts, uint64_t origin) {
     struct broadcast *most = NULL, *most_of_origin = NULL;
     uint32_t of_origin = 0;
-    for (const struct list_link *link = broadcasts->under_way.next; link != &broadcasts->under_way;
+    for (const struct list_link *link = broadcasts->active.next; link != &broadcasts->active;
          link = link->next) {
         struct broadcast *broadcast = broadcast_of(link);
         most = most == NULL || broadcast->copies > most->copies ? broadcast : most;
@@ -170,22 +170,22 @@ static void make_room(struct broadcasts *broadcasts, uint64_t origin) {
     }
 }
 
-/* False: no memory. */
-static bool pass_on(struct broadcasts *broadcasts, const struct node_state *state,
+/* Returns false if out of memory. */
+static bool forward(struct broadcasts *broadcasts, const struct node_state *state,
                     const struct wire_broadcast *wire) {
     struct broadcast *broadcast = memory_alloc(
         broadcasts->memory, sizeof(*broadcast) + wire->payload_bytes, HENGE_MEMORY_MEMBER);
     if (broadcast == NULL) {
         return false;
     }
-    make_room(broadcasts, wire->origin);
+    evict_if_full(broadcasts, wire->origin);
     *broadcast = (struct broadcast){
         .wire = *wire, .due_ns = state->now_ns, .received = wire->origin != state->name_hash};
     broadcast->wire.payload = broadcast->payload;
     if (wire->payload_bytes > 0) {
         memcpy(broadcast->payload, wire->payload, wire->payload_bytes);
     }
-    list_insert_last(&broadcasts->under_way, &broadcast->link);
+    list_insert_last(&broadcasts->active, &broadcast->link);
     broadcasts->count++;
     return true;
 }
@@ -210,7 +210,7 @@ bool broadcast_send(struct broadcasts *broadcasts, struct node_state *state, con
                                         .sequence = broadcasts->sequence + 1,
                                         .payload = payload,
                                         .payload_bytes = (uint16_t)payload_bytes};
-    if (node_state_can_speak(state) && !pass_on(broadcasts, state, &wire)) {
+    if (node_state_is_active(state) && !forward(broadcasts, state, &wire)) {
         return false;
     }
     broadcasts->sequence++;
@@ -225,16 +225,16 @@ static void apply(struct broadcasts *broadcasts, struct node_state *state,
         known->received++;
         return;
     }
-    /* Only members can be origins, in the generation that this node knows. News of a member that
-     * has just joined may come after its broadcast: then a later copy is taken. */
+    /* The origin must be a member, in the generation that this node knows. If a new member's
+     * broadcast overtakes its join, a later copy is accepted instead. */
     const uint32_t slot = table_find(&state->table, wire->origin);
     if (slot == NO_SLOT || slot == 0 ||
         member_generation(member_at(state, slot)) != wire->generation ||
-        !is_news(broadcasts, state, wire)) {
+        !is_first_receipt(broadcasts, state, wire)) {
         return;
     }
     deliver(state, wire, slot);
-    (void)pass_on(broadcasts, state, wire); /* without memory others do it */
+    (void)forward(broadcasts, state, wire); /* on failure, other members forward it */
 }
 
 void broadcast_receive(struct broadcasts *broadcasts, struct node_state *state,
@@ -242,23 +242,23 @@ void broadcast_receive(struct broadcasts *broadcasts, struct node_state *state,
     struct wire_broadcast wire;
     const uint16_t count = bytes_get_u16(&incoming->reader);
     struct bytes_reader walk = incoming->reader;
-    bool is_good = !walk.failed;
-    for (uint32_t i = 0; i < count && is_good; i++) {
-        is_good = wire_broadcast_get(&walk, &wire);
+    bool is_valid = !walk.failed;
+    for (uint32_t i = 0; i < count && is_valid; i++) {
+        is_valid = wire_broadcast_get(&walk, &wire);
     }
-    if (!is_good) {
+    if (!is_valid) {
         state->counters.malformed++;
         return;
     }
     for (uint32_t i = 0; i < count && wire_broadcast_get(&incoming->reader, &wire); i++) {
-        if (node_state_can_speak(state)) {
+        if (node_state_is_active(state)) {
             apply(broadcasts, state, &wire);
         }
     }
     incoming_trailing(state, incoming);
 }
 
-/* One packet, with the broadcasts that it contains. */
+/* A packet and the broadcasts that it contains. */
 struct packet {
     uint8_t message[MESSAGE_BYTES_MAX];
     size_t bytes;
@@ -266,18 +266,18 @@ struct packet {
     uint32_t count;
 };
 
-/* Fills a packet with what is due and was sent as often as `first`. */
+/* Fills a packet with the due broadcasts that have the same transmission count as `first`. */
 static void fill(const struct broadcasts *broadcasts, const struct node_state *state,
                  const struct broadcast *first, struct packet *packet) {
-    size_t room = state->settings.payload_bytes_max;
-    room = room < sizeof(packet->message) ? room : sizeof(packet->message);
-    struct bytes_writer writer = bytes_writer_of(packet->message, room);
-    const struct message_head head = message_own_head(state, MESSAGE_BROADCAST);
-    message_head_put(&writer, &head);
+    size_t capacity = state->settings.payload_bytes_max;
+    capacity = capacity < sizeof(packet->message) ? capacity : sizeof(packet->message);
+    struct bytes_writer writer = bytes_writer_of(packet->message, capacity);
+    const struct message_header header = message_own_header(state, MESSAGE_BROADCAST);
+    message_header_put(&writer, &header);
     struct bytes_writer count_at = writer;
     bytes_put_u16(&writer, 0);
     packet->count = 0;
-    for (const struct list_link *link = &first->link; link != &broadcasts->under_way;
+    for (const struct list_link *link = &first->link; link != &broadcasts->active;
          link = link->next) {
         struct broadcast *broadcast = broadcast_of(link);
         if (broadcast->due_ns <= state->now_ns && broadcast->copies == first->copies &&
@@ -309,10 +309,10 @@ static uint32_t choose_targets(struct node_state *state, uint32_t copies, uint32
 static bool is_done(const struct broadcast *broadcast, uint32_t limit) {
     return broadcast->copies >= 2 * limit ||
            (broadcast->copies >= limit &&
-            broadcast->received * PASSED_ON_OF >= limit * PASSED_ON_SHARE);
+            broadcast->received * DUPLICATE_DENOMINATOR >= limit * DUPLICATE_NUMERATOR);
 }
 
-/* Counts the copies of the packet. Without any, it is tried again soon. */
+/* Counts the copies of a packet. If none could be sent, schedules an early retry. */
 static void count_copies(struct broadcasts *broadcasts, const struct node_state *state,
                          const struct packet *packet, uint32_t copies) {
     const struct membership_settings *settings = &state->settings;
@@ -336,7 +336,7 @@ static void send_wave(struct broadcasts *broadcasts, struct node_state *state,
     struct packet packet;
     uint32_t slots[FANOUT_MAX], copies = 0;
     fill(broadcasts, state, first, &packet);
-    if (packet.count == 0) { /* it comes from a member with larger datagrams */
+    if (packet.count == 0) { /* from a member with larger datagrams */
         end(broadcasts, first);
         return;
     }
@@ -353,7 +353,7 @@ static void send_wave(struct broadcasts *broadcasts, struct node_state *state,
 }
 
 static struct broadcast *first_due(const struct broadcasts *broadcasts, uint64_t now_ns) {
-    for (const struct list_link *link = broadcasts->under_way.next; link != &broadcasts->under_way;
+    for (const struct list_link *link = broadcasts->active.next; link != &broadcasts->active;
          link = link->next) {
         if (broadcast_of(link)->due_ns <= now_ns) {
             return broadcast_of(link);
@@ -374,7 +374,7 @@ void broadcast_step(struct broadcasts *broadcasts, struct node_state *state) {
 
 uint64_t broadcast_deadline(const struct broadcasts *broadcasts) {
     uint64_t deadline_ns = TIME_NEVER;
-    for (const struct list_link *link = broadcasts->under_way.next; link != &broadcasts->under_way;
+    for (const struct list_link *link = broadcasts->active.next; link != &broadcasts->active;
          link = link->next) {
         deadline_ns = time_earlier(deadline_ns, broadcast_of(link)->due_ns);
     }

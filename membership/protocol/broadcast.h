@@ -1,23 +1,22 @@
-/* membership/protocol/broadcast.h - spreads short messages of the program to all live members, to
- * each at most once.
+/* membership/protocol/broadcast.h - delivers short application messages to all live members, at
+ * most once to each.
  *
- * A node that receives a broadcast for the first time hands it to its program and passes it on: at
- * once to members at random and to its successor, then to further successors, as gossip does with
- * news (gossip.h, state/dissemination_bound.c). Several broadcasts share a datagram.
+ * When a node first receives a broadcast, it delivers it to its application and forwards it in the
+ * same way as a gossip update (gossip.h, state/dissemination_bound.c): immediately to random
+ * members and its successor, then to further successors. Several broadcasts can share a datagram.
  *
- *     copies sent      until
- *     the limit of     the same broadcast has been received PASSED_ON_SHARE / PASSED_ON_OF times as
- *     an update, L     often: then enough other members pass it on
- *     at most 2 L      always: many packets are lost, or many members lack the broadcast feature
- *                      and do not forward broadcasts
+ * Let L be the transmission limit of an update. A node stops after L copies if it has received at
+ * least 3/4 L itself, which shows that enough other members are forwarding the broadcast. Otherwise
+ * it sends up to 2 L, because either many packets are being lost or many members lack the broadcast
+ * feature and do not forward.
  *
- * A broadcast is named by its origin, the generation of that, and a sequence number. For each
- * origin a node keeps the highest number that it has seen and which of the last BROADCAST_WINDOW it
- * has received. Older ones, and those of an earlier generation, are dropped. So a copy is
- * recognized however late it comes, also after the broadcast itself was forgotten.
+ * A broadcast is identified by its origin, the origin's generation, and a sequence number. For each
+ * origin, a node keeps the highest number seen and a bitmap of the last BROADCAST_WINDOW. Older
+ * numbers and earlier generations are dropped, so a duplicate is recognized however late it
+ * arrives, even after the broadcast itself has been discarded.
  *
- * At most BROADCASTS_MAX are passed on at a time, half of them of one origin. If there are more,
- * the one that was sent most often ends early. */
+ * At most BROADCASTS_MAX are forwarded at a time, and at most half of those from one origin. Beyond
+ * that, the one with the most transmissions is dropped. */
 #ifndef MEMBERSHIP_PROTOCOL_BROADCAST_H
 #define MEMBERSHIP_PROTOCOL_BROADCAST_H
 
@@ -28,19 +27,19 @@
 
 enum { BROADCAST_WINDOW = 64 };
 
-/* What was received of one member. */
+/* The duplicate detection window for one origin. */
 struct broadcast_origin {
     uint64_t name_hash;
     uint64_t generation;
     uint64_t highest;  /* sequence number */
-    uint64_t received; /* bit i: the number highest - i */
+    uint64_t received; /* bit i is set if highest - i has been received */
 };
 
 struct broadcasts {
     struct memory *memory;
-    struct list_link under_way; /* struct broadcast, oldest first */
+    struct list_link active; /* struct broadcast, oldest first */
     uint32_t count;
-    struct broadcast_origin *origins; /* by name hash */
+    struct broadcast_origin *origins; /* sorted by name hash */
     uint32_t origins_count, origins_capacity;
     uint64_t sequence; /* of this node's last broadcast */
     struct token_bucket packets;
@@ -51,13 +50,13 @@ struct node_state;
 void broadcasts_init(struct broadcasts *broadcasts, const struct node_state *state);
 void broadcasts_deinit(struct broadcasts *broadcasts);
 
-/* Sends a message of this node's program to all members, and to that program itself. False: no
- * memory, and nobody gets it. */
+/* Sends an application message to all members, including this one. Returns false if out of memory,
+ * in which case no member receives it. */
 bool broadcast_send(struct broadcasts *broadcasts, struct node_state *state, const void *payload,
                     size_t payload_bytes);
 void broadcast_receive(struct broadcasts *broadcasts, struct node_state *state,
                        struct incoming_message *incoming);
-/* Passes on what is due. */
+/* Forwards the broadcasts that are due. */
 void broadcast_step(struct broadcasts *broadcasts, struct node_state *state);
 uint64_t broadcast_deadline(const struct broadcasts *broadcasts);
 

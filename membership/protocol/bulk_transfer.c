@@ -4,23 +4,23 @@
 #include "membership/state/node_state.h"
 #include <string.h>
 
-/* Without a part. Longer than the stream layer's own limits. */
+/* The maximum wait for a part. Longer than the stream layer's own timeouts. */
 #define FETCH_TIMEOUT_NS (15 * NS_PER_S)
 /* For parts that are still queued when the end of the stream is reported. */
 #define FETCH_GRACE_NS NS_PER_S
 
-/* Of a message without its part. */
+/* The size of a message, excluding its part. */
 static size_t message_bytes(enum message_type type) {
-    return MESSAGE_HEAD_BYTES +
+    return MESSAGE_HEADER_BYTES +
            (type == MESSAGE_TOPOLOGY ? (size_t)WIRE_TOPOLOGY_BYTES : (size_t)WIRE_RING_BYTES);
 }
 
 /* Writes one record of a stream payload. */
 static void record_put(struct bytes_writer *writer, const struct node_state *state,
                        enum message_type type, const struct wire_ring *body) {
-    const struct message_head head = message_own_head(state, type);
+    const struct message_header header = message_own_header(state, type);
     bytes_put_u16(writer, (uint16_t)(message_bytes(type) + body->part_bytes));
-    message_head_put(writer, &head);
+    message_header_put(writer, &header);
     if (type == MESSAGE_TOPOLOGY) {
         wire_topology_put(writer, body);
     } else {
@@ -49,7 +49,7 @@ struct stream_payload *bulk_payload_create(struct stream_payloads *payloads,
     if (payload == NULL) {
         return NULL;
     }
-    struct bytes_writer writer = bytes_writer_of(payload->bytes, payload->room);
+    struct bytes_writer writer = bytes_writer_of(payload->bytes, payload->capacity);
     struct bytes_reader reader = bytes_reader_of(content, size);
     for (size_t i = 0; i < parts; i++) {
         struct wire_ring part = *body;
@@ -88,7 +88,7 @@ bool bulk_request(struct stream_payloads *payloads, const struct node_state *sta
     if (payload == NULL) {
         return false;
     }
-    struct bytes_writer writer = bytes_writer_of(payload->bytes, payload->room);
+    struct bytes_writer writer = bytes_writer_of(payload->bytes, payload->capacity);
     record_put(&writer, state, type, request);
     payload->size = bytes_written(&writer);
     if (!outbox->stream_request(outbox->context, target, payload->bytes, payload->size,
@@ -123,23 +123,24 @@ struct bulk_fetch *bulk_fetch_create(struct stream_payloads *payloads,
 void bulk_fetch_end(struct bulk_fetch **fetch) {
     struct bulk_fetch *ended = *fetch;
     if (ended != NULL) {
-        memory_release(ended->memory, ended->bytes, ended->room, HENGE_MEMORY_RING);
+        memory_release(ended->memory, ended->bytes, ended->capacity, HENGE_MEMORY_RING);
         memory_release(ended->memory, ended, sizeof(*ended), HENGE_MEMORY_RING);
         *fetch = NULL;
     }
 }
 
 static bool reserve(struct bulk_fetch *fetch, size_t size) {
-    if (size <= fetch->room) {
+    if (size <= fetch->capacity) {
         return true;
     }
-    const size_t room = size > 2 * fetch->room ? size : 2 * fetch->room;
-    uint8_t *bytes = size > RING_BYTES_MAX ? NULL
-                                           : memory_resize(fetch->memory, fetch->bytes, fetch->room,
-                                                           room, HENGE_MEMORY_RING);
+    const size_t capacity = size > 2 * fetch->capacity ? size : 2 * fetch->capacity;
+    uint8_t *bytes = size > RING_BYTES_MAX
+                         ? NULL
+                         : memory_resize(fetch->memory, fetch->bytes, fetch->capacity, capacity,
+                                         HENGE_MEMORY_RING);
     if (bytes != NULL) {
         fetch->bytes = bytes;
-        fetch->room = room;
+        fetch->capacity = capacity;
     }
     return bytes != NULL;
 }

@@ -4,7 +4,7 @@
 
 enum {
     NONCE_BYTES = 8,
-    BATCH_QUERIES = 32, /* their answers fit in the receive buffer; 5,000 members take 160 ms */
+    BATCH_QUERIES = 32, /* the replies fit in the receive buffer; 5,000 members take 160 ms */
     DATAGRAM_ROUNDS = 2,
     STREAMS_MAX = 4
 };
@@ -100,7 +100,7 @@ void census_receive(struct census *census, struct node_state *state,
         answer(state, payloads, held, incoming, body);
     } else if (census != NULL && memcmp(body->part, census->nonce, NONCE_BYTES) == 0 &&
                body->offset < census->count &&
-               census->entries[body->offset].name_hash == incoming->head.source_name_hash) {
+               census->entries[body->offset].name_hash == incoming->header.source_name_hash) {
         const struct topology_id id = wire_topology_id(body);
         deliver(census, body->offset, &id);
     }
@@ -112,7 +112,7 @@ void census_stream_ended(struct census *census, uint64_t request_token) {
     }
 }
 
-/* False: the outbox is full. */
+/* Returns false if the outbox is full. */
 static bool ask(struct census *census, const struct node_state *state,
                 struct stream_payloads *payloads, uint32_t index, const struct member *member) {
     const struct wire_ring query = {.flags = TOPOLOGY_CENSUS,

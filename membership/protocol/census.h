@@ -1,9 +1,9 @@
-/* membership/protocol/census.h - asks a list of members which topology record they hold.
+/* membership/protocol/census.h - queries a list of members for the topology record that they hold.
  *
- * A query and its answer are TOPOLOGY messages with a random nonce, so every answer was produced
- * after the census began. Queries are paced, and silent members are asked again with exponential
- * backoff until the owner ends the census. A member that is ALIVE but silent may be unreachable by
- * datagram, so it is also asked over a stream. Answering needs no state. Gossip thread only. */
+ * Queries and replies are TOPOLOGY messages with a random nonce, so every reply was produced after
+ * the census started. Queries are paced, and retried with exponential backoff until the owner ends
+ * the census. A member that is ALIVE but silent may be unreachable by datagram, so it is also
+ * queried over a stream. Replying is stateless. Gossip thread only. */
 #ifndef MEMBERSHIP_PROTOCOL_CENSUS_H
 #define MEMBERSHIP_PROTOCOL_CENSUS_H
 
@@ -12,7 +12,7 @@
 
 struct census;
 
-/* Copies the name hashes. NULL: no memory. */
+/* Copies the name hashes. Returns NULL if out of memory. */
 struct census *census_create(struct node_state *state, const uint64_t *name_hashes, uint32_t count,
                              census_answer_function *on_answer, void *context);
 /* NULL is ignored. */

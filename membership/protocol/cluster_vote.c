@@ -6,7 +6,7 @@
 
 enum { JOIN_WAIT_PERIODS = 2, ANSWER_WAIT_HOPS = 4 };
 
-/* Adds the member if it is new. NULL: it is new, and there are `max` voters already. */
+/* Finds or adds a voter. Returns NULL if it is new and there are already `max` voters. */
 static struct cluster_voter *voter_of(struct cluster_vote *vote, uint64_t name_hash, uint32_t max) {
     for (uint32_t i = 0; i < vote->count; i++) {
         if (vote->voters[i].name_hash == name_hash) {
@@ -65,7 +65,7 @@ static void ask(struct cluster_vote *vote, struct node_state *state) {
     vote->has_asked = true;
 }
 
-/* NULL: there is a tie, or no member holds a record. */
+/* Returns NULL on a tie, or if no member holds a record. */
 static const struct cluster_voter *find_winner(const struct cluster_vote *vote) {
     const struct cluster_voter *winner = NULL;
     uint32_t most = 0;

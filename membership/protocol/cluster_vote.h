@@ -1,8 +1,9 @@
 /* membership/protocol/cluster_vote.h - how a node without a topology record chooses a cluster ID.
  *
- * The first record that a node adopts binds it to that cluster for good, and the member that
- * advertises it may have been started with another cluster's data_dir. So the node first asks a few
- * random members, and accepts only the cluster ID that most holders report. Gossip thread only. */
+ * The first record that a node adopts binds it to that cluster permanently, and the member that
+ * advertises it may have been started with another cluster's data_dir. The node therefore polls a
+ * few random members first, and accepts only the cluster ID that most holders report. Gossip thread
+ * only. */
 #ifndef MEMBERSHIP_PROTOCOL_CLUSTER_VOTE_H
 #define MEMBERSHIP_PROTOCOL_CLUSTER_VOTE_H
 
@@ -14,12 +15,12 @@ enum { VOTERS_ASKED = 5, VOTERS_MAX = 2 * VOTERS_ASKED };
 
 struct cluster_voter {
     uint64_t name_hash;
-    uint64_t cluster_id; /* 0: it has not answered, or holds no record */
+    uint64_t cluster_id; /* 0 if it has not replied or holds no record */
     struct packet_target target;
     bool is_awaited;
 };
 
-/* Zeroed: no vote is open. */
+/* All zero when no vote is open. */
 struct cluster_vote {
     struct cluster_voter voters[VOTERS_MAX];
     uint32_t count;

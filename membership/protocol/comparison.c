@@ -34,9 +34,9 @@ static struct difference *find(struct comparison *comparison, uint64_t name_hash
     return NULL;
 }
 
-/* The entry for a new member, or NULL. A different ring displaces different settings. */
-static struct difference *vacancy(struct comparison *comparison, const struct node_state *state,
-                                  bool is_of_ring) {
+/* Returns an entry for a new member, or NULL. A ring mismatch displaces a settings mismatch. */
+static struct difference *find_free_entry(struct comparison *comparison,
+                                          const struct node_state *state, bool is_ring_mismatch) {
     if (comparison->differences == NULL) {
         comparison->differences = memory_alloc_array(
             state->memory, DIFFERENCES_MAX, sizeof(*comparison->differences), HENGE_MEMORY_MEMBER);
@@ -45,7 +45,7 @@ static struct difference *vacancy(struct comparison *comparison, const struct no
     if (comparison->count < DIFFERENCES_MAX) {
         return &comparison->differences[comparison->count];
     }
-    for (uint32_t i = 0; i < comparison->count && is_of_ring; i++) {
+    for (uint32_t i = 0; i < comparison->count && is_ring_mismatch; i++) {
         if (comparison->differences[i].ring == comparison->ring) {
             return &comparison->differences[i];
         }
@@ -67,10 +67,10 @@ bool comparison_is_ring_settled(const struct comparison *comparison,
 }
 
 void comparison_mismatch(struct comparison *comparison, const struct node_state *state,
-                         uint32_t slot, bool is_of_ring) {
+                         uint32_t slot, bool is_ring_mismatch) {
     comparison->mismatch_ns = state->now_ns;
     /* An overloaded process is behind anyway, and more requests would not help it. */
-    if (!state->is_overloaded && vacancy(comparison, state, is_of_ring) != NULL &&
+    if (!state->is_overloaded && find_free_entry(comparison, state, is_ring_mismatch) != NULL &&
         find(comparison, member_at(state, slot)->record->name_hash) == NULL) {
         comparison->wanted_slot = slot;
     }
@@ -104,20 +104,20 @@ static uint8_t get(struct bytes_reader *reader, const struct node_state *state,
 
 /* Both rings must stay unchanged for the whole time, since rings also differ while each of a series
  * of changes spreads. Once reported, the difference lasts until the rings are equal. */
-static bool is_lasting(const struct comparison *comparison, const struct node_state *state,
-                       const struct difference *other) {
+static bool is_persistent(const struct comparison *comparison, const struct node_state *state,
+                          const struct difference *other) {
     const uint64_t since_ns = time_later(other->ring_ns, comparison->ring_ns);
     const uint64_t hold_ns =
         periods_ns(state, RING_DIFFERENCE_PERIODS) + state->settings.publish_delay_ms * NS_PER_MS;
     return other->ring != comparison->ring &&
-           (other->is_ring_lasting || state->now_ns >= since_ns + hold_ns);
+           (other->is_ring_persistent || state->now_ns >= since_ns + hold_ns);
 }
 
 static void track(struct comparison *comparison, const struct node_state *state,
                   struct difference *other) {
-    const bool is_of_ring = other->ring != comparison->ring;
+    const bool is_ring_mismatch = other->ring != comparison->ring;
     struct difference *entry = find(comparison, other->name_hash);
-    if (!is_of_ring && !has_other_settings(state, other)) {
+    if (!is_ring_mismatch && !has_other_settings(state, other)) {
         if (entry != NULL) {
             drop(comparison, entry);
         }
@@ -125,12 +125,12 @@ static void track(struct comparison *comparison, const struct node_state *state,
     }
     if (entry != NULL) {
         other->ring_ns = entry->ring == other->ring ? entry->ring_ns : other->ring_ns;
-        other->is_ring_lasting = entry->is_ring_lasting;
-        other->is_ring_lasting = is_lasting(comparison, state, other);
+        other->is_ring_persistent = entry->is_ring_persistent;
+        other->is_ring_persistent = is_persistent(comparison, state, other);
         *entry = *other;
         return;
     }
-    entry = vacancy(comparison, state, is_of_ring);
+    entry = find_free_entry(comparison, state, is_ring_mismatch);
     if (entry != NULL) {
         comparison->mismatch_ns = state->now_ns;
         if (entry == &comparison->differences[comparison->count]) {
@@ -142,14 +142,14 @@ static void track(struct comparison *comparison, const struct node_state *state,
 
 uint32_t comparison_receive(struct comparison *comparison, struct node_state *state,
                             struct incoming_message *incoming, bool *has_other_ring_out) {
-    struct difference other = {.name_hash = incoming->head.source_name_hash,
-                               .generation = incoming->head.source_generation,
+    struct difference other = {.name_hash = incoming->header.source_name_hash,
+                               .generation = incoming->header.source_generation,
                                .ring_ns = state->now_ns,
                                .heard_ns = state->now_ns};
     const uint8_t flags = get(&incoming->reader, state, &other);
     /* Streams carry no COMPARE, and a node that has left has no ring worth comparing. */
-    if (!incoming_is_good(state, incoming, !incoming->reader.failed) ||
-        incoming->source->stream != 0 || !node_state_can_speak(state)) {
+    if (!incoming_validate(state, incoming, !incoming->reader.failed) ||
+        incoming->source->stream != 0 || !node_state_is_active(state)) {
         return NO_SLOT;
     }
     if ((flags & COMPARE_IS_ANSWER) == 0) {
@@ -169,22 +169,22 @@ uint32_t comparison_receive(struct comparison *comparison, struct node_state *st
 
 static bool is_outdated(const struct comparison *comparison, const struct node_state *state,
                         const struct difference *other) {
-    return !node_state_can_speak(state) ||
+    return !node_state_is_active(state) ||
            live_slot(state, other->name_hash, other->generation) == NO_SLOT ||
            state->now_ns > other->heard_ns + periods_ns(state, DIFFERENCE_SILENT_PERIODS) ||
            state->now_ns > comparison->mismatch_ns + periods_ns(state, DIFFERENCE_TRACKED_PERIODS);
 }
 
-/* New members and tracked ones take turns, so that neither kind can starve the other. */
+/* Alternates between new and tracked members, so that neither kind can starve the other. */
 static uint32_t next_slot(struct comparison *comparison, const struct node_state *state) {
     const uint32_t wanted = comparison->wanted_slot;
-    if (comparison->turn >= comparison->count && wanted == 0) {
-        comparison->turn = 0;
+    if (comparison->cursor >= comparison->count && wanted == 0) {
+        comparison->cursor = 0;
     }
-    if (comparison->turn < comparison->count) {
-        return table_find(&state->table, comparison->differences[comparison->turn++].name_hash);
+    if (comparison->cursor < comparison->count) {
+        return table_find(&state->table, comparison->differences[comparison->cursor++].name_hash);
     }
-    comparison->turn = 0;
+    comparison->cursor = 0;
     comparison->wanted_slot = 0;
     return wanted;
 }
@@ -198,9 +198,9 @@ void comparison_step(struct comparison *comparison, struct node_state *state) {
     if (comparison_deadline(comparison) > state->now_ns) {
         return;
     }
-    comparison->next_ns = state->now_ns + node_state_stretched_ns(state, periods_ns(state, 1));
+    comparison->next_ns = state->now_ns + node_state_scaled_ns(state, periods_ns(state, 1));
     const struct member *member = member_at(state, next_slot(comparison, state));
-    if (member->record == NULL || member->status >= HENGE_DEAD || !node_state_can_speak(state)) {
+    if (member->record == NULL || member->status >= HENGE_DEAD || !node_state_is_active(state)) {
         return;
     }
     struct bytes_writer writer = message_begin(state, MESSAGE_COMPARE);
@@ -224,14 +224,14 @@ uint32_t comparison_other_rings(const struct comparison *comparison) {
 
 void comparison_diagnose(const struct comparison *comparison, const struct node_state *state,
                          struct diagnosis *diagnosis) {
-    for (uint32_t i = comparison->count; i-- > 0 && node_state_can_speak(state);) {
+    for (uint32_t i = comparison->count; i-- > 0 && node_state_is_active(state);) {
         const struct difference *other = &comparison->differences[i];
         const uint32_t slot = live_slot(state, other->name_hash, other->generation);
         if (slot == NO_SLOT) {
             continue;
         }
         const char *name = member_at(state, slot)->record->name;
-        if (other->is_ring_lasting && other->ring != comparison->ring) {
+        if (other->is_ring_persistent && other->ring != comparison->ring) {
             diagnosis->other_rings++;
             diagnosis->other_ring_member = name;
             diagnosis->other_ring = other->ring;

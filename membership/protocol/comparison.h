@@ -13,7 +13,7 @@
 #include "membership/state/settings.h"
 
 enum {
-    DIFFERENCES_MAX = 4, /* members tracked at a time; a sample is enough to name the problem */
+    DIFFERENCES_MAX = 4, /* members tracked at a time; a sample is enough for a diagnosis */
     /* A younger ring may still be spreading, so its mismatches are ignored. */
     RING_SETTLE_PERIODS = 3,
     /* Two rings that stay different for this long, plus the publication delay, are reported. */
@@ -30,25 +30,25 @@ struct difference {
     uint64_t ring_ns;  /* when it was first seen */
     uint64_t heard_ns; /* when the member's last COMPARE arrived */
     uint32_t settings[SHARED_SETTINGS];
-    bool is_ring_lasting;
+    bool is_ring_persistent;
 };
 
 struct comparison {
     uint64_t ring, ring_ns; /* this node's ring fingerprint, and when it changed */
     uint64_t mismatch_ns;   /* the last mismatch in a probe */
     uint64_t next_ns;       /* the earliest time for the next request */
-    uint32_t wanted_slot;   /* an untracked member to ask; 0: none */
-    uint16_t count, turn;
+    uint32_t wanted_slot;   /* an untracked member to query, or 0 */
+    uint16_t count, cursor;
     struct difference *differences; /* DIFFERENCES_MAX; NULL until a member differs */
 };
 
 void comparison_deinit(struct comparison *comparison, const struct node_state *state);
-/* True if the ring is old enough for a mismatch to mean something. */
+/* True if the ring is old enough for a mismatch to be significant. */
 bool comparison_is_ring_settled(const struct comparison *comparison,
                                 const struct node_state *state);
 /* A probe has shown that the ring or the settings of this member differ. */
 void comparison_mismatch(struct comparison *comparison, const struct node_state *state,
-                         uint32_t slot, bool is_of_ring);
+                         uint32_t slot, bool is_ring_mismatch);
 /* Handles and answers a COMPARE. Returns the sender's slot, or NO_SLOT if it was ignored. */
 uint32_t comparison_receive(struct comparison *comparison, struct node_state *state,
                             struct incoming_message *incoming, bool *has_other_ring_out);

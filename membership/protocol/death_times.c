@@ -12,7 +12,7 @@ static void tries_set(struct death_times *times, struct node_state *state, uint3
     state->withholds_ages = tries > DEATH_TIMES_TRIES / 2;
 }
 
-void death_times_want(struct death_times *times, struct node_state *state, uint64_t witness,
+void death_times_want(struct death_times *times, struct node_state *state, uint64_t source_name,
                       uint64_t delay_ns) {
     if (state->settings.removal_delay_ns == 0) {
         return;
@@ -20,7 +20,7 @@ void death_times_want(struct death_times *times, struct node_state *state, uint6
     if (times->tries_left == 0) {
         times->due_ns = state->now_ns + delay_ns;
     }
-    times->witness = witness;
+    times->source_name = source_name;
     tries_set(times, state, DEATH_TIMES_TRIES);
     times->is_unsettled = true; /* so that a second member confirms the first answer */
 }
@@ -34,7 +34,7 @@ static bool is_answer(const struct node_state *state, const struct pulls *pulls,
 
 static bool is_join_table(const struct node_state *state, const struct pulls *pulls,
                           const struct incoming_message *incoming) {
-    return incoming->head.type == MESSAGE_JOIN_REPLY ||
+    return incoming->header.type == MESSAGE_JOIN_REPLY ||
            is_answer(state, pulls, PULL_FOR_JOIN, incoming);
 }
 
@@ -52,7 +52,7 @@ void death_times_discovered(struct death_times *times, struct node_state *state,
     const struct member *member = member_at(state, slot);
     if (member->status < HENGE_DEAD && is_senior(state, member_generation(member)) &&
         !(is_join_table(state, pulls, incoming) &&
-          is_senior(state, incoming->head.source_generation))) {
+          is_senior(state, incoming->header.source_generation))) {
         death_times_want(times, state, member->record->name_hash, 0);
     }
 }
@@ -86,7 +86,7 @@ void death_times_receive(struct death_times *times, struct node_state *state,
     times->confirmed += status == HENGE_DEAD && node_state_is_owner(state, slot);
 }
 
-/* False if the witness did not know of a death, for example because it has only just started. */
+/* False if the source did not know of a death, for example because it has only just started. */
 static bool has_confirmed_all(const struct death_times *times, const struct node_state *state) {
     uint32_t owners = 0;
     for (uint32_t slot = 1; slot < state->table.count; slot++) {
@@ -97,9 +97,9 @@ static bool has_confirmed_all(const struct death_times *times, const struct node
     return times->confirmed >= owners;
 }
 
-/* NO_SLOT: this node is alone. */
-static uint32_t witness_slot(const struct death_times *times, struct node_state *state) {
-    uint32_t slot = table_find(&state->table, times->witness);
+/* Returns NO_SLOT if this node is alone. */
+static uint32_t source_slot(const struct death_times *times, struct node_state *state) {
+    uint32_t slot = table_find(&state->table, times->source_name);
     if (slot != NO_SLOT && slot != 0 && member_at(state, slot)->status < HENGE_DEAD) {
         return slot;
     }
@@ -115,27 +115,27 @@ void death_times_step(struct death_times *times, struct node_state *state, struc
         return;
     }
     if (times->is_pulling) {
-        const bool is_settled = pulls->streams[PULL_FOR_DEATHS].is_whole && !times->is_unsettled &&
-                                has_confirmed_all(times, state);
+        const bool is_settled = pulls->streams[PULL_FOR_DEATHS].is_complete &&
+                                !times->is_unsettled && has_confirmed_all(times, state);
         times->is_pulling = false;
         tries_set(times, state, is_settled ? 0 : times->tries_left - 1U);
         times->is_unsettled = false;
-        times->witness = 0;
+        times->source_name = 0;
         times->confirmed = 0;
     }
-    const uint32_t slot = times->tries_left > 0 ? witness_slot(times, state) : NO_SLOT;
+    const uint32_t slot = times->tries_left > 0 ? source_slot(times, state) : NO_SLOT;
     if (slot == NO_SLOT) {
         tries_set(times, state, 0);
         return;
     }
-    const struct member *witness = member_at(state, slot);
+    const struct member *source_name = member_at(state, slot);
     /* A member that has only just started may not know of a death yet, and an open suspicion may
      * end in one that needs a date. */
     const uint64_t warm_ms = suspicion_max_ns(state, table_size(&state->table)) / NS_PER_MS;
-    times->is_unsettled |= member_generation(witness) + warm_ms > node_state_wall_ms(state) ||
+    times->is_unsettled |= member_generation(source_name) + warm_ms > node_state_wall_ms(state) ||
                            state->suspicions.count > 0;
-    times->is_pulling = pull_by_stream(pulls, state, PULL_FOR_DEATHS, &witness->record->address,
-                                       member_generation(witness), BUCKETS_ALL);
+    times->is_pulling = pull_by_stream(pulls, state, PULL_FOR_DEATHS, &source_name->record->address,
+                                       member_generation(source_name), BUCKETS_ALL);
     if (!times->is_pulling) { /* another pull from the same member is in progress */
         times->due_ns = state->now_ns + state->settings.gossip_tick_ns;
     }

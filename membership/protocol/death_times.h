@@ -18,16 +18,16 @@
 enum { DEATH_TIMES_TRIES = 8 };
 
 struct death_times {
-    uint64_t witness; /* name hash of the member to ask; 0: a random one */
+    uint64_t source_name; /* name hash of the member to pull from; 0 for a random one */
     uint64_t due_ns;
     uint32_t confirmed; /* DEAD members within the delay that the current pull has dated */
-    uint8_t tries_left; /* 0: no pull is needed */
+    uint8_t tries_left; /* 0 if no pull is needed */
     bool is_pulling;
-    bool is_unsettled; /* the current pull is not to be the last one */
+    bool is_unsettled; /* another pull must follow the current one */
 };
 
-/* Schedules a pull from `witness`. */
-void death_times_want(struct death_times *times, struct node_state *state, uint64_t witness,
+/* Schedules a pull from the member with the given name hash. */
+void death_times_want(struct death_times *times, struct node_state *state, uint64_t source_name,
                       uint64_t delay_ns);
 /* The member in `slot` was not known before this message. */
 void death_times_discovered(struct death_times *times, struct node_state *state,

@@ -42,7 +42,7 @@ static void forget_old_flaps(struct flap_damping *damping, uint64_t now_ns) {
     damping->flaps -= forgotten < damping->flaps ? (uint32_t)forgotten : damping->flaps;
 }
 
-static void step_back(struct flap_damping *damping, struct node_state *state, uint64_t least_ns) {
+static void start_hold(struct flap_damping *damping, struct node_state *state, uint64_t least_ns) {
     forget_old_flaps(damping, state->now_ns);
     uint64_t hold_ns = state->settings.rejoin_hold_ns;
     for (uint32_t i = 0; i < damping->flaps && hold_ns < REJOIN_HOLD_MAX_NS; i++) {
@@ -59,89 +59,89 @@ static void step_back(struct flap_damping *damping, struct node_state *state, ui
 
 void flap_damping_removed(struct flap_damping *damping, struct node_state *state,
                           bool is_new_death) {
-    /* An unreachable node is out of the ring already. */
+    /* An unreachable node is already out of the ring. */
     if (state->settings.rejoin_hold_ns == 0 || damping->is_unreachable) {
         return;
     }
     /* Each death doubles the hold only once. */
     if (is_held(damping) && !is_new_death) {
-        flap_damping_suspected(damping, state);
+        flap_damping_restart_hold(damping, state);
         return;
     }
     uint64_t most_ns = quarantine_ns(state);
-    uint64_t away_ns = 2 * isolation_was_cut_off_ns(state);
-    step_back(damping, state, away_ns < most_ns ? away_ns : most_ns);
+    uint64_t away_ns = 2 * isolation_recent_ns(state);
+    start_hold(damping, state, away_ns < most_ns ? away_ns : most_ns);
 }
 
-static void unhealthy(struct flap_damping *damping, struct node_state *state) {
+static void quarantine_self(struct flap_damping *damping, struct node_state *state) {
     uint64_t least_ns = quarantine_ns(state);
     bool is_known = is_held(damping) && damping->hold_ns >= least_ns;
-    if (state->settings.rejoin_hold_ns > 0 && !is_known && node_state_can_speak(state)) {
-        step_back(damping, state, least_ns);
+    if (state->settings.rejoin_hold_ns > 0 && !is_known && node_state_is_active(state)) {
+        start_hold(damping, state, least_ns);
     }
 }
 
-/* True if the noted accusations come from enough members and addresses. */
-static bool are_many(const struct quarantine *quarantine) {
-    uint32_t accusers = 0, senders = 0;
-    for (uint32_t i = 0; i < QUARANTINE_ACCUSATIONS; i++) {
-        bool is_new_accuser = true, is_new_sender = true;
+/* True if the recorded suspicions come from enough distinct reporters and addresses. */
+static bool has_enough_reporters(const struct quarantine *quarantine) {
+    uint32_t reporters = 0, senders = 0;
+    for (uint32_t i = 0; i < QUARANTINE_SUSPICIONS; i++) {
+        bool is_new_reporter = true, is_new_sender = true;
         for (uint32_t j = 0; j < i; j++) {
-            is_new_accuser &= quarantine->last[j].accuser != quarantine->last[i].accuser;
+            is_new_reporter &= quarantine->last[j].reporter != quarantine->last[i].reporter;
             is_new_sender &= quarantine->last[j].sender != quarantine->last[i].sender;
         }
-        accusers += is_new_accuser;
+        reporters += is_new_reporter;
         senders += is_new_sender;
     }
-    return accusers >= QUARANTINE_ACCUSERS && senders >= QUARANTINE_ACCUSERS;
+    return reporters >= QUARANTINE_REPORTERS && senders >= QUARANTINE_REPORTERS;
 }
 
-static bool counts(const struct quarantine *quarantine, const struct node_state *state,
-                   const struct update *update) {
-    const uint32_t latest =
-        (quarantine->next + QUARANTINE_ACCUSATIONS - 1) % QUARANTINE_ACCUSATIONS;
+static bool is_countable(const struct quarantine *quarantine, const struct node_state *state,
+                         const struct update *update) {
+    const uint32_t latest = (quarantine->next + QUARANTINE_SUSPICIONS - 1) % QUARANTINE_SUSPICIONS;
     const uint64_t latest_ns = quarantine->last[latest].at_ns;
-    if (!state->settings.profile->has_self_quarantine || update->accusers_count == 0 ||
+    if (!state->settings.profile->has_self_quarantine || update->reporters_count == 0 ||
         update->liveness.version < quarantine->version ||
         (latest_ns != 0 && state->now_ns - latest_ns < state->settings.probe_period_ns)) {
         return false;
     }
-    const uint32_t slot = table_find(&state->table, update->accusers[0]);
+    const uint32_t slot = table_find(&state->table, update->reporters[0]);
     return slot != NO_SLOT && member_at(state, slot)->status == HENGE_ALIVE;
 }
 
-/* Notes that this node is suspected. True: that happens so often that the node is unhealthy. */
+/* Records a suspicion of this node. Returns true if they are frequent enough to count as
+ * unhealthy. */
 static bool is_unhealthy(struct quarantine *quarantine, const struct node_state *state,
                          const struct update *update, const struct henge_address *sender) {
-    if (!counts(quarantine, state, update)) {
+    if (!is_countable(quarantine, state, update)) {
         return false;
     }
     quarantine->version = update->liveness.version + 1;
     quarantine->last[quarantine->next] =
-        (struct accusation){.at_ns = state->now_ns,
-                            .accuser = update->accusers[0],
-                            .sender = hash64(sender, sizeof(*sender)),
-                            .suspicions = state->suspicions.begun};
-    quarantine->next = (quarantine->next + 1) % QUARANTINE_ACCUSATIONS;
-    const struct accusation *oldest = &quarantine->last[quarantine->next];
+        (struct suspicion_report){.at_ns = state->now_ns,
+                                  .reporter = update->reporters[0],
+                                  .sender = hash64(sender, sizeof(*sender)),
+                                  .suspicions = state->suspicions.begun};
+    quarantine->next = (quarantine->next + 1) % QUARANTINE_SUSPICIONS;
+    const struct suspicion_report *oldest = &quarantine->last[quarantine->next];
     if (oldest->at_ns == 0 || state->now_ns - oldest->at_ns > quarantine_ns(state) ||
-        !are_many(quarantine)) {
+        !has_enough_reporters(quarantine)) {
         return false;
     }
     uint64_t of_others = state->suspicions.begun - oldest->suspicions;
     uint64_t others = table_size(&state->table) - 1;
-    return QUARANTINE_OUTLIER * of_others <= QUARANTINE_ACCUSATIONS * others;
+    return QUARANTINE_OUTLIER * of_others <= QUARANTINE_SUSPICIONS * others;
 }
 
-void flap_damping_accused(struct flap_damping *damping, struct node_state *state,
-                          const struct update *update, const struct incoming_message *incoming,
-                          bool is_refuted) {
+void flap_damping_suspected(struct flap_damping *damping, struct node_state *state,
+                            const struct update *update, const struct incoming_message *incoming,
+                            bool is_refuted) {
     if (update->liveness.status != HENGE_DEAD &&
         is_unhealthy(&damping->quarantine, state, update, &incoming->source->address)) {
-        unhealthy(damping, state);
+        quarantine_self(damping, state);
     }
     if (!is_refuted) {
-        flap_damping_suspected(damping, state);
+        flap_damping_restart_hold(damping, state);
     }
 }
 
@@ -153,12 +153,12 @@ void flap_damping_reachable(struct flap_damping *damping, struct node_state *sta
     damping->is_unreachable = !is_reachable;
     damping->is_dirty = true;
     if (is_reachable) {
-        damping->flaps = 0; /* all of them came from being unreachable */
-        step_back(damping, state, 0);
+        damping->flaps = 0; /* they were all caused by being unreachable */
+        start_hold(damping, state, 0);
     }
 }
 
-void flap_damping_suspected(struct flap_damping *damping, struct node_state *state) {
+void flap_damping_restart_hold(struct flap_damping *damping, struct node_state *state) {
     if (is_held(damping)) {
         damping->active_ns = state->now_ns + damping->hold_ns;
     }
@@ -171,7 +171,7 @@ void flap_damping_new_generation(struct flap_damping *damping, bool has_left) {
     damping->quarantine = (struct quarantine){.next = 0};
 }
 
-/* A node that knows other members was in the cluster before and has its tokens. */
+/* A node that knows other members has been in the cluster before, and has its tokens. */
 bool flap_damping_must_choose_tokens(struct flap_damping *damping, struct node_state *state) {
     if (!state->settings.chooses_tokens_first || damping->has_chosen_tokens ||
         state->table.live_count > 0 || damping->wanted != HENGE_RING_ACTIVE) {
@@ -195,7 +195,7 @@ void flap_damping_resume(struct flap_damping *damping) {
 void flap_damping_want(struct flap_damping *damping, uint8_t wanted) {
     damping->is_choosing_tokens = false;
     damping->wanted = wanted;
-    damping->active_ns = TIME_NEVER; /* a command of the operator ends the hold */
+    damping->active_ns = TIME_NEVER; /* an operator command ends the hold */
 }
 
 void flap_damping_end(struct flap_damping *damping) {
@@ -205,15 +205,15 @@ void flap_damping_end(struct flap_damping *damping) {
 }
 
 bool flap_damping_step(struct flap_damping *damping, struct node_state *state) {
-    /* An isolated node would not receive a suspicion, so its hold starts again. */
-    if (is_held(damping) && state->isolation.is_cut_off && state->table.live_count > 0) {
+    /* An isolated node would not receive a suspicion, so its hold restarts. */
+    if (is_held(damping) && state->isolation.is_isolated && state->table.live_count > 0) {
         damping->active_ns = state->now_ns + damping->hold_ns;
     }
     if (damping->active_ns <= state->now_ns) {
         damping->active_ns = TIME_NEVER;
         damping->is_dirty = true;
     }
-    if (!damping->is_dirty || !node_state_can_speak(state)) {
+    if (!damping->is_dirty || !node_state_is_active(state)) {
         return false;
     }
     const struct record *own = member_own(state)->record;
@@ -222,6 +222,6 @@ bool flap_damping_step(struct flap_damping *damping, struct node_state *state) {
 }
 
 uint64_t flap_damping_deadline(const struct flap_damping *damping, const struct node_state *state) {
-    return damping->is_dirty && node_state_can_speak(state) ? state->now_ns + RETRY_NS
+    return damping->is_dirty && node_state_is_active(state) ? state->now_ns + RETRY_NS
                                                             : damping->active_ns;
 }

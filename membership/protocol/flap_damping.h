@@ -1,37 +1,36 @@
-/* membership/protocol/flap_damping.h - keeps this node out of the ring for a growing time after
- * others wrongly declared it dead.
+/* membership/protocol/flap_damping.h - holds this node out of the ring, with exponential backoff,
+ * after it was wrongly declared dead.
  *
  *     declared DEAD -> refutes, JOINING -> ACTIVE after rejoin_hold * 2^flaps without a suspicion
  *
  * A node that the others have removed from their rings (absence.h) returns as JOINING. The hold
- * lasts ten minutes at most, so a node that fails and returns repeatedly moves its keys less and
- * less often. A flap is forgotten after ten minutes without another one. A restarted process starts
- * without any.
+ * doubles with each flap, up to ten minutes, so a node that keeps failing and returning moves its
+ * ranges less and less often. One flap is forgotten after each ten minutes without another, and a
+ * restart clears them all.
  *
- * - A node that was isolated stays out for twice the time of its isolation, up to
- *   QUARANTINE_PERIODS.
+ * - A node that was isolated stays out for twice as long as it was away, up to QUARANTINE_PERIODS.
  * - An unhealthy node (see below) stays out for QUARANTINE_PERIODS.
- * - A node that no ping reaches (detector/reachability.h) stays out until one does, and for one
- *   more hold.
- * - A node that joins for the first time may first have to choose its tokens
+ * - A node that receives no pings (detector/reachability.h) stays out until one arrives, and then
+ *   for one more hold.
+ * - A node that joins for the first time may have to choose its tokens first
  *   (membership_is_choosing_tokens).
  *
- * An unhealthy node leaves the ring by itself. A member that loses most of its packets, but not
- * all, is suspected again and again and refutes each time. So it is never declared dead, and its
- * keys are served badly meanwhile. Only the member itself receives all these accusations, so it
- * decides. It becomes JOINING if all of this is true:
+ * A member that loses most but not all of its packets is suspected repeatedly and refutes each
+ * time, so it is never declared dead although it serves its ranges poorly. Only the member itself
+ * receives all of these suspicions, so it quarantines itself as JOINING if all of the following
+ * hold:
  *
- * - It was accused QUARANTINE_ACCUSATIONS times within QUARANTINE_PERIODS.
- * - At least QUARANTINE_ACCUSERS members accused it, from as many addresses. So one address
- *   achieves nothing, whatever names it uses.
- * - That is QUARANTINE_OUTLIER times as often as the average member. So nobody leaves the ring when
- *   all members lose packets.
+ * - It was suspected QUARANTINE_SUSPICIONS times within QUARANTINE_PERIODS.
+ * - There were at least QUARANTINE_REPORTERS reporters, at as many addresses, so that a single
+ *   address cannot trigger a quarantine under several names.
+ * - That rate is QUARANTINE_OUTLIER times the average member's, so that no node leaves the ring
+ *   when all members are losing packets.
  *
- * At most one accusation per period counts, and only from a member that is ALIVE.
+ * At most one suspicion per period counts, and only from an ALIVE reporter.
  *
- * A probe sends six pings and asks three helpers. So a probe of a member that loses 80 % of its
- * packets in one direction fails in 13 of 100 cases; at 30 % in 2 of 100 000. The first is accused
- * every 8 periods, the second practically never. The limits come from the simulator
+ * A probe sends six pings and uses three relays. With 80% loss in one direction, 13% of the probes
+ * of a member fail, and it is suspected every 8 periods. With 30% loss, 2 in 100,000 fail, and it
+ * is practically never suspected. The thresholds were tuned in the simulator
  * (tools/dev/experiments). */
 #ifndef MEMBERSHIP_PROTOCOL_FLAP_DAMPING_H
 #define MEMBERSHIP_PROTOCOL_FLAP_DAMPING_H
@@ -42,68 +41,68 @@
 #define REJOIN_HOLD_MAX_NS (600 * NS_PER_S)
 #define FLAP_FORGOTTEN_NS (600 * NS_PER_S)
 
-enum { QUARANTINE_ACCUSATIONS = 6, QUARANTINE_ACCUSERS = 4, QUARANTINE_OUTLIER = 8 };
+enum { QUARANTINE_SUSPICIONS = 6, QUARANTINE_REPORTERS = 4, QUARANTINE_OUTLIER = 8 };
 struct quarantine {
-    struct accusation {
-        uint64_t at_ns;   /* 0: unused */
-        uint64_t accuser; /* name hash */
-        uint64_t sender;  /* hash of the address that sent it */
-        /* Suspicions of other members that had started here by then; wraps round. */
+    struct suspicion_report {
+        uint64_t at_ns;    /* 0 if unused */
+        uint64_t reporter; /* name hash */
+        uint64_t sender;   /* hash of the source address */
+        /* How many suspicions of other members had started here by then. Wraps around. */
         uint32_t suspicions;
-    } last[QUARANTINE_ACCUSATIONS]; /* as a ring */
-    uint32_t next;                  /* index of the oldest */
-    uint32_t version; /* the lowest version that still counts: each version counts once */
+    } last[QUARANTINE_SUSPICIONS]; /* circular buffer */
+    uint32_t next;                 /* index of the oldest */
+    uint32_t version;              /* the lowest version that still counts; each counts once */
 };
 
 struct flap_damping {
     uint8_t wanted;          /* enum henge_ring_state */
-    bool is_dirty;           /* the record must be renewed to show the ring state */
+    bool is_dirty;           /* the record must be republished with the ring state */
     bool is_unreachable;     /* JOINING until a ping reaches this node */
     bool is_choosing_tokens; /* JOINING until its owner has chosen its tokens */
     bool has_chosen_tokens;  /* the owner chooses them only once */
-    bool awaits_data;        /* JOINING until the program has the data that the node will own */
+    bool awaits_data;        /* JOINING until the application has the data for its ranges */
     bool has_resumed;        /* it took over its predecessor's place, and has not been held since */
     uint32_t flaps;
     uint64_t flapped_ns; /* the last flap */
-    uint64_t hold_ns;    /* the length of the present hold */
-    uint64_t active_ns;  /* when it ends; TIME_NEVER: there is none */
+    uint64_t hold_ns;    /* the length of the current hold */
+    uint64_t active_ns;  /* when the hold ends, or TIME_NEVER if there is none */
     struct quarantine quarantine;
 };
 
-/* `wanted` JOINING: the node is to be ACTIVE when it has its data. */
+/* If `wanted` is JOINING, the node becomes ACTIVE once it has its data. */
 void flap_damping_init(struct flap_damping *damping, uint8_t wanted);
-/* The data of the program is not there, or it has arrived. A hold goes on. */
+/* Sets whether the application's data is still missing. A hold is unaffected. */
 void flap_damping_await_data(struct flap_damping *damping, bool awaits_data);
 /* The other members have removed this node from their rings (absence.h). Starts or extends a
  * hold. */
 void flap_damping_removed(struct flap_damping *damping, struct node_state *state,
                           bool is_new_death);
-/* Another member says in a message that this node is SUSPECT or DEAD. `is_refuted`: this node has
- * refuted it already. */
-void flap_damping_accused(struct flap_damping *damping, struct node_state *state,
-                          const struct update *update, const struct incoming_message *incoming,
-                          bool is_refuted);
-/* Reports whether pings reach this node at its own address. */
+/* A message reports this node as SUSPECT or DEAD. `is_refuted` is set if the node has already
+ * refuted that. */
+void flap_damping_suspected(struct flap_damping *damping, struct node_state *state,
+                            const struct update *update, const struct incoming_message *incoming,
+                            bool is_refuted);
+/* Sets whether pings reach this node at its advertised address. */
 void flap_damping_reachable(struct flap_damping *damping, struct node_state *state,
                             bool is_reachable);
-void flap_damping_suspected(struct flap_damping *damping, struct node_state *state);
-/* Begins a new generation. A hold continues, unless the node had left. */
+void flap_damping_restart_hold(struct flap_damping *damping, struct node_state *state);
+/* Starts a new generation. A hold continues, unless the node had left. */
 void flap_damping_new_generation(struct flap_damping *damping, bool has_left);
-/* This node joins a cluster. True: its owner must choose its tokens first, and it is JOINING until
- * then. */
+/* Call when joining a cluster. Returns true if the owner must choose tokens first, and the node is
+ * JOINING until it has. */
 bool flap_damping_must_choose_tokens(struct flap_damping *damping, struct node_state *state);
 /* The tokens are final. Changes neither a hold nor the wanted ring state. */
 void flap_damping_tokens_chosen(struct flap_damping *damping);
 /* This node takes over its predecessor's ranges, and stops waiting for their data. */
 void flap_damping_resume(struct flap_damping *damping);
-/* Sets the ring state that the owner wants, and ends a hold. */
+/* Sets the ring state requested by the owner, and ends a hold. */
 void flap_damping_want(struct flap_damping *damping, uint8_t wanted);
-/* Ends a hold, and takes no heed of unreachability any more: rejoin_hold_ns has become 0. */
+/* Ends a hold and clears unreachability, because rejoin_hold_ns has been set to 0. */
 void flap_damping_end(struct flap_damping *damping);
 /* The ring state for this node's record. */
 uint8_t flap_damping_ring_state(const struct flap_damping *damping);
-/* True if the record does not show flap_damping_ring_state and must be renewed. is_dirty stays set
- * until the caller has renewed it. */
+/* True if the record does not match flap_damping_ring_state. is_dirty stays set until the caller
+ * has republished it. */
 bool flap_damping_step(struct flap_damping *damping, struct node_state *state);
 uint64_t flap_damping_deadline(const struct flap_damping *damping, const struct node_state *state);
 

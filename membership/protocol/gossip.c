@@ -1,5 +1,5 @@
-/* membership/protocol/gossip.c - the queue of news that waits to be sent: see gossip.h.
- * gossip_send.c sends it. */
+/* membership/protocol/gossip.c - the queue of updates to be gossiped (see gossip.h). gossip_send.c
+ * sends them. */
 #include "membership/protocol/gossip.h"
 #include "base/assert.h"
 #include "membership/state/merge.h"
@@ -12,7 +12,7 @@ void gossip_init(struct gossip *gossip, struct node_state *state) {
     *gossip = (struct gossip){
         .memory = state->memory,
         .by_slot = map_of(state->memory, HENGE_MEMORY_MEMBER),
-        .reached = TOMBSTONE_NEWS_MAX,
+        .reached = TOMBSTONE_UPDATES_MAX,
         .free_first = GOSSIP_NONE,
         .fresh_due_ns = TIME_NEVER,
         .repeat_due_ns = TIME_NEVER,
@@ -28,8 +28,8 @@ void gossip_init(struct gossip *gossip, struct node_state *state) {
 
 void gossip_deinit(struct gossip *gossip) {
     map_deinit(&gossip->by_slot);
-    memory_release(gossip->memory, gossip->tombstone_news,
-                   gossip->tombstone_capacity * sizeof(*gossip->tombstone_news),
+    memory_release(gossip->memory, gossip->tombstone_updates,
+                   gossip->tombstone_capacity * sizeof(*gossip->tombstone_updates),
                    HENGE_MEMORY_MEMBER);
     memory_release(gossip->memory, gossip->entries, gossip->capacity * sizeof(*gossip->entries),
                    HENGE_MEMORY_MEMBER);
@@ -69,7 +69,7 @@ void gossip_entry_link(struct gossip *gossip, uint32_t id) {
 
 void gossip_entry_end(struct gossip *gossip, uint32_t id) {
     gossip_entry_unlink(gossip, id);
-    if (id < TOMBSTONE_NEWS_MAX) {
+    if (id < TOMBSTONE_UPDATES_MAX) {
         return;
     }
     (void)map_remove(&gossip->by_slot, gossip->entries[id].slot);
@@ -77,8 +77,8 @@ void gossip_entry_end(struct gossip *gossip, uint32_t id) {
     gossip->free_first = (uint16_t)id;
 }
 
-/* Makes room for this entry. Without memory the news is not gossiped, and anti-entropy repairs
- * that. */
+/* Grows the array to hold this entry. If that fails, the update is not gossiped, and anti-entropy
+ * repairs the gap. */
 static bool reserve(struct gossip *gossip, uint32_t id) {
     if (id < gossip->capacity) {
         return true;
@@ -97,7 +97,7 @@ static bool reserve(struct gossip *gossip, uint32_t id) {
     return true;
 }
 
-void gossip_entries_spare(struct gossip *gossip) {
+void gossip_entries_trim(struct gossip *gossip) {
     ASSERT(gossip->queued == 0);
     if (gossip->capacity <= GOSSIP_ENTRIES_KEPT) {
         return;
@@ -107,11 +107,11 @@ void gossip_entries_spare(struct gossip *gossip) {
     map_deinit(&gossip->by_slot);
     gossip->entries = NULL;
     gossip->capacity = 0;
-    gossip->reached = TOMBSTONE_NEWS_MAX;
+    gossip->reached = TOMBSTONE_UPDATES_MAX;
     gossip->free_first = GOSSIP_NONE;
 }
 
-/* The entry of this slot, created if needed. GOSSIP_NONE: there is no room. */
+/* Finds or creates the entry for this slot. Returns GOSSIP_NONE if none can be allocated. */
 static uint32_t entry_for(struct gossip *gossip, uint32_t slot) {
     uint32_t id = id_of(gossip, slot);
     if (id != GOSSIP_NONE) {
@@ -136,7 +136,7 @@ static void enqueue(struct gossip *gossip, struct node_state *state, uint32_t id
     struct gossip_entry *entry = &gossip->entries[id];
     if (entry->is_queued) {
         wanted.is_full |= entry->is_full;
-        /* News that had to reach every member still has to. */
+        /* If the replaced update had to reach every member, so does this one. */
         if (entry->waves == 0) {
             wanted.waves = 0;
             wanted.transmissions = 0;
@@ -146,7 +146,7 @@ static void enqueue(struct gossip *gossip, struct node_state *state, uint32_t id
         }
         gossip_entry_unlink(gossip, id);
     }
-    wanted.turn = gossip->turn;
+    wanted.round = gossip->round;
     wanted.slot = entry->slot;
     *entry = wanted;
     gossip_entry_link(gossip, id);
@@ -164,22 +164,22 @@ static void enqueue_slot(struct gossip *gossip, struct node_state *state, uint32
 void gossip_tombstone(struct gossip *gossip, struct node_state *state,
                       const struct update *update) {
     uint32_t id = gossip->tombstone_next;
-    if (!memory_make_room(gossip->memory, &gossip->tombstone_news, &gossip->tombstone_capacity, id,
-                          TOMBSTONE_NEWS_MAX, sizeof(*update), HENGE_MEMORY_MEMBER) ||
+    if (!memory_make_room(gossip->memory, &gossip->tombstone_updates, &gossip->tombstone_capacity,
+                          id, TOMBSTONE_UPDATES_MAX, sizeof(*update), HENGE_MEMORY_MEMBER) ||
         !reserve(gossip, id)) {
         return;
     }
-    gossip->tombstone_next = (id + 1) % TOMBSTONE_NEWS_MAX;
-    gossip->tombstone_news[id] = *update;
-    gossip->tombstone_news[id].encoded = NULL;
+    gossip->tombstone_next = (id + 1) % TOMBSTONE_UPDATES_MAX;
+    gossip->tombstone_updates[id] = *update;
+    gossip->tombstone_updates[id].encoded = NULL;
     enqueue(gossip, state, id, (struct gossip_entry){.class = GOSSIP_STATUS});
 }
 
-/* Sets the class and the number of waves: see gossip.h. */
+/* Sets the class and the number of waves (see gossip.h). */
 static void set_waves(const struct node_state *state, const struct merge_result *result,
                       struct gossip_entry *entry) {
     uint8_t status = member_at(state, result->slot)->status;
-    if (!state->settings.profile->is_event_driven || result->payload_news) {
+    if (!state->settings.profile->is_event_driven || result->is_new_payload) {
         return;
     }
     if (status == HENGE_SUSPECT) {
@@ -187,7 +187,7 @@ static void set_waves(const struct node_state *state, const struct merge_result 
         if (result->is_confirmation) {
             entry->class = GOSSIP_LATER;
         }
-    } else if (status == HENGE_DEAD && result->is_shared_verdict) {
+    } else if (status == HENGE_DEAD && result->is_shared_death) {
         entry->waves = 2;
         /* Skips the first wave, whose targets are random. */
         entry->transmissions = gossip_first_width(state) & 0xffu;
@@ -195,24 +195,24 @@ static void set_waves(const struct node_state *state, const struct merge_result 
     }
 }
 
-void gossip_news(struct gossip *gossip, struct node_state *state,
-                 const struct merge_result *result) {
-    if (result->outcome != MERGE_NEWS || result->slot == NO_SLOT) {
+void gossip_enqueue(struct gossip *gossip, struct node_state *state,
+                    const struct merge_result *result) {
+    if (result->outcome != MERGE_CHANGED || result->slot == NO_SLOT) {
         return;
     }
     uint8_t status = member_at(state, result->slot)->status;
     struct gossip_entry entry = {.class = GOSSIP_STATUS,
-                                 .is_full = result->payload_news || result->is_revived};
+                                 .is_full = result->is_new_payload || result->is_revived};
     if (status == HENGE_LEFT) {
         entry.class = GOSSIP_OWN;
-    } else if (result->is_new || (result->payload_news && !result->is_revived)) {
+    } else if (result->is_new || (result->is_new_payload && !result->is_revived)) {
         entry.class = GOSSIP_PAYLOAD;
     }
     set_waves(state, result, &entry);
     enqueue_slot(gossip, state, result->slot, entry);
 }
 
-void gossip_own_news(struct gossip *gossip, struct node_state *state) {
+void gossip_enqueue_own(struct gossip *gossip, struct node_state *state) {
     struct gossip_entry entry = {.class = GOSSIP_OWN, .is_full = true};
     enqueue_slot(gossip, state, 0, entry);
 }
@@ -225,11 +225,11 @@ void gossip_feedback(struct gossip *gossip, struct node_state *state, uint32_t s
     }
     struct gossip_entry *entry = &gossip->entries[id];
     uint32_t suspicion = suspicion_of(&state->suspicions, slot);
-    uint8_t accusers =
-        suspicion == NO_SLOT ? 0 : state->suspicions.entries[suspicion].accusers_count;
-    /* News that must reach every member is sent in full. A sender that knows fewer accusers has not
-     * sent the same. */
-    if (entry->waves == 0 || update->accusers_count < accusers) {
+    uint8_t reporters =
+        suspicion == NO_SLOT ? 0 : state->suspicions.entries[suspicion].reporters_count;
+    /* Feedback does not apply to updates that must reach every member, or if the sender knows fewer
+     * reporters and so has not sent the same update. */
+    if (entry->waves == 0 || update->reporters_count < reporters) {
         return;
     }
     if (entry->feedback < FEEDBACK_ENOUGH) {
@@ -255,8 +255,8 @@ const struct gossip_entry *gossip_entry_of(const struct gossip *gossip, uint32_t
 
 struct update gossip_entry_update(const struct gossip *gossip, const struct node_state *state,
                                   uint32_t id) {
-    if (id < TOMBSTONE_NEWS_MAX) {
-        return gossip->tombstone_news[id];
+    if (id < TOMBSTONE_UPDATES_MAX) {
+        return gossip->tombstone_updates[id];
     }
     return merge_update_of(state, gossip->entries[id].slot, gossip->entries[id].is_full);
 }

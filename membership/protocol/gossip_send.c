@@ -1,5 +1,5 @@
-/* membership/protocol/gossip_send.c - which news goes into a packet, when it is sent, and to whom:
- * see gossip.h. */
+/* membership/protocol/gossip_send.c - builds gossip packets, and decides when and to whom to send
+ * them (see gossip.h). */
 #include "base/assert.h"
 #include "membership/protocol/gossip.h"
 #include "membership/protocol/message_io.h"
@@ -10,18 +10,18 @@
 
 enum {
     UPDATE_BYTES_MIN = 24,
-    MISFITS_MAX = 4, /* updates per list that may fail to fit before the next list is tried */
-    PUT_OFF_MAX = 3,
+    TOO_LARGE_MAX = 4, /* updates per list that may fail to fit before the next list is tried */
+    DEFERRALS_MAX = 3,
     STATUS_SHARE = 3,
     STATUS_OF = 4
 };
 
-/* Entries with `first` to `last` transmissions. They are treated alike. */
+/* The entries with `first` to `last` transmissions, which are handled together. */
 struct stage {
     uint32_t first, last;
 };
 
-/* One packet, with the entries that it contains. */
+/* A packet and the entries that it contains. */
 struct packet {
     uint8_t message[MESSAGE_BYTES_MAX];
     size_t bytes;
@@ -29,7 +29,7 @@ struct packet {
     uint32_t count;
 };
 
-/* How often each update is sent at the present cluster size: dissemination_bound.h. */
+/* The transmission limit at the current cluster size (dissemination_bound.h). */
 static double transmission_limit(const struct node_state *state) {
     uint32_t size = table_size(&state->table);
     return state->settings.profile->is_limit_stepped ? gossip_limit_stepped(size)
@@ -51,28 +51,28 @@ static bool has_class(const struct gossip *gossip, struct stage stage, size_t cl
     return false;
 }
 
-/* True if the stage has news that does not wait for the tick. */
+/* True if the stage has updates that do not wait for the tick. */
 static bool has_urgent(const struct gossip *gossip, struct stage stage) {
     return has_class(gossip, stage, GOSSIP_OWN) || has_class(gossip, stage, GOSSIP_STATUS) ||
            has_class(gossip, stage, GOSSIP_PAYLOAD);
 }
 
-/* The largest update that fits into an empty packet. */
+/* The largest update that fits in an empty packet. */
 static size_t largest_update(const struct node_state *state) {
-    size_t room = state->settings.payload_bytes_max;
-    room = room > MESSAGE_BYTES_MAX ? MESSAGE_BYTES_MAX : room;
-    return room - MESSAGE_HEAD_BYTES - 2;
+    size_t capacity = state->settings.payload_bytes_max;
+    capacity = capacity > MESSAGE_BYTES_MAX ? MESSAGE_BYTES_MAX : capacity;
+    return capacity - MESSAGE_HEADER_BYTES - 2;
 }
 
-/* Adds updates of one list to the packet, but leaves `reserved` bytes free. It skips entries that
- * were sent in this turn. */
+/* Adds the updates of one list to the packet, leaving `reserved` bytes free. Skips entries that
+ * have already been sent in this round. */
 static void collect(struct gossip *gossip, struct node_state *state, struct packet *packet,
                     struct bytes_writer *writer, uint32_t first, size_t reserved) {
-    uint32_t misfits = 0;
+    uint32_t too_large = 0;
     for (uint32_t id = first;
-         id != GOSSIP_NONE && packet->count < MESSAGE_UPDATES_MAX && misfits < MISFITS_MAX;
+         id != GOSSIP_NONE && packet->count < MESSAGE_UPDATES_MAX && too_large < TOO_LARGE_MAX;
          id = gossip->entries[id].next) {
-        if (gossip->entries[id].turn == gossip->turn) {
+        if (gossip->entries[id].round == gossip->round) {
             continue;
         }
         if (bytes_room(writer) < UPDATE_BYTES_MIN + reserved) {
@@ -84,28 +84,30 @@ static void collect(struct gossip *gossip, struct node_state *state, struct pack
             update.encoded = NULL;
         }
         if (wire_update_bytes(&update) + reserved > bytes_room(writer)) {
-            misfits++; /* a smaller update may fit */
+            too_large++; /* a smaller update may fit */
             continue;
         }
         wire_update_put(writer, &update);
-        gossip->entries[id].turn = gossip->turn;
+        gossip->entries[id].round = gossip->round;
         packet->ids[packet->count++] = id;
     }
 }
 
-/* Fills a packet. Own news and leaves may take all of it. While payloads wait, status may take
- * three quarters of it in the first pass. The second pass gives the rest to any class. */
+/* Fills a packet. This node's own updates and leaves may use all of it. While payloads are waiting,
+ * status updates are limited to three quarters in the first pass. The second pass gives the
+ * remaining space to any class. */
 static void fill(struct gossip *gossip, struct node_state *state, struct packet *packet,
                  struct stage stage) {
-    size_t room = state->settings.payload_bytes_max;
-    room = room > sizeof(packet->message) ? sizeof(packet->message) : room;
-    struct bytes_writer writer = bytes_writer_of(packet->message, room);
-    struct message_head head = message_own_head(state, MESSAGE_GOSSIP);
-    message_head_put(&writer, &head);
+    size_t capacity = state->settings.payload_bytes_max;
+    capacity = capacity > sizeof(packet->message) ? sizeof(packet->message) : capacity;
+    struct bytes_writer writer = bytes_writer_of(packet->message, capacity);
+    struct message_header header = message_own_header(state, MESSAGE_GOSSIP);
+    message_header_put(&writer, &header);
     bytes_put_u16(&writer, 0); /* the count, written below */
     packet->count = 0;
-    size_t quota =
-        has_class(gossip, stage, GOSSIP_PAYLOAD) ? room - room * STATUS_SHARE / STATUS_OF : 0;
+    size_t quota = has_class(gossip, stage, GOSSIP_PAYLOAD)
+                       ? capacity - capacity * STATUS_SHARE / STATUS_OF
+                       : 0;
     for (size_t pass = 0; pass < 2; pass++) {
         for (size_t class = 0; class < GOSSIP_CLASSES; class ++) {
             for (uint32_t sent = stage.first; sent <= stage.last; sent++) {
@@ -115,8 +117,8 @@ static void fill(struct gossip *gossip, struct node_state *state, struct packet 
         }
     }
     packet->bytes = bytes_written(&writer);
-    packet->message[MESSAGE_HEAD_BYTES] = (uint8_t)(packet->count & 0xff);
-    packet->message[MESSAGE_HEAD_BYTES + 1] = (uint8_t)(packet->count >> 8);
+    packet->message[MESSAGE_HEADER_BYTES] = (uint8_t)(packet->count & 0xff);
+    packet->message[MESSAGE_HEADER_BYTES + 1] = (uint8_t)(packet->count >> 8);
     ASSERT(!writer.failed);
 }
 
@@ -131,7 +133,7 @@ static bool draw(struct node_state *state, double chance) {
     return (double)random_below(&state->random, 1u << 20) < chance * (1u << 20);
 }
 
-/* True if the entry has been sent often enough. The limit has a fraction, which is the probability
+/* True if the entry has been sent often enough. The fractional part of the limit is the probability
  * of one more copy. */
 static bool is_done(struct node_state *state, const struct gossip_entry *entry,
                     uint32_t transmissions, double limit) {
@@ -149,12 +151,12 @@ static bool is_done(struct node_state *state, const struct gossip_entry *entry,
     return left < 1 && !draw(state, left);
 }
 
-/* Counts `copies` transmissions for each entry of the packet, and ends those that have reached
+/* Adds `copies` transmissions to each entry in the packet, and removes those that have reached
  * their limit. */
 static void count_copies(struct gossip *gossip, struct node_state *state,
                          const struct packet *packet, uint32_t copies) {
     const double limit = transmission_limit(state);
-    /* Backwards, so that entries keep their order in the next list. */
+    /* In reverse, so that entries keep their order in the next list. */
     for (uint32_t i = packet->count; i > 0; i--) {
         uint32_t id = packet->ids[i - 1];
         struct gossip_entry *entry = &gossip->entries[id];
@@ -177,18 +179,18 @@ static struct stage fresh_stage(void) {
     return (struct stage){0, 0};
 }
 
-/* Entries that a first wave has sent, to all its targets or to some. */
+/* Entries whose first wave has been sent, to some or all of its targets. */
 static struct stage repeat_stage(const struct node_state *state) {
     return (struct stage){1, gossip_first_width(state)};
 }
 
-/* Entries that were repeated at least once. */
+/* Entries that have been retransmitted at least once. */
 static struct stage tick_stage(const struct node_state *state) {
     return (struct stage){gossip_first_width(state) + 1, TRANSMISSIONS_MAX - 1};
 }
 
-/* The copies of a later wave: the fanout, or what is left of the limit. is_done has decided about a
- * last fraction. */
+/* The number of copies in a later wave: the fanout, or the remainder of the limit. is_done has
+ * already decided about a fractional copy. */
 static uint32_t wave_width(const struct node_state *state, uint32_t sent) {
     double left = transmission_limit(state) - sent;
     uint32_t fanout = state->settings.fanout;
@@ -198,40 +200,40 @@ static uint32_t wave_width(const struct node_state *state, uint32_t sent) {
     return left < 1 ? 1 : (uint32_t)left;
 }
 
-/* Copies that the first wave leaves out but counts. While many packets wait to be read, a copy that
- * is not needed delays all others. The successor still gets its copy, and this chain reaches every
- * member. A suspect could break the chain, so nothing is left out then. */
-static uint32_t spared(const struct gossip *gossip, const struct node_state *state,
-                       struct stage stage) {
+/* The number of copies that the first wave counts but skips. During a receive backlog, every
+ * redundant copy delays all the others. The successor still gets its copy, and that chain reaches
+ * every member. A suspect could break the chain, so nothing is skipped while there is one. */
+static uint32_t skipped_copies(const struct gossip *gossip, const struct node_state *state,
+                               struct stage stage) {
     uint32_t width = gossip_first_width(state);
-    bool is_spared = stage.first == 0 && width > 2 && gossip->has_backlog &&
-                     state->table.statuses[HENGE_SUSPECT] == 0;
-    return is_spared ? width / 2 : 0;
+    bool is_reduced = stage.first == 0 && width > 2 && gossip->has_backlog &&
+                      state->table.statuses[HENGE_SUSPECT] == 0;
+    return is_reduced ? width / 2 : 0;
 }
 
 static uint32_t wave_targets(struct gossip *gossip, struct node_state *state, struct stage stage,
                              uint32_t *slots_out) {
     uint32_t first = gossip_first_width(state);
     if (stage.first == 0) {
-        return targets_first(state, first - spared(gossip, state, stage), slots_out);
+        return targets_first(state, first - skipped_copies(gossip, state, stage), slots_out);
     }
     uint32_t sent = stage.first > first ? stage.first : first;
-    /* A wave with nothing but shared verdicts is their first wave, so targets_first has sent
-     * nothing. */
+    /* A wave that contains only shared deaths is their first, so targets_first has not been
+     * used. */
     bool has_first = has_urgent(gossip, stage) || !has_class(gossip, stage, GOSSIP_LATER);
     return targets_successors(state, sent - first, has_first, wave_width(state, sent), slots_out);
 }
 
-/* Sends the first wave to a DEAD member too. This copy does not count. */
-static void tell_dead(struct gossip *gossip, struct node_state *state,
-                      const struct packet *packet) {
+/* Also sends the first wave to a DEAD member. This copy does not count toward the limit. */
+static void send_to_dead(struct gossip *gossip, struct node_state *state,
+                         const struct packet *packet) {
     uint32_t dead = targets_dead(state);
     if (dead != NO_SLOT && token_bucket_take(&gossip->bucket, state->now_ns)) {
         (void)send_to(state, packet, dead);
     }
 }
 
-/* Sends one packet to the targets of a wave. False: nothing could be sent now. */
+/* Sends one packet to the targets of a wave. Returns false if nothing could be sent. */
 static bool send_wave(struct gossip *gossip, struct node_state *state, struct stage stage) {
     uint32_t targets[FANOUT_MAX];
     uint32_t count = wave_targets(gossip, state, stage, targets);
@@ -249,10 +251,10 @@ static bool send_wave(struct gossip *gossip, struct node_state *state, struct st
         return false;
     }
     if (stage.first == 0) {
-        tell_dead(gossip, state, &packet);
+        send_to_dead(gossip, state, &packet);
     }
     state->counters.updates_sent += (uint64_t)packet.count * copies;
-    count_copies(gossip, state, &packet, copies + spared(gossip, state, stage));
+    count_copies(gossip, state, &packet, copies + skipped_copies(gossip, state, stage));
     return true;
 }
 
@@ -264,8 +266,8 @@ static void drop(struct gossip *gossip, struct stage stage, size_t class) {
     }
 }
 
-/* There is too much to repeat in packets, so the next successor gets a SYNC instead. Status news
- * stays in the queue, because a SYNC does not show suspicions. */
+/* There is too much to retransmit, so the next successor gets a SYNC instead. Status updates stay
+ * queued, because a SYNC does not reveal suspicions. */
 static void ask_for_sync(struct gossip *gossip, struct node_state *state, struct stage stage) {
     uint32_t successor;
     if (!has_class(gossip, stage, GOSSIP_PAYLOAD) ||
@@ -296,8 +298,8 @@ static bool is_backlog(const struct gossip *gossip, const struct node_state *sta
     return false;
 }
 
-/* Repeats the news of one stage, all of it to the same targets. False: blocked, or more status is
- * left than may be sent at once. */
+/* Retransmits the updates of one stage, all to the same targets. Returns false if sending is
+ * blocked, or if more status updates remain than one step may send. */
 static bool send_repeats(struct gossip *gossip, struct node_state *state, struct stage stage) {
     if (is_backlog(gossip, state, stage)) {
         ask_for_sync(gossip, state, stage);
@@ -330,7 +332,7 @@ static void step_repeat(struct gossip *gossip, struct node_state *state) {
     gossip->repeat_due_ns = sends ? TIME_NEVER : retry_time(gossip, state);
 }
 
-/* Sends the waves of a tick. What was sent in this turn moves to a later stage and is not sent
+/* Sends the waves of a tick. Entries sent in this round move to a later stage, but are not sent
  * twice. */
 static void step_tick(struct gossip *gossip, struct node_state *state) {
     const struct stage later[] = {fresh_stage(), repeat_stage(state)};
@@ -342,8 +344,7 @@ static void step_tick(struct gossip *gossip, struct node_state *state) {
     struct stage all = tick_stage(state);
     for (uint32_t sent = all.first; sent <= all.last; sent++) {
         struct stage one = {sent, sent};
-        /* The cluster may have become smaller, which makes its waves narrower and moves entries to
-         * this stage. */
+        /* The cluster may have shrunk, which narrows its waves and moves entries to this stage. */
         if (has_class(gossip, one, GOSSIP_LATER)) {
             (void)send_wave(gossip, state, one);
         }
@@ -351,13 +352,13 @@ static void step_tick(struct gossip *gossip, struct node_state *state) {
     }
 }
 
-/* memberlist's way: each target gets its own packet with the least sent updates. */
-static void step_bound(struct gossip *gossip, struct node_state *state) {
+/* As in memberlist, each target gets a separate packet with the least-sent updates. */
+static void step_periodic(struct gossip *gossip, struct node_state *state) {
     uint32_t targets[FANOUT_MAX];
     uint32_t count = table_pick(&state->table, &state->random, targets, state->settings.fanout);
     for (uint32_t i = 0; i < count && gossip->queued > 0; i++) {
         struct packet packet;
-        gossip->turn++;
+        gossip->round++;
         fill(gossip, state, &packet, (struct stage){0, TRANSMISSIONS_MAX - 1});
         if (!token_bucket_take(&gossip->bucket, state->now_ns) ||
             !send_to(state, &packet, targets[i])) {
@@ -369,7 +370,7 @@ static void step_bound(struct gossip *gossip, struct node_state *state) {
 }
 
 /* The next time of the form phase + n * tick. */
-static uint64_t next_bound_tick(const struct gossip *gossip, const struct node_state *state) {
+static uint64_t next_periodic_tick(const struct gossip *gossip, const struct node_state *state) {
     uint64_t tick_ns = state->settings.gossip_tick_ns;
     uint64_t phase_ns = gossip->tick_phase_ns, now_ns = state->now_ns;
     if (now_ns < phase_ns || tick_ns == 0) {
@@ -378,14 +379,14 @@ static uint64_t next_bound_tick(const struct gossip *gossip, const struct node_s
     return phase_ns + ((now_ns - phase_ns) / tick_ns + 1) * tick_ns;
 }
 
-/* While many packets wait to be read, first waves keep a distance, so that the next one has more
- * news in each packet. This node's own news does not wait. */
+/* During a receive backlog, first waves are spaced out so that each packet carries more updates.
+ * This node's own updates are not delayed. */
 static uint64_t fresh_time(const struct gossip *gossip, const struct node_state *state) {
     const uint64_t due_ns = state->now_ns + state->settings.gossip_window_ns;
-    const uint64_t apart_ns = gossip->fresh_sent_ns + state->settings.gossip_tick_ns / 2;
-    const bool is_kept_apart =
-        gossip->has_backlog && gossip->first[GOSSIP_OWN][0] == GOSSIP_NONE && apart_ns > due_ns;
-    return is_kept_apart ? apart_ns : due_ns;
+    const uint64_t paced_ns = gossip->fresh_sent_ns + state->settings.gossip_tick_ns / 2;
+    const bool is_paced =
+        gossip->has_backlog && gossip->first[GOSSIP_OWN][0] == GOSSIP_NONE && paced_ns > due_ns;
+    return is_paced ? paced_ns : due_ns;
 }
 
 void gossip_wake(struct gossip *gossip, struct node_state *state) {
@@ -393,26 +394,26 @@ void gossip_wake(struct gossip *gossip, struct node_state *state) {
     if (is_event_driven(state)) {
         gossip->fresh_due_ns = time_earlier(gossip->fresh_due_ns, due_ns);
     } else if (gossip->tick_due_ns == TIME_NEVER) {
-        gossip->tick_due_ns = next_bound_tick(gossip, state);
+        gossip->tick_due_ns = next_periodic_tick(gossip, state);
     }
 }
 
-/* Delays a repeat by `by_ns` while many packets wait to be read, up to PUT_OFF_MAX times. Only
- * nodes that have missed the first copy need the repeat, and it would delay the first copies in the
- * backlog. The later repeat shares its packets with newer news. */
-static void put_off(const struct gossip *gossip, uint64_t *due_ns, uint8_t *times, uint64_t now_ns,
-                    uint64_t by_ns) {
+/* Defers a retransmission by `by_ns` during a receive backlog, up to DEFERRALS_MAX times. Only
+ * nodes that missed the first copy need it, and it would delay the first copies in the backlog. A
+ * deferred retransmission also shares packets with newer updates. */
+static void defer(const struct gossip *gossip, uint64_t *due_ns, uint8_t *times, uint64_t now_ns,
+                  uint64_t by_ns) {
     if (*due_ns > now_ns) {
         return;
     }
-    *times = gossip->has_backlog && *times < PUT_OFF_MAX ? *times + 1 : 0;
+    *times = gossip->has_backlog && *times < DEFERRALS_MAX ? *times + 1 : 0;
     *due_ns += *times > 0 ? by_ns : 0;
 }
 
-static void step_driven(struct gossip *gossip, struct node_state *state) {
+static void step_event_driven(struct gossip *gossip, struct node_state *state) {
     uint64_t now_ns = state->now_ns, tick_ns = state->settings.gossip_tick_ns;
-    put_off(gossip, &gossip->repeat_due_ns, &gossip->repeat_put_off, now_ns, tick_ns / 2);
-    put_off(gossip, &gossip->tick_due_ns, &gossip->tick_put_off, now_ns, tick_ns / 2);
+    defer(gossip, &gossip->repeat_due_ns, &gossip->repeat_deferrals, now_ns, tick_ns / 2);
+    defer(gossip, &gossip->tick_due_ns, &gossip->tick_deferrals, now_ns, tick_ns / 2);
     if (gossip->fresh_due_ns <= now_ns) {
         step_fresh(gossip, state);
     }
@@ -434,7 +435,7 @@ static void step_driven(struct gossip *gossip, struct node_state *state) {
 }
 
 uint32_t gossip_step(struct gossip *gossip, struct node_state *state) {
-    gossip->turn++;
+    gossip->round++;
     gossip->sync_slot = NO_SLOT;
     if (gossip->queued > 0 && state->table.live_count == 0) {
         for (size_t class = 0; class < GOSSIP_CLASSES; class ++) {
@@ -443,13 +444,13 @@ uint32_t gossip_step(struct gossip *gossip, struct node_state *state) {
         }
     }
     if (is_event_driven(state)) {
-        step_driven(gossip, state);
+        step_event_driven(gossip, state);
     } else if (gossip->tick_due_ns <= state->now_ns) {
-        step_bound(gossip, state);
-        gossip->tick_due_ns = next_bound_tick(gossip, state);
+        step_periodic(gossip, state);
+        gossip->tick_due_ns = next_periodic_tick(gossip, state);
     }
     if (gossip->queued == 0) {
-        gossip_entries_spare(gossip);
+        gossip_entries_trim(gossip);
         gossip->fresh_due_ns = gossip->repeat_due_ns = gossip->tick_due_ns = TIME_NEVER;
     }
     return gossip->sync_slot;

@@ -6,7 +6,7 @@
 
 struct identity_query identity_query_start(struct node_state *state, uint64_t name_hash,
                                            const struct henge_address *address) {
-    /* A few numbers of the generator reveal all further ones. */
+    /* The generator is predictable from a few outputs, so a secret nonce is hashed. */
     const uint64_t number = random_u64(&state->random);
     const bool is_secret = state->settings.verifies_members;
     return (struct identity_query){.name_hash = name_hash,
@@ -42,15 +42,15 @@ bool identity_query_is_answered(const struct identity_query *query,
 bool identity_answer_get(struct node_state *state, struct incoming_message *incoming,
                          struct identity_answer *answer_out) {
     answer_out->address = &incoming->source->address;
-    const bool is_good = wire_identity_reply_get(&incoming->reader, &answer_out->reply) &&
-                         wire_update_get(&incoming->reader, state->store, &answer_out->update,
-                                         &answer_out->fields) &&
-                         answer_out->update.encoded != NULL &&
-                         answer_out->update.name_hash == incoming->head.source_name_hash;
-    return incoming_is_good(state, incoming, is_good);
+    const bool is_valid = wire_identity_reply_get(&incoming->reader, &answer_out->reply) &&
+                          wire_update_get(&incoming->reader, state->store, &answer_out->update,
+                                          &answer_out->fields) &&
+                          answer_out->update.encoded != NULL &&
+                          answer_out->update.name_hash == incoming->header.source_name_hash;
+    return incoming_validate(state, incoming, is_valid);
 }
 
-/* The open questions about other members. */
+/* Outstanding queries about other members. */
 
 void identity_queries_deinit(struct identity_queries *queries, const struct node_state *state) {
     memory_release(state->memory, queries->all, queries->capacity * sizeof(*queries->all),
@@ -59,18 +59,18 @@ void identity_queries_deinit(struct identity_queries *queries, const struct node
 
 bool identity_queries_ask(struct identity_queries *queries, struct node_state *state,
                           uint64_t name_hash, const struct henge_address *address) {
-    uint32_t room = queries->capacity;
+    uint32_t index = queries->capacity;
     for (uint32_t i = 0; i < queries->capacity; i++) {
         if (queries->all[i].name_hash == name_hash) {
             return false;
         }
-        room = queries->all[i].name_hash == 0 ? i : room;
+        index = queries->all[i].name_hash == 0 ? i : index;
     }
-    if (!memory_make_room(state->memory, &queries->all, &queries->capacity, room,
+    if (!memory_make_room(state->memory, &queries->all, &queries->capacity, index,
                           IDENTITY_QUERIES_MAX, sizeof(*queries->all), HENGE_MEMORY_MEMBER)) {
         return false;
     }
-    queries->all[room] = identity_query_start(state, name_hash, address);
+    queries->all[index] = identity_query_start(state, name_hash, address);
     queries->count++;
     queries->next_ns = state->now_ns;
     return true;
@@ -96,23 +96,23 @@ bool identity_queries_step(struct identity_queries *queries, struct node_state *
     if (queries->next_ns > state->now_ns) {
         return false;
     }
-    bool has_room = true;
+    bool can_send = true;
     uint64_t next_ns = TIME_NEVER;
     for (uint32_t i = 0; i < queries->capacity && queries->count > 0; i++) {
         struct identity_query *query = &queries->all[i];
-        const bool is_due = query->name_hash != 0 && query->next_ns <= state->now_ns && has_room;
+        const bool is_due = query->name_hash != 0 && query->next_ns <= state->now_ns && can_send;
         if (is_due && query->asked == IDENTITY_QUERY_TRIES) {
             *silent_out = *query;
             end_query(queries, query);
             return true;
         }
         if (is_due) {
-            has_room =
+            can_send =
                 token_bucket_take(&state->replies, state->now_ns) &&
                 identity_query_send(query, state, own_claim, state->settings.probe_period_ns / 2);
         }
         next_ns = query->name_hash != 0 ? time_earlier(next_ns, query->next_ns) : next_ns;
     }
-    queries->next_ns = has_room ? next_ns : time_later(next_ns, state->now_ns + RETRY_NS);
+    queries->next_ns = can_send ? next_ns : time_later(next_ns, state->now_ns + RETRY_NS);
     return false;
 }

@@ -15,11 +15,11 @@ void join_init(struct join *join, struct memory *memory) {
 }
 
 void join_begin(struct join *join, const struct node_state *state) {
-    if (join->state != JOIN_UNDER_WAY) {
-        join->progress = (struct join_progress){.is_lacking = false};
+    if (join->state != JOIN_IN_PROGRESS) {
+        join->progress = (struct join_progress){.is_incomplete = false};
         join->had_members = state->table.live_count > 0;
     }
-    join->state = JOIN_UNDER_WAY;
+    join->state = JOIN_IN_PROGRESS;
     join->reason = "";
     join->seeds_only_ns = 0;
     join->request_id++;
@@ -28,7 +28,7 @@ void join_begin(struct join *join, const struct node_state *state) {
 }
 
 bool join_is_stalled(const struct join *join, const struct node_state *state) {
-    return join->state == JOIN_UNDER_WAY && join_progress_is_stalled(&join->progress, state);
+    return join->state == JOIN_IN_PROGRESS && join_progress_is_stalled(&join->progress, state);
 }
 
 static void send_join(const struct join *join, const struct node_state *state,
@@ -61,9 +61,9 @@ bool join_is_round_due(struct join *join, struct node_state *state) {
     return true;
 }
 
-/* Asks all seeds and hints, except those whose stream has failed. The table is pulled from the
- * first one that answers, and a near seed with failing streams would always be the first. Such a
- * seed gets its turn only after the others have failed too. */
+/* Sends a JOIN to all seeds and hints, except those whose stream has failed. The table is pulled
+ * from the first to reply, and a nearby seed with failing streams would always win. Such a seed is
+ * therefore retried only after the others have failed too. */
 static void ask_seeds(struct join *join, const struct node_state *state) {
     struct seeds *seeds = &join->seeds;
     struct henge_address failed;
@@ -75,15 +75,15 @@ static void ask_seeds(struct join *join, const struct node_state *state) {
             has_asked = true;
         }
     }
-    if ((!has_asked || !join->has_pull_failed) && seeds_failed_turn(seeds, &failed)) {
+    if ((!has_asked || !join->has_pull_failed) && seeds_next_failed(seeds, &failed)) {
         send_join(join, state, &failed);
     }
     join->has_pull_failed = false;
 }
 
-/* A random known member is asked too. All seeds may be gone for good, while partition healing has
- * connected this node with other members. Any member can complete the join, unless a caller waits
- * for the seeds themselves. */
+/* Also asks a random known member, because all seeds may be gone permanently while partition
+ * healing has connected this node to others. Any member can complete the join, unless a caller is
+ * waiting for the seeds specifically. */
 void join_ask_round(struct join *join, struct node_state *state) {
     uint32_t slot;
     ask_seeds(join, state);
@@ -94,18 +94,18 @@ void join_ask_round(struct join *join, struct node_state *state) {
 }
 
 uint64_t join_deadline(const struct join *join) {
-    return join->state == JOIN_UNDER_WAY ? join->retry_ns : TIME_NEVER;
+    return join->state == JOIN_IN_PROGRESS ? join->retry_ns : TIME_NEVER;
 }
 
 void join_hint(struct join *join, const struct node_state *state,
                const struct henge_address *address) {
-    if (join->state == JOIN_UNDER_WAY && state->now_ns >= join->seeds_only_ns) {
+    if (join->state == JOIN_IN_PROGRESS && state->now_ns >= join->seeds_only_ns) {
         seeds_hint(&join->seeds, address);
     }
 }
 
-void join_again(struct join *join, struct node_state *state) {
-    if (join->state == JOIN_UNDER_WAY) {
+void join_retry(struct join *join, struct node_state *state) {
+    if (join->state == JOIN_IN_PROGRESS) {
         join->request_id++;
         join->retry_ns = state->now_ns;
     }
@@ -117,29 +117,29 @@ void join_done(struct join *join) {
     join->reason = "";
 }
 
-void join_pull_over(struct join *join, struct node_state *state, bool is_whole) {
-    if (join->state != JOIN_UNDER_WAY) {
+void join_pull_over(struct join *join, struct node_state *state, bool is_complete) {
+    if (join->state != JOIN_IN_PROGRESS) {
         return;
     }
-    if (is_whole) {
+    if (is_complete) {
         join_done(join);
         return;
     }
     seeds_failed(&join->seeds, &join->pulled_from);
     join->has_pull_failed = true;
-    /* Another seed may work. The random part keeps many joiners from asking at the same moment. */
+    /* Another seed may work. The jitter keeps many joiners from retrying in lockstep. */
     join->retry_ns =
         state->now_ns + JOIN_PULL_RETRY_NS + random_below(&state->random, 3 * JOIN_PULL_RETRY_NS);
 }
 
-/* What a seed's verdict means. A seed also says "full" if it does not accept the joiner's
- * generation. It accepts generations up to a year above its own, or more. */
-static enum seed_outcome outcome_of(const struct node_state *state, uint8_t verdict,
+/* Interprets a seed's result. A seed also reports "full" if it rejects the joiner's generation. It
+ * accepts generations up to at least a year above its own. */
+static enum seed_outcome outcome_of(const struct node_state *state, uint8_t result,
                                     uint64_t seed_generation) {
     const uint64_t own = member_generation(member_own(state));
-    switch (verdict) {
+    switch (result) {
     case JOIN_ACCEPTED:
-        return merge_is_sane(state, seed_generation) ? SEED_ANSWERED : SEED_CLOCK_AHEAD;
+        return merge_is_plausible(state, seed_generation) ? SEED_ANSWERED : SEED_CLOCK_AHEAD;
     case JOIN_REFUSED_RING:
         return SEED_REFUSED_RING;
     case JOIN_REFUSED_FULL:
@@ -154,8 +154,8 @@ static enum seed_outcome outcome_of(const struct node_state *state, uint8_t verd
 static void note_answer(struct seeds *seeds, const struct node_state *state,
                         const struct incoming_message *incoming,
                         const struct wire_join_reply *reply) {
-    const uint64_t seed_generation = incoming->head.source_generation;
-    const enum seed_outcome outcome = outcome_of(state, reply->verdict, seed_generation);
+    const uint64_t seed_generation = incoming->header.source_generation;
+    const enum seed_outcome outcome = outcome_of(state, reply->result, seed_generation);
     seeds_note(seeds, &incoming->source->address, outcome);
     if (outcome == SEED_REFUSED_CLOCK) {
         seeds->clock_gap_ms = member_generation(member_own(state)) - seed_generation;
@@ -170,10 +170,10 @@ static bool is_own_address(const struct node_state *state, const struct henge_ad
     return memcmp(&member_own(state)->record->address, address, sizeof(*address)) == 0;
 }
 
-/* Notes the members that a busy seed has named. They are asked at once. Nothing else of the answer
- * is used. */
-static void take_hints(struct join *join, struct node_state *state,
-                       struct incoming_message *incoming, uint32_t count) {
+/* Records the members that a busy seed has suggested, which are contacted immediately. The rest of
+ * the reply is ignored. */
+static void add_hints(struct join *join, struct node_state *state,
+                      struct incoming_message *incoming, uint32_t count) {
     struct update update;
     struct record_fields fields;
     for (uint32_t i = 0; i < count; i++) {
@@ -189,41 +189,42 @@ static void take_hints(struct join *join, struct node_state *state,
 
 bool join_reply_get(struct join *join, struct node_state *state, struct incoming_message *incoming,
                     struct wire_join_reply *reply_out) {
-    (void)wire_join_reply_get(&incoming->reader,
-                              reply_out); /* incoming_check looks at the reader */
-    /* An answer to an earlier attempt does not count. */
+    (void)wire_join_reply_get(&incoming->reader, reply_out); /* incoming_check detects a failure */
+    /* Ignore replies to earlier attempts. */
     if (!incoming_check(state, incoming, reply_out->count) ||
         reply_out->request_id != join->request_id || join->state == JOIN_IDLE ||
-        !node_state_can_speak(state)) {
+        !node_state_is_active(state)) {
         return false;
     }
     note_answer(&join->seeds, state, incoming, reply_out);
-    if (reply_out->verdict == JOIN_BUSY) {
-        take_hints(join, state, incoming, reply_out->count);
+    if (reply_out->result == JOIN_BUSY) {
+        add_hints(join, state, incoming, reply_out->count);
         return false;
     }
-    if (reply_out->verdict != JOIN_ACCEPTED) {
+    if (reply_out->result != JOIN_ACCEPTED) {
         /* A single seed may be full, or belong to another cluster. */
-        if (join->state == JOIN_UNDER_WAY && seeds_have_all_refused(&join->seeds)) {
+        if (join->state == JOIN_IN_PROGRESS && seeds_have_all_refused(&join->seeds)) {
             join->state = JOIN_REFUSED;
         }
         return false;
     }
     if (join->state == JOIN_REFUSED) {
-        join->state = JOIN_UNDER_WAY; /* the seeds that answered before refused, this one did not */
+        join->state = JOIN_IN_PROGRESS; /* earlier seeds rejected the join, but this one did not */
     }
-    /* The other members do not know this node yet, and would gossip its JOIN to all. */
-    if (reply_out->has_crowd) {
-        const uint64_t wait_ns = CROWD_SEED_PERIODS * state->settings.probe_period_ns;
-        const uint64_t until_ns = state->now_ns + node_state_stretched_ns(state, wait_ns);
+    /* The other members do not know this node yet, and would gossip its JOIN to the whole
+     * cluster. */
+    if (reply_out->has_join_burst) {
+        const uint64_t wait_ns = JOIN_BURST_SEED_PERIODS * state->settings.probe_period_ns;
+        const uint64_t until_ns = state->now_ns + node_state_scaled_ns(state, wait_ns);
         join->seeds_only_ns = until_ns > join->seeds_only_ns ? until_ns : join->seeds_only_ns;
     }
-    /* No record of a seed whose clock is years ahead would be accepted. The seed is asked again,
+    /* The records of a seed whose clock is years ahead would all be rejected. The seed is retried,
      * since its clock may be corrected. */
-    return merge_is_sane(state, incoming->head.source_generation);
+    return merge_is_plausible(state, incoming->header.source_generation);
 }
 
-bool join_must_rise(const struct node_state *state, const struct wire_join_reply *reply) {
+bool join_needs_new_generation(const struct node_state *state,
+                               const struct wire_join_reply *reply) {
     const uint64_t own = member_generation(member_own(state));
     return reply->held_kind != HELD_NOTHING &&
            (reply->held.generation > own ||
@@ -237,9 +238,9 @@ bool join_is_held_elsewhere(const struct node_state *state, const struct wire_jo
 
 /* The seed's side. */
 
-/* Notes what this node knew about the joiner before this JOIN. The joiner's earlier tokens are
- * copied into the answer, so that it gets them back after a restart. Its new record will replace
- * this one. */
+/* Records what this node knew about the joiner before this JOIN. The joiner's previous tokens are
+ * copied into the reply, so that it gets them back after a restart, because its new record is about
+ * to replace this one. */
 static void note_held(const struct node_state *state, const struct join_request *request,
                       struct wire_join_reply *reply) {
     const uint64_t name_hash = request->joiner.name_hash;
@@ -257,17 +258,16 @@ static void note_held(const struct node_state *state, const struct join_request 
         reply->choices_bytes = record->choices_bytes;
         memcpy(reply->choices, record_choices(record), record->choices_bytes);
     } else if (tombstone != NULL) {
-        reply->held_kind = HELD_OTHER_BOOT; /* a tombstone has no boot id */
+        reply->held_kind = HELD_OTHER_BOOT; /* a tombstone has no boot ID */
         reply->held = tombstone->liveness;
         reply->held_address = tombstone->address;
     }
 }
 
-/* True if this node serves as many joiners as it can and knows other members that can serve
- * more. */
-static bool is_busy(struct join *join, struct node_state *state, bool has_stream_room) {
+/* True if this node is at its limit of joiners and can redirect to other members. */
+static bool is_busy(struct join *join, struct node_state *state, bool can_stream) {
     return state->table.live_count > 0 &&
-           (!token_bucket_take(&join->joiners, state->now_ns) || !has_stream_room);
+           (!token_bucket_take(&join->joiners, state->now_ns) || !can_stream);
 }
 
 /* A node that could not fetch the member list must not pass off its own as complete. */
@@ -275,43 +275,43 @@ static bool is_partial(const struct join *join, const struct node_state *state) 
     return !join->had_members && state->table.live_count > 0 && join_is_stalled(join, state);
 }
 
-static void judge(struct join *join, struct node_state *state, bool has_stream_room,
-                  uint64_t ring_parameters, struct join_request *request) {
+static void decide(struct join *join, struct node_state *state, bool can_stream,
+                   uint64_t ring_parameters, struct join_request *request) {
     const struct member *own = member_own(state);
     const bool has_left = own->status == HENGE_LEFT;
     struct wire_join_reply *reply = &request->reply;
     if (ring_parameters != state->settings.ring_parameters && !MUTANT(LABEL_IGNORED)) {
-        reply->verdict = JOIN_REFUSED_RING;
+        reply->result = JOIN_REFUSED_RING;
     } else if (request->joiner.name_hash == state->name_hash && !has_left) {
-        /* The joiner is another process with this node's name. It learns this from the answer. Then
-         * it either raises its generation or gives up the name. */
+        /* The joiner is another process with this node's name. It learns that from the reply, and
+         * then either raises its generation or yields the name. */
         reply->held_kind = HELD_OTHER_BOOT;
         reply->held = member_liveness(own);
         reply->held_address = own->record->address;
-    } else if (has_left || is_partial(join, state) || is_busy(join, state, has_stream_room)) {
-        reply->verdict = JOIN_BUSY; /* such a node can still name other members */
+    } else if (has_left || is_partial(join, state) || is_busy(join, state, can_stream)) {
+        reply->result = JOIN_BUSY; /* such a node can still redirect */
     } else {
         note_held(state, request, reply);
-        /* A joiner whose clock is more than a year behind does not accept the answer, so it does
-         * not become a member yet. */
+        /* A joiner whose clock is more than a year behind will reject the reply, so it is not
+         * admitted yet. */
         request->is_admitted =
             !merge_is_far_behind(request->joiner.liveness.generation, member_generation(own));
     }
 }
 
 bool join_request_get(struct join *join, struct node_state *state,
-                      struct incoming_message *incoming, bool has_stream_room,
+                      struct incoming_message *incoming, bool can_stream,
                       struct join_request *request_out) {
     const struct update *joiner = &request_out->joiner;
     const uint8_t *own_boot_id = record_boot_id(member_own(state)->record);
     struct wire_join join_message;
-    const bool is_good = wire_join_get(&incoming->reader, &join_message) &&
-                         wire_update_get(&incoming->reader, state->store, &request_out->joiner,
-                                         &request_out->fields) &&
-                         joiner->encoded != NULL &&
-                         joiner->name_hash == incoming->head.source_name_hash &&
-                         joiner->liveness.status == HENGE_ALIVE;
-    if (!incoming_is_good(state, incoming, is_good)) {
+    const bool is_valid = wire_join_get(&incoming->reader, &join_message) &&
+                          wire_update_get(&incoming->reader, state->store, &request_out->joiner,
+                                          &request_out->fields) &&
+                          joiner->encoded != NULL &&
+                          joiner->name_hash == incoming->header.source_name_hash &&
+                          joiner->liveness.status == HENGE_ALIVE;
+    if (!incoming_validate(state, incoming, is_valid)) {
         return false;
     }
     const bool is_self = joiner->name_hash == state->name_hash &&
@@ -324,14 +324,14 @@ bool join_request_get(struct join *join, struct node_state *state,
     }
     request_out->reply = (struct wire_join_reply){.request_id = join_message.request_id};
     request_out->is_admitted = false;
-    judge(join, state, has_stream_room, join_message.ring_parameters, request_out);
+    decide(join, state, can_stream, join_message.ring_parameters, request_out);
     return true;
 }
 
 void join_request_refuse(const struct node_state *state, struct join_request *request) {
-    const bool is_later =
-        merge_is_sane(state, request->joiner.liveness.generation) && forgetting_makes_room(state);
-    request->reply.verdict = is_later ? JOIN_BUSY : JOIN_REFUSED_FULL;
+    const bool is_later = merge_is_plausible(state, request->joiner.liveness.generation) &&
+                          forgetting_can_free_slot(state);
+    request->reply.result = is_later ? JOIN_BUSY : JOIN_REFUSED_FULL;
 }
 
 static void put_others(struct node_state *state, struct wire_join_reply *reply,
@@ -370,17 +370,17 @@ void join_request_answer(struct node_state *state, const struct incoming_message
     if (writer.start == NULL) {
         return;
     }
-    /* The answer must have room for this node's own record, so the token choices may only take what
-     * is left. */
+    /* The reply must fit this node's own record, so the token choices may use only the remaining
+     * space. */
     const struct update own = merge_update_of(state, 0, true);
     const size_t needed = WIRE_JOIN_REPLY_BYTES + wire_update_bytes(&own) + 1;
     reply->has_tokens = reply->has_tokens && needed + reply->choices_bytes <= bytes_room(&writer);
     reply->members_total = table_size(&state->table);
-    struct bytes_writer body = writer; /* written again below, with what follows from the updates */
+    struct bytes_writer body = writer; /* rewritten below, once the updates are known */
     wire_join_reply_put(&writer, reply);
-    if (reply->verdict == JOIN_ACCEPTED) {
+    if (reply->result == JOIN_ACCEPTED) {
         put_table(state, &own, reply, &writer);
-    } else if (reply->verdict == JOIN_BUSY) {
+    } else if (reply->result == JOIN_BUSY) {
         put_others(state, reply, &writer);
     }
     wire_join_reply_put(&body, reply);

@@ -6,11 +6,11 @@
 
 enum {
     /* A round costs each node a pass over its table, so rounds are further apart in a large
-     * cluster: one period for so many members, up to HOLD_PERIODS_MAX. */
+     * cluster: one period per this many members, up to HOLD_PERIODS_MAX. */
     HOLD_MEMBERS_PER_PERIOD = 1000,
     HOLD_PERIODS_MAX = 8,
-    QUIET_DIVISOR = 8,  /* the crowd has paused when nobody has come for this part of the hold */
-    LOOKS_PER_HOLD = 8, /* at an offer that has to wait */
+    QUIET_DIVISOR = 8,  /* a burst has paused after this fraction of the hold without arrivals */
+    POLLS_PER_HOLD = 8, /* for an offer that has to wait */
     PAUSE_HOLDS = 2,
     OFFER_PULLS_MAX = 3
 };
@@ -20,7 +20,7 @@ void lazy_push_init(struct lazy_push *push) {
         .held_ns = TIME_NEVER, .repeat_ns = TIME_NEVER, .offer.due_ns = TIME_NEVER};
 }
 
-/* The longest time that a new member waits to be offered. */
+/* The maximum time that a new member waits to be offered. */
 static uint64_t hold_ns(const struct node_state *state, uint32_t members) {
     const uint64_t period_ns = state->settings.probe_period_ns;
     return state->settings.gossip_tick_ns +
@@ -32,17 +32,17 @@ uint64_t lazy_push_pause_ns(const struct node_state *state, uint32_t members) {
     return PAUSE_HOLDS * hold_ns(state, members);
 }
 
-/* The bucket holds more than CROWD_MEMBERS, so that a gap in a crowd does not start gossip again.
- * A round of offers can cause such a gap. */
+/* The bucket holds more than JOIN_BURST_MEMBERS, so that a gap in the burst, which a round of
+ * offers can cause, does not restart gossip. */
 bool lazy_push_holds_back(struct lazy_push *push, struct node_state *state) {
-    const uint64_t now_ns = state->now_ns, member_ns = NS_PER_S / CROWD_PER_S;
-    const uint64_t crowd_ns = CROWD_MEMBERS * member_ns;
+    const uint64_t now_ns = state->now_ns, member_ns = NS_PER_S / JOIN_BURST_PER_S;
+    const uint64_t burst_ns = JOIN_BURST_MEMBERS * member_ns;
     const uint64_t gap_ns = lazy_push_pause_ns(state, table_size(&state->table));
-    const uint64_t drained_ns = (now_ns - push->arrived_ns) / node_state_stretched_ns(state, 1);
+    const uint64_t drained_ns = (now_ns - push->arrived_ns) / node_state_scaled_ns(state, 1);
     push->level_ns -= time_earlier(drained_ns, push->level_ns);
-    push->level_ns = time_earlier(push->level_ns + member_ns, crowd_ns + gap_ns);
+    push->level_ns = time_earlier(push->level_ns + member_ns, burst_ns + gap_ns);
     push->arrived_ns = now_ns;
-    if (push->level_ns <= crowd_ns || !state->settings.profile->is_event_driven) {
+    if (push->level_ns <= burst_ns || !state->settings.profile->is_event_driven) {
         return false;
     }
     push->held_ns = time_earlier(push->held_ns, now_ns);
@@ -58,7 +58,7 @@ static uint64_t held_due_ns(const struct lazy_push *push, const struct node_stat
         return TIME_NEVER;
     }
     const uint64_t longest_ns =
-        node_state_stretched_ns(state, hold_ns(state, table_size(&state->table)));
+        node_state_scaled_ns(state, hold_ns(state, table_size(&state->table)));
     return time_earlier(push->held_ns + longest_ns, push->arrived_ns + longest_ns / QUIET_DIVISOR);
 }
 
@@ -84,7 +84,7 @@ static void offer_first(struct lazy_push *push, struct node_state *state, uint32
     push->repeat_ns = state->now_ns + state->settings.gossip_tick_ns;
 }
 
-static void offer_again(struct lazy_push *push, struct node_state *state) {
+static void repeat_offer(struct lazy_push *push, struct node_state *state) {
     uint32_t slots[FANOUT_MAX];
     const uint32_t count = targets_successors(state, 0, true, state->settings.fanout, slots);
     send_offers(state, push->offered_members, slots, count);
@@ -94,34 +94,34 @@ static void offer_again(struct lazy_push *push, struct node_state *state) {
 uint32_t lazy_push_receive(struct lazy_push *push, struct node_state *state,
                            struct incoming_message *incoming) {
     struct wire_offer received;
-    if (!incoming_is_good(state, incoming, wire_offer_get(&incoming->reader, &received))) {
+    if (!incoming_validate(state, incoming, wire_offer_get(&incoming->reader, &received))) {
         return 0;
     }
     if (received.ring_parameters != state->settings.ring_parameters) {
         state->counters.misdirected++; /* another cluster, which must not merge with this one */
         return 0;
     }
-    /* Streams carry no OFFER, and a node that has left takes no records. */
-    if (incoming->source->stream != 0 || !node_state_can_speak(state)) {
+    /* Ignore OFFERs on streams, and after a leave. */
+    if (incoming->source->stream != 0 || !node_state_is_active(state)) {
         return 0;
     }
-    /* There is nothing to fetch, and this round has been passed on. */
+    /* There is nothing to fetch, and this round has already been forwarded. */
     if (received.members <= table_size(&state->table) && received.members <= push->heard_members) {
         return 0;
     }
-    /* An open offer of more members is the better one. */
+    /* Prefer an open offer with more members. */
     if (push->offer.due_ns != TIME_NEVER && received.members < push->heard_members) {
         return 0;
     }
     push->heard_members = received.members;
     push->offer = (struct offer){.address = incoming->source->address,
-                                 .generation = incoming->head.source_generation,
+                                 .generation = incoming->header.source_generation,
                                  .due_ns = state->now_ns};
     return received.members;
 }
 
-/* Pulls until this node holds as many members as were offered, or has tried often enough. Then it
- * passes the offer on. The end of a pull causes a step; the deadline covers one that never ends. */
+/* Pulls until this node holds as many members as were offered, or runs out of attempts, and then
+ * forwards the offer. A completed pull triggers a step; the deadline covers one that hangs. */
 static void follow_offer(struct lazy_push *push, struct node_state *state, struct pulls *pulls,
                          bool is_joining) {
     struct offer *offer = &push->offer;
@@ -131,12 +131,12 @@ static void follow_offer(struct lazy_push *push, struct node_state *state, struc
     const bool is_over = members >= push->heard_members || offer->pulls == OFFER_PULLS_MAX;
     if (is_joining || pull_is_active(pulls, state, PULL_FOR_OFFER) ||
         (push->must_wait && !is_over)) {
-        const uint64_t again_ns =
-            state->now_ns + hold_ns(state, push->heard_members) / LOOKS_PER_HOLD;
-        offer->due_ns = is_due ? again_ns : offer->due_ns;
+        const uint64_t repeat_ns =
+            state->now_ns + hold_ns(state, push->heard_members) / POLLS_PER_HOLD;
+        offer->due_ns = is_due ? repeat_ns : offer->due_ns;
     } else if (is_over) {
         offer->due_ns = TIME_NEVER;
-        /* A recent joiner holds more than it was offered. That number would start another
+        /* A recent joiner holds more than it was offered, and advertising that would start another
          * round. */
         offer_first(push, state, members < push->heard_members ? members : push->heard_members);
     } else if (is_due || offer->pulls == 0) {
@@ -149,7 +149,7 @@ static void follow_offer(struct lazy_push *push, struct node_state *state, struc
 void lazy_push_step(struct lazy_push *push, struct node_state *state, struct pulls *pulls,
                     bool is_joining) {
     if (push->repeat_ns <= state->now_ns) {
-        offer_again(push, state);
+        repeat_offer(push, state);
     }
     if (held_due_ns(push, state) <= state->now_ns) {
         push->held_ns = TIME_NEVER;

@@ -6,22 +6,22 @@
 
 enum { LEAVE_TARGETS_MAX = 256 }; /* sqrt 65534 */
 
-#define LEAVE_PATIENCE_NS (1 * NS_PER_S)
+#define LEAVE_QUORUM_WAIT_NS (1 * NS_PER_S)
 
-/* The number of acknowledgements that complete the leave. Members that have crashed without being
- * detected never acknowledge, so after a while one is enough. */
+/* The number of acknowledgments that complete the leave. Members that have crashed undetected never
+ * acknowledge, so after a while one is enough. */
 static uint32_t acks_wanted(const struct leave *leave, const struct node_state *state) {
     uint32_t others = state->table.live_count;
-    if (others > 1 && state->now_ns >= leave->patient_until_ns) {
+    if (others > 1 && state->now_ns >= leave->quorum_until_ns) {
         return 1;
     }
     return others < LEAVE_ACKS_WANTED ? others : LEAVE_ACKS_WANTED;
 }
 
 void leave_begin(struct leave *leave, const struct node_state *state, uint64_t deadline_ns) {
-    *leave = (struct leave){.state = state->table.live_count == 0 ? LEAVE_DONE : LEAVE_UNDER_WAY,
+    *leave = (struct leave){.state = state->table.live_count == 0 ? LEAVE_DONE : LEAVE_IN_PROGRESS,
                             .deadline_ns = deadline_ns,
-                            .patient_until_ns = state->now_ns + LEAVE_PATIENCE_NS};
+                            .quorum_until_ns = state->now_ns + LEAVE_QUORUM_WAIT_NS};
 }
 
 static bool send_leave(struct node_state *state, uint32_t slot) {
@@ -41,7 +41,7 @@ static void send_leaves(struct node_state *state) {
     uint32_t slots[LEAVE_TARGETS_MAX];
     uint32_t wanted = 3 * state->settings.fanout;
     while (wanted < LEAVE_TARGETS_MAX && (wanted + 1) * (wanted + 1) <= table_size(&state->table)) {
-        wanted++; /* to the square root */
+        wanted++; /* up to the square root */
     }
     wanted = wanted > LEAVE_TARGETS_MAX ? LEAVE_TARGETS_MAX : wanted;
     uint32_t count = table_pick(&state->table, &state->random, slots, wanted);
@@ -53,7 +53,7 @@ static void send_leaves(struct node_state *state) {
 }
 
 static void check_done(struct leave *leave, struct node_state *state) {
-    if (leave->state == LEAVE_UNDER_WAY &&
+    if (leave->state == LEAVE_IN_PROGRESS &&
         (leave->acks >= acks_wanted(leave, state) || state->now_ns >= leave->deadline_ns)) {
         leave->state = LEAVE_DONE;
     }
@@ -61,7 +61,7 @@ static void check_done(struct leave *leave, struct node_state *state) {
 
 void leave_step(struct leave *leave, struct node_state *state) {
     check_done(leave, state);
-    if (leave->state != LEAVE_UNDER_WAY || leave->retry_ns > state->now_ns) {
+    if (leave->state != LEAVE_IN_PROGRESS || leave->retry_ns > state->now_ns) {
         return;
     }
     leave->retry_ns = state->now_ns + state->settings.gossip_tick_ns;
@@ -69,26 +69,26 @@ void leave_step(struct leave *leave, struct node_state *state) {
 }
 
 uint64_t leave_deadline(const struct leave *leave) {
-    return leave->state == LEAVE_UNDER_WAY ? time_earlier(leave->retry_ns, leave->deadline_ns)
-                                           : TIME_NEVER;
+    return leave->state == LEAVE_IN_PROGRESS ? time_earlier(leave->retry_ns, leave->deadline_ns)
+                                             : TIME_NEVER;
 }
 
 bool leave_get(struct node_state *state, struct incoming_message *incoming,
                struct update *update_out, struct record_fields *fields_out) {
     const uint16_t count = bytes_get_u16(&incoming->reader);
     /* A LEAVE has one update: the LEFT of its sender. */
-    const bool is_good = count == 1 &&
-                         wire_update_get(&incoming->reader, state->store, update_out, fields_out) &&
-                         update_out->liveness.status == HENGE_LEFT &&
-                         update_out->name_hash == incoming->head.source_name_hash &&
-                         update_out->liveness.generation == incoming->head.source_generation;
-    return incoming_is_good(state, incoming, is_good);
+    const bool is_valid =
+        count == 1 && wire_update_get(&incoming->reader, state->store, update_out, fields_out) &&
+        update_out->liveness.status == HENGE_LEFT &&
+        update_out->name_hash == incoming->header.source_name_hash &&
+        update_out->liveness.generation == incoming->header.source_generation;
+    return incoming_validate(state, incoming, is_valid);
 }
 
 void leave_ack_send(struct node_state *state, const struct incoming_message *incoming) {
     struct bytes_writer writer = message_begin_answer(state, MESSAGE_LEAVE_ACK);
     if (writer.start != NULL) {
-        bytes_put_u64(&writer, incoming->head.source_generation);
+        bytes_put_u64(&writer, incoming->header.source_generation);
         message_answer(state, incoming, &writer);
     }
 }
@@ -96,9 +96,9 @@ void leave_ack_send(struct node_state *state, const struct incoming_message *inc
 void leave_ack_receive(struct leave *leave, struct node_state *state,
                        struct incoming_message *incoming) {
     const uint64_t generation = bytes_get_u64(&incoming->reader);
-    const uint64_t from = incoming->head.source_name_hash;
+    const uint64_t from = incoming->header.source_name_hash;
     /* Only a known member can acknowledge, and only the leave of this generation. */
-    if (!incoming_is_good(state, incoming, !incoming->reader.failed) ||
+    if (!incoming_validate(state, incoming, !incoming->reader.failed) ||
         leave->state == LEAVE_NONE || leave->acks == LEAVE_ACKS_MAX ||
         generation != member_generation(member_own(state)) ||
         table_find(&state->table, from) == NO_SLOT) {
@@ -116,25 +116,25 @@ void leave_ack_receive(struct leave *leave, struct node_state *state,
 /* Evictions. */
 
 void eviction_notice_start(struct eviction_notice *notice, const struct node_state *state,
-                           const struct update *verdict, const struct henge_address *address) {
-    *notice = (struct eviction_notice){.verdict = *verdict,
+                           const struct update *eviction, const struct henge_address *address) {
+    *notice = (struct eviction_notice){.eviction = *eviction,
                                        .address = *address,
-                                       .tells_left = EVICTION_TELLS,
-                                       .tell_ns = state->now_ns};
+                                       .sends_left = EVICTION_NOTICES,
+                                       .send_ns = state->now_ns};
 }
 
 void eviction_notice_step(struct eviction_notice *notice, const struct node_state *state) {
-    if (notice->tell_ns > state->now_ns) {
+    if (notice->send_ns > state->now_ns) {
         return;
     }
-    (void)message_send_update(state, &notice->verdict, &notice->address);
-    bool is_over = --notice->tells_left == 0;
-    notice->tell_ns = is_over ? TIME_NEVER : state->now_ns + state->settings.gossip_tick_ns;
+    (void)message_send_update(state, &notice->eviction, &notice->address);
+    bool is_over = --notice->sends_left == 0;
+    notice->send_ns = is_over ? TIME_NEVER : state->now_ns + state->settings.gossip_tick_ns;
 }
 
-void leave_remind(struct leave *leave, struct node_state *state,
+void leave_resend(struct leave *leave, struct node_state *state,
                   const struct incoming_message *incoming) {
-    uint8_t type = incoming->head.type;
+    uint8_t type = incoming->header.type;
     if (leave->state != LEAVE_DONE || state->own_proof.kind != PROOF_OWNER ||
         (type != MESSAGE_GOSSIP && type != MESSAGE_SYNC) || incoming->source->stream != 0 ||
         !token_bucket_take(&state->notices, state->now_ns)) {

@@ -1,10 +1,10 @@
 /* membership/protocol/member_check.c - see member_check.h. */
 #include "membership/protocol/member_check.h"
-#include "membership/state/belief.h"
+#include "membership/state/precedence.h"
 #include "membership/state/suspicion.h"
 #include <string.h>
 
-/* NO_SLOT: nothing has to be checked about this name. */
+/* Returns NO_SLOT if this name needs no verification. */
 static uint32_t checked_slot(const struct node_state *state, uint64_t name_hash) {
     const uint32_t slot =
         state->settings.verifies_members ? table_find(&state->table, name_hash) : NO_SLOT;
@@ -28,8 +28,8 @@ bool member_check_holds_back(struct identity_queries *queries, struct node_state
     if (slot == NO_SLOT) {
         return false;
     }
-    /* An IDENTITY_REPLY comes here only with the nonce of an open question. */
-    if (incoming->head.type == MESSAGE_IDENTITY_REPLY &&
+    /* An IDENTITY_REPLY gets here only if it has the nonce of an outstanding query. */
+    if (incoming->header.type == MESSAGE_IDENTITY_REPLY &&
         is_at(state, slot, &incoming->source->address)) {
         return false;
     }

@@ -9,11 +9,11 @@ bool incoming_begin(struct incoming_message *incoming, const uint8_t *message, s
     incoming->reader = bytes_reader_of(message, bytes);
     incoming->source = source;
     incoming->noted = incoming->next = 0;
-    return message_head_get(&incoming->reader, &incoming->head);
+    return message_header_get(&incoming->reader, &incoming->header);
 }
 
-/* Only later versions send more updates than `checked` has room for; incoming_next decodes those
- * again. */
+/* Only later versions send more updates than fit in `checked`; incoming_next decodes those a second
+ * time. */
 bool incoming_check(struct node_state *state, struct incoming_message *incoming, uint32_t count) {
     table_prefetch_end(&state->table);
     while (
@@ -48,14 +48,14 @@ void incoming_trailing(struct node_state *state, const struct incoming_message *
     state->counters.unknown_type += bytes_left(&incoming->reader) > 0;
 }
 
-bool incoming_is_good(struct node_state *state, const struct incoming_message *incoming,
-                      bool is_good) {
-    if (is_good) {
+bool incoming_validate(struct node_state *state, const struct incoming_message *incoming,
+                       bool is_valid) {
+    if (is_valid) {
         incoming_trailing(state, incoming);
     } else {
         state->counters.malformed++;
     }
-    return is_good;
+    return is_valid;
 }
 
 void incoming_end(struct node_state *state, struct incoming_message *incoming) {
@@ -64,21 +64,21 @@ void incoming_end(struct node_state *state, struct incoming_message *incoming) {
     }
 }
 
-struct message_head message_own_head(const struct node_state *state, enum message_type type) {
-    return (struct message_head){(uint8_t)type, state->name_hash,
-                                 member_generation(member_own(state))};
+struct message_header message_own_header(const struct node_state *state, enum message_type type) {
+    return (struct message_header){(uint8_t)type, state->name_hash,
+                                   member_generation(member_own(state))};
 }
 
 struct bytes_writer message_begin(const struct node_state *state, enum message_type type) {
     size_t capacity = 0;
-    uint8_t *room = state->outbox->begin(state->outbox->context, &capacity);
-    if (room == NULL) {
+    uint8_t *buffer = state->outbox->begin(state->outbox->context, &capacity);
+    if (buffer == NULL) {
         return bytes_writer_of(NULL, 0);
     }
     size_t max = state->settings.payload_bytes_max;
-    struct bytes_writer writer = bytes_writer_of(room, capacity < max ? capacity : max);
-    struct message_head head = message_own_head(state, type);
-    message_head_put(&writer, &head);
+    struct bytes_writer writer = bytes_writer_of(buffer, capacity < max ? capacity : max);
+    struct message_header header = message_own_header(state, type);
+    message_header_put(&writer, &header);
     return writer;
 }
 
@@ -103,19 +103,19 @@ bool message_commit(const struct node_state *state, struct bytes_writer *writer,
 void message_answer(const struct node_state *state, const struct incoming_message *incoming,
                     struct bytes_writer *writer) {
     (void)message_commit(state, writer, &incoming->source->address,
-                         incoming->head.source_generation);
+                         incoming->header.source_generation);
 }
 
 bool message_copy(const struct node_state *state, const uint8_t *message, size_t bytes,
                   const struct henge_address *address, uint64_t generation) {
     size_t capacity = 0;
-    uint8_t *room = state->outbox->begin(state->outbox->context, &capacity);
-    if (room == NULL) {
+    uint8_t *buffer = state->outbox->begin(state->outbox->context, &capacity);
+    if (buffer == NULL) {
         return false;
     }
     bool fits = bytes <= capacity;
     if (fits) {
-        memcpy(room, message, bytes);
+        memcpy(buffer, message, bytes);
     }
     commit(state, address, generation, fits ? bytes : 0);
     return fits;

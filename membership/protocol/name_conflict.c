@@ -4,10 +4,10 @@
 #include "membership/state/node_state.h"
 #include <string.h>
 
-enum { PAUSED_PERIODS = 15 }; /* in which a process that was paused hears of its successor */
+enum { PAUSED_PERIODS = 15 }; /* for a paused process to learn of its replacement */
 
-/* Three questions take three tenths of a period. So a lost one costs little, and a node that has
- * restarted at another address does not wait long. */
+/* Three queries take 0.3 periods, so a lost one costs little, and a node that has restarted at
+ * another address does not wait long. */
 static uint64_t interval_ns(const struct node_state *state) {
     return state->settings.probe_period_ns / 10;
 }
@@ -38,7 +38,7 @@ struct wire_claim name_conflict_claim(const struct name_conflict *conflict,
     return claim;
 }
 
-/* True if the other claim is stronger. Equal claims are not. */
+/* True if the other claim is strictly stronger. */
 static bool is_stronger(const struct name_conflict *conflict, const struct node_state *state,
                         const struct wire_claim *other, const struct henge_address *address) {
     const struct record *own = member_own(state)->record;
@@ -64,7 +64,7 @@ static bool may_yield(const struct name_conflict *conflict, const struct node_st
 
 void name_conflict_ask(struct name_conflict *conflict, struct node_state *state,
                        const struct henge_address *address, uint64_t reported_generation) {
-    if (!node_state_can_speak(state)) {
+    if (!node_state_is_active(state)) {
         return;
     }
     if (is_asking(conflict)) { /* one rival at a time; a third process will be reported again */
@@ -114,7 +114,8 @@ static void answer(const struct name_conflict *conflict, struct node_state *stat
     if (incoming->source->stream != 0) {
         return;
     }
-    /* Where all members ask, a limit would let others make this node look dead. */
+    /* When all members send queries, a rate limit would let an attacker make this node look
+     * dead. */
     struct bytes_writer writer = state->settings.verifies_members
                                      ? message_begin(state, MESSAGE_IDENTITY_REPLY)
                                      : message_begin_answer(state, MESSAGE_IDENTITY_REPLY);
@@ -129,15 +130,16 @@ static void answer(const struct name_conflict *conflict, struct node_state *stat
     (void)message_commit(state, &writer, &incoming->source->address, 0);
 }
 
-/* Reacts to a query from another process with this node's name. A query can be a replayed old
- * message, so it does not prove that the process is alive. If its claim is stronger, this node asks
- * back. Otherwise this node only raises its generation above the other's. */
-static struct conflict_outcome meet_rival(struct name_conflict *conflict, struct node_state *state,
-                                          const struct incoming_message *incoming,
-                                          const struct wire_claim *claim) {
+/* Reacts to a query from another process with this node's name. A query can be replayed, so it does
+ * not prove that the process is alive. If its claim is stronger, this node sends a query back.
+ * Otherwise it only raises its generation above the other's. */
+static struct conflict_outcome resolve_conflict(struct name_conflict *conflict,
+                                                struct node_state *state,
+                                                const struct incoming_message *incoming,
+                                                const struct wire_claim *claim) {
     struct conflict_outcome outcome = {.result = CONFLICT_OPEN};
-    uint64_t generation = incoming->head.source_generation;
-    if ((claim->flags & CLAIM_HAS_YIELDED) != 0 || !node_state_can_speak(state)) {
+    uint64_t generation = incoming->header.source_generation;
+    if ((claim->flags & CLAIM_HAS_YIELDED) != 0 || !node_state_is_active(state)) {
         return outcome;
     }
     state->counters.name_challenges++;
@@ -152,24 +154,25 @@ static struct conflict_outcome meet_rival(struct name_conflict *conflict, struct
 struct conflict_outcome name_conflict_query_receive(struct name_conflict *conflict,
                                                     struct node_state *state,
                                                     struct incoming_message *incoming) {
-    struct conflict_outcome nothing = {.result = CONFLICT_OPEN};
+    struct conflict_outcome no_outcome = {.result = CONFLICT_OPEN};
     struct wire_identity_query query;
-    /* A question about another name means that its member is not here. */
-    if (!incoming_is_good(state, incoming, wire_identity_query_get(&incoming->reader, &query)) ||
+    /* A query for another name means that the member is not at this address. */
+    if (!incoming_validate(state, incoming, wire_identity_query_get(&incoming->reader, &query)) ||
         query.name_hash != state->name_hash) {
-        return nothing;
+        return no_outcome;
     }
-    bool is_rival = incoming->head.source_name_hash == state->name_hash;
-    if (is_rival && is_asking(conflict) && query.nonce == conflict->query.nonce) {
+    bool is_name_conflict = incoming->header.source_name_hash == state->name_hash;
+    if (is_name_conflict && is_asking(conflict) && query.nonce == conflict->query.nonce) {
         /* The query came back to this node: the address is its own. */
         return keep_name(conflict, conflict->reported_generation);
     }
-    /* A process that has lost its name does not claim it towards other members. */
-    if (state->has_yielded && !is_rival) {
-        return nothing;
+    /* A process that has lost its name does not claim it to other members. */
+    if (state->has_yielded && !is_name_conflict) {
+        return no_outcome;
     }
     answer(conflict, state, incoming, query.nonce);
-    return is_rival ? meet_rival(conflict, state, incoming, &query.claim) : nothing;
+    return is_name_conflict ? resolve_conflict(conflict, state, incoming, &query.claim)
+                            : no_outcome;
 }
 
 struct conflict_outcome name_conflict_answered(struct name_conflict *conflict,

@@ -3,14 +3,14 @@
 #include "base/assert.h"
 #include "membership/state/node_state.h"
 
-void packed_head_put(struct bytes_writer *writer, const struct node_state *state) {
+void packed_header_put(struct bytes_writer *writer, const struct node_state *state) {
     bytes_put_u64(writer, state->name_hash);
     bytes_put_u64(writer, member_generation(member_own(state)));
 }
 
 void packed_message_put(struct bytes_writer *writer, struct snapshot *snapshot) {
     struct bytes_writer sizes = *writer;
-    size_t bytes = MESSAGE_HEAD_BYTES + WIRE_RECORDS_BYTES;
+    size_t bytes = MESSAGE_HEADER_BYTES + WIRE_RECORDS_BYTES;
     uint16_t count = 0;
     bytes_put_u32(writer, 0);
     for (; snapshot_next_fits(snapshot, count, MESSAGE_BYTES_MAX - bytes); count++) {
@@ -30,9 +30,9 @@ void packed_message_put(struct bytes_writer *writer, struct snapshot *snapshot) 
 
 struct packed_reader packed_reader_of(const uint8_t *packed, size_t bytes) {
     struct packed_reader reader = {.bytes = bytes_reader_of(packed, bytes),
-                                   .head = {.type = MESSAGE_RECORDS}};
-    reader.head.source_name_hash = bytes_get_u64(&reader.bytes);
-    reader.head.source_generation = bytes_get_u64(&reader.bytes);
+                                   .header = {.type = MESSAGE_RECORDS}};
+    reader.header.source_name_hash = bytes_get_u64(&reader.bytes);
+    reader.header.source_generation = bytes_get_u64(&reader.bytes);
     return reader;
 }
 
@@ -41,13 +41,14 @@ size_t packed_next_bytes(const struct packed_reader *reader) {
     return bytes_left(&ahead) > 0 ? bytes_get_u16(&ahead) : 0;
 }
 
-/* Reads the sizes of a message. Returns the number of its updates. */
+/* Reads a message's size fields and returns its number of updates. */
 static uint16_t get_count(struct bytes_reader *reader) {
     (void)bytes_get_u16(reader);
     return bytes_get_u16(reader);
 }
 
-/* Returns the id of the next update. The bytes of one without go to the writer, or NULL. */
+/* Returns the ID of the next update. An update without one is copied to `writer`, unless that is
+ * NULL. */
 static uint32_t get_update(struct bytes_reader *reader, struct bytes_writer *writer) {
     const uint32_t id = bytes_get_u32(reader);
     if (id == MEMBER_ID_NONE) {
@@ -72,14 +73,14 @@ void packed_unpack(struct packed_reader *reader, const struct record_store *stor
         }
     }
     records.flags = bytes_left(&ahead) > 0 ? 0 : RECORDS_LAST;
-    message_head_put(writer, &reader->head);
+    message_header_put(writer, &reader->header);
     wire_records_put(writer, &records);
     for (uint16_t i = 0; i < records.count; i++) {
         const uint32_t id = get_update(&reader->bytes, writer);
         if (id != MEMBER_ID_NONE) {
             const struct member *member = member_of_id(store, id);
             const struct update update = snapshot_alive_update(member);
-            /* In a simulation the receiver is about to look for the record in this store. */
+            /* In a simulation, the receiver is about to look the record up in this store. */
             __builtin_prefetch(&store->names.all[member->record->name_number]);
             wire_update_put(writer, &update);
         }

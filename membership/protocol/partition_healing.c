@@ -7,7 +7,7 @@
 #include "membership/state/node_state.h"
 #include <string.h>
 
-/* Contacts with each former peer after a start. The second one is for lost packets. */
+/* Startup contacts per former peer. The second covers packet loss. */
 enum { STARTUP_ROUNDS = 2 };
 
 void partition_healing_init(struct partition_healing *healing, struct memory *memory) {
@@ -56,7 +56,7 @@ void partition_healing_remember(struct partition_healing *healing, struct node_s
     }
     healing->startup_left = STARTUP_ROUNDS * healing->former_count;
     if (healing->startup_left > 0) {
-        /* By then the table of a seed has shown which of them are alive. */
+        /* By then a seed's table has shown which of them are alive. */
         healing->startup_ns = state->now_ns + state->settings.probe_period_ns;
     }
 }
@@ -77,11 +77,11 @@ static void list_add(struct address_list *list, const struct henge_address *addr
     }
 }
 
-/* Adds members until the list has `limit` addresses. If there are more members than room, it takes
- * them at even distances. Slots differ between nodes, so different nodes keep different members. */
+/* Adds members until the list has `limit` addresses, sampling at regular intervals if they do not
+ * all fit. Slots differ between nodes, so different nodes keep different members. */
 static void list_add_members(struct address_list *list, const struct table *table,
                              uint32_t statuses, uint32_t limit) {
-    uint64_t room = limit > list->count ? limit - list->count : 0, count = 0, seen = 0;
+    uint64_t available = limit > list->count ? limit - list->count : 0, count = 0, seen = 0;
     for (uint32_t status = HENGE_ALIVE; status <= HENGE_DEAD; status++) {
         count += (statuses & 1u << status) != 0 ? table->statuses[status] : 0;
     }
@@ -91,7 +91,8 @@ static void list_add_members(struct address_list *list, const struct table *tabl
         if (member->record == NULL || (statuses & 1u << member->status) == 0) {
             continue;
         }
-        bool is_chosen = room >= count || (seen + 1) * room / count > seen * room / count;
+        bool is_chosen =
+            available >= count || (seen + 1) * available / count > seen * available / count;
         seen++;
         if (is_chosen && list->count < limit) {
             list_add(list, &member->record->address);
@@ -129,24 +130,24 @@ uint32_t partition_healing_known_addresses(const struct partition_healing *heali
     return list.count;
 }
 
-/* One candidate of a class, drawn in one pass: a reservoir of one. */
+/* One candidate of a class, chosen by reservoir sampling. */
 struct drawn {
     struct healing_contact contact;
     uint64_t seen;
 };
 
 static void offer(struct drawn *drawn, struct node_state *state,
-                  const struct henge_address *address, const struct update *verdict) {
+                  const struct henge_address *address, const struct update *death) {
     if (random_below(&state->random, ++drawn->seen) == 0) {
-        drawn->contact = (struct healing_contact){.address = *address, .verdict = *verdict};
+        drawn->contact = (struct healing_contact){.address = *address, .death = *death};
     }
 }
 
 static void offer_address(struct drawn *drawn, struct node_state *state,
                           const struct henge_address *address) {
-    static const struct update no_verdict;
+    static const struct update no_death;
     if (!table_is_live_address(&state->table, address)) {
-        offer(drawn, state, address, &no_verdict);
+        offer(drawn, state, address, &no_death);
     }
 }
 
@@ -154,22 +155,22 @@ static void offer_dead(struct drawn *members, struct drawn *forgotten, struct no
     for (uint32_t slot = 0; slot < state->table.count; slot++) {
         const struct member *member = member_at(state, slot);
         if (member->record != NULL && member->status == HENGE_DEAD) {
-            const struct update verdict = merge_update_of(state, slot, false);
-            offer(members, state, &member->record->address, &verdict);
+            const struct update death = merge_update_of(state, slot, false);
+            offer(members, state, &member->record->address, &death);
         }
     }
     for (uint32_t i = 0; i < state->tombstones.reached; i++) {
         const struct tombstone *tombstone = &state->tombstones.entries[i];
         if (tombstone->is_used && tombstone->liveness.status == HENGE_DEAD &&
             tombstone->address.family != 0) {
-            const struct update verdict = merge_tombstone_update(state, tombstone);
-            offer(forgotten, state, &tombstone->address, &verdict);
+            const struct update death = merge_tombstone_update(state, tombstone);
+            offer(forgotten, state, &tombstone->address, &death);
         }
     }
 }
 
-/* Chooses a random class that has candidates, and a random candidate in it. So a thousand members
- * that are dead for good do not delay the contact with a seed. */
+/* Chooses a random nonempty class and then a random candidate in it, so that a thousand permanently
+ * dead members do not delay contact with a seed. */
 static bool choose(const struct partition_healing *healing, struct node_state *state,
                    const struct seeds *seeds, struct healing_contact *out) {
     enum { SEEDS, FORMER, DEAD, FORGOTTEN, CLASSES };
@@ -201,7 +202,7 @@ static uint64_t draw_interval(struct node_state *state) {
     return (uint64_t)interval_ns;
 }
 
-/* A former peer to contact after the start. */
+/* The next former peer to contact at startup. */
 static bool next_at_startup(struct partition_healing *healing, struct node_state *state,
                             struct healing_contact *out) {
     if (healing->startup_ns > state->now_ns) {
@@ -223,8 +224,8 @@ static bool next_at_startup(struct partition_healing *healing, struct node_state
 
 static bool next_at_random(struct partition_healing *healing, struct node_state *state,
                            const struct seeds *seeds, struct healing_contact *out) {
-    /* The exponential distribution has no memory, so a new draw after a change of the size does not
-     * distort it. */
+    /* The exponential distribution is memoryless, so redrawing after a size change does not bias
+     * it. */
     uint32_t size = table_size(&state->table);
     bool is_outdated = size > 2 * healing->size_drawn || 2 * size < healing->size_drawn;
     if (healing->due_ns == TIME_NEVER || is_outdated) {
@@ -240,7 +241,7 @@ static bool next_at_random(struct partition_healing *healing, struct node_state 
 
 bool partition_healing_next(struct partition_healing *healing, struct node_state *state,
                             const struct seeds *seeds, struct healing_contact *out) {
-    /* A quick check. There may be no candidate although it is true. */
+    /* A cheap check, which may give a false positive. */
     const bool has_candidates = seeds->count > 0 || healing->former_count > 0 ||
                                 state->table.statuses[HENGE_DEAD] > 0 ||
                                 state->tombstones.count > 0;

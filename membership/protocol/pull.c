@@ -5,16 +5,16 @@
 #include "membership/state/node_state.h"
 #include <string.h>
 
-#define PULL_TIMEOUT_NS (15 * NS_PER_S) /* longer than the stream layer's own limits */
+#define PULL_TIMEOUT_NS (15 * NS_PER_S) /* longer than the stream layer's own timeouts */
 /* For messages that are still queued when the end of the stream is reported. */
 #define PULL_GRACE_NS NS_PER_S
 
 void pulls_init(struct pulls *pulls, uint64_t name_hash, uint64_t generation) {
-    const struct message_head head = {MESSAGE_RECORDS, name_hash, generation};
+    const struct message_header header = {MESSAGE_RECORDS, name_hash, generation};
     const struct wire_records busy = {.flags = RECORDS_BUSY | RECORDS_LAST};
     struct bytes_writer writer = bytes_writer_of(pulls->busy, sizeof(pulls->busy));
     bytes_put_u16(&writer, sizeof(pulls->busy) - 2);
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &header);
     wire_records_put(&writer, &busy);
     ASSERT(!writer.failed);
 }
@@ -25,17 +25,17 @@ bool pull_is_active(const struct pulls *pulls, const struct node_state *state,
     return pull->is_active && state->now_ns < pull->timeout_ns;
 }
 
-/* Prepares a request. Digests are added if they fit into `room`. */
+/* Prepares a request. Digests are included if they fit in `capacity` bytes. */
 static void new_request(struct pulls *pulls, struct node_state *state, uint64_t buckets,
-                        bool has_sums, size_t room, struct wire_pull *request_out) {
+                        bool has_sums, size_t capacity, struct wire_pull *request_out) {
     if (++pulls->last_request_id == 0) {
-        pulls->last_request_id = 1; /* 0 marks records that were not asked for by number */
+        pulls->last_request_id = 1; /* 0 marks records that match no request ID */
     }
     request_out->request_id = pulls->last_request_id;
     request_out->buckets = buckets;
     request_out->has_sums = has_sums;
     request_out->is_for_offer = false;
-    if (has_sums && MESSAGE_HEAD_BYTES + wire_pull_bytes(request_out) <= room) {
+    if (has_sums && MESSAGE_HEADER_BYTES + wire_pull_bytes(request_out) <= capacity) {
         sub_buckets_sum(&state->table, buckets, request_out->request_id, &request_out->sums);
     } else {
         request_out->has_sums = false;
@@ -56,19 +56,19 @@ void pull_by_datagram(struct pulls *pulls, struct node_state *state,
     (void)message_commit(state, &writer, address, generation);
 }
 
-/* Makes a stream payload with this one message. */
+/* Creates a stream payload that contains this one message. */
 static struct stream_payload *payload_of_request(struct pulls *pulls,
                                                  const struct node_state *state,
                                                  const struct wire_pull *request) {
-    const size_t bytes = MESSAGE_HEAD_BYTES + wire_pull_bytes(request);
+    const size_t bytes = MESSAGE_HEADER_BYTES + wire_pull_bytes(request);
     struct stream_payload *payload = stream_payload_take(&pulls->payloads, 2 + bytes);
     if (payload == NULL) {
         return NULL;
     }
     struct bytes_writer writer = bytes_writer_of(payload->bytes, 2 + bytes);
-    const struct message_head head = message_own_head(state, MESSAGE_PULL);
+    const struct message_header header = message_own_header(state, MESSAGE_PULL);
     bytes_put_u16(&writer, (uint16_t)bytes);
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &header);
     wire_pull_put(&writer, request);
     ASSERT(!writer.failed);
     payload->size = bytes_written(&writer);
@@ -77,7 +77,7 @@ static struct stream_payload *payload_of_request(struct pulls *pulls,
 
 bool pull_by_stream(struct pulls *pulls, struct node_state *state, enum pull_purpose purpose,
                     const struct henge_address *address, uint64_t generation, uint64_t buckets) {
-    /* The address of the source assigns an answer to its pull: one at a time for each member. */
+    /* Replies are matched by source address, so only one pull per member can be active. */
     for (enum pull_purpose other = 0; other < PULL_PURPOSES; other++) {
         const struct henge_address *asked = &pulls->streams[other].address;
         if (pull_is_active(pulls, state, other) &&
@@ -110,25 +110,25 @@ bool pull_by_stream(struct pulls *pulls, struct node_state *state, enum pull_pur
     return true;
 }
 
-/* The side that answers a PULL. */
+/* Serving a PULL. */
 
-/* Answers with up to RECORDS_DATAGRAMS_MAX datagrams. False: that is not enough, and nothing was
- * sent. */
+/* Replies with up to RECORDS_DATAGRAMS_MAX datagrams. If that is not enough, sends nothing and
+ * returns false. */
 static bool answer_by_datagram(struct node_state *state, const struct incoming_message *incoming,
                                const struct henge_address *address, uint32_t request_id,
-                               const struct sub_buckets *sub_buckets, bool is_of_changes) {
+                               const struct sub_buckets *sub_buckets, bool changes_only) {
     uint8_t messages[RECORDS_DATAGRAMS_MAX][MESSAGE_BYTES_MAX];
     size_t bytes[RECORDS_DATAGRAMS_MAX];
-    size_t room = state->settings.payload_bytes_max;
-    room = room > MESSAGE_BYTES_MAX ? MESSAGE_BYTES_MAX : room;
+    size_t capacity = state->settings.payload_bytes_max;
+    capacity = capacity > MESSAGE_BYTES_MAX ? MESSAGE_BYTES_MAX : capacity;
     struct snapshot snapshot;
-    snapshot_start(&snapshot, state, sub_buckets, is_of_changes);
+    snapshot_start(&snapshot, state, sub_buckets, changes_only);
     uint16_t count = 0;
     do {
         if (count == RECORDS_DATAGRAMS_MAX) {
             return false;
         }
-        bytes[count] = snapshot_message(&snapshot, messages[count], room, request_id, count);
+        bytes[count] = snapshot_message(&snapshot, messages[count], capacity, request_id, count);
         count++;
     } while (snapshot.has_next);
     if (snapshot.has_skipped) {
@@ -137,7 +137,7 @@ static bool answer_by_datagram(struct node_state *state, const struct incoming_m
     for (uint16_t i = 0; i < count; i++) {
         if (token_bucket_take(&state->replies, state->now_ns)) {
             (void)message_copy(state, messages[i], bytes[i], address,
-                               incoming->head.source_generation);
+                               incoming->header.source_generation);
         }
     }
     return true;
@@ -148,27 +148,27 @@ static struct sub_buckets sub_buckets_asked(const struct node_state *state,
     if (request->is_for_offer && request->has_sums && request->buckets == BUCKETS_ALL) {
         return sub_buckets_lacking(&state->table, request->request_id, &request->sums);
     }
-    return request->has_sums ? sub_buckets_that_differ(&state->table, request->buckets,
-                                                       request->request_id, &request->sums)
+    return request->has_sums ? differing_sub_buckets(&state->table, request->buckets,
+                                                     request->request_id, &request->sums)
                              : sub_buckets_of(request->buckets);
 }
 
-/* NULL: all payloads are in use, or no memory. */
+/* Returns NULL if all payloads are in use or allocation fails. */
 static struct stream_payload *pack(struct stream_payloads *payloads, const struct node_state *state,
                                    const struct sub_buckets *sub_buckets) {
     struct stream_payload *payload =
-        stream_payload_take(payloads, PACKED_HEAD_BYTES + PACKED_MESSAGE_BYTES_MAX);
+        stream_payload_take(payloads, PACKED_HEADER_BYTES + PACKED_MESSAGE_BYTES_MAX);
     if (payload == NULL) {
         return NULL;
     }
-    struct bytes_writer writer = bytes_writer_of(payload->bytes, PACKED_HEAD_BYTES);
+    struct bytes_writer writer = bytes_writer_of(payload->bytes, PACKED_HEADER_BYTES);
     struct snapshot snapshot;
-    packed_head_put(&writer, state);
-    payload->size = PACKED_HEAD_BYTES;
+    packed_header_put(&writer, state);
+    payload->size = PACKED_HEADER_BYTES;
     payload->is_packed = true;
     snapshot_start(&snapshot, state, sub_buckets, false);
     do {
-        /* The rest of the table will need as much as what is written. */
+        /* Extrapolate the size of the rest of the table from what has been written. */
         const size_t rest =
             (payload->size / (snapshot.slot + 1) + 1) * (state->table.count - snapshot.slot);
         payload = stream_payload_reserve(payloads, payload, PACKED_MESSAGE_BYTES_MAX, rest);
@@ -182,8 +182,8 @@ static struct stream_payload *pack(struct stream_payloads *payloads, const struc
     return stream_payload_fit(payloads, payload);
 }
 
-/* Makes a snapshot for a stream. Joiners share payloads, so it has no request id. It needs none,
- * since a stream has only one request. */
+/* Creates a snapshot for a stream. It has no request ID, so that joiners can share it, and needs
+ * none because a stream carries only one request. */
 static struct stream_payload *payload_of_snapshot(struct pulls *pulls,
                                                   const struct node_state *state,
                                                   const struct sub_buckets *sub_buckets) {
@@ -193,30 +193,30 @@ static struct stream_payload *payload_of_snapshot(struct pulls *pulls,
                : stream_payload_unpack(&pulls->payloads, payload);
 }
 
-/* Sends the changes since the shared snapshot was made, as datagrams. They go to the address in the
- * asker's record, because the stream's own port does not receive datagrams. False: there are too
- * many changes, or the asker is not known. */
+/* Sends the changes since the shared snapshot was taken, as datagrams. They go to the address in
+ * the requester's record, because the stream's source port does not receive datagrams. Returns
+ * false if there are too many changes or the requester is unknown. */
 static bool send_changes(struct node_state *state, const struct incoming_message *incoming) {
     if (!state->table.has_changes) {
         return true;
     }
-    const uint32_t slot = table_find(&state->table, incoming->head.source_name_hash);
+    const uint32_t slot = table_find(&state->table, incoming->header.source_name_hash);
     const struct sub_buckets all = sub_buckets_of(BUCKETS_ALL);
     return slot != NO_SLOT &&
            answer_by_datagram(state, incoming, &member_at(state, slot)->record->address, 0, &all,
                               true);
 }
 
-/* The ages of DEAD members in the shared snapshot are those of the moment it was made. */
+/* The shared snapshot has the ages of DEAD members as of the time it was taken. */
 static bool has_stale_ages(const struct stream_payloads *payloads, const struct node_state *state) {
     const uint64_t made_ns = payloads->shared_until_ns - STREAM_PAYLOAD_SHARED_NS;
     return state->settings.removal_delay_ns > 0 && state->table.statuses[HENGE_DEAD] > 0 &&
            state->now_ns - made_ns > state->settings.probe_period_ns / 2;
 }
 
-/* Returns the payload for an answer, with one reference for the caller. For a whole table this is
- * the shared snapshot if its changes fit into datagrams, else a new one. NULL: all payloads are in
- * use, or no memory. */
+/* Returns the payload for a reply, with one reference for the caller. A whole table is served from
+ * the shared snapshot if the changes since then fit in datagrams, and otherwise from a new one.
+ * Returns NULL if all payloads are in use or allocation fails. */
 static struct stream_payload *payload_of_answer(struct pulls *pulls, struct node_state *state,
                                                 const struct incoming_message *incoming,
                                                 const struct wire_pull *request) {
@@ -242,8 +242,8 @@ static struct stream_payload *payload_of_answer(struct pulls *pulls, struct node
     return payload;
 }
 
-/* While many join, a snapshot is soon outdated: RECORDS_DATAGRAMS_MAX datagrams cannot bring all
- * members that it lacks. Then only its entry is kept until its time is over. */
+/* In a join burst, a snapshot soon lacks more members than RECORDS_DATAGRAMS_MAX datagrams can
+ * supply. Its content is then freed, and only its entry is kept until it expires. */
 void pulls_step(struct pulls *pulls, const struct node_state *state) {
     const uint32_t lacking = state->table.count - pulls->shared_slots;
     stream_payloads_step(&pulls->payloads, state->now_ns);
@@ -267,7 +267,7 @@ static void answer_by_stream(struct pulls *pulls, struct node_state *state,
     const uint32_t stream = incoming->source->stream;
     struct stream_payload *payload = payload_of_answer(pulls, state, incoming, request);
     if (payload == NULL) {
-        /* This answer needs no memory. Its token 0 is never reported as done. */
+        /* This reply needs no allocation. Its token is 0, so no completion is reported. */
         (void)outbox->stream_answer(outbox->context, stream, pulls->busy, sizeof(pulls->busy), 0);
     } else if (!lend(outbox, stream, payload)) {
         stream_payload_release(&pulls->payloads, payload);
@@ -277,9 +277,9 @@ static void answer_by_stream(struct pulls *pulls, struct node_state *state,
 void pull_receive(struct pulls *pulls, struct node_state *state,
                   struct incoming_message *incoming) {
     struct wire_pull request;
-    /* A node that has left sends no records, because its table becomes outdated. */
-    if (!incoming_is_good(state, incoming, wire_pull_get(&incoming->reader, &request)) ||
-        !node_state_can_speak(state)) {
+    /* A node that has left serves no records, because its table goes stale. */
+    if (!incoming_validate(state, incoming, wire_pull_get(&incoming->reader, &request)) ||
+        !node_state_is_active(state)) {
         return;
     }
     if (incoming->source->stream != 0) {
@@ -300,26 +300,26 @@ void pull_receive(struct pulls *pulls, struct node_state *state,
     }
 }
 
-/* The side that has sent a PULL. */
+/* Receiving the reply to a PULL. */
 
 static void follow_by_stream(struct pulls *pulls, struct node_state *state,
                              const struct incoming_message *incoming, uint32_t request_id) {
     for (size_t i = 0; i < RECORDS_DATAGRAMS_MAX; i++) {
         if (pulls->asked[i].request_id == request_id && request_id != 0) {
             (void)pull_by_stream(pulls, state, PULL_FOR_SYNC, &incoming->source->address,
-                                 incoming->head.source_generation, pulls->asked[i].buckets);
+                                 incoming->header.source_generation, pulls->asked[i].buckets);
             return;
         }
     }
 }
 
-static enum join_pull end_pull(struct pull *pull, enum pull_purpose purpose, bool is_whole) {
+static enum join_pull end_pull(struct pull *pull, enum pull_purpose purpose, bool is_complete) {
     pull->is_active = false;
-    pull->is_whole = is_whole;
+    pull->is_complete = is_complete;
     if (purpose != PULL_FOR_JOIN) {
         return JOIN_PULL_OPEN;
     }
-    return is_whole ? JOIN_PULL_WHOLE : JOIN_PULL_FAILED;
+    return is_complete ? JOIN_PULL_COMPLETE : JOIN_PULL_FAILED;
 }
 
 static enum join_pull take_part(struct pulls *pulls, struct node_state *state,

@@ -19,7 +19,7 @@ static struct return_notice *find(const struct return_notices *notices, uint64_t
     return NULL;
 }
 
-/* NULL: there is no memory for a first entry. */
+/* Returns NULL if the first entry cannot be allocated. */
 static struct return_notice *take(struct return_notices *notices, struct node_state *state) {
     if (memory_make_room(state->memory, &notices->all, &notices->capacity, notices->count,
                          RETURN_NOTICES_MAX, sizeof(*notices->all), HENGE_MEMORY_MEMBER)) {
@@ -80,8 +80,8 @@ void return_notices_acknowledged(struct return_notices *notices, const struct no
     }
 }
 
-/* The member that is still to be notified; NULL: it has left, restarted or been forgotten. */
-static const struct member *addressee(const struct node_state *state,
+/* The member to notify, or NULL if it has left, restarted or been forgotten. */
+static const struct member *recipient(const struct node_state *state,
                                       const struct return_notice *notice) {
     const uint32_t slot = table_find(&state->table, notice->name_hash);
     const struct member *member = slot != NO_SLOT ? member_at(state, slot) : NULL;
@@ -117,12 +117,12 @@ void return_notices_step(struct return_notices *notices, struct node_state *stat
     uint64_t due_ns = TIME_NEVER;
     for (uint32_t i = notices->count; i-- > 0;) {
         struct return_notice *notice = &notices->all[i];
-        const struct member *member = addressee(state, notice);
-        if (member != NULL && notice->due_ns <= state->now_ns && node_state_can_speak(state)) {
+        const struct member *member = recipient(state, notice);
+        if (member != NULL && notice->due_ns <= state->now_ns && node_state_is_active(state)) {
             transmit(notice, state, member);
         }
         if (member == NULL || notice->tries == RETURN_NOTICE_TRIES ||
-            !node_state_can_speak(state)) {
+            !node_state_is_active(state)) {
             drop(notices, state, notice);
         } else {
             due_ns = time_earlier(due_ns, notice->due_ns);

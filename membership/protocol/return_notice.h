@@ -30,7 +30,7 @@ struct return_notice {
 };
 
 struct return_notices {
-    struct return_notice *all; /* NULL while there are none */
+    struct return_notice *all; /* NULL while empty */
     uint32_t count, capacity;
     uint64_t due_ns; /* valid while count > 0; may be too early, never too late */
 };

@@ -8,7 +8,8 @@
 
 void ring_spread_init(struct ring_spread *spread, const struct node_state *state,
                       struct pulls *pulls) {
-    *spread = (struct ring_spread){.memory = state->memory, .pulls = pulls, .tell_ns = TIME_NEVER};
+    *spread =
+        (struct ring_spread){.memory = state->memory, .pulls = pulls, .advertise_ns = TIME_NEVER};
     bulk_empty_init(&spread->busy, state, MESSAGE_RING);
 }
 
@@ -16,47 +17,47 @@ static struct ring_id held_id(const struct ring_spread *spread) {
     return spread->ring != NULL ? spread->ring->id : (struct ring_id){0};
 }
 
-/* --- Telling --- */
+/* --- Advertising --- */
 
-static void tell(const struct ring_spread *spread, const struct node_state *state,
-                 struct bytes_writer writer, const struct henge_address *address,
-                 uint64_t generation) {
-    const struct wire_ring told = {.id = held_id(spread)};
+static void advertise(const struct ring_spread *spread, const struct node_state *state,
+                      struct bytes_writer writer, const struct henge_address *address,
+                      uint64_t generation) {
+    const struct wire_ring body = {.id = held_id(spread)};
     if (writer.start != NULL) {
-        wire_ring_put(&writer, &told);
+        wire_ring_put(&writer, &body);
         (void)message_commit(state, &writer, address, generation);
     }
 }
 
-void ring_spread_greet(const struct ring_spread *spread, const struct node_state *state,
-                       const struct incoming_message *incoming) {
+void ring_spread_notify_joiner(const struct ring_spread *spread, const struct node_state *state,
+                               const struct incoming_message *incoming) {
     if (spread->ring != NULL) {
-        tell(spread, state, message_begin(state, MESSAGE_RING), &incoming->source->address,
-             incoming->head.source_generation);
+        advertise(spread, state, message_begin(state, MESSAGE_RING), &incoming->source->address,
+                  incoming->header.source_generation);
     }
 }
 
-/* Tells several members while the ring is news, and later one of them now and then. */
-static void tell_some(struct ring_spread *spread, struct node_state *state) {
+/* Advertises to several members while the ring is new, and to one periodically after that. */
+static void advertise_random(struct ring_spread *spread, struct node_state *state) {
     const struct membership_settings *settings = &state->settings;
     uint32_t slots[FANOUT_MAX];
     const uint32_t wanted = spread->ticks_left > 0 ? settings->fanout : 1;
     const uint32_t count = table_pick(&state->table, &state->random, slots, wanted);
     for (uint32_t i = 0; i < count; i++) {
         const struct member *member = member_at(state, slots[i]);
-        tell(spread, state, message_begin(state, MESSAGE_RING), &member->record->address,
-             member_generation(member));
+        advertise(spread, state, message_begin(state, MESSAGE_RING), &member->record->address,
+                  member_generation(member));
     }
     if (spread->ticks_left > 0) {
         spread->ticks_left--;
-        spread->tell_ns = state->now_ns + settings->gossip_tick_ns;
+        spread->advertise_ns = state->now_ns + settings->gossip_tick_ns;
     } else {
         const uint64_t mean_ns = RING_PERIODS_RANDOM * settings->probe_period_ns;
-        spread->tell_ns = state->now_ns + mean_ns / 2 + random_below(&state->random, mean_ns);
+        spread->advertise_ns = state->now_ns + mean_ns / 2 + random_below(&state->random, mean_ns);
     }
 }
 
-/* --- Taking a ring --- */
+/* --- Adopting a ring --- */
 
 static void payload_drop(struct ring_spread *spread) {
     if (spread->payload != NULL) {
@@ -69,8 +70,8 @@ static bool is_too_large(const struct node_state *state, size_t size) {
     return state->settings.ring_bytes_max != 0 && size > state->settings.ring_bytes_max;
 }
 
-static enum henge_status take(struct ring_spread *spread, struct node_state *state,
-                              uint64_t version, const void *bytes, size_t size) {
+static enum henge_status adopt(struct ring_spread *spread, struct node_state *state,
+                               uint64_t version, const void *bytes, size_t size) {
     const struct membership_observer *observer = &state->observer;
     if (is_too_large(state, size)) {
         return HENGE_FULL;
@@ -89,7 +90,7 @@ static enum henge_status take(struct ring_spread *spread, struct node_state *sta
     payload_drop(spread);
     spread->ring = ring;
     spread->ticks_left = RING_TICKS;
-    spread->tell_ns = state->now_ns;
+    spread->advertise_ns = state->now_ns;
     return HENGE_OK;
 }
 
@@ -97,7 +98,7 @@ enum henge_status ring_spread_install(struct ring_spread *spread, struct node_st
                                       uint64_t version, const void *bytes, size_t size) {
     const struct ring_id held = held_id(spread);
     if (version > held.version) {
-        return take(spread, state, version, bytes, size);
+        return adopt(spread, state, version, bytes, size);
     }
     if (version < held.version) {
         return HENGE_STALE;
@@ -105,13 +106,14 @@ enum henge_status ring_spread_install(struct ring_spread *spread, struct node_st
     return hash64(bytes, size) == held.hash ? HENGE_OK : HENGE_REFUSED;
 }
 
-/* --- Asking for a ring --- */
+/* --- Requesting a ring --- */
 
-/* Without a stream or memory nothing happens; another member will advertise the ring again. */
+/* Does nothing if no stream or memory is available; another member will advertise the ring
+ * again. */
 static void fetch_begin(struct ring_spread *spread, const struct node_state *state,
                         const struct incoming_message *incoming) {
     const struct packet_target target = {.address = incoming->source->address,
-                                         .generation = incoming->head.source_generation,
+                                         .generation = incoming->header.source_generation,
                                          .channel = CHANNEL_GOSSIP};
     if (spread->fetch == NULL) {
         const struct wire_ring request = {.id = held_id(spread), .flags = RING_WANTED};
@@ -120,11 +122,11 @@ static void fetch_begin(struct ring_spread *spread, const struct node_state *sta
     }
 }
 
-/* Tells a random member what this node holds, soon. Those that hold a newer ring answer. */
+/* Schedules an early advertisement to a random member, which replies if it holds a newer ring. */
 static void fetch_failed(struct ring_spread *spread, const struct node_state *state) {
     bulk_fetch_end(&spread->fetch);
-    spread->tell_ns =
-        time_earlier(spread->tell_ns, state->now_ns + state->settings.probe_period_ns);
+    spread->advertise_ns =
+        time_earlier(spread->advertise_ns, state->now_ns + state->settings.probe_period_ns);
 }
 
 void ring_spread_stream_ended(struct ring_spread *spread, const struct node_state *state,
@@ -136,14 +138,14 @@ void ring_spread_stream_ended(struct ring_spread *spread, const struct node_stat
 
 /* --- Receiving the parts --- */
 
-static void take_fetched(struct ring_spread *spread, struct node_state *state) {
+static void adopt_fetched(struct ring_spread *spread, struct node_state *state) {
     const struct bulk_fetch *fetch = spread->fetch;
     const struct ring_id held = held_id(spread);
     if (hash64(fetch->bytes, fetch->size) != fetch->id.hash) {
         state->counters.malformed++;
     } else if (ring_id_is_newer(&fetch->id, &held)) {
         const enum henge_status status =
-            take(spread, state, fetch->id.version, fetch->bytes, fetch->size);
+            adopt(spread, state, fetch->id.version, fetch->bytes, fetch->size);
         state->counters.malformed += status == HENGE_CORRUPT;
         state->counters.unknown_type += status == HENGE_UNSUPPORTED;
         if (status == HENGE_CORRUPT || status == HENGE_UNSUPPORTED) {
@@ -167,7 +169,7 @@ static void receive_part(struct ring_spread *spread, struct node_state *state,
         spread->refused = part->id;
         break;
     case BULK_COMPLETE:
-        take_fetched(spread, state);
+        adopt_fetched(spread, state);
         break;
     }
     bulk_fetch_end(&spread->fetch);
@@ -175,7 +177,7 @@ static void receive_part(struct ring_spread *spread, struct node_state *state,
 
 /* --- Sending a ring --- */
 
-/* Without a payload the answer has no content, which ends the request. */
+/* Without a payload the reply is empty, which ends the request. */
 static void answer(struct ring_spread *spread, const struct node_state *state, uint32_t stream) {
     struct stream_payloads *payloads = &spread->pulls->payloads;
     const struct installed_ring *ring = spread->ring;
@@ -191,7 +193,7 @@ static void answer(struct ring_spread *spread, const struct node_state *state, u
     bulk_answer(payloads, state, stream, spread->payload, &spread->busy);
 }
 
-/* --- All messages --- */
+/* --- Dispatch --- */
 
 static void receive_datagram(struct ring_spread *spread, struct node_state *state,
                              const struct incoming_message *incoming,
@@ -203,8 +205,8 @@ static void receive_datagram(struct ring_spread *spread, struct node_state *stat
             fetch_begin(spread, state, incoming);
         }
     } else if (ring_id_is_newer(&held, theirs)) {
-        tell(spread, state, message_begin_answer(state, MESSAGE_RING), &incoming->source->address,
-             incoming->head.source_generation);
+        advertise(spread, state, message_begin_answer(state, MESSAGE_RING),
+                  &incoming->source->address, incoming->header.source_generation);
     }
 }
 
@@ -212,8 +214,8 @@ void ring_spread_receive(struct ring_spread *spread, struct node_state *state,
                          struct incoming_message *incoming) {
     struct wire_ring ring;
     const struct packet_source *source = incoming->source;
-    if (!incoming_is_good(state, incoming, wire_ring_get(&incoming->reader, &ring)) ||
-        !node_state_can_speak(state)) {
+    if (!incoming_validate(state, incoming, wire_ring_get(&incoming->reader, &ring)) ||
+        !node_state_is_active(state)) {
         return;
     }
     if (source->stream == 0) {
@@ -225,7 +227,7 @@ void ring_spread_receive(struct ring_spread *spread, struct node_state *state,
     }
 }
 
-/* --- Time --- */
+/* --- Timers --- */
 
 void ring_spread_step(struct ring_spread *spread, struct node_state *state) {
     if (spread->payload != NULL && state->now_ns >= spread->payload_until_ns) {
@@ -234,13 +236,13 @@ void ring_spread_step(struct ring_spread *spread, struct node_state *state) {
     if (spread->fetch != NULL && state->now_ns >= spread->fetch->timeout_ns) {
         fetch_failed(spread, state);
     }
-    if (state->now_ns >= spread->tell_ns) {
-        tell_some(spread, state);
+    if (state->now_ns >= spread->advertise_ns) {
+        advertise_random(spread, state);
     }
 }
 
 uint64_t ring_spread_deadline(const struct ring_spread *spread) {
-    uint64_t deadline_ns = spread->tell_ns;
+    uint64_t deadline_ns = spread->advertise_ns;
     if (spread->payload != NULL) {
         deadline_ns = time_earlier(deadline_ns, spread->payload_until_ns);
     }
@@ -252,7 +254,7 @@ uint64_t ring_spread_deadline(const struct ring_spread *spread) {
 
 void ring_spread_stop(struct ring_spread *spread) {
     bulk_fetch_end(&spread->fetch);
-    spread->tell_ns = TIME_NEVER;
+    spread->advertise_ns = TIME_NEVER;
 }
 
 void ring_spread_deinit(struct ring_spread *spread) {

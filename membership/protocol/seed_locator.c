@@ -6,9 +6,9 @@
 /* Distinct from the request tokens of pull.c and ring_spread.c. */
 #define TOKEN_LOCATE (UINT64_C(1) << 62)
 
-enum { LOCATE_IS_ANSWER = 1, LOCATE_BYTES = MESSAGE_HEAD_BYTES + 1 + WIRE_ADDRESS_BYTES };
+enum { LOCATE_IS_ANSWER = 1, LOCATE_BYTES = MESSAGE_HEADER_BYTES + 1 + WIRE_ADDRESS_BYTES };
 
-/* NULL: all payloads are in use, or no memory. */
+/* Returns NULL if all payloads are in use or allocation fails. */
 static struct stream_payload *payload_of(const struct node_state *state,
                                          struct stream_payloads *payloads, uint8_t flags) {
     struct stream_payload *payload = stream_payload_take(payloads, 2 + LOCATE_BYTES);
@@ -16,9 +16,9 @@ static struct stream_payload *payload_of(const struct node_state *state,
         return NULL;
     }
     struct bytes_writer writer = bytes_writer_of(payload->bytes, 2 + LOCATE_BYTES);
-    const struct message_head head = message_own_head(state, MESSAGE_LOCATE);
+    const struct message_header header = message_own_header(state, MESSAGE_LOCATE);
     bytes_put_u16(&writer, LOCATE_BYTES);
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &header);
     bytes_put_u8(&writer, flags);
     wire_address_put(&writer, &member_own(state)->record->address);
     payload->size = bytes_written(&writer);
@@ -43,7 +43,8 @@ static void ask(struct seed_locator *locator, const struct node_state *state,
     locator->next_ns = state->now_ns + LOCATE_TIMEOUT_S * NS_PER_S;
 }
 
-/* An overloaded process has silent seeds because of its load, and connections would add to it. */
+/* In an overloaded process, seeds appear silent because of the load, and connections would add to
+ * it. */
 static bool is_due(const struct seed_locator *locator, const struct node_state *state,
                    uint64_t extra_ns) {
     return state->now_ns >= locator->next_ns + extra_ns && !state->is_overloaded;
@@ -57,7 +58,7 @@ void seed_locator_begin(struct seed_locator *locator, const struct node_state *s
 void seed_locator_join(struct seed_locator *locator, struct node_state *state,
                        struct stream_payloads *payloads, const struct seeds *seeds) {
     if (seeds->count > 0 && is_due(locator, state, 0)) {
-        ask(locator, state, payloads, &seeds->list[locator->turn++ % seeds->count].address);
+        ask(locator, state, payloads, &seeds->list[locator->cursor++ % seeds->count].address);
     }
 }
 
@@ -90,15 +91,15 @@ bool seed_locator_receive(struct seed_locator *locator, struct node_state *state
                           struct henge_address *address_out) {
     const uint8_t flags = bytes_get_u8(&incoming->reader);
     wire_address_get(&incoming->reader, address_out);
-    if (!incoming_is_good(state, incoming, !incoming->reader.failed && address_out->family != 0) ||
-        incoming->source->stream == 0 || !node_state_can_speak(state)) {
+    if (!incoming_validate(state, incoming, !incoming->reader.failed && address_out->family != 0) ||
+        incoming->source->stream == 0 || !node_state_is_active(state)) {
         return false;
     }
     if ((flags & LOCATE_IS_ANSWER) == 0) {
-        answer(state, payloads, incoming->source->stream); /* also its own, to end the stream */
+        answer(state, payloads, incoming->source->stream); /* even to itself, to end the stream */
         return false;
     }
-    if (!locator->is_waiting || incoming->head.source_name_hash == state->name_hash) {
+    if (!locator->is_waiting || incoming->header.source_name_hash == state->name_hash) {
         return false;
     }
     locator->is_waiting = false;

@@ -14,17 +14,17 @@
 #include "membership/protocol/stream_payload.h"
 
 enum {
-    LOCATE_JOIN_S = 2,        /* between two requests of a join, and before the first */
-    LOCATE_HEALING_S = 10,    /* between two requests of a member */
-    LOCATE_TIMEOUT_S = 15,    /* longer than the stream layer's own limits */
-    LOCATE_STREAM_ONLY_S = 12 /* answers without any datagram for this long: UDP is blocked */
+    LOCATE_JOIN_S = 2,        /* between requests during a join, and before the first */
+    LOCATE_HEALING_S = 10,    /* between requests during partition healing */
+    LOCATE_TIMEOUT_S = 15,    /* longer than the stream layer's own timeouts */
+    LOCATE_STREAM_ONLY_S = 12 /* UDP is blocked if only stream replies arrive for this long */
 };
 
 struct seed_locator {
     uint64_t next_ns; /* the earliest time for the next request */
-    /* The first and the last answer since a datagram arrived; 0: none. */
+    /* The first and last reply since a datagram arrived, or 0. */
     uint64_t first_answer_ns, last_answer_ns;
-    uint32_t turn;
+    uint32_t cursor;
     bool is_waiting; /* a request is in flight */
 };
 
@@ -38,7 +38,8 @@ void seed_locator_join(struct seed_locator *locator, struct node_state *state,
 void seed_locator_heal(struct seed_locator *locator, struct node_state *state,
                        struct stream_payloads *payloads, const struct seeds *seeds,
                        const struct henge_address *contact);
-/* Handles a LOCATE. True: it is the answer of another node, which advertises *address_out. */
+/* Handles a LOCATE. Returns true if it is a reply from another node, which advertises
+ * *address_out. */
 bool seed_locator_receive(struct seed_locator *locator, struct node_state *state,
                           struct stream_payloads *payloads, struct incoming_message *incoming,
                           struct henge_address *address_out);

@@ -65,7 +65,7 @@ bool seeds_have_all_refused(const struct seeds *seeds) {
     return true;
 }
 
-/* The index of the address among the failed ones, or their number if it is not there. */
+/* The index of the address in the failed list, or failed_count if it is not there. */
 static uint32_t failed_index(const struct seeds *seeds, const struct henge_address *address) {
     uint32_t index = 0;
     while (index < seeds->failed_count && !is_same(&seeds->failed[index], address)) {
@@ -103,7 +103,7 @@ bool seeds_has_failed(const struct seeds *seeds, const struct henge_address *add
     return failed_index(seeds, address) < seeds->failed_count;
 }
 
-bool seeds_failed_turn(struct seeds *seeds, struct henge_address *address_out) {
+bool seeds_next_failed(struct seeds *seeds, struct henge_address *address_out) {
     for (uint32_t index = 0; index < seeds->failed_count; index++) {
         if (find(seeds, &seeds->failed[index]) != NULL) { /* it is still a seed or hint */
             *address_out = seeds->failed[index];
@@ -122,78 +122,78 @@ uint32_t seeds_outcomes(const struct seeds *seeds) {
     return outcomes;
 }
 
-static void answer_report(const struct seeds *seeds, enum seed_outcome outcome, const char *who,
-                          unsigned port, char *text, size_t room) {
+static void answer_report(const struct seeds *seeds, enum seed_outcome outcome,
+                          const char *seed_text, unsigned port, char *text, size_t capacity) {
     switch (outcome) {
     case SEED_BUSY:
-        snprintf(text, room,
+        snprintf(text, capacity,
                  "%s is busy with other joins and redirected this node to other "
                  "members",
-                 who);
+                 seed_text);
         break;
     case SEED_REFUSED_RING:
-        snprintf(text, room,
+        snprintf(text, capacity,
                  "%s rejected this node: its ring layout is different; give every node the same "
                  "key_file (or ring_salt) and version of henge",
-                 who);
+                 seed_text);
         break;
     case SEED_REFUSED_FULL:
-        snprintf(text, room,
+        snprintf(text, capacity,
                  "%s rejected this node: its member table is full (%u members); raise members_max "
                  "on every node",
-                 who, seeds->members_full);
+                 seed_text, seeds->members_full);
         break;
     case SEED_REFUSED_CLOCK:
-        snprintf(text, room,
+        snprintf(text, capacity,
                  "%s rejected this node: this node's clock is up to %" PRIu64 " days ahead of the "
                  "seed's; correct whichever clock is wrong",
-                 who, seeds->clock_gap_ms / DAY_MS);
+                 seed_text, seeds->clock_gap_ms / DAY_MS);
         break;
     case SEED_CLOCK_AHEAD:
-        snprintf(text, room,
+        snprintf(text, capacity,
                  "%s answers, but its clock is at least %" PRIu64 " days ahead of this node's; "
                  "correct whichever clock is wrong",
-                 who, seeds->clock_gap_ms / DAY_MS);
+                 seed_text, seeds->clock_gap_ms / DAY_MS);
         break;
     case SEED_STREAM_FAILED:
-        snprintf(text, room,
+        snprintf(text, capacity,
                  "%s answers over UDP, but the member list could not be fetched over TCP; check "
                  "that TCP port %u is open and that large packets get through (MTU)",
-                 who, port);
+                 seed_text, port);
         break;
     case SEED_ANSWERED:
-        snprintf(text, room, "%s has answered, but the join has not completed", who);
+        snprintf(text, capacity, "%s has answered, but the join has not completed", seed_text);
         break;
     case SEED_REFUSED:
-        snprintf(text, room,
+        snprintf(text, capacity,
                  "%s rejected this node for a reason that this version of henge does "
                  "not recognize; see its log",
-                 who);
+                 seed_text);
         break;
     default:
-        snprintf(text, room,
+        snprintf(text, capacity,
                  "%s does not answer: check that it is running with the same key, label and kind "
                  "of transport, and that UDP port %u is open%s",
-                 who, port,
+                 seed_text, port,
                  seeds->has_loop ? " (one seed address points to this node itself)" : "");
     }
 }
 
 bool seeds_report(const struct seeds *seeds, uint32_t index, const struct henge_address *fetching,
-                  char *text, size_t room) {
+                  char *text, size_t capacity) {
     if (index >= seeds->count + seeds->hints_asked) {
         return false;
     }
     const struct henge_address *address = &seeds_at(seeds, index)->address;
     enum seed_outcome outcome = seeds_at(seeds, index)->outcome;
-    char who[HENGE_ADDRESS_TEXT_BYTES];
-    (void)henge_address_format(address, who);
+    char seed_text[HENGE_ADDRESS_TEXT_BYTES];
+    (void)henge_address_format(address, seed_text);
     if (outcome == SEED_SILENT && seeds_has_failed(seeds, address)) {
-        outcome = SEED_STREAM_FAILED; /* it failed before and waits for its turn */
+        outcome = SEED_STREAM_FAILED; /* it failed earlier and awaits a retry */
     }
     if (fetching != NULL && is_same(address, fetching)) {
         outcome = SEED_STREAM_FAILED; /* so far */
     }
-    answer_report(seeds, outcome, who, address->port, text, room);
+    answer_report(seeds, outcome, seed_text, address->port, text, capacity);
     return true;
 }

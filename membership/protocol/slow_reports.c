@@ -8,8 +8,8 @@ void slow_reports_deinit(struct slow_reports *reports, const struct node_state *
                    HENGE_MEMORY_MEMBER);
 }
 
-/* False: no memory. */
-static bool has_room(struct slow_reports *reports, const struct node_state *state) {
+/* Returns false if out of memory. */
+static bool ensure_allocated(struct slow_reports *reports, const struct node_state *state) {
     if (reports->last == NULL) {
         reports->last = memory_alloc_array(state->memory, SLOW_REPORTS, sizeof(*reports->last),
                                            HENGE_MEMORY_MEMBER);
@@ -17,7 +17,7 @@ static bool has_room(struct slow_reports *reports, const struct node_state *stat
     return reports->last != NULL;
 }
 
-static bool are_of_many(const struct slow_reports *reports) {
+static bool has_enough_reporters(const struct slow_reports *reports) {
     for (uint32_t i = 0; i < SLOW_REPORTS; i++) {
         uint32_t same = 0;
         for (uint32_t j = 0; j < SLOW_REPORTS; j++) {
@@ -33,30 +33,30 @@ static bool are_of_many(const struct slow_reports *reports) {
 void slow_reports_receive(struct slow_reports *reports, struct node_state *state,
                           const struct incoming_message *incoming) {
     const uint64_t period_ns = state->settings.probe_period_ns;
-    const uint64_t reporter = incoming->head.source_name_hash;
+    const uint64_t reporter = incoming->header.source_name_hash;
     const uint32_t slot = table_find(&state->table, reporter);
     incoming_trailing(state, incoming);
     if (slot == NO_SLOT || member_at(state, slot)->status >= HENGE_DEAD ||
-        !has_room(reports, state)) {
+        !ensure_allocated(reports, state)) {
         return;
     }
     reports->last[reports->next] = (struct slow_report){
         .until_ns = state->now_ns + 2 * period_ns * SLOW_REPORTS, .reporter = reporter};
     reports->next = (uint8_t)((reports->next + 1) % SLOW_REPORTS);
-    if (reports->last[reports->next].until_ns > state->now_ns && are_of_many(reports)) {
+    if (reports->last[reports->next].until_ns > state->now_ns && has_enough_reporters(reports)) {
         reports->slow_until_ns = state->now_ns + SLOW_HOLD_PERIODS * period_ns;
     }
 }
 
 bool slow_reports_note(struct slow_reports *reports, const struct node_state *state,
                        uint32_t slot) {
-    const bool is_understood =
+    const bool is_supported =
         (record_features(member_at(state, slot)->record) & HENGE_FEATURE_HEALTH) != 0;
-    reports->due_slot = is_understood ? slot : 0;
-    return is_understood;
+    reports->due_slot = is_supported ? slot : 0;
+    return is_supported;
 }
 
-/* A report for which there is no room is dropped: further ones follow. */
+/* If the outbox is full the report is dropped, since more will follow. */
 static void report(const struct node_state *state, const struct member *member) {
     if (member->record == NULL || member->status >= HENGE_DEAD) {
         return;
@@ -68,7 +68,7 @@ static void report(const struct node_state *state, const struct member *member) 
 }
 
 bool slow_reports_step(struct slow_reports *reports, const struct node_state *state) {
-    if (reports->due_slot != 0 && node_state_can_speak(state)) {
+    if (reports->due_slot != 0 && node_state_is_active(state)) {
         report(state, member_at(state, reports->due_slot));
     }
     reports->due_slot = 0;

@@ -7,7 +7,7 @@
 #include "membership/state/node_state.h"
 #include <string.h>
 
-/* From the bits after those that choose the bucket. */
+/* Uses the bits after those that select the bucket. */
 static uint32_t sub_bucket_of(uint64_t name_hash) {
     return (uint32_t)(name_hash >> 54) % SUB_BUCKETS;
 }
@@ -51,8 +51,8 @@ void sub_buckets_sum(const struct table *table, uint64_t buckets, uint32_t salt,
     }
 }
 
-struct sub_buckets sub_buckets_that_differ(const struct table *table, uint64_t buckets,
-                                           uint32_t salt, const struct sub_bucket_sums *received) {
+struct sub_buckets differing_sub_buckets(const struct table *table, uint64_t buckets, uint32_t salt,
+                                         const struct sub_bucket_sums *received) {
     struct sub_buckets sub_buckets = sub_buckets_of(buckets);
     struct sub_bucket_sums own;
     sub_buckets_sum(table, buckets, salt, &own);
@@ -129,7 +129,7 @@ static bool next_member(struct snapshot *snapshot) {
         if (member->record != NULL &&
             (slot >= snapshot->sub_buckets.from_slot ||
              sub_buckets_have(&snapshot->sub_buckets, member->record->name_hash)) &&
-            (!snapshot->is_of_changes || table->slots[slot].is_changed)) {
+            (!snapshot->changes_only || table->slots[slot].is_changed)) {
             set_next_member(snapshot, slot, member);
             return true;
         }
@@ -137,10 +137,10 @@ static bool next_member(struct snapshot *snapshot) {
     return false;
 }
 
-/* A member that has left may be in the table too, and then it has been written already. */
+/* A member that has left may also be in the table, in which case it has already been written. */
 static bool next_tombstone(struct snapshot *snapshot) {
     const struct tombstones *tombstones = &snapshot->state->tombstones;
-    while (!snapshot->is_of_changes && snapshot->tombstone < tombstones->reached) {
+    while (!snapshot->changes_only && snapshot->tombstone < tombstones->reached) {
         const struct tombstone *tombstone = &tombstones->entries[snapshot->tombstone++];
         if (tombstone->is_used && !tombstone->is_second_hand &&
             sub_buckets_have(&snapshot->sub_buckets, tombstone->name_hash) &&
@@ -158,18 +158,18 @@ void snapshot_advance(struct snapshot *snapshot) {
 }
 
 void snapshot_start(struct snapshot *snapshot, const struct node_state *state,
-                    const struct sub_buckets *sub_buckets, bool is_of_changes) {
+                    const struct sub_buckets *sub_buckets, bool changes_only) {
     *snapshot = (struct snapshot){
-        .state = state, .sub_buckets = *sub_buckets, .is_of_changes = is_of_changes};
+        .state = state, .sub_buckets = *sub_buckets, .changes_only = changes_only};
     snapshot_advance(snapshot);
 }
 
-bool snapshot_next_fits(struct snapshot *snapshot, uint16_t count, size_t room) {
-    while (count == 0 && snapshot->has_next && snapshot->next_bytes > room) {
+bool snapshot_next_fits(struct snapshot *snapshot, uint16_t count, size_t available) {
+    while (count == 0 && snapshot->has_next && snapshot->next_bytes > available) {
         snapshot->has_skipped = true;
         snapshot_advance(snapshot);
     }
-    return snapshot->has_next && count < MESSAGE_UPDATES_MAX && snapshot->next_bytes <= room;
+    return snapshot->has_next && count < MESSAGE_UPDATES_MAX && snapshot->next_bytes <= available;
 }
 
 uint16_t snapshot_put(struct snapshot *snapshot, struct bytes_writer *writer) {
@@ -185,16 +185,16 @@ uint16_t snapshot_put(struct snapshot *snapshot, struct bytes_writer *writer) {
     return count;
 }
 
-size_t snapshot_message(struct snapshot *snapshot, uint8_t *message, size_t room,
+size_t snapshot_message(struct snapshot *snapshot, uint8_t *message, size_t available,
                         uint32_t request_id, uint16_t part) {
-    struct bytes_writer writer = bytes_writer_of(message, room);
-    struct message_head head = message_own_head(snapshot->state, MESSAGE_RECORDS);
-    message_head_put(&writer, &head);
+    struct bytes_writer writer = bytes_writer_of(message, available);
+    struct message_header header = message_own_header(snapshot->state, MESSAGE_RECORDS);
+    message_header_put(&writer, &header);
     struct wire_records records = {.request_id = request_id, .part = part};
     wire_records_put(&writer, &records);
     records.count = snapshot_put(snapshot, &writer);
     records.flags = snapshot->has_next ? 0 : RECORDS_LAST;
-    struct bytes_writer patch = bytes_writer_of(message + MESSAGE_HEAD_BYTES, WIRE_RECORDS_BYTES);
+    struct bytes_writer patch = bytes_writer_of(message + MESSAGE_HEADER_BYTES, WIRE_RECORDS_BYTES);
     wire_records_put(&patch, &records);
     ASSERT(!writer.failed);
     return bytes_written(&writer);

@@ -13,12 +13,12 @@ static bool may_have_forgotten(const struct node_state *state) {
     return state->now_ns - state->created_ns > state->settings.tombstone_ns;
 }
 
-static bool is_stranger(const struct node_state *state, uint64_t name_hash) {
+static bool is_newcomer(const struct node_state *state, uint64_t name_hash) {
     uint32_t slot = table_find(&state->table, name_hash);
     if (slot == NO_SLOT) {
         return tombstones_find(&state->tombstones, name_hash) == NULL;
     }
-    return state->now_ns - table_status_since_ns(&state->table, slot, state->now_ns) < STRANGER_NS;
+    return state->now_ns - table_status_since_ns(&state->table, slot, state->now_ns) < NEWCOMER_NS;
 }
 
 bool stale_peer_check_holds_back(struct identity_queries *queries, struct node_state *state,
@@ -26,7 +26,7 @@ bool stale_peer_check_holds_back(struct identity_queries *queries, struct node_s
                                  uint64_t sender) {
     if (fields == NULL || update->liveness.status >= HENGE_DEAD || update->name_hash == sender ||
         !may_have_forgotten(state) || is_remembered(state, update->name_hash) ||
-        !is_stranger(state, sender)) {
+        !is_newcomer(state, sender)) {
         return false;
     }
     state->counters.stale_peer_check_asked +=

@@ -20,11 +20,11 @@ static void make_empty(struct stream_payloads *payloads, struct stream_payload *
 static void free_stream_payload(struct stream_payloads *payloads, struct stream_payload *payload) {
     make_empty(payloads, payload);
     payloads->entries[payload->index] = NULL;
-    memory_release(payloads->memory, payload, sizeof(*payload) + payload->room,
+    memory_release(payloads->memory, payload, sizeof(*payload) + payload->capacity,
                    HENGE_MEMORY_MEMBER);
 }
 
-/* The caller has ended all streams before this, so no payload is lent. */
+/* The caller has already closed all streams, so no payload is lent. */
 void stream_payloads_deinit(struct stream_payloads *payloads) {
     for (uint32_t i = 0; i < STREAM_PAYLOADS_MAX; i++) {
         if (payloads->entries[i] != NULL) {
@@ -33,13 +33,13 @@ void stream_payloads_deinit(struct stream_payloads *payloads) {
     }
 }
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 static struct stream_payload *create(struct stream_payloads *payloads, size_t bytes,
                                      uint32_t index) {
     struct stream_payload *payload =
         memory_alloc(payloads->memory, sizeof(*payload) + bytes, HENGE_MEMORY_MEMBER);
     if (payload != NULL) {
-        *payload = (struct stream_payload){.room = bytes, .references = 1, .index = index};
+        *payload = (struct stream_payload){.capacity = bytes, .references = 1, .index = index};
     }
     return payload;
 }
@@ -55,14 +55,14 @@ struct stream_payload *stream_payload_take(struct stream_payloads *payloads, siz
     return payloads->entries[index] = create(payloads, bytes, index);
 }
 
-/* The payload may move. NULL: no memory. */
+/* The payload may move. Returns NULL if out of memory. */
 static struct stream_payload *resize(struct stream_payloads *payloads,
-                                     struct stream_payload *payload, size_t room) {
+                                     struct stream_payload *payload, size_t capacity) {
     struct stream_payload *moved =
-        memory_resize(payloads->memory, payload, sizeof(*payload) + payload->room,
-                      sizeof(*payload) + room, HENGE_MEMORY_MEMBER);
+        memory_resize(payloads->memory, payload, sizeof(*payload) + payload->capacity,
+                      sizeof(*payload) + capacity, HENGE_MEMORY_MEMBER);
     if (moved != NULL) {
-        moved->room = room;
+        moved->capacity = capacity;
         payloads->entries[moved->index] = moved;
     }
     return moved;
@@ -72,7 +72,7 @@ struct stream_payload *stream_payload_reserve(struct stream_payloads *payloads,
                                               struct stream_payload *payload, size_t bytes,
                                               size_t more) {
     const size_t needed = payload->size + bytes;
-    if (needed <= payload->room) {
+    if (needed <= payload->capacity) {
         return payload;
     }
     struct stream_payload *moved = resize(payloads, payload, needed + more);
@@ -95,7 +95,7 @@ struct stream_payload *stream_payload_unpack(struct stream_payloads *payloads,
         create(payloads, packed_stream_bytes(payload->bytes, payload->size), index);
     if (unpacked != NULL) {
         struct packed_reader reader = packed_reader_of(payload->bytes, payload->size);
-        struct bytes_writer writer = bytes_writer_of(unpacked->bytes, unpacked->room);
+        struct bytes_writer writer = bytes_writer_of(unpacked->bytes, unpacked->capacity);
         while (packed_next_bytes(&reader) > 0) {
             bytes_put_u16(&writer, (uint16_t)packed_next_bytes(&reader));
             packed_unpack(&reader, payloads->store, &writer);
@@ -115,12 +115,12 @@ void stream_payloads_empty_shared(struct stream_payloads *payloads) {
     }
 }
 
-bool stream_payloads_have_room(const struct stream_payloads *payloads) {
-    bool has_room = payloads->shared != NO_SLOT;
+bool stream_payloads_available(const struct stream_payloads *payloads) {
+    bool has_space = payloads->shared != NO_SLOT;
     for (uint32_t i = 0; i < STREAM_PAYLOADS_MAX; i++) {
-        has_room |= payloads->entries[i] == NULL;
+        has_space |= payloads->entries[i] == NULL;
     }
-    return has_room;
+    return has_space;
 }
 
 void stream_payload_release(struct stream_payloads *payloads, struct stream_payload *payload) {

@@ -6,61 +6,62 @@
 
 static bool is_able(const struct suspicion_check *check, const struct node_state *state) {
     return state->settings.profile->is_suspicion_verified && state->observer.on_verify != NULL &&
-           member_own(state)->status == HENGE_ALIVE && !state->isolation.is_cut_off &&
-           state->now_ns >= check->accused_until_ns;
+           member_own(state)->status == HENGE_ALIVE && !state->isolation.is_isolated &&
+           state->now_ns >= check->suspected_until_ns;
 }
 
 void suspicion_check_deinit(struct suspicion_check *check, struct node_state *state) {
-    memory_release(state->memory, check->wishes, check->capacity * sizeof *check->wishes,
+    memory_release(state->memory, check->requests, check->capacity * sizeof *check->requests,
                    HENGE_MEMORY_MEMBER);
 }
 
-static void wish(struct suspicion_check *check, struct node_state *state, uint32_t slot,
-                 bool is_witness) {
+static void request(struct suspicion_check *check, struct node_state *state, uint32_t slot,
+                    bool reports_failure) {
     const struct member *member = member_at(state, slot);
     if (!is_able(check, state) ||
-        !memory_make_room(state->memory, &check->wishes, &check->capacity, check->count,
-                          VERIFY_PENDING_MAX, sizeof(*check->wishes), HENGE_MEMORY_MEMBER)) {
+        !memory_make_room(state->memory, &check->requests, &check->capacity, check->count,
+                          VERIFY_PENDING_MAX, sizeof(*check->requests), HENGE_MEMORY_MEMBER)) {
         return;
     }
-    check->wishes[check->count++] =
-        (struct suspicion_check_wish){.slot = slot,
-                                      .version = member->version,
-                                      .is_witness = is_witness,
-                                      .generation = member_generation(member)};
+    check->requests[check->count++] =
+        (struct suspicion_check_request){.slot = slot,
+                                         .version = member->version,
+                                         .reports_failure = reports_failure,
+                                         .generation = member_generation(member)};
 }
 
 void suspicion_check_reported(struct suspicion_check *check, struct node_state *state,
                               uint32_t slot) {
     uint32_t id = suspicion_of(&state->suspicions, slot);
     const struct suspicion *suspicion = &state->suspicions.entries[id];
-    /* A suspicion is checked only when it starts and if it has an accuser. */
-    if (suspicion->started_ns != state->now_ns || suspicion->accusers_count == 0) {
+    /* A suspicion is verified only when it starts, and only if it has a reporter. */
+    if (suspicion->started_ns != state->now_ns || suspicion->reporters_count == 0) {
         return;
     }
     if (targets_is_predecessor(state, slot, VERIFIERS)) {
-        wish(check, state, slot, true);
+        request(check, state, slot, true);
     }
 }
 
-void suspicion_check_again(struct suspicion_check *check, struct node_state *state, uint32_t slot) {
-    wish(check, state, slot, targets_is_predecessor(state, slot, VERIFIERS));
+void suspicion_check_repeat(struct suspicion_check *check, struct node_state *state,
+                            uint32_t slot) {
+    request(check, state, slot, targets_is_predecessor(state, slot, VERIFIERS));
 }
 
-void suspicion_check_accused(struct suspicion_check *check, struct node_state *state) {
-    check->accused_until_ns = state->now_ns + ACCUSED_PERIODS * state->settings.probe_period_ns;
+void suspicion_check_self_suspected(struct suspicion_check *check, struct node_state *state) {
+    check->suspected_until_ns = state->now_ns + SUSPECTED_PERIODS * state->settings.probe_period_ns;
     check->count = 0;
 }
 
 void suspicion_check_step(struct suspicion_check *check, struct node_state *state) {
     while (check->count > 0) {
-        const struct suspicion_check_wish *wish = &check->wishes[check->count - 1];
-        const struct member *member = member_at(state, wish->slot);
+        const struct suspicion_check_request *request = &check->requests[check->count - 1];
+        const struct member *member = member_at(state, request->slot);
         bool is_wanted = member->record != NULL && member->status == HENGE_SUSPECT &&
-                         member_generation(member) == wish->generation &&
-                         member->version == wish->version;
-        if (is_wanted &&
-            !state->observer.on_verify(state->observer.context, wish->slot, wish->is_witness)) {
+                         member_generation(member) == request->generation &&
+                         member->version == request->version;
+        if (is_wanted && !state->observer.on_verify(state->observer.context, request->slot,
+                                                    request->reports_failure)) {
             return;
         }
         check->count--;

@@ -21,7 +21,7 @@ size_t topology_record_bytes_max(const struct node_state *state) {
                : HENGE_TOPOLOGY_RECORD_BYTES_MAX;
 }
 
-/* False: the reader is at its end, or the delta is truncated. */
+/* Returns false at the end of the input, or if the delta is truncated. */
 static bool delta_get(struct bytes_reader *reader, struct delta *delta_out) {
     delta_out->bytes = reader->at;
     const size_t instructions_size = bytes_get_u32(reader);
@@ -75,7 +75,7 @@ static enum henge_status replace(struct topology_log *log, const struct node_sta
     return HENGE_OK;
 }
 
-/* NULL: the delta would be larger than the record, or there is no memory. */
+/* Returns NULL if the delta would be larger than the record, or if out of memory. */
 static struct topology_blob *delta_create(const struct node_state *state,
                                           const struct topology_blob *base,
                                           const struct topology_blob *record) {

@@ -17,7 +17,7 @@
 enum { TOPOLOGY_DELTAS_MAX = 16 };
 
 struct topology_log {
-    struct topology_blob *record; /* NULL: none */
+    struct topology_blob *record; /* NULL if none is held */
     /* A chain without gaps that ends at `record`, and is smaller than it. */
     struct topology_blob *deltas[TOPOLOGY_DELTAS_MAX];
     uint32_t count;

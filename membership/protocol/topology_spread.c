@@ -13,7 +13,7 @@ enum {
 };
 #define TOKEN_TOPOLOGY (UINT64_C(1) << 33)
 
-/* What another member has said about its record. */
+/* What another member has advertised about its record. */
 struct peer_report {
     uint64_t name_hash;
     struct packet_target target;
@@ -33,7 +33,7 @@ static struct packet_target target_of(const struct member *member) {
 
 static struct packet_target sender_of(const struct incoming_message *incoming) {
     return (struct packet_target){.address = incoming->source->address,
-                                  .generation = incoming->head.source_generation,
+                                  .generation = incoming->header.source_generation,
                                   .channel = CHANNEL_GOSSIP};
 }
 
@@ -69,15 +69,16 @@ void topology_spread_destroy(struct topology_spread *spread, const struct node_s
 
 /* --- Sending datagrams --- */
 
-/* data_dir may be that of another cluster. A member without a record would join that cluster for
- * good, so a restored record is withheld until a peer confirms its ID or an epoch follows it. */
-static bool is_in_doubt(const struct topology_spread *spread) {
+/* data_dir may belong to another cluster. A member without a record would join that cluster
+ * permanently, so a restored record is withheld until a peer confirms its ID or an epoch follows
+ * it. */
+static bool is_uncertain(const struct topology_spread *spread) {
     return spread->diagnosis.is_outsider || (spread->is_restored && !spread->is_confirmed);
 }
 
 static struct wire_ring own_body(const struct topology_spread *spread, uint8_t flags) {
     const struct topology_id held = topology_log_id(&spread->log);
-    return wire_topology_of(&held, flags | (is_in_doubt(spread) ? TOPOLOGY_OUTSIDER : 0));
+    return wire_topology_of(&held, flags | (is_uncertain(spread) ? TOPOLOGY_OUTSIDER : 0));
 }
 
 static void send_body(struct topology_spread *spread, const struct node_state *state,
@@ -115,8 +116,8 @@ static void send_deltas(struct topology_spread *spread, const struct node_state 
     send_body(spread, state, writer, target, &body);
 }
 
-void topology_spread_greet(struct topology_spread *spread, const struct node_state *state,
-                           const struct incoming_message *incoming) {
+void topology_spread_notify_joiner(struct topology_spread *spread, const struct node_state *state,
+                                   const struct incoming_message *incoming) {
     const struct packet_target joiner = sender_of(incoming);
     advertise(spread, state, &joiner);
 }
@@ -281,9 +282,8 @@ static void fetch_failed(struct topology_spread *spread, const struct node_state
 static void fetch_begin(struct topology_spread *spread, const struct node_state *state,
                         const struct packet_target *target) {
     /* A source that has stalled must not hold up an epoch that other members have too. */
-    if (spread->fetch != NULL &&
-        state->now_ns - spread->fetch->progress_ns <
-            node_state_stretched_ns(state, state->settings.probe_period_ns)) {
+    if (spread->fetch != NULL && state->now_ns - spread->fetch->progress_ns <
+                                     node_state_scaled_ns(state, state->settings.probe_period_ns)) {
         return;
     }
     bulk_fetch_end(&spread->fetch);
@@ -390,7 +390,7 @@ static void receive_request(struct topology_spread *spread, const struct node_st
     const enum comparison_result result = compare(spread, state, peer);
     const struct wire_ring body = own_body(spread, 0);
     struct stream_payload *payload =
-        result == PEER_BEHIND && !is_in_doubt(spread)
+        result == PEER_BEHIND && !is_uncertain(spread)
             ? payload_for(spread, state, peer)
             : bulk_payload_create(spread->payloads, state, MESSAGE_TOPOLOGY, &body, NULL, 0);
     spread->diagnosis.bytes_sent += payload != NULL ? payload->size : spread->empty.size;
@@ -440,7 +440,7 @@ static void receive_datagram(struct topology_spread *spread, struct node_state *
 void topology_spread_receive(struct topology_spread *spread, struct node_state *state,
                              const struct incoming_message *incoming,
                              const struct wire_ring *body) {
-    struct peer_report peer = {.name_hash = incoming->head.source_name_hash,
+    struct peer_report peer = {.name_hash = incoming->header.source_name_hash,
                                .target = sender_of(incoming),
                                .id = wire_topology_id(body),
                                .flags = body->flags};
@@ -453,7 +453,7 @@ void topology_spread_receive(struct topology_spread *spread, struct node_state *
     }
 }
 
-/* --- Time --- */
+/* --- Timers --- */
 
 /* The successor is among the targets, so without loss the push reaches every member. */
 static void push(struct topology_spread *spread, struct node_state *state) {
@@ -490,7 +490,7 @@ static void send_wave(struct topology_spread *spread, struct node_state *state) 
         state->is_udp_blocked ? period_ns / 2 : TOPOLOGY_IDLE_PERIODS * period_ns;
     spread->advertise_ns =
         state->now_ns + (is_repeating
-                             ? node_state_stretched_ns(state, hop_ns(state)) << spread->waves++
+                             ? node_state_scaled_ns(state, hop_ns(state)) << spread->waves++
                              : idle_ns / 2 + random_below(&state->random, idle_ns));
 }
 

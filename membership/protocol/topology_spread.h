@@ -24,14 +24,14 @@ struct topology_spread {
     struct stream_payloads *payloads;
     struct topology_log log;
     struct topology_diagnosis diagnosis;
-    struct topology_id refused; /* the last record that the observer could not read */
+    struct topology_id refused; /* the last record that the observer could not parse */
     bool is_confirmed;          /* another member has reported the same cluster ID */
     bool is_restored;           /* the record has come from data_dir */
     bool needs_whole;           /* fetched deltas did not apply */
 
     uint64_t advertise_ns;
     uint32_t waves;         /* sent since the last adoption */
-    uint32_t first_fanout;  /* of the push; 0: it has been sent */
+    uint32_t first_fanout;  /* of the push; 0 once it has been sent */
     uint32_t returned_slot; /* a member to notify, or NO_SLOT */
 
     struct cluster_vote vote;
@@ -39,7 +39,8 @@ struct topology_spread {
 
     struct bulk_fetch *fetch; /* one at a time */
     uint32_t fetches, failures;
-    /* The last answer to a fetch, kept briefly because several members usually need the same. */
+    /* The last reply to a fetch, cached briefly because several members usually need the same
+     * one. */
     struct stream_payload *payload;
     uint32_t payload_first; /* the index of its first delta; log.count for the whole record */
     uint64_t payload_until_ns;
@@ -48,7 +49,7 @@ struct topology_spread {
     struct census *census;
 };
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 struct topology_spread *topology_spread_create(const struct node_state *state,
                                                struct stream_payloads *payloads);
 /* NULL is ignored. */
@@ -59,8 +60,8 @@ enum henge_status topology_spread_install(struct topology_spread *spread, struct
                                           uint64_t cluster_id, uint64_t epoch, const void *bytes,
                                           size_t size);
 /* Notifies the sender of a JOIN. */
-void topology_spread_greet(struct topology_spread *spread, const struct node_state *state,
-                           const struct incoming_message *incoming);
+void topology_spread_notify_joiner(struct topology_spread *spread, const struct node_state *state,
+                                   const struct incoming_message *incoming);
 /* A member that was considered dead has returned. */
 void topology_spread_returned(struct topology_spread *spread, struct node_state *state,
                               uint32_t slot);

@@ -1,6 +1,6 @@
-/* membership/rules/token_bucket.h - limits a rate but allows a burst, with a single time stamp.
+/* membership/rules/token_bucket.h - a rate limiter with bursts, whose state is a single timestamp.
  *
- * This is the generic cell rate algorithm (ITU-T I.371). Each token moves the time at which the
+ * This is the generic cell rate algorithm (ITU-T I.371). Each token advances the time at which the
  * bucket is full again by one interval. A token may be taken while that time is at most one burst
  * ahead. */
 #ifndef MEMBERSHIP_RULES_TOKEN_BUCKET_H
@@ -22,7 +22,7 @@ static inline struct token_bucket token_bucket_of(uint32_t per_s, uint32_t burst
                                  .burst_ns = interval * (burst == 0 ? 1 : burst)};
 }
 
-/* The tokens that were taken still count, up to a whole burst. */
+/* Tokens that have already been taken still count, up to a whole burst. */
 static inline void token_bucket_change(struct token_bucket *bucket, uint32_t per_s, uint32_t burst,
                                        uint64_t now_ns) {
     const uint64_t full_ns = bucket->full_ns;

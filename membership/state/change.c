@@ -1,34 +1,34 @@
 /* membership/state/change.c - see change.h. */
 #include "membership/state/change.h"
 #include "base/assert.h"
-#include "membership/state/belief.h"
+#include "membership/state/precedence.h"
 #include "membership/state/forgetting.h"
 #include "membership/state/leave_proof.h"
 #include "membership/state/node_state.h"
 #include "membership/state/suspicion.h"
 #include "membership/state/targets.h"
 
-/* Within one incarnation a status only rises: ALIVE, SUSPECT, DEAD, LEFT. So a dead incarnation
- * stays dead. Only a higher (generation, version) brings the member back. */
+/* Within an incarnation the status is monotonic (ALIVE, SUSPECT, DEAD, LEFT), so a dead incarnation
+ * stays dead. Only a higher (generation, version) revives the member. */
 static bool is_legal(const struct member *member, const struct liveness *after) {
     return after->status >= member->status || after->generation > member_generation(member) ||
            after->version > member->version;
 }
 
-/* A suspicion belongs to one incarnation. It ends when the member refutes it. A new accusation
- * starts without accusers. */
+/* A suspicion applies to one incarnation, and ends when the member refutes it. A new suspicion
+ * starts without reporters. */
 static void follow_suspicion(struct node_state *state, uint32_t slot, bool is_same) {
     const uint32_t id = suspicion_of(&state->suspicions, slot);
     const bool is_suspect = member_at(state, slot)->status == HENGE_SUSPECT;
-    const bool goes_on = id != NO_SLOT && is_suspect && is_same;
-    if (id != NO_SLOT && !goes_on) {
+    const bool continues = id != NO_SLOT && is_suspect && is_same;
+    if (id != NO_SLOT && !continues) {
         suspicion_end(&state->suspicions, id);
     }
-    if (is_suspect && !goes_on) {
+    if (is_suspect && !continues) {
         suspicion_start(&state->suspicions, slot, state->now_ns);
     }
     if (state->suspicions.count > 0) {
-        /* A change of the cluster size or of an accuser changes the deadline of every suspicion. */
+        /* A change in the cluster size or in a reporter affects the deadline of every suspicion. */
         state->suspicions.next_ns = 0;
     }
 }
@@ -38,27 +38,27 @@ static bool is_other_payload(const struct record *left, const struct record *rig
     return payload_compare(&left_key, &right_key) != 0;
 }
 
-/* Notes the members that caused the change. For a DEAD these are the members that suspected it, not
- * the member that reported the death. For an eviction it is the member on which the operator gave
- * the order. */
-static void note_accusers(const struct node_state *state, const struct update *received,
-                          struct member_change *report) {
+/* Records who caused the change. For a DEAD these are the members that suspected it, not the one
+ * that relayed the death. For an eviction it is the member on which the operator issued the
+ * command. */
+static void note_reporters(const struct node_state *state, const struct update *received,
+                           struct member_change *report) {
     const uint32_t id = suspicion_of(&state->suspicions, report->slot);
     uint64_t by = 0;
     if (report->status == HENGE_DEAD && id != NO_SLOT) {
-        by = state->suspicions.entries[id].accusers[0];
-        report->accusers_count = state->suspicions.entries[id].accusers_count;
+        by = state->suspicions.entries[id].reporters[0];
+        report->reporters_count = state->suspicions.entries[id].reporters_count;
     } else if (report->status == HENGE_SUSPECT && received != NULL &&
-               received->accusers_count > 0) {
-        by = received->accusers[0];
-        report->accusers_count = received->accusers_count;
+               received->reporters_count > 0) {
+        by = received->reporters[0];
+        report->reporters_count = received->reporters_count;
     } else if (report->is_evicted) {
         by = leave_proof_of(state, report->slot).evictor;
     }
     report->by = by == 0 ? NO_SLOT : table_find(&state->table, by);
 }
 
-static void tell(const struct node_state *state, const struct member_change *report) {
+static void notify_observer(const struct node_state *state, const struct member_change *report) {
     if (state->observer.on_change != NULL) {
         state->observer.on_change(state->observer.context, report);
     }
@@ -85,7 +85,7 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
         report.before_payload_version = member->record->payload_version;
         report.generation_changed = report.before_generation != after->generation;
         report.payload_changed = record != NULL && is_other_payload(record, member->record);
-        table_counted_out(table, slot);
+        table_uncount(table, slot);
         targets_remove(state, slot);
     }
     const bool is_same = !is_new && !report.generation_changed && member->version == after->version;
@@ -99,7 +99,7 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
     record_release(state->store, record);
     report.is_evicted =
         after->status == HENGE_LEFT && leave_proof_of(state, slot).kind == PROOF_EVICTED;
-    table_counted_in(table, slot);
+    table_count(table, slot);
     if (slot == 0 && record != NULL) {
         targets_rezone(state);
     } else if (after->status <= HENGE_SUSPECT) {
@@ -108,12 +108,12 @@ void change_member(struct node_state *state, uint32_t slot, const struct livenes
     if (table->fingerprint != fingerprint) {
         table->fingerprint_since_ns = state->now_ns;
     }
-    note_accusers(state, received, &report);
+    note_reporters(state, received, &report);
     follow_suspicion(state, slot, is_same);
     if (is_new || after->status >= HENGE_DEAD) {
         forgetting_plan(state, after->status >= HENGE_DEAD);
     }
-    tell(state, &report);
+    notify_observer(state, &report);
     record_release(state->store, replaced);
 }
 
@@ -130,8 +130,8 @@ void change_death_age(struct node_state *state, uint32_t slot, uint64_t age_ns) 
                                          .before_generation = member_generation(member),
                                          .before_payload_version = member->record->payload_version};
     state->table.slots[slot].status_since = table_tick(state->now_ns - age_ns);
-    state->forget_ns = state->now_ns; /* the next pass plans when to forget it */
-    tell(state, &report);
+    state->forget_ns = state->now_ns; /* the next pass reschedules its removal */
+    notify_observer(state, &report);
 }
 
 void change_forget(struct node_state *state, uint32_t slot) {
@@ -139,7 +139,7 @@ void change_forget(struct node_state *state, uint32_t slot) {
     ASSERT(slot != 0 && status >= HENGE_DEAD);
     const struct member_change report = {
         .slot = slot, .is_forgotten = true, .before_status = status, .status = status};
-    tell(state, &report);
+    notify_observer(state, &report);
     state->table.statuses[status]--;
     table_forget(&state->table, slot);
 }

@@ -1,8 +1,8 @@
-/* membership/state/cluster_merge.h - notices when two established clusters meet.
+/* membership/state/cluster_merge.h - detects when two established clusters meet.
  *
- * Clusters with the same key and label merge as soon as two of their members talk, and keys then
- * move between all members. That is how partitions heal, so it is not prevented; but between
- * clusters that have never met it is usually a wrong seed. Gossip thread only. */
+ * Clusters with the same cluster key and label merge as soon as any two of their members talk, and
+ * keys then move between all members. That is how partitions heal, so it is not prevented, but
+ * between clusters that have never met it usually indicates a wrong seed. Gossip thread only. */
 #ifndef MEMBERSHIP_STATE_CLUSTER_MERGE_H
 #define MEMBERSHIP_STATE_CLUSTER_MERGE_H
 

@@ -1,6 +1,6 @@
-/* membership/state/diagnosis.h - what a node has found out about its network and about differences
- * from other members. The runtime turns this into health conditions. Gossip thread only; names
- * point into the member table and are valid until it changes. */
+/* membership/state/diagnosis.h - a node's findings about its network and its differences from other
+ * members. The runtime turns them into health conditions. Gossip thread only. Names point into the
+ * member table, and are valid until it changes. */
 #ifndef MEMBERSHIP_STATE_DIAGNOSIS_H
 #define MEMBERSHIP_STATE_DIAGNOSIS_H
 
@@ -23,7 +23,7 @@ struct diagnosis {
     enum udp_fault udp;
 
     enum join_fault join;
-    struct henge_address join_source;         /* the member that was last heard */
+    struct henge_address join_source;         /* the member that was last heard from */
     uint32_t members_known, members_expected; /* expected: JOIN_FAULT_STREAM only */
 
     uint32_t other_rings;          /* at least this many members persistently have another ring */
@@ -31,14 +31,14 @@ struct diagnosis {
     uint64_t other_ring;           /* its fingerprint */
 
     struct setting_difference {
-        const char *member; /* NULL: no member is known to have another value */
+        const char *member; /* NULL if no member is known to have another value */
         uint32_t own, other;
     } settings[SHARED_SETTINGS];
 };
 
 /* The last time that this node met an unrelated cluster, and so merged the two. */
 struct cluster_merge {
-    uint32_t number; /* counts from 1; 0: never */
+    uint32_t number; /* counts from 1; 0 if there has been none */
     struct henge_address via;
     uint32_t own_members;
     uint32_t other_members; /* a lower bound */

@@ -1,29 +1,29 @@
 /* membership/state/dissemination_bound.c - see dissemination_bound.h.
  *
- * The first wave of copies is a push epidemic (Demers et al., PODC 1987). With random targets
- * alone, c copies miss a node with probability e^-c, which is a long tail. So one copy of each wave
- * goes to the sender's successor in the circle of name hashes, and the later waves go to the next
- * successors (RINGCAST: Voulgaris and van Steen, Middleware 2007). Without loss the first wave then
- * reaches all nodes. With loss every node gets one copy from each of its nearest predecessors. It
- * misses the update only if all these copies are lost: at 10 % loss with probability 0.1^c instead
- * of e^-0.9c. */
+ * The first wave is a push epidemic (Demers et al., PODC 1987). With random targets alone, c copies
+ * miss a node with probability e^-c, which is a long tail. One copy of the first wave therefore
+ * goes to the sender's successor in name hash order, and later waves go to the next successors
+ * (RINGCAST: Voulgaris and van Steen, Middleware 2007). Without loss, the first wave then reaches
+ * every node. With loss, each node is sent one copy by each of its nearest predecessors, and misses
+ * the update only if all of them are lost. At 10% loss that has probability 0.1^c instead of
+ * e^-0.9c. */
 #include "membership/state/dissemination_bound.h"
 #include "membership/state/node_state.h"
 #include "base/logarithm.h"
 
-#define ARRIVING 0.9    /* the share of copies that arrive at 10 % loss */
+#define ARRIVING 0.9    /* the fraction of copies that arrive at 10% loss */
 #define MISSES_MAX 1e-6 /* the accepted probability that any node misses the update */
 #define BOUND_WAVES_MAX 16
 #define RANDOM_MISS 0.40656965974059911 /* e^-ARRIVING: a random copy misses a node */
 #define LN_10 2.3025850929940457
 
-/* The next whole number, as ceil(). */
+/* Equivalent to ceil(). */
 static uint32_t rounded_up(double number) {
     const uint32_t whole = (uint32_t)number;
     return whole + (whole < number);
 }
 
-/* For whole exponents. */
+/* For integer exponents only. */
 static double power(double base, double exponent) {
     const uint32_t times = (uint32_t)exponent;
     double product = 1;
@@ -33,13 +33,14 @@ static double power(double base, double exponent) {
     return product;
 }
 
-/* The copies of the first wave: the fanout, or the number of other nodes if that is smaller. */
+/* The number of copies in the first wave: the fanout, or the number of other nodes if that is
+ * smaller. */
 static double first_wave(double nodes, uint32_t fanout) {
     double width = fanout == 0 ? 1 : (double)fanout;
     return width < nodes - 1 ? width : nodes - 1;
 }
 
-/* The copies of the first wave with random targets: all except the successor's. A single copy is
+/* The number of first-wave copies with random targets: all but the successor's. A wave of one is
  * random. */
 static double random_copies(double width) {
     return width > 1 ? width - 1 : width;
@@ -62,26 +63,27 @@ double gossip_limit_stepped(uint32_t size) {
     return LAMBDA * (double)rounded_up(logarithm_decimal((double)size + 1));
 }
 
-/* The bound is a sum of three parts.
+/* The bound is the sum of three parts.
  *
- * - The first wave takes `hops` steps. In each step the number of informed nodes grows by the
- *   factor 1 + 0.9 f, and one more step covers the saturated end. A step costs the coalescing
- *   window and one trip.
- * - After it a node has missed the update with probability 0.1 e^-0.9(f - 1). Each repeat is a copy
- *   from a predecessor that has the update, and is lost with probability 0.1. The repeats go on
- *   until N times the product is at most 10^-6.
- * - The first repeat comes REPEAT_WINDOWS after the first wave, the others one tick apart.
+ * - The first wave takes `hops` steps. Each step multiplies the number of informed nodes by 1 + 0.9
+ *   f, and one extra step covers saturation. A step costs the coalescing window plus one network
+ *   trip.
+ * - After the first wave, a node has missed the update with probability 0.1 e^-0.9(f - 1). Each
+ *   retransmission comes from a predecessor that has the update, and is lost with probability 0.1.
+ *   Retransmissions continue until N times the product is at most 10^-6.
+ * - The first retransmission follows the first wave after REPEAT_WINDOWS, and the rest are one tick
+ *   apart.
  *
- * In a cluster with fewer nodes than copies every wave reaches all, which is no worse. The bound
- * holds while the token bucket has tokens and while the views agree. Nodes whose views differ have
- * different successors; anti-entropy repairs what they miss. */
+ * In a cluster with fewer nodes than copies, every wave reaches all nodes, which is no worse. The
+ * bound holds as long as the token bucket is not exhausted and the views agree. Nodes with
+ * different views have different successors, and anti-entropy repairs what they miss. */
 uint64_t dissemination_bound(uint32_t size, const struct gossip_pace *pace) {
     double nodes = size < 2 ? 2 : (double)size;
     double width = first_wave(nodes, pace->fanout), arriving = ARRIVING * width;
     uint64_t hops =
         (uint64_t)rounded_up(logarithm_natural(nodes) / logarithm_natural(1 + arriving)) + 1;
     if (!pace->is_event_driven) {
-        /* Each step waits for a tick, and so does each repeat. All targets are random. */
+        /* Every step and every retransmission waits for a tick, and all targets are random. */
         uint64_t rounds = rounded_up(logarithm_natural(nodes / MISSES_MAX) / arriving) - 1;
         return (hops + rounds) * pace->tick_ns + hops * pace->hop_ns;
     }

@@ -1,8 +1,8 @@
 /* membership/state/dissemination_bound.h - how often a node sends each update, and how long an
  * update takes to reach all members.
  *
- * These are calculations from the settings and the size of the cluster. Gossip uses them to stop
- * sending. Suspicions, repairs and forgetting use them to wait long enough. */
+ * Both are pure functions of the settings and the cluster size. Gossip uses them to decide when to
+ * stop sending, and suspicions, repairs and member removal to decide how long to wait. */
 #ifndef MEMBERSHIP_STATE_DISSEMINATION_BOUND_H
 #define MEMBERSHIP_STATE_DISSEMINATION_BOUND_H
 
@@ -11,10 +11,10 @@
 
 struct node_state;
 
-/* How often one node sends each update. The fraction is the probability of one more copy. */
+/* How often a node sends each update. The fractional part is the probability of one more copy. */
 double gossip_limit(uint32_t size, uint32_t fanout);
 double gossip_limit_stepped(uint32_t size);
-/* gossip_limit as a whole number of copies. */
+/* gossip_limit, rounded up. */
 uint32_t gossip_copies(uint32_t size, uint32_t fanout);
 
 struct gossip_pace {
@@ -23,10 +23,10 @@ struct gossip_pace {
     uint32_t fanout;
     bool is_event_driven;
 };
-/* One update reaches all members within this time with probability 1 - 10^-6 at 10 % loss. */
+/* An update reaches all members within this time with probability 1 - 10^-6 at 10% packet loss. */
 uint64_t dissemination_bound(uint32_t size, const struct gossip_pace *pace);
 uint64_t dissemination_bound_ns(const struct node_state *state);
-/* The same for a cluster of another size. */
+/* The same for a cluster of the given size. */
 uint64_t dissemination_bound_of_size(const struct node_state *state, uint32_t size);
 
 #endif

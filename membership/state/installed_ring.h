@@ -1,10 +1,12 @@
-/* membership/state/installed_ring.h - a ring that a program has installed: a version and bytes.
+/* membership/state/installed_ring.h - a ring installed by an application: a version and opaque
+ * bytes.
  *
- * The object is immutable and counted, as records are. Only the gossip thread counts references.
- * What the bytes say is the business of the owner of the rings.
+ * Like a record, the object is immutable and reference-counted, and only the gossip thread changes
+ * the count. The owner of the rings interprets the bytes.
  *
- * Installed rings are ordered by (version, hash), and every node keeps the greatest. So all nodes
- * keep the same one, even if two programs install different rings under one version by mistake. */
+ * Installed rings are ordered by (version, hash), and every node keeps the greatest. All nodes
+ * therefore converge even if two applications mistakenly install different rings under the same
+ * version. */
 #ifndef MEMBERSHIP_STATE_INSTALLED_RING_H
 #define MEMBERSHIP_STATE_INSTALLED_RING_H
 
@@ -13,7 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Names an installed ring. Version 0: none. */
+/* Identifies an installed ring. Version 0 means none. */
 struct ring_id {
     uint64_t version;
     uint64_t hash; /* hash64 of the bytes */
@@ -26,7 +28,7 @@ struct installed_ring {
     uint8_t bytes[];
 };
 
-/* Copies the bytes. One reference; NULL: no memory. */
+/* Copies the bytes into a new ring with one reference. Returns NULL if out of memory. */
 struct installed_ring *installed_ring_create(struct memory *memory, uint64_t version,
                                              const void *bytes, size_t size);
 /* Adds a reference. Returns the ring. */
@@ -38,12 +40,12 @@ static inline bool ring_id_is_equal(const struct ring_id *one, const struct ring
     return one->version == other->version && one->hash == other->hash;
 }
 
-/* Is `one` to be kept instead of `other`? */
+/* True if `one` supersedes `other`. */
 static inline bool ring_id_is_newer(const struct ring_id *one, const struct ring_id *other) {
     return one->version != other->version ? one->version > other->version : one->hash > other->hash;
 }
 
-/* Two different rings have one version: a program has broken the rule. */
+/* True if two different rings have the same version, which is an application error. */
 static inline bool ring_id_is_conflict(const struct ring_id *one, const struct ring_id *other) {
     return one->version == other->version && one->hash != other->hash;
 }

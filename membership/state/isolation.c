@@ -16,15 +16,15 @@ void isolation_paused(struct node_state *state, uint64_t gap_ns) {
     *received_ns = state->now_ns - *received_ns > gap_ns ? *received_ns + gap_ns : state->now_ns;
 }
 
-/* A node that receives nothing stays isolated, even if its own verdicts have made the cluster look
- * small. */
-static bool is_cut_off(const struct node_state *state) {
+/* A node that receives nothing stays isolated, even if the deaths that it has declared make the
+ * cluster look small. */
+static bool is_isolated(const struct node_state *state) {
     const struct isolation *isolation = &state->isolation;
     uint32_t size = table_size(&state->table);
     uint64_t silent_ns = SILENT_PERIODS * state->settings.probe_period_ns;
     bool is_silent = state->now_ns > isolation->received_ns &&
                      state->now_ns - isolation->received_ns > silent_ns;
-    if (is_silent && isolation->is_cut_off) {
+    if (is_silent && isolation->is_isolated) {
         return true;
     }
     if (size < ISOLATION_MEMBERS_MIN || isolation->failed < SILENT_FAILED_MIN) {
@@ -40,7 +40,7 @@ static bool is_cut_off(const struct node_state *state) {
     return own > ISOLATION_OWN_MAX || 3 * own > size;
 }
 
-static void tell(const struct node_state *state, bool begins) {
+static void notify_observer(const struct node_state *state, bool begins) {
     if (state->observer.on_partitioned != NULL) {
         state->observer.on_partitioned(state->observer.context, begins);
     }
@@ -52,19 +52,19 @@ static uint64_t end_time(const struct node_state *state) {
 
 bool isolation_check(struct node_state *state) {
     struct isolation *isolation = &state->isolation;
-    if (!state->settings.profile->is_frozen_when_cut_off) {
+    if (!state->settings.profile->freezes_when_isolated) {
         return false;
     }
-    const bool was_cut_off = isolation->is_cut_off, was_frozen = isolation->is_frozen;
-    isolation->is_cut_off = is_cut_off(state);
-    if (isolation->is_cut_off && !was_cut_off) {
+    const bool was_isolated = isolation->is_isolated, was_frozen = isolation->is_frozen;
+    isolation->is_isolated = is_isolated(state);
+    if (isolation->is_isolated && !was_isolated) {
         isolation->since_ns = state->now_ns;
         isolation->is_frozen = true;
-        tell(state, true);
-    } else if (!isolation->is_cut_off && was_cut_off) {
+        notify_observer(state, true);
+    } else if (!isolation->is_isolated && was_isolated) {
         isolation->is_frozen = false;
         isolation->until_ns = state->now_ns;
-        tell(state, false);
+        notify_observer(state, false);
     }
     if (isolation->is_frozen && end_time(state) <= state->now_ns) {
         isolation->is_frozen = false;
@@ -76,13 +76,13 @@ bool isolation_check(struct node_state *state) {
     return has_ended;
 }
 
-uint64_t isolation_was_cut_off_ns(const struct node_state *state) {
+uint64_t isolation_recent_ns(const struct node_state *state) {
     const struct isolation *isolation = &state->isolation;
-    uint64_t moment_ns = SILENT_PERIODS * state->settings.probe_period_ns;
-    if (isolation->is_cut_off) {
+    uint64_t window_ns = SILENT_PERIODS * state->settings.probe_period_ns;
+    if (isolation->is_isolated) {
         return state->now_ns - isolation->since_ns;
     }
-    bool is_recent = isolation->until_ns != 0 && state->now_ns - isolation->until_ns < moment_ns;
+    bool is_recent = isolation->until_ns != 0 && state->now_ns - isolation->until_ns < window_ns;
     return is_recent ? isolation->until_ns - isolation->since_ns : 0;
 }
 

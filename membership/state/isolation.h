@@ -1,16 +1,20 @@
-/* membership/state/isolation.h - detects that this node is cut off from its cluster, and holds back
- * its own verdicts meanwhile.
+/* membership/state/isolation.h - detects that this node is partitioned from its cluster, and
+ * suspends its declaration of deaths meanwhile.
  *
- * A cluster needs ISOLATION_MEMBERS_MIN members for this. The node counts as isolated in two cases:
+ * In a cluster of at least ISOLATION_MEMBERS_MIN members, a node considers itself isolated in two
+ * cases:
  *
- * - At least 6 of its last 8 probes failed, and its own probes suspect more than a third of the
- *   members or more than ISOLATION_OWN_MAX of them. The second number matters in large clusters: to
- *   suspect a third of 1000 members takes longer than the first verdict.
- * - Its probes fail, and it has received nothing for SILENT_PERIODS. Live members would ping it.
+ * - At least 6 of its last 8 probes failed, and its own probes have made it suspect more than a
+ *   third of the members, or more than ISOLATION_OWN_MAX. The fixed threshold matters in large
+ *   clusters, where the first suspicion would expire before a third of 1,000 members were
+ *   suspected.
+ * - Its probes are failing, and it has received nothing for SILENT_PERIODS, although live members
+ *   would be pinging it.
  *
- * Suspicions that others started do not count. An isolated node still accepts the verdicts of
- * others. It holds back its own for at most the longest suspicion time. This time is added to the
- * suspicions, so that refutations arrive before verdicts once contact is back. */
+ * Suspicions started by other members do not count. An isolated node still accepts deaths declared
+ * by others, and suspends its own for at most the maximum suspicion timeout. The suspended time is
+ * added to all suspicions, so that refutations can arrive before they expire once contact is
+ * restored. */
 #ifndef MEMBERSHIP_STATE_ISOLATION_H
 #define MEMBERSHIP_STATE_ISOLATION_H
 
@@ -19,11 +23,11 @@
 #include <stdint.h>
 
 void isolation_paused(struct node_state *state, uint64_t gap_ns);
-/* Checks again, and tells the observer about a change. True: the node gives verdicts again from now
- * on, but nobody has received its suspicions meanwhile. */
+/* Reevaluates isolation, and notifies the observer of a change. Returns true if the node has just
+ * resumed declaring deaths; no other node has received its suspicions in the meantime. */
 bool isolation_check(struct node_state *state);
-/* How long the node has been isolated, or was until a moment ago. 0: it is not isolated. */
-uint64_t isolation_was_cut_off_ns(const struct node_state *state);
+/* The length of the current isolation, or of one that has just ended; otherwise 0. */
+uint64_t isolation_recent_ns(const struct node_state *state);
 uint64_t isolation_deadline(const struct node_state *state);
 
 #endif

@@ -1,6 +1,6 @@
 /* membership/state/leave_proof.c - see leave_proof.h. */
 #include "membership/state/leave_proof.h"
-#include "membership/state/belief.h"
+#include "membership/state/precedence.h"
 #include "membership/state/node_state.h"
 #include <string.h>
 
@@ -40,7 +40,7 @@ struct proof leave_proof_own(const struct node_state *state) {
     return proof;
 }
 
-/* The last byte keeps these apart from the secrets of generations. */
+/* Flipping a bit in the last byte separates nonces from generation secrets. */
 uint64_t leave_proof_nonce(const struct node_state *state, uint64_t number) {
     uint8_t mixed[RECORD_PROOF_BYTES], image[RECORD_PROOF_BYTES];
     if (state->settings.one_way == NULL) {
@@ -74,7 +74,7 @@ bool leave_proof_is_proven(const struct node_state *state, const struct update *
         const struct member *member = member_at(state, slot);
         struct liveness held = {member_generation(member), member->version, member->status};
         if (liveness_compare(&update->liveness, &held) <= 0) {
-            return true; /* not newer than what is held, so it changes nothing */
+            return true; /* not newer than the local state, so it changes nothing */
         }
         if (member->record->generation == update->liveness.generation) {
             return matches(state, proof, record_leave_commitment(member->record));

@@ -4,12 +4,12 @@
  *     record of a generation    commitment = one_way(secret)
  *     LEFT of that generation   secret; every node checks one_way(secret) == commitment
  *
- * Each secret is made from one random seed per process and the generation, so a published secret is
- * useless for the next generation. A LEFT about an unknown member cannot be checked. It becomes a
- * tombstone with its proof, and is removed if a record of that generation arrives whose commitment
- * does not match.
+ * Each secret is derived from the generation and a random per-process seed, so a published secret
+ * is useless for the next generation. A LEFT about an unknown member cannot be verified. It becomes
+ * a tombstone that keeps the proof, and is removed if a record of that generation arrives with a
+ * commitment that does not match.
  *
- * An eviction is an operator's verdict on a whole generation. It needs no secret. */
+ * An eviction is an operator's decision about a whole generation, and needs no secret. */
 #ifndef MEMBERSHIP_STATE_LEAVE_PROOF_H
 #define MEMBERSHIP_STATE_LEAVE_PROOF_H
 
@@ -22,19 +22,18 @@ struct node_state;
 /* The commitment for this node's record of the generation. */
 void leave_proof_commitment(const struct node_state *state, uint64_t generation,
                             uint8_t commitment_out[RECORD_PROOF_BYTES]);
-/* The proof that this node leaves by itself: the secret of its present generation. */
+/* The proof that this node is leaving voluntarily: the secret of its current generation. */
 struct proof leave_proof_own(const struct node_state *state);
-/* Turns a number into one that only this process can calculate. */
+/* Maps a number to one that only this process can compute. */
 uint64_t leave_proof_nonce(const struct node_state *state, uint64_t number);
-/* True if the proof of a LEFT is valid. `fields` (NULL: none) is the record that came with the
- * update. */
+/* True if the proof of a LEFT is valid. `fields` is the update's record, or NULL. */
 bool leave_proof_is_proven(const struct node_state *state, const struct update *update,
                            const struct record_fields *fields);
-/* True if the tombstone says LEFT with a proof that does not match this record of the same
+/* True if there is a LEFT tombstone whose proof does not match this record of the same
  * generation. */
 bool leave_proof_is_forged(const struct node_state *state, uint64_t name_hash,
                            const struct record_fields *fields);
-/* The proof of a LEFT member. Its kind is PROOF_NONE when the proof is not known any more. */
+/* The proof of a LEFT member. Its kind is PROOF_NONE if it is no longer known. */
 struct proof leave_proof_of(const struct node_state *state, uint32_t slot);
 
 #endif

@@ -1,7 +1,7 @@
 /* membership/state/member_interning.c - see member_interning.h.
  *
- * The members of one record form a chain. Usually a record has one. It has two or three while the
- * nodes learn of a suspicion or its refutation. */
+ * The members with the same record are chained. A chain normally has one entry, and two or three
+ * while a suspicion or its refutation propagates. */
 #include "membership/state/member_interning.h"
 #include "base/assert.h"
 
@@ -16,7 +16,7 @@ bool member_interning_reserve(struct record_store *store, uint32_t count) {
     return true;
 }
 
-/* Without a free one, all ids up to `used` are in use. */
+/* If the free list is empty, all IDs up to `used` are in use. */
 static uint32_t add(struct member_interning *members, const struct member *member) {
     uint32_t id = members->free_first;
     if (id != MEMBER_ID_NONE) {

@@ -2,7 +2,7 @@
 #include "membership/state/merge.h"
 #include "base/assert.h"
 #include "base/mutant.h"
-#include "membership/state/belief.h"
+#include "membership/state/precedence.h"
 #include "membership/state/change.h"
 #include "membership/state/forgetting.h"
 #include "membership/state/leave_proof.h"
@@ -17,8 +17,8 @@ void merge_self(struct node_state *state, const struct liveness *liveness, struc
 bool merge_death_age(struct node_state *state, uint32_t slot, uint64_t age_ns) {
     const uint64_t tolerance_ns = state->settings.probe_period_ns;
     const uint64_t own_ns = table_status_age_ns(&state->table, slot, state->now_ns);
-    const uint64_t apart_ns = own_ns > age_ns ? own_ns - age_ns : age_ns - own_ns;
-    if (apart_ns <= tolerance_ns) {
+    const uint64_t difference_ns = own_ns > age_ns ? own_ns - age_ns : age_ns - own_ns;
+    if (difference_ns <= tolerance_ns) {
         return false;
     }
     change_death_age(state, slot, age_ns);
@@ -29,7 +29,7 @@ struct merge_result merge_forget(struct node_state *state, uint32_t slot) {
     const struct member *member = member_at(state, slot);
     const struct record *record = member->record;
     const struct liveness liveness = member_liveness(member);
-    struct merge_result result = {.outcome = MERGE_NEWS, .slot = NO_SLOT};
+    struct merge_result result = {.outcome = MERGE_CHANGED, .slot = NO_SLOT};
     tombstones_put(&state->tombstones, record->name_hash, &liveness, &record->address, false,
                    state->now_ns, &result.dropped);
     tombstones_date(&state->tombstones, record->name_hash,
@@ -43,18 +43,18 @@ struct merge_result merge_forget(struct node_state *state, uint32_t slot) {
     return result;
 }
 
-bool merge_is_sane(const struct node_state *state, uint64_t generation) {
+bool merge_is_plausible(const struct node_state *state, uint64_t generation) {
     uint64_t clock_ms = node_state_wall_ms(state);
     uint64_t highest = state->table.highest_generation;
     return generation <= (clock_ms > highest ? clock_ms : highest) + GENERATION_AHEAD_MAX_MS;
 }
 
-/* Lies to one node can raise its highest generation step by step, until no other node accepts its
- * own. Half of the limit leaves room for the clocks of the others. */
-bool merge_may_surpass(const struct node_state *state, uint64_t generation) {
+/* Forged updates can raise one node's highest generation step by step, until no other node accepts
+ * its own. Using half of the limit leaves a margin for the other nodes' clocks. */
+bool merge_may_supersede(const struct node_state *state, uint64_t generation) {
     return state->settings.verifies_members
                ? generation <= node_state_wall_ms(state) + GENERATION_AHEAD_MAX_MS / 2
-               : merge_is_sane(state, generation);
+               : merge_is_plausible(state, generation);
 }
 
 bool merge_is_far_behind(uint64_t generation, uint64_t clock_ms) {
@@ -63,7 +63,7 @@ bool merge_is_far_behind(uint64_t generation, uint64_t clock_ms) {
 
 static const enum change_origin change_origins[] = {[MERGE_GOSSIP] = CHANGE_REPORTED,
                                                     [MERGE_SYNC] = CHANGE_REPORTED,
-                                                    [MERGE_VERDICT] = CHANGE_VERDICT,
+                                                    [MERGE_DETECTED] = CHANGE_DETECTED,
                                                     [MERGE_DIRECT] = CHANGE_DIRECT,
                                                     [MERGE_COMMAND] = CHANGE_SELF};
 
@@ -77,8 +77,8 @@ static struct payload_key payload_key_of_update(const struct update *update,
                                                         update->encoded, update->encoded_bytes};
 }
 
-/* The record that the member has from now on in this generation: that of the update if `fields` is
- * set, else the present one. Returned with one more reference; NULL: no memory. */
+/* Returns a new reference to the member's record for this generation: the update's if `fields` is
+ * set, otherwise the current one. Returns NULL if out of memory. */
 static struct record *record_after(struct node_state *state, struct record *before,
                                    const struct update *update, const struct record_fields *fields,
                                    uint64_t generation) {
@@ -104,12 +104,12 @@ static struct merge_result refused(struct node_state *state, uint32_t slot) {
     return (struct merge_result){.outcome = MERGE_REFUSED, .slot = slot};
 }
 
-/* Keeps a DEAD or LEFT about an unknown member as a tombstone, so that an older update does not
+/* Stores a DEAD or LEFT about an unknown member as a tombstone, so that an older update cannot
  * admit the member. */
 static struct merge_result merge_tombstone(struct node_state *state, const struct update *update,
                                            const struct record_fields *fields,
                                            enum merge_origin origin) {
-    struct merge_result result = {.outcome = MERGE_NEWS, .slot = NO_SLOT, .is_tombstone = true};
+    struct merge_result result = {.outcome = MERGE_CHANGED, .slot = NO_SLOT, .is_tombstone = true};
     tombstones_put(&state->tombstones, update->name_hash, &update->liveness,
                    fields != NULL ? &fields->address : NULL, origin == MERGE_SYNC, state->now_ns,
                    &result.dropped);
@@ -123,11 +123,11 @@ static struct merge_result merge_tombstone(struct node_state *state, const struc
     return result;
 }
 
-/* The table has no slot for another member. If members are about to be forgotten, there will be one
- * soon, and a later report admits this one. */
+/* The table has no free slot. If members are about to be forgotten there will be one soon, and a
+ * later update will admit this member. */
 static struct merge_result no_slot(struct node_state *state) {
     struct merge_result result = refused(state, NO_SLOT);
-    if (forgetting_makes_room(state)) {
+    if (forgetting_can_free_slot(state)) {
         forgetting_plan(state, false);
     } else {
         state->counters.members_refused++;
@@ -136,8 +136,8 @@ static struct merge_result no_slot(struct node_state *state) {
     return result;
 }
 
-/* Reserves what change_member needs. Pointers to members are invalid afterwards. */
-static bool has_room(struct node_state *state, const struct liveness *after, uint32_t members) {
+/* Reserves the memory that change_member needs. Invalidates pointers to members. */
+static bool reserve(struct node_state *state, const struct liveness *after, uint32_t members) {
     return member_interning_reserve(state->store, members) &&
            (after->status != HENGE_SUSPECT || suspicions_reserve(&state->suspicions));
 }
@@ -153,8 +153,9 @@ static void note_return(const struct liveness *dead, const struct liveness *afte
 static struct merge_result admit(struct node_state *state, const struct update *update,
                                  const struct record_fields *fields, enum merge_origin origin) {
     const bool is_suspect = update->liveness.status == HENGE_SUSPECT;
-    /* One more, so that a node with a store of its own needs no memory for a verdict. */
-    if (fields == NULL || !has_room(state, &update->liveness, 2)) {
+    /* Reserve a spare, so that a node with a private store can declare a death without
+     * allocating. */
+    if (fields == NULL || !reserve(state, &update->liveness, 2)) {
         return refused(state, NO_SLOT);
     }
     struct record *record = record_after(state, NULL, update, fields, update->liveness.generation);
@@ -168,19 +169,19 @@ static struct merge_result admit(struct node_state *state, const struct update *
     }
     const struct tombstone *tombstone = tombstones_find(&state->tombstones, update->name_hash);
     struct merge_result result = {
-        .outcome = MERGE_NEWS, .slot = slot, .is_new = true, .payload_news = true};
+        .outcome = MERGE_CHANGED, .slot = slot, .is_new = true, .is_new_payload = true};
     if (tombstone != NULL && tombstone->liveness.status == HENGE_DEAD &&
         update->liveness.status < HENGE_DEAD) {
         note_return(&tombstone->liveness, &update->liveness,
                     tombstone_age_ns(&state->tombstones, tombstone, state->now_ns), &result);
-        result.is_hearsay = tombstone->is_second_hand &&
-                            tombstone_kept_ns(&state->tombstones, tombstone, state->now_ns) <
-                                suspicion_min_ns(state);
+        result.is_unconfirmed_death =
+            tombstone->is_second_hand && tombstone_kept_ns(&state->tombstones, tombstone,
+                                                           state->now_ns) < suspicion_min_ns(state);
     }
     tombstones_remove(&state->tombstones, update->name_hash);
     change_member(state, slot, &update->liveness, record, update, change_origins[origin]);
     if (is_suspect) {
-        (void)suspicion_add_accusers(state, slot, update);
+        (void)suspicion_add_reporters(state, slot, update);
     } else if (update->liveness.status == HENGE_DEAD) {
         change_death_age(state, slot, update->age_ms * NS_PER_MS);
     }
@@ -199,7 +200,7 @@ static bool is_dead_owner(const struct node_state *state, const struct update *u
                                                          state->settings.removal_delay_ns);
     return update->liveness.status == HENGE_DEAD && fields != NULL && update->has_age &&
            update->age_ms * NS_PER_MS < state->settings.removal_delay_ns && !is_over &&
-           forgetting_has_spare_room(state);
+           forgetting_has_spare_slots(state);
 }
 
 static struct merge_result merge_unknown(struct node_state *state, const struct update *update,
@@ -226,26 +227,27 @@ static struct merge_result merge_unknown(struct node_state *state, const struct 
                                                  : admit(state, update, fields, origin);
 }
 
-/* A peer's table cannot declare a live member DEAD. It only turns into an accusation with the peer
- * as accuser, which the member can refute. If the peer holds an older incarnation, its DEAD is
- * correct for that one and changes nothing. */
-static bool turn_into_accusation(const struct member *member, struct update *update,
-                                 uint64_t sender) {
+/* A peer's table cannot declare a live member dead. Its DEAD becomes a suspicion with the peer as
+ * reporter, which the member can refute. A DEAD for an older incarnation is correct, and changes
+ * nothing. */
+static bool downgrade_to_suspicion(const struct member *member, struct update *update,
+                                   uint64_t sender) {
     if (update->liveness.status != HENGE_DEAD || member->status >= HENGE_DEAD ||
         update->liveness.generation != member_generation(member)) {
         return false;
     }
     update->liveness.status = HENGE_SUSPECT;
-    update->accusers_count = 1;
-    update->accusers[0] = sender;
+    update->reporters_count = 1;
+    update->reporters[0] = sender;
     return true;
 }
 
-/* The same for every end of a live member that it has not proven itself: a verdict or an eviction,
- * also of a generation that is not known here. */
-static bool doubt(const struct member *member, struct update *update, uint64_t sender) {
+/* Likewise downgrades any DEAD or LEFT of a live member that the member has not proven itself,
+ * including evictions and generations that are unknown here. */
+static bool downgrade_unproven(const struct member *member, struct update *update,
+                               uint64_t sender) {
     const struct liveness held = member_liveness(member);
-    /* The proof of a later generation is checked against a record that the same sender brings. */
+    /* The proof of a later generation would be checked against a record from the same sender. */
     const bool is_proven =
         update->proof.kind == PROOF_OWNER && update->liveness.generation == held.generation;
     if (member->status >= HENGE_DEAD || update->liveness.status < HENGE_DEAD || is_proven ||
@@ -254,23 +256,24 @@ static bool doubt(const struct member *member, struct update *update, uint64_t s
     }
     *update = (struct update){.name_hash = update->name_hash,
                               .liveness = {held.generation, held.version, HENGE_SUSPECT},
-                              .accusers_count = 1,
-                              .accusers = {sender}};
+                              .reporters_count = 1,
+                              .reporters = {sender}};
     return true;
 }
 
-/* Notes the address of the process that has lost this name, so that it can be told. */
+/* Records the address of the process that has lost this name, so that it can be notified. */
 static void note_loser(const struct member *member, const struct record_fields *fields,
-                       bool is_held_the_loser, struct merge_result *result) {
+                       bool has_held_lost, struct merge_result *result) {
     const struct henge_address *held = &member->record->address;
     if (member->status >= HENGE_DEAD || memcmp(&fields->address, held, sizeof(*held)) == 0) {
         return;
     }
     result->is_replaced = true;
-    result->loser = is_held_the_loser ? *held : fields->address;
+    result->loser = has_held_lost ? *held : fields->address;
 }
 
-/* Detects two processes with one name: the same payload version then has two contents. */
+/* Detects two processes with the same name, which shows as one payload version with two
+ * contents. */
 static void note_conflict(struct node_state *state, uint32_t slot, const struct payload_key *held,
                           const struct payload_key *received, const struct record_fields *fields,
                           struct merge_result *result) {
@@ -295,7 +298,7 @@ static void note_conflict(struct node_state *state, uint32_t slot, const struct 
     }
 }
 
-/* True if the record has another name with the same hash. */
+/* True if the record has a different name with the same hash. */
 static bool is_other_name(const struct member *member, const struct update *update,
                           const struct record_fields *fields) {
     return fields != NULL && update->known != member->record &&
@@ -303,8 +306,8 @@ static bool is_other_name(const struct member *member, const struct update *upda
             memcmp(fields->name, member->record->name, fields->name_bytes) != 0);
 }
 
-/* Notes whether the member dies, returns or leaves, and updates its tombstone. The table still has
- * the old state here. */
+/* Records whether the member dies, returns or leaves, and updates its tombstone. The table still
+ * has the old state at this point. */
 static void note_transition(struct node_state *state, const struct liveness *after,
                             const struct update *update, int order, struct merge_result *result) {
     const struct member *member = member_at(state, result->slot);
@@ -336,38 +339,38 @@ static struct merge_result merge_known(struct node_state *state, uint32_t slot,
         (MUTANT(VERSION_BEFORE_GENERATION) && update->liveness.version < member->version)) {
         return refused(state, slot);
     }
-    const struct belief held = {member_liveness(member), payload_key_of(member->record)};
-    const struct belief received = {update->liveness, payload_key_of_update(update, fields)};
-    const struct belief after = belief_merge(&held, &received);
+    const struct member_state held = {member_liveness(member), payload_key_of(member->record)};
+    const struct member_state received = {update->liveness, payload_key_of_update(update, fields)};
+    const struct member_state after = member_state_merge(&held, &received);
     const int order = liveness_compare(&received.liveness, &held.liveness);
     struct merge_result result = {
         .slot = slot, .before_status = member->status, .members_before = table_size(&state->table)};
     note_conflict(state, slot, &held.payload, &received.payload, fields, &result);
-    result.payload_news = payload_compare(&after.payload, &held.payload) != 0;
-    /* Neither a newer incarnation nor a newer payload: it can only add accusers to a suspicion. */
-    if (order <= 0 && !result.payload_news) {
+    result.is_new_payload = payload_compare(&after.payload, &held.payload) != 0;
+    /* With neither a newer incarnation nor a newer payload, the update can only add reporters. */
+    if (order <= 0 && !result.is_new_payload) {
         result.is_confirmation = order == 0 && held.liveness.status == HENGE_SUSPECT &&
-                                 suspicion_add_accusers(state, slot, update);
-        result.outcome = result.is_confirmation ? MERGE_NEWS
+                                 suspicion_add_reporters(state, slot, update);
+        result.outcome = result.is_confirmation ? MERGE_CHANGED
                          : order < 0            ? MERGE_BEHIND
                                                 : MERGE_SAME;
         return result;
     }
     /* A new generation is accepted only with its payload. */
-    if (!belief_is_admissible(&after) || !has_room(state, &after.liveness, 1)) {
+    if (!member_state_is_admissible(&after) || !reserve(state, &after.liveness, 1)) {
         return refused(state, slot);
     }
     struct record *record =
         record_after(state, member_at(state, slot)->record, update,
-                     result.payload_news ? fields : NULL, after.liveness.generation);
+                     result.is_new_payload ? fields : NULL, after.liveness.generation);
     if (record == NULL) {
         return refused(state, slot);
     }
-    result.outcome = MERGE_NEWS;
+    result.outcome = MERGE_CHANGED;
     note_transition(state, &after.liveness, update, order, &result);
     change_member(state, slot, &after.liveness, record, update, change_origins[origin]);
     if (order >= 0 && after.liveness.status == HENGE_SUSPECT) {
-        (void)suspicion_add_accusers(state, slot, update);
+        (void)suspicion_add_reporters(state, slot, update);
     }
     return result;
 }
@@ -390,7 +393,7 @@ struct merge_result merge_update(struct node_state *state, const struct update *
                                  const struct record_fields *fields, enum merge_origin origin,
                                  uint64_t sender) {
     /* A generation that is too far in the future comes from a wrong clock. */
-    if (!merge_is_sane(state, update->liveness.generation)) {
+    if (!merge_is_plausible(state, update->liveness.generation)) {
         return refused(state, NO_SLOT);
     }
     /* A LEFT needs a valid proof. */
@@ -406,18 +409,18 @@ struct merge_result merge_update(struct node_state *state, const struct update *
     ASSERT(slot != 0);
     struct update received = *update;
     const struct member *member = member_at(state, slot);
-    const bool is_doubted = state->settings.verifies_verdicts &&
-                            (origin == MERGE_GOSSIP || origin == MERGE_SYNC) &&
-                            doubt(member, &received, sender);
-    const bool is_accusation =
-        is_doubted || (origin == MERGE_SYNC && turn_into_accusation(member, &received, sender));
+    const bool is_unverified = state->settings.verifies_verdicts &&
+                               (origin == MERGE_GOSSIP || origin == MERGE_SYNC) &&
+                               downgrade_unproven(member, &received, sender);
+    const bool is_suspicion = is_unverified || (origin == MERGE_SYNC &&
+                                                downgrade_to_suspicion(member, &received, sender));
     struct merge_result result =
-        merge_known(state, slot, &received, is_doubted ? NULL : fields, origin);
-    result.is_accusation = is_accusation && result.outcome == MERGE_NEWS;
+        merge_known(state, slot, &received, is_unverified ? NULL : fields, origin);
+    result.is_suspicion = is_suspicion && result.outcome == MERGE_CHANGED;
     return result;
 }
 
-/* Ages matter only with a removal delay, so they are not sent without one. */
+/* Ages matter only with a removal delay, so they are omitted otherwise. */
 static void age_put(const struct node_state *state, struct update *update, uint64_t age_ns) {
     if (update->liveness.status == HENGE_DEAD && state->settings.removal_delay_ns > 0) {
         update->has_age = true;
@@ -440,8 +443,8 @@ struct update merge_update_of(const struct node_state *state, uint32_t slot, boo
         update.proof = leave_proof_of(state, slot);
     }
     age_put(state, &update, table_status_age_ns(&state->table, slot, state->now_ns));
-    /* A member may be DEAD in a generation whose record never arrived. Then only an older record is
-     * here, and it is not sent. */
+    /* A member may be DEAD in a generation whose record never arrived. The older record that the
+     * table has is then not sent. */
     if (is_full && record->generation == update.liveness.generation) {
         update.encoded = record->encoded;
         update.encoded_bytes = record->encoded_bytes;
@@ -449,8 +452,8 @@ struct update merge_update_of(const struct node_state *state, uint32_t slot, boo
     if (member->status == HENGE_SUSPECT) {
         const uint32_t id = suspicion_of(&state->suspicions, slot);
         const struct suspicion *suspicion = &state->suspicions.entries[id];
-        update.accusers_count = suspicion->accusers_count;
-        memcpy(update.accusers, suspicion->accusers, sizeof(update.accusers));
+        update.reporters_count = suspicion->reporters_count;
+        memcpy(update.reporters, suspicion->reporters, sizeof(update.reporters));
     }
     return update;
 }

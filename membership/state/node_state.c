@@ -35,13 +35,13 @@ void node_state_reconfigure(struct node_state *state, const struct membership_se
     settings->dead_owner_ns = wanted.dead_owner_ns;
     settings->slow_percent = wanted.slow_percent;
     settings->failing_percent = wanted.failing_percent;
-    settings->ill_members_percent = wanted.ill_members_percent;
+    settings->shedding_members_percent = wanted.shedding_members_percent;
     settings->verifies_verdicts = wanted.verifies_verdicts;
     settings->rejoins_after_eviction = wanted.rejoins_after_eviction;
     settings->publish_delay_ms = wanted.publish_delay_ms;
     memcpy(settings->shared, wanted.shared, sizeof(settings->shared));
     tombstones_retain(&state->tombstones, wanted.tombstone_ns);
-    state->forget_ns = state->now_ns; /* plans anew when members are forgotten */
+    state->forget_ns = state->now_ns; /* reschedules the removal of dead members */
 }
 
 bool node_state_init(struct node_state *state, const struct membership_settings *settings,

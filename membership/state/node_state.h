@@ -1,7 +1,7 @@
-/* membership/state/node_state.h - everything that one node believes about its cluster.
+/* membership/state/node_state.h - one node's complete view of its cluster.
  *
- * The behaviours in protocol/ read this state. They change members only through merge.h. It belongs
- * to one thread (in the runtime: gossip). */
+ * The modules in protocol/ read this state, and modify members only through merge.h. It belongs to
+ * one thread (the gossip thread, in the runtime). */
 #ifndef MEMBERSHIP_STATE_NODE_STATE_H
 #define MEMBERSHIP_STATE_NODE_STATE_H
 
@@ -13,58 +13,58 @@
 #include "membership/state/table.h"
 #include "membership/state/tombstones.h"
 
-/* suspicion.h: the accusers of one member. */
+/* The suspicion of one member, and its reporters (suspicion.h). */
 struct suspicion {
     uint64_t started_ns;
-    uint64_t told_ns; /* when this node last sent its own accusation, while nobody confirms it */
-    /* When this node found out that the member answers no probe; 0: it answers. */
+    uint64_t gossiped_ns; /* when this node last gossiped its own unconfirmed suspicion */
+    /* When this node found that the member answers no probes, or 0. */
     uint64_t unreachable_ns;
-    uint64_t silent_ns; /* when a question to the member ended without an answer; 0: none has */
-    uint64_t accusers[ACCUSERS_MAX]; /* name hashes */
-    uint32_t slot;                   /* the suspected member; NO_SLOT: the entry is free */
+    uint64_t silent_ns; /* when an identity query to the member last timed out, or 0 */
+    uint64_t reporters[REPORTERS_MAX]; /* name hashes */
+    uint32_t slot;                     /* the suspect; NO_SLOT if the entry is free */
     uint32_t next_free;
-    uint8_t accusers_count;
-    bool is_port_closed; /* this node's last probe has found no process at the suspect's host */
-    bool is_firm;        /* VERDICT_FIRM has been returned */
+    uint8_t reporters_count;
+    bool is_port_closed; /* this node's last probe found the suspect's port closed */
+    bool is_firm;        /* SUSPICION_FIRM has been returned */
 };
 
-/* suspicion.h: how much one member has accused. Each time is that at which a token bucket would be
- * empty again. */
+/* A reporter's rate limits (suspicion.h). Each field is the time at which a token bucket will have
+ * recovered. */
 struct suspicion_rate_limit {
-    uint64_t accuser;
+    uint64_t reporter;
     uint64_t begun_ns, confirmed_ns;
 };
 
 struct suspicion_rate_limits {
     struct memory *memory;
     struct suspicion_rate_limit *entries;
-    uint32_t count; /* up to ACCUSERS_WATCHED_MAX */
+    uint32_t count; /* up to REPORTERS_TRACKED_MAX */
 };
 
 struct suspicions {
     struct memory *memory;
     struct suspicion *entries;
-    struct map by_slot; /* the id of the entry of each SUSPECT member */
+    struct map by_slot; /* maps the slot of each SUSPECT member to its entry ID */
     uint32_t count, reached, capacity, free_first;
-    uint64_t next_ns;         /* the next deadline; it may be too early, never too late */
-    uint32_t begun;           /* started since the node was created; wraps round */
-    bool is_watermark_wanted; /* a verdict is due and waits for the receive watermark */
-    uint8_t accusers_max; /* accusers kept for each member; 1 in profiles without confirmations */
+    uint64_t next_ns;         /* the next deadline; may be too early, never too late */
+    uint32_t begun;           /* started since the node was created; wraps around */
+    bool is_watermark_wanted; /* an expired suspicion is waiting for the receive watermark */
+    uint8_t reporters_max;    /* reporters kept per suspect; 1 in profiles without confirmations */
     struct suspicion_rate_limit own;
     struct suspicion_rate_limits others;
 };
 
-/* isolation.h: whether this node is cut off. */
+/* Whether this node is isolated (isolation.h). */
 struct isolation {
-    uint64_t received_ns; /* when the last message of any member was received */
-    uint64_t since_ns;    /* when it began */
-    uint64_t until_ns;    /* when it last ended; 0: never */
+    uint64_t received_ns; /* when the last message from any member was received */
+    uint64_t since_ns;    /* when the isolation started */
+    uint64_t until_ns;    /* when it last ended, or 0 */
     uint32_t failed;      /* of this node's last eight probes */
-    bool is_cut_off;      /* the result of the last check */
-    bool is_frozen;       /* this node holds back its verdicts */
+    bool is_isolated;     /* the result of the last check */
+    bool is_frozen;       /* this node is not declaring deaths */
 };
 
-/* targets.h: the members that follow this node in the circle of name hashes. */
+/* The members that follow this node in name hash order (targets.h). */
 enum { SUCCESSORS_MAX = 24 };
 
 struct successors {
@@ -75,7 +75,7 @@ struct successors {
 
 struct targets {
     struct successors near, far;
-    uint64_t dead_due_ns; /* the next time at which a DEAD member gets a copy of the news */
+    uint64_t dead_due_ns; /* the earliest time at which to gossip to a DEAD member again */
 };
 
 struct node_state {
@@ -84,17 +84,17 @@ struct node_state {
     struct record_store *store;
     struct memory *memory;
     struct random random;
-    /* Of the present call. */
+    /* Valid during the current call. */
     uint64_t now_ns;
     struct outbox *outbox;
     uint64_t created_ns;
-    uint64_t wall_ns;    /* the time at which settings.wall_ms was read */
-    uint64_t forget_ns;  /* forgetting.h: when the next pass is due */
-    uint64_t name_hash;  /* of this node */
-    bool has_yielded;    /* this node has lost its name to another live process, and stays silent */
-    bool is_overloaded;  /* membership_overloaded */
-    bool withholds_ages; /* its times of death are unconfirmed: protocol/death_times.h */
-    bool is_udp_blocked; /* REPORT_UDP_BLOCKED */
+    uint64_t wall_ns;       /* the time at which settings.wall_ms was read */
+    uint64_t forget_ns;     /* when the next pass of forgetting.h is due */
+    uint64_t name_hash;     /* of this node */
+    bool has_yielded;       /* this node has lost its name to another process, and stays silent */
+    bool is_overloaded;     /* membership_overloaded */
+    bool withholds_ages;    /* its times of death are unconfirmed: protocol/death_times.h */
+    bool is_udp_blocked;    /* REPORT_UDP_BLOCKED */
     struct proof own_proof; /* the proof of this node's LEFT */
     struct table table;
     struct tombstones tombstones;
@@ -102,13 +102,13 @@ struct node_state {
     struct isolation isolation;
     struct targets targets;
     struct token_bucket replies;
-    /* Notices to members that are DEAD here while others hold them alive. */
+    /* Rate limit for notices to members that are DEAD here but alive elsewhere. */
     struct token_bucket notices;
     struct cluster_merge last_merge;
     struct membership_counters counters;
 };
 
-/* Creates the state without slot 0, which own_record.c adds. False: no memory. */
+/* Initializes the state without slot 0, which own_record.c adds. Returns false if out of memory. */
 bool node_state_init(struct node_state *state, const struct membership_settings *settings,
                      const struct membership_observer *observer, struct record_store *store,
                      struct memory *memory, uint64_t now_ns);
@@ -124,9 +124,9 @@ static inline const struct member *member_own(const struct node_state *state) {
     return &state->table.own;
 }
 
-/* True if this node takes part in its cluster. It does not after a leave, an eviction, or the loss
- * of its name. */
-static inline bool node_state_can_speak(const struct node_state *state) {
+/* True if this node participates in its cluster. False after a leave, an eviction, or the loss of
+ * its name. */
+static inline bool node_state_is_active(const struct node_state *state) {
     return member_own(state)->status != HENGE_LEFT && !state->has_yielded;
 }
 
@@ -138,12 +138,12 @@ static inline bool node_state_is_owner(const struct node_state *state, uint32_t 
                                         state->settings.removal_delay_ns);
 }
 
-/* A wait that saves work is longer while the process has too much of it. */
-static inline uint64_t node_state_stretched_ns(const struct node_state *state, uint64_t wait_ns) {
-    return state->is_overloaded ? OVERLOAD_STRETCH * wait_ns : wait_ns;
+/* Lengthens a wait that exists to save work, while the process is overloaded. */
+static inline uint64_t node_state_scaled_ns(const struct node_state *state, uint64_t wait_ns) {
+    return state->is_overloaded ? OVERLOAD_FACTOR * wait_ns : wait_ns;
 }
 
-/* The wall clock, calculated from its last reading. */
+/* The wall clock, extrapolated from its last reading. */
 static inline uint64_t node_state_wall_ms(const struct node_state *state) {
     return state->settings.wall_ms + (state->now_ns - state->wall_ns) / NS_PER_MS;
 }

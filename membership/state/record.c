@@ -38,7 +38,7 @@ static bool is_name(const char *text, size_t size) {
     return true;
 }
 
-/* True for text that fits on one line: it has no control bytes and so no NUL. UTF-8 is allowed. */
+/* True if the text has no control characters, and therefore no NUL or newline. UTF-8 is allowed. */
 static bool is_line(const char *text, size_t size) {
     if (size > 0 && text == NULL) {
         return false;
@@ -173,8 +173,8 @@ void record_fields_of(const struct record *record, struct record_fields *fields_
 enum {
     RECORD_FORMAT = 1,
     /* format, name length, generation, payload version, family, port, weight, vnodes, ring state */
-    HEAD_FIXED_BYTES = 1 + 1 + 8 + 4 + 1 + 2 + 2 + 2 + 1,
-    /* boot id, commitment, three text lengths, metadata count */
+    HEADER_FIXED_BYTES = 1 + 1 + 8 + 4 + 1 + 2 + 2 + 2 + 1,
+    /* boot ID, commitment, three string lengths, metadata count */
     TAIL_FIXED_BYTES = RECORD_BOOT_BYTES + RECORD_PROOF_BYTES + 3 + 2,
     PAIR_FIXED_BYTES = 1 + 2,
     RING_STATE_MASK = 0x03,
@@ -185,11 +185,12 @@ static size_t address_bytes(uint8_t family) {
     return family == 4 ? 4 : 16;
 }
 
-_Static_assert(HEAD_FIXED_BYTES + HENGE_NAME_BYTES + 16 + 1 + HENGE_RING_CHOICES_BYTES <= UINT8_MAX,
+_Static_assert(HEADER_FIXED_BYTES + HENGE_NAME_BYTES + 16 + 1 + HENGE_RING_CHOICES_BYTES <=
+                   UINT8_MAX,
                "the offset of the boot id has one byte");
 
 size_t record_boot_id_offset(const struct record_fields *fields) {
-    return HEAD_FIXED_BYTES + fields->name_bytes + address_bytes(fields->address.family) +
+    return HEADER_FIXED_BYTES + fields->name_bytes + address_bytes(fields->address.family) +
            (fields->choices_bytes > 0 ? 1U + fields->choices_bytes : 0);
 }
 
@@ -301,8 +302,8 @@ static void get_ring_state(struct bytes_reader *reader, struct record_fields *fi
 }
 
 bool record_decode(struct bytes_reader *reader, struct record_fields *fields_out) {
-    /* Only the part before the metadata is cleared. The pairs are most of the struct, and each
-     * counted one is written below. */
+    /* Only the fields before the metadata are cleared. The pairs make up most of the struct, and
+     * those in use are written below. */
     memset(fields_out, 0, offsetof(struct record_fields, metadata));
     if (bytes_get_u8(reader) != RECORD_FORMAT) {
         reader->failed = true;

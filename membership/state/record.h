@@ -1,9 +1,9 @@
-/* membership/state/record.h - the payload of a member: immutable, counted, and shared.
+/* membership/state/record.h - a member's payload: immutable, reference-counted and shared.
  *
- * A record has everything that a member says about itself under one (name, generation, payload
- * version). Records with equal encodings are one object in a store, and one store serves all nodes
- * of a runtime. Only the gossip thread counts references. Other threads read fields of records that
- * a live view holds. */
+ * A record is everything that a member advertises about itself under one (name, generation, payload
+ * version). Records with equal encodings are a single object in a store, and one store serves all
+ * nodes of a runtime. Only the gossip thread changes reference counts. Other threads may read the
+ * records that a live view retains. */
 #ifndef MEMBERSHIP_STATE_RECORD_H
 #define MEMBERSHIP_STATE_RECORD_H
 
@@ -23,12 +23,12 @@ enum {
     RECORD_ENCODED_BYTES_MAX = 1400 - 128,
     RECORD_WEIGHT_MAX = 100,
     RECORD_VNODES_MAX = 1000,
-    PAIR_KEY_BYTES_MAX = 255, /* of a metadata key: its length is one byte */
+    PAIR_KEY_BYTES_MAX = 255, /* a metadata key has a one-byte length */
     PAIR_OVERHEAD_BYTES = 2
 };
 
-/* The fields of a record before encoding and after decoding. Texts point into the caller's bytes.
- * They are NUL-terminated only in a struct record. */
+/* The decoded form of a record. Strings point into the caller's bytes, and are NUL-terminated only
+ * in a struct record. */
 struct record_fields {
     const char *name, *role, *region, *zone;
     uint8_t name_bytes, role_bytes, region_bytes, zone_bytes;
@@ -46,31 +46,30 @@ struct record_fields {
         const char *key, *value;
         uint8_t key_bytes;
         uint16_t value_bytes;
-    } metadata[HENGE_METADATA_PAIRS_MAX]; /* ordered by key, keys distinct */
+    } metadata[HENGE_METADATA_PAIRS_MAX]; /* sorted by key, without duplicates */
 };
 
-/* A record is the head of one block:
+/* A record is the start of a single allocation:
  *
- *     struct record | metadata pointers | encoding | name, role, region, zone | metadata texts
+ *     struct record | metadata pointers | encoding | name, role, region, zone | metadata strings
  *
- * Texts are NUL-terminated. The functions below find the parts that have no pointer, since a daemon
- * holds thousands of records. A pass over a table reads the fields up to `ring_state`. So they lie
- * together. */
+ * Strings are NUL-terminated. To save memory, since a daemon holds thousands of records, most parts
+ * have no pointer and are located by the functions below. Table scans read the fields up to
+ * `ring_state`, so those are kept together. */
 struct record {
     uint64_t name_hash; /* hash64 of the name */
-    uint64_t share;     /* what a live member with this record adds to the fingerprint: table.h */
-    uint64_t ring_hash; /* used by the owner of the rings; 0: not set yet */
-    /* The generation of its member; it differs from `generation` only after
-     * record_store_get_later. */
+    uint64_t share;     /* its contribution to the fingerprint while live (table.h) */
+    uint64_t ring_hash; /* used by the owner of the rings; 0 until set */
+    /* The member's generation. Differs from `generation` only after record_store_get_later. */
     uint64_t held_generation;
-    uint32_t name_number;  /* in the names of its store */
+    uint32_t name_number;  /* in the store's name table */
     uint32_t first_member; /* member_interning.h */
     uint16_t encoded_bytes;
     uint16_t weight, vnodes;
     uint8_t ring_state;
     uint8_t choices_bytes;
     uint32_t references;
-    uint32_t zone_number; /* equal for records of one store with equal region and zone */
+    uint32_t zone_number; /* equal for records in one store with the same region and zone */
     uint64_t generation;
     const uint8_t *encoded; /* the canonical encoding */
     uint32_t payload_version;
@@ -80,7 +79,7 @@ struct record {
     uint8_t boot_id_offset; /* in the encoding */
     uint16_t block_bytes;
     uint64_t digest;        /* hash64 of the encoding */
-    struct record *next;    /* the store's: of the same name */
+    struct record *next;    /* the store's chain of records with the same name */
     struct list_link order; /* see record_store_in_order */
     const char *name;
 };
@@ -102,7 +101,7 @@ static inline const char *const *record_metadata(const struct record *record) {
     return (const char *const *)(const void *)(record + 1);
 }
 
-/* NULL: the record has no such key. */
+/* Returns NULL if the record has no such key. */
 static inline const char *record_metadata_get(const struct record *record, const char *key) {
     for (size_t i = 0; i < record->metadata_count; i++) {
         if (strcmp(record_metadata(record)[2 * i], key) == 0) {
@@ -124,7 +123,7 @@ static inline const uint8_t *record_choices(const struct record *record) {
     return record_boot_id(record) - record->choices_bytes;
 }
 
-/* Starts to load a whole record of typical size. NULL is ignored. */
+/* Prefetches a whole record of typical size. NULL is ignored. */
 static inline void record_prefetch(const struct record *record) {
     enum { ENCODING_AND_NAME_BYTES = 128 };
     if (record != NULL) {
@@ -134,7 +133,7 @@ static inline void record_prefetch(const struct record *record) {
 
 /* See member_interning.h. */
 struct member_interning {
-    struct interned_member *all; /* by id */
+    struct interned_member *all; /* by ID */
     uint32_t used, capacity;
     uint32_t free_first;
 };
@@ -150,24 +149,24 @@ struct record_store {
 
 struct record_store *record_store_create(struct memory *memory);
 void record_store_destroy(struct record_store *store);
-/* Returns the record with this content and adds a reference. Creates it if needed. NULL: no memory,
- * or a field breaks a limit (record_fields_check says which). */
+/* Returns a new reference to the record with this content, creating it if needed. Returns NULL if
+ * out of memory or if a field exceeds a limit (record_fields_check says which). */
 struct record *record_store_get(struct record_store *store, const struct record_fields *fields);
-/* The same for fields that record_decode has just read from these bytes. It neither checks nor
- * encodes them again. */
+/* Like record_store_get, for fields that record_decode has just read from these bytes. Skips
+ * validation and encoding. */
 struct record *record_store_get_decoded(struct record_store *store,
                                         const struct record_fields *fields, const uint8_t *encoded,
                                         size_t encoded_bytes);
-/* A copy of the record for a member that is DEAD or LEFT in a later generation whose own record
- * never arrived. The copy is not shared and has this `held_generation`. NULL: no memory. */
+/* Returns an unshared copy of the record with this `held_generation`, for a member that is DEAD or
+ * LEFT in a later generation whose record never arrived. Returns NULL if out of memory. */
 struct record *record_store_get_later(struct record_store *store, const struct record *record,
                                       uint64_t held_generation);
-/* Finds the record with this encoding, without adding a reference. Most records in messages are
- * known already, and a known one need not be decoded. NULL: it is not known. */
+/* Finds the record with this encoding without adding a reference, or returns NULL. Most records in
+ * messages are already known, and then need not be decoded. */
 struct record *record_store_find(struct record_store *store, const uint8_t *encoded,
                                  size_t encoded_bytes);
-/* The head of a list of all records, ordered by name. It stays so until the next record is made.
- * Only the records that are new since the last call have to be sorted. */
+/* Returns a list of all records sorted by name, which stays sorted until the next record is
+ * created. Only the records added since the last call need sorting. */
 const struct list_link *record_store_in_order(struct record_store *store);
 /* Adds a reference. Returns the record; NULL is ignored. */
 static inline struct record *record_retain(struct record *record) {
@@ -178,21 +177,22 @@ static inline struct record *record_retain(struct record *record) {
 }
 void record_release(struct record_store *store, struct record *record);
 
-/* NULL if all fields are within their limits, else a static text that names the bad field. */
+/* Returns NULL if all fields are within their limits, or else a message that names the bad
+ * field. */
 const char *record_fields_check(const struct record_fields *fields);
-/* Reads the fields of a record. Their texts point into the record. */
+/* Reads the fields of a record. The strings point into the record. */
 void record_fields_of(const struct record *record, struct record_fields *fields_out);
 
-/* The canonical encoding, whose layout is drawn in record.c. Each content has exactly one
- * encoding, so records are compared by their bytes. */
+/* The canonical encoding, whose layout is in record.c. Each content has exactly one encoding, so
+ * records can be compared bytewise. */
 size_t record_encoding_bytes(const struct record_fields *fields);
-/* Where the boot id is in it: behind the choices, and before the leave commitment. */
+/* The offset of the boot ID in the encoding, between the choices and the leave commitment. */
 size_t record_boot_id_offset(const struct record_fields *fields);
 void record_encode(struct bytes_writer *writer, const struct record_fields *fields);
-/* The hash of the name in an encoding that is not checked yet; any number if it has none. */
+/* The name hash of an unvalidated encoding. The result is arbitrary if it has no name. */
 uint64_t record_name_hash_of(const uint8_t *encoded, size_t encoded_bytes);
-/* Decodes and checks a record. False, with the reader marked as failed: it is malformed. Texts
- * point into the reader's bytes. */
+/* Decodes and validates a record. If it is malformed, marks the reader as failed and returns false.
+ * The strings point into the reader's bytes. */
 bool record_decode(struct bytes_reader *reader, struct record_fields *fields_out);
 
 #endif

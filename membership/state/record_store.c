@@ -1,7 +1,7 @@
-/* membership/state/record_store.c - records with equal encodings share one object.
+/* membership/state/record_store.c - interns records, so that equal encodings share one object.
  *
- * The records of one name form a chain, in which they are compared byte by byte. Usually a name has
- * one. It has more only while tables or views hold older ones. */
+ * The records with the same name are chained, and compared bytewise. A chain has more than one
+ * entry only while tables or views retain older records. */
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/prefetch.h"
@@ -27,8 +27,8 @@ struct record_store *record_store_create(struct memory *memory) {
     return store;
 }
 
-/* Calculates the member's share of the fingerprint from what must be equal on nodes that agree.
- * Versions and suspicions are left out, because they differ from moment to moment. */
+/* Computes the member's contribution to the fingerprint, from the fields that must be equal on
+ * nodes that agree. Versions and suspicions are excluded, because they change constantly. */
 static void set_generation(struct record *record, uint64_t held_generation) {
     record->held_generation = held_generation;
     record->share =
@@ -128,7 +128,7 @@ static struct record *record_make(struct record_store *store, const struct recor
     return record;
 }
 
-/* Gives a new record its numbers and its place. NULL: no memory, and the record is released. */
+/* Adds a new record to the store's indexes. If out of memory, frees it and returns NULL. */
 static struct record *link_in(struct record_store *store, struct record *record) {
     if (record == NULL) {
         return NULL;
@@ -167,7 +167,7 @@ static void link_out(struct record_store *store, struct record *record) {
     names_release(&store->zones, record->zone_number);
 }
 
-/* Starts to load the record that will likely be asked for next, and the name after it. */
+/* Prefetches the record that is likely to be looked up next, and the name after it. */
 static void prefetch_next(const struct record_store *store) {
     const uint32_t next = names_next(&store->names);
     if (next != NAME_NONE) {
@@ -179,7 +179,7 @@ static void prefetch_next(const struct record_store *store) {
     }
 }
 
-/* The copies of record_store_get_later are not shared. */
+/* Skips the copies made by record_store_get_later, which are not shared. */
 struct record *record_store_find(struct record_store *store, const uint8_t *encoded,
                                  size_t encoded_bytes) {
     const uint32_t number = names_find(&store->names, record_name_hash_of(encoded, encoded_bytes));
@@ -234,9 +234,9 @@ void record_release(struct record_store *store, struct record *record) {
     }
 }
 
-/* The order of names. */
+/* Sorting by name. */
 
-/* Moves the records of one ordered list into another. */
+/* Merges one sorted list into another. */
 static void merge(struct list_link *into, struct list_link *from) {
     struct list_link *place = into;
     while (!list_is_empty(from)) {
@@ -251,7 +251,7 @@ static void merge(struct list_link *into, struct list_link *from) {
     }
 }
 
-/* A merge sort from the bottom up: runs[i] is empty or has 2^i records. */
+/* A bottom-up merge sort: runs[i] is either empty or has 2^i records. */
 const struct list_link *record_store_in_order(struct record_store *store) {
     enum { RUNS = 32 };
     struct list_link runs[RUNS], carry;

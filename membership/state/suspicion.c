@@ -7,13 +7,13 @@
 #include "membership/state/node_state.h"
 
 enum {
-    ACCUSATIONS_PER_PERIOD = 2,
+    SUSPICIONS_PER_PERIOD = 2,
     CONFIRMATIONS_PER_PERIOD = 10,
     BURST_OWN = 1, /* in periods */
     BURST_OTHER = 2,
     /* With the failed probe, a process must stall for 1.2 periods before a suspicion is firm. */
     FIRM_PERIOD_PERCENT = 90,
-    STALL_PERIODS = 3 /* a process that stands still for less is never declared dead */
+    STALL_PERIODS = 3 /* a process that stalls for less is never declared dead */
 };
 
 uint64_t suspicion_timeout_ns(uint32_t confirmations, uint32_t k, uint64_t min_ns,
@@ -32,7 +32,7 @@ void suspicions_init(struct node_state *state) {
                                             .by_slot = map_of(state->memory, HENGE_MEMORY_MEMBER),
                                             .free_first = NO_SLOT,
                                             .next_ns = TIME_NEVER,
-                                            .accusers_max = is_confirmed ? ACCUSERS_MAX : 1,
+                                            .reporters_max = is_confirmed ? REPORTERS_MAX : 1,
                                             .others = {.memory = state->memory}};
 }
 
@@ -40,7 +40,7 @@ void suspicions_deinit(struct suspicions *suspicions) {
     memory_release(suspicions->memory, suspicions->entries,
                    suspicions->capacity * sizeof(*suspicions->entries), HENGE_MEMORY_MEMBER);
     map_deinit(&suspicions->by_slot);
-    accuser_budgets_deinit(&suspicions->others);
+    reporter_limits_deinit(&suspicions->others);
 }
 
 /* Each member has at most one suspicion, so members_max bounds this array too. */
@@ -66,11 +66,11 @@ void suspicion_start(struct suspicions *suspicions, uint32_t slot, uint64_t now_
         id = suspicions->reached++;
     }
     suspicions->entries[id] = (struct suspicion){
-        .started_ns = now_ns, .told_ns = now_ns, .slot = slot, .next_free = NO_SLOT};
+        .started_ns = now_ns, .gossiped_ns = now_ns, .slot = slot, .next_free = NO_SLOT};
     (void)map_set(&suspicions->by_slot, slot, id); /* reserved */
     suspicions->count++;
     suspicions->begun++;
-    suspicions->next_ns = 0; /* the next pass calculates it */
+    suspicions->next_ns = 0; /* computed by the next pass */
 }
 
 void suspicion_end(struct suspicions *suspicions, uint32_t id) {
@@ -85,10 +85,10 @@ void suspicion_end(struct suspicions *suspicions, uint32_t id) {
     }
 }
 
-bool suspicion_has(const struct suspicions *suspicions, uint32_t id, uint64_t accuser) {
+bool suspicion_has(const struct suspicions *suspicions, uint32_t id, uint64_t reporter) {
     const struct suspicion *suspicion = &suspicions->entries[id];
-    for (size_t i = 0; i < suspicion->accusers_count; i++) {
-        if (suspicion->accusers[i] == accuser) {
+    for (size_t i = 0; i < suspicion->reporters_count; i++) {
+        if (suspicion->reporters[i] == reporter) {
             return true;
         }
     }
@@ -116,19 +116,19 @@ void suspicions_thaw(struct suspicions *suspicions, uint64_t frozen_ns, uint64_t
     }
 }
 
-uint32_t suspicions_by(const struct suspicions *suspicions, uint64_t accuser) {
+uint32_t suspicions_by(const struct suspicions *suspicions, uint64_t reporter) {
     uint32_t count = 0;
     for (uint32_t id = 0; id < suspicions->reached; id++) {
-        count += suspicions->entries[id].slot != NO_SLOT && suspicion_has(suspicions, id, accuser);
+        count += suspicions->entries[id].slot != NO_SLOT && suspicion_has(suspicions, id, reporter);
     }
     return count;
 }
 
-/* `periods`: the burst. */
-static bool accuser_budget_spend(struct suspicion_rate_limit *budget, bool is_first,
-                                 uint32_t periods, uint64_t period_ns, uint64_t now_ns) {
+/* `periods` is the burst size. */
+static bool rate_limit_spend(struct suspicion_rate_limit *budget, bool is_first, uint32_t periods,
+                             uint64_t period_ns, uint64_t now_ns) {
     uint64_t *empty_ns = is_first ? &budget->begun_ns : &budget->confirmed_ns;
-    uint64_t each_ns = period_ns / (is_first ? ACCUSATIONS_PER_PERIOD : CONFIRMATIONS_PER_PERIOD);
+    uint64_t each_ns = period_ns / (is_first ? SUSPICIONS_PER_PERIOD : CONFIRMATIONS_PER_PERIOD);
     uint64_t from_ns = *empty_ns > now_ns ? *empty_ns : now_ns;
     if (from_ns + each_ns > now_ns + periods * period_ns) {
         return false;
@@ -141,19 +141,19 @@ static uint64_t last_ns(const struct suspicion_rate_limit *budget) {
     return budget->begun_ns > budget->confirmed_ns ? budget->begun_ns : budget->confirmed_ns;
 }
 
-void accuser_budgets_deinit(struct suspicion_rate_limits *budgets) {
+void reporter_limits_deinit(struct suspicion_rate_limits *budgets) {
     memory_release(budgets->memory, budgets->entries, budgets->count * sizeof(*budgets->entries),
                    HENGE_MEMORY_MEMBER);
 }
 
-/* The entry of this accuser, or one to reuse: an unused entry, a new one, or the least recently
- * active one. NULL: no memory for the first entry. */
+/* Returns this reporter's entry, or else an unused one, a new one, or the least recently active
+ * one. Returns NULL if the first entry cannot be allocated. */
 static struct suspicion_rate_limit *entry_for(struct suspicion_rate_limits *budgets,
-                                              uint64_t accuser) {
+                                              uint64_t reporter) {
     struct suspicion_rate_limit *oldest = budgets->entries;
     for (uint32_t i = 0; i < budgets->count; i++) {
         struct suspicion_rate_limit *entry = &budgets->entries[i];
-        if (entry->accuser == accuser) {
+        if (entry->reporter == reporter) {
             return entry;
         }
         if (last_ns(entry) < last_ns(oldest)) {
@@ -165,81 +165,83 @@ static struct suspicion_rate_limit *entry_for(struct suspicion_rate_limits *budg
     }
     const uint32_t first = budgets->count;
     return memory_make_room(budgets->memory, &budgets->entries, &budgets->count, first,
-                            ACCUSERS_WATCHED_MAX, sizeof(*oldest), HENGE_MEMORY_MEMBER)
+                            REPORTERS_TRACKED_MAX, sizeof(*oldest), HENGE_MEMORY_MEMBER)
                ? &budgets->entries[first]
                : oldest;
 }
 
-bool accuser_budgets_spend(struct suspicion_rate_limits *budgets, uint64_t accuser, bool is_first,
+bool reporter_limits_spend(struct suspicion_rate_limits *budgets, uint64_t reporter, bool is_first,
                            uint64_t period_ns, uint64_t now_ns) {
-    struct suspicion_rate_limit *found = entry_for(budgets, accuser);
+    struct suspicion_rate_limit *found = entry_for(budgets, reporter);
     if (found == NULL) {
         return false;
     }
-    if (found->accuser != accuser) {
-        *found = (struct suspicion_rate_limit){.accuser = accuser};
+    if (found->reporter != reporter) {
+        *found = (struct suspicion_rate_limit){.reporter = reporter};
     }
-    return accuser_budget_spend(found, is_first, BURST_OTHER, period_ns, now_ns);
+    return rate_limit_spend(found, is_first, BURST_OTHER, period_ns, now_ns);
 }
 
 bool suspicions_spend(struct node_state *state, bool is_first) {
-    return !state->settings.profile->is_accuser_weighed ||
-           accuser_budget_spend(&state->suspicions.own, is_first, BURST_OWN,
-                                state->settings.probe_period_ns, state->now_ns);
+    return !state->settings.profile->vets_reporters ||
+           rate_limit_spend(&state->suspicions.own, is_first, BURST_OWN,
+                            state->settings.probe_period_ns, state->now_ns);
 }
 
-/* True if an accusation by this member counts: it must be ALIVE itself. */
-static bool counts(const struct node_state *state, uint64_t accuser) {
-    if (!state->settings.profile->is_accuser_weighed) {
+/* A reporter counts only while it is ALIVE itself. */
+static bool is_eligible(const struct node_state *state, uint64_t reporter) {
+    if (!state->settings.profile->vets_reporters) {
         return true;
     }
-    uint32_t slot = table_find(&state->table, accuser);
+    uint32_t slot = table_find(&state->table, reporter);
     return slot != NO_SLOT && member_at(state, slot)->status == HENGE_ALIVE;
 }
 
-/* Adds an accuser that is not in the set. In a full set, one that counts replaces one that does
- * not. Otherwise a member whose first accusers have died would stay suspected for ever. */
-static bool add_accuser(struct node_state *state, struct suspicion *suspicion, uint64_t accuser) {
-    uint32_t at = suspicion->accusers_count;
-    if (at == state->suspicions.accusers_max) {
-        for (at = 0; at < suspicion->accusers_count && counts(state, suspicion->accusers[at]);) {
+/* Adds a reporter that is not yet in the set. In a full set, an eligible reporter replaces an
+ * ineligible one. Otherwise a member whose first reporters have died would stay suspected
+ * forever. */
+static bool add_reporter(struct node_state *state, struct suspicion *suspicion, uint64_t reporter) {
+    uint32_t at = suspicion->reporters_count;
+    if (at == state->suspicions.reporters_max) {
+        for (at = 0;
+             at < suspicion->reporters_count && is_eligible(state, suspicion->reporters[at]);) {
             at++;
         }
-        if (at == suspicion->accusers_count || !counts(state, accuser)) {
+        if (at == suspicion->reporters_count || !is_eligible(state, reporter)) {
             return false;
         }
     } else {
-        suspicion->accusers_count++;
+        suspicion->reporters_count++;
     }
-    suspicion->accusers[at] = accuser;
+    suspicion->reporters[at] = reporter;
     state->suspicions.next_ns = 0;
     return true;
 }
 
-/* The first accuser starts the suspicion. All others confirm it. */
-bool suspicion_add_accusers(struct node_state *state, uint32_t slot, const struct update *update) {
+/* The first reporter starts the suspicion, and the others confirm it. */
+bool suspicion_add_reporters(struct node_state *state, uint32_t slot, const struct update *update) {
     struct suspicions *suspicions = &state->suspicions;
     uint32_t id = suspicion_of(&state->suspicions, slot);
-    bool is_weighed = state->settings.profile->is_accuser_weighed;
-    bool is_news = false;
-    for (size_t i = 0; i < update->accusers_count; i++) {
-        uint64_t accuser = update->accusers[i];
-        bool is_first = suspicions->entries[id].accusers_count == 0;
-        /* No member accuses itself, and each accuser counts once. */
-        if (accuser == update->name_hash || suspicion_has(suspicions, id, accuser)) {
+    bool is_weighed = state->settings.profile->vets_reporters;
+    bool is_new = false;
+    for (size_t i = 0; i < update->reporters_count; i++) {
+        uint64_t reporter = update->reporters[i];
+        bool is_first = suspicions->entries[id].reporters_count == 0;
+        /* A member cannot report itself, and each reporter counts once. */
+        if (reporter == update->name_hash || suspicion_has(suspicions, id, reporter)) {
             continue;
         }
-        if (is_weighed && accuser != state->name_hash &&
-            !accuser_budgets_spend(&suspicions->others, accuser, is_first,
+        if (is_weighed && reporter != state->name_hash &&
+            !reporter_limits_spend(&suspicions->others, reporter, is_first,
                                    state->settings.probe_period_ns, state->now_ns)) {
             continue;
         }
-        is_news |= add_accuser(state, &suspicions->entries[id], accuser);
+        is_new |= add_reporter(state, &suspicions->entries[id], reporter);
     }
-    return is_news;
+    return is_new;
 }
 
-/* The time in which an accusation reaches all members and its refutation comes back. */
+/* The time for a suspicion to reach all members and its refutation to come back. */
 static uint64_t refutation_time(const struct node_state *state, uint32_t size) {
     return 2 * dissemination_bound_of_size(state, size);
 }
@@ -247,7 +249,7 @@ static uint64_t refutation_time(const struct node_state *state, uint32_t size) {
 static uint64_t min_of_size(const struct node_state *state, uint32_t size) {
     uint64_t period = state->settings.probe_period_ns;
     uint32_t alpha = state->settings.profile->suspicion_alpha;
-    if (alpha > 0) { /* memberlist's time grows with the size of the cluster */
+    if (alpha > 0) { /* memberlist's timeout grows with the cluster size */
         double scale = logarithm_decimal((double)size);
         return (uint64_t)((double)(alpha * period) * (scale < 1 ? 1 : scale));
     }
@@ -256,16 +258,16 @@ static uint64_t min_of_size(const struct node_state *state, uint32_t size) {
     return refuted_ns > stall_ns ? refuted_ns : stall_ns;
 }
 
-/* The shortest suspicion of a member whose host says that no process listens at its port: it has
- * ended, and does not only stand still. But it may be about to come back, and a restart of a moment
- * should move no keys. That happens more often in a larger cluster, which therefore waits longer.
- * From 1,000 members on there is no difference. */
-static uint64_t ended_min_of_size(const struct node_state *state, uint32_t size, uint64_t min_ns) {
+/* The minimum timeout for a member whose host reports a closed port, meaning that the process has
+ * exited rather than stalled. It may be about to restart, however, and a brief restart should not
+ * move keys. That happens more often in a larger cluster, which therefore waits longer. From 1,000
+ * members up, this equals the normal minimum. */
+static uint64_t exited_min_of_size(const struct node_state *state, uint32_t size, uint64_t min_ns) {
     uint64_t period = state->settings.probe_period_ns;
     uint64_t scaled_ns = (uint64_t)(logarithm_decimal((double)size) * (double)period);
     uint64_t refuted_ns = refutation_time(state, size) + period / 4;
-    uint64_t ended_ns = scaled_ns > refuted_ns ? scaled_ns : refuted_ns;
-    return ended_ns < min_ns ? ended_ns : min_ns;
+    uint64_t exited_ns = scaled_ns > refuted_ns ? scaled_ns : refuted_ns;
+    return exited_ns < min_ns ? exited_ns : min_ns;
 }
 
 static uint64_t max_of(const struct node_state *state, uint64_t min_ns) {
@@ -281,14 +283,14 @@ uint64_t suspicion_max_ns(const struct node_state *state, uint32_t size) {
     return max_of(state, min_of_size(state, size));
 }
 
-static uint32_t accusers_that_count(const struct node_state *state,
-                                    const struct suspicion *suspicion) {
-    if (!state->settings.profile->is_accuser_weighed) {
-        return suspicion->accusers_count > 0 ? suspicion->accusers_count : 1;
+static uint32_t eligible_reporters(const struct node_state *state,
+                                   const struct suspicion *suspicion) {
+    if (!state->settings.profile->vets_reporters) {
+        return suspicion->reporters_count > 0 ? suspicion->reporters_count : 1;
     }
     uint32_t count = 0;
-    for (size_t i = 0; i < suspicion->accusers_count; i++) {
-        count += counts(state, suspicion->accusers[i]);
+    for (size_t i = 0; i < suspicion->reporters_count; i++) {
+        count += is_eligible(state, suspicion->reporters[i]);
     }
     return count;
 }
@@ -303,7 +305,7 @@ static uint32_t confirmations_possible(const struct node_state *state) {
 static bool is_unreachable_for_all(const struct node_state *state,
                                    const struct suspicion *suspicion) {
     return suspicion->unreachable_ns != 0 &&
-           accusers_that_count(state, suspicion) > confirmations_possible(state);
+           eligible_reporters(state, suspicion) > confirmations_possible(state);
 }
 
 void suspicion_probed(struct node_state *state, uint32_t slot, bool is_unreachable,
@@ -316,7 +318,7 @@ void suspicion_probed(struct node_state *state, uint32_t slot, bool is_unreachab
     if (is_unreachable && state->settings.profile->has_self_quarantine) {
         suspicion->unreachable_ns = state->now_ns;
     }
-    suspicion->is_port_closed = is_port_closed && state->settings.profile->is_end_weighed;
+    suspicion->is_port_closed = is_port_closed && state->settings.profile->uses_closed_port;
     if (is_unreachable || suspicion->is_port_closed) {
         state->suspicions.next_ns = 0;
     }
@@ -329,61 +331,61 @@ void suspicion_asked(struct node_state *state, uint32_t slot, bool is_answered) 
     }
     struct suspicion *suspicion = &state->suspicions.entries[id];
     suspicion->silent_ns = is_answered ? 0 : state->now_ns;
-    if (is_answered) { /* its time begins again */
+    if (is_answered) { /* restart the timeout */
         suspicion->started_ns = state->now_ns;
         suspicion->unreachable_ns = 0;
     }
     state->suspicions.next_ns = 0;
 }
 
-bool suspicion_verdict_is_shared(const struct node_state *state, uint32_t slot) {
+bool suspicion_expiry_is_shared(const struct node_state *state, uint32_t slot) {
     const struct suspicion *suspicion =
         &state->suspicions.entries[suspicion_of(&state->suspicions, slot)];
     return !suspicion->is_port_closed ||
            suspicion->started_ns + suspicion_min_ns(state) <= state->now_ns;
 }
 
-/* When this suspicion becomes a verdict; TIME_NEVER when no accuser counts. The accusers are
- * counted only if that can change the next deadline. Otherwise the result may be too early. */
-static uint64_t verdict_time(const struct node_state *state, const struct suspicion *suspicion,
-                             const struct judgement *judgement) {
+/* When this suspicion expires, or TIME_NEVER if it has no eligible reporter. Reporters are counted
+ * only if that could change the next deadline; otherwise the result may be too early. */
+static uint64_t expiry_time(const struct node_state *state, const struct suspicion *suspicion,
+                            const struct suspicion_scan *scan) {
     if (is_unreachable_for_all(state, suspicion)) {
         return suspicion->unreachable_ns;
     }
-    uint64_t min_ns = suspicion->is_port_closed ? judgement->ended_min_ns : judgement->min_ns;
+    uint64_t min_ns = suspicion->is_port_closed ? scan->exited_min_ns : scan->min_ns;
     uint64_t first_ns = suspicion->started_ns + min_ns;
-    if (first_ns > state->now_ns && first_ns >= judgement->next_ns) {
+    if (first_ns > state->now_ns && first_ns >= scan->next_ns) {
         return first_ns;
     }
-    uint32_t accusers = accusers_that_count(state, suspicion);
-    if (accusers == 0 || MUTANT(SUSPICION_ENDLESS)) {
+    uint32_t reporters = eligible_reporters(state, suspicion);
+    if (reporters == 0 || MUTANT(SUSPICION_ENDLESS)) {
         return TIME_NEVER;
     }
     uint32_t k = confirmations_possible(state);
-    if (accusers > k) {
+    if (reporters > k) {
         return first_ns;
     }
     return suspicion->started_ns +
-           suspicion_timeout_ns(accusers - 1, k, judgement->min_ns, judgement->max_ns);
+           suspicion_timeout_ns(reporters - 1, k, scan->min_ns, scan->max_ns);
 }
 
-/* When to check a suspicion with too few accusers again. The suspect may have refuted it, and only
- * this node may have missed the refutation. */
-static uint64_t look_again(struct node_state *state, struct suspicion *suspicion, uint64_t min_ns,
-                           bool has_verdict, bool *is_due_out) {
+/* When to recheck a suspicion that has too few reporters. The suspect may have refuted it, with
+ * only this node missing the refutation. */
+static uint64_t recheck_time(struct node_state *state, struct suspicion *suspicion, uint64_t min_ns,
+                             bool can_expire, bool *is_due_out) {
     if (!state->settings.profile->is_suspicion_verified ||
-        (has_verdict && suspicion->accusers_count == state->suspicions.accusers_max)) {
+        (can_expire && suspicion->reporters_count == state->suspicions.reporters_max)) {
         return TIME_NEVER;
     }
-    if (suspicion->told_ns + min_ns <= state->now_ns) {
-        suspicion->told_ns = state->now_ns;
+    if (suspicion->gossiped_ns + min_ns <= state->now_ns) {
+        suspicion->gossiped_ns = state->now_ns;
         *is_due_out = true;
     }
-    return suspicion->told_ns + min_ns;
+    return suspicion->gossiped_ns + min_ns;
 }
 
-bool suspicions_judge(struct node_state *state, struct judgement *judgement, uint64_t watermark_ns,
-                      uint64_t frozen_until_ns) {
+bool suspicions_scan_begin(struct node_state *state, struct suspicion_scan *scan,
+                           uint64_t watermark_ns, uint64_t frozen_until_ns) {
     struct suspicions *suspicions = &state->suspicions;
     if (suspicions->next_ns > state->now_ns && !suspicions->is_watermark_wanted) {
         return false;
@@ -394,16 +396,16 @@ bool suspicions_judge(struct node_state *state, struct judgement *judgement, uin
         return false;
     }
     uint64_t min_ns = suspicion_min_ns(state);
-    *judgement = (struct judgement){.watermark_ns = watermark_ns,
-                                    .min_ns = min_ns,
-                                    .max_ns = max_of(state, min_ns),
-                                    .ended_min_ns =
-                                        ended_min_of_size(state, table_size(&state->table), min_ns),
-                                    .next_ns = TIME_NEVER};
+    *scan = (struct suspicion_scan){
+        .watermark_ns = watermark_ns,
+        .min_ns = min_ns,
+        .max_ns = max_of(state, min_ns),
+        .exited_min_ns = exited_min_of_size(state, table_size(&state->table), min_ns),
+        .next_ns = TIME_NEVER};
     return true;
 }
 
-static bool becomes_firm(const struct node_state *state, struct judgement *judgement,
+static bool becomes_firm(const struct node_state *state, struct suspicion_scan *scan,
                          const struct suspicion *suspicion) {
     if (suspicion->is_firm || state->observer.on_firm_suspicion == NULL) {
         return false;
@@ -411,69 +413,69 @@ static bool becomes_firm(const struct node_state *state, struct judgement *judge
     const uint64_t due_ns =
         suspicion->started_ns + state->settings.probe_period_ns / 100 * FIRM_PERIOD_PERCENT;
     if (suspicion->is_port_closed) {
-        return accusers_that_count(state, suspicion) > 0;
+        return eligible_reporters(state, suspicion) > 0;
     }
     if (due_ns > state->now_ns) {
-        judgement->next_ns = time_earlier(judgement->next_ns, due_ns);
+        scan->next_ns = time_earlier(scan->next_ns, due_ns);
         return false;
     }
-    if (accusers_that_count(state, suspicion) <= (confirmations_possible(state) > 0 ? 1U : 0U)) {
+    if (eligible_reporters(state, suspicion) <= (confirmations_possible(state) > 0 ? 1U : 0U)) {
         return false;
     }
     /* The refutation may be among the packets that have not been read yet. */
-    judgement->is_watermark_wanted |= due_ns > judgement->watermark_ns;
-    return due_ns <= judgement->watermark_ns;
+    scan->is_watermark_wanted |= due_ns > scan->watermark_ns;
+    return due_ns <= scan->watermark_ns;
 }
 
-static enum verdict judge(struct node_state *state, struct judgement *judgement,
-                          struct suspicion *suspicion) {
-    if (becomes_firm(state, judgement, suspicion)) {
+static enum suspicion_action evaluate(struct node_state *state, struct suspicion_scan *scan,
+                                      struct suspicion *suspicion) {
+    if (becomes_firm(state, scan, suspicion)) {
         suspicion->is_firm = true;
-        judgement->id--; /* its verdict may be due too */
-        return VERDICT_FIRM;
+        scan->id--; /* revisit it, since it may also have expired */
+        return SUSPICION_FIRM;
     }
-    uint64_t due_ns = verdict_time(state, suspicion, judgement);
+    uint64_t due_ns = expiry_time(state, suspicion, scan);
     if (due_ns > state->now_ns) {
         bool is_due = false;
-        uint64_t again_ns =
-            look_again(state, suspicion, judgement->min_ns, due_ns != TIME_NEVER, &is_due);
-        judgement->next_ns = time_earlier(judgement->next_ns, time_earlier(due_ns, again_ns));
-        return is_due ? VERDICT_LOOK_AGAIN : VERDICT_NONE;
+        uint64_t recheck_ns =
+            recheck_time(state, suspicion, scan->min_ns, due_ns != TIME_NEVER, &is_due);
+        scan->next_ns = time_earlier(scan->next_ns, time_earlier(due_ns, recheck_ns));
+        return is_due ? SUSPICION_RECHECK : SUSPICION_NO_ACTION;
     }
-    /* Only a silence after its time counts. Without room for the question, the next pass asks. */
+    /* Only a query that times out after the expiry counts. If none can be sent now, the next pass
+     * retries. */
     if (state->settings.verifies_members && suspicion->silent_ns < due_ns) {
-        const uint64_t again_ns = state->now_ns + state->settings.probe_period_ns;
-        judgement->next_ns = time_earlier(judgement->next_ns, again_ns);
-        return VERDICT_ASK;
+        const uint64_t recheck_ns = state->now_ns + state->settings.probe_period_ns;
+        scan->next_ns = time_earlier(scan->next_ns, recheck_ns);
+        return SUSPICION_QUERY;
     }
-    if (due_ns > judgement->watermark_ns && !MUTANT(WAKES_BLIND)) {
-        judgement->is_watermark_wanted = true;
-        return VERDICT_NONE;
+    if (due_ns > scan->watermark_ns && !MUTANT(WAKES_BLIND)) {
+        scan->is_watermark_wanted = true;
+        return SUSPICION_NO_ACTION;
     }
-    judgement->next_ns =
-        state
-            ->now_ns; /* a death makes the cluster smaller and the times shorter: check all again */
-    return VERDICT_DEAD;
+    scan->next_ns =
+        state->now_ns; /* a death shrinks the cluster and the timeouts, so recheck all */
+    return SUSPICION_EXPIRED;
 }
 
-enum verdict suspicions_next_verdict(struct node_state *state, struct judgement *judgement,
-                                     uint32_t *slot_out) {
+enum suspicion_action suspicions_scan_next(struct node_state *state, struct suspicion_scan *scan,
+                                           uint32_t *slot_out) {
     struct suspicions *suspicions = &state->suspicions;
-    while (judgement->id < suspicions->reached) {
-        struct suspicion *suspicion = &suspicions->entries[judgement->id++];
+    while (scan->id < suspicions->reached) {
+        struct suspicion *suspicion = &suspicions->entries[scan->id++];
         *slot_out = suspicion->slot;
-        enum verdict verdict =
-            suspicion->slot == NO_SLOT ? VERDICT_NONE : judge(state, judgement, suspicion);
-        if (verdict != VERDICT_NONE) {
-            return verdict;
+        enum suspicion_action action =
+            suspicion->slot == NO_SLOT ? SUSPICION_NO_ACTION : evaluate(state, scan, suspicion);
+        if (action != SUSPICION_NO_ACTION) {
+            return action;
         }
     }
-    suspicions->is_watermark_wanted = judgement->is_watermark_wanted;
+    suspicions->is_watermark_wanted = scan->is_watermark_wanted;
     /* The caller steps again once the watermark has caught up. A deadline of now would only make it
      * spin. The retry covers a caller that does not step. */
-    if (judgement->is_watermark_wanted && judgement->next_ns > state->now_ns + RETRY_NS) {
-        judgement->next_ns = state->now_ns + RETRY_NS;
+    if (scan->is_watermark_wanted && scan->next_ns > state->now_ns + RETRY_NS) {
+        scan->next_ns = state->now_ns + RETRY_NS;
     }
-    suspicions->next_ns = judgement->next_ns;
-    return VERDICT_NONE;
+    suspicions->next_ns = scan->next_ns;
+    return SUSPICION_NO_ACTION;
 }

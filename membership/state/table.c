@@ -21,7 +21,7 @@ uint32_t table_find(const struct table *table, uint64_t name_hash) {
     return slot == TABLE_NONE ? NO_SLOT : slot;
 }
 
-/* One block has the slots, and then the live list. */
+/* A single allocation holds the slots, followed by the live list. */
 static size_t block_bytes(uint32_t capacity) {
     return capacity * (sizeof(struct slot) + sizeof(uint16_t));
 }
@@ -52,7 +52,7 @@ static bool grow(struct table *table) {
     return true;
 }
 
-/* A sixteenth more, so that the next joiner does not make the arrays grow again. */
+/* Adds a sixteenth, so that the next joiner does not make the arrays grow again. */
 void table_expect(struct table *table, uint32_t members) {
     if (members > table->expected && members <= table->max) {
         table->expected = members + members / 16;
@@ -78,7 +78,7 @@ uint32_t table_take(struct table *table, const struct record *record) {
     return slot;
 }
 
-/* The old member goes last, because both may have the same record. */
+/* The old member is released last, because both may have the same record. */
 void table_member_set(struct table *table, uint32_t slot, const struct member *member) {
     if (slot == 0) {
         struct record *before = table->own.record;
@@ -175,7 +175,7 @@ void table_rezone(struct table *table) {
     }
 }
 
-void table_counted_out(struct table *table, uint32_t slot) {
+void table_uncount(struct table *table, uint32_t slot) {
     const struct member *member = table_member(table, slot);
     table->statuses[member->status]--;
     if (!is_live(member)) {
@@ -187,7 +187,7 @@ void table_counted_out(struct table *table, uint32_t slot) {
     live_remove(table, slot);
 }
 
-void table_counted_in(struct table *table, uint32_t slot) {
+void table_count(struct table *table, uint32_t slot) {
     const struct member *member = table_member(table, slot);
     table->statuses[member->status]++;
     table->slots[slot].is_changed = true;

@@ -89,9 +89,9 @@ static const struct successors *list_of(struct node_state *state, bool is_near, 
     return list;
 }
 
-/* How many of `count` copies leave the zone: a quarter and at least one, but on average no more
- * than if all targets were drawn from all members. If the zone is too small for its share, the
- * other copies leave it too. */
+/* How many of `count` copies cross zones: a quarter, and at least one, but on average no more than
+ * with uniformly random targets. If this zone is too small for its share, the excess crosses
+ * too. */
 static uint32_t crossing(struct node_state *state, uint32_t count) {
     const struct table *table = &state->table;
     uint32_t far = table->live_count - table->near_count;
@@ -137,7 +137,7 @@ static uint32_t take(const struct successors *list, uint32_t all, uint32_t offse
     count = count > known ? known : count;
     for (uint32_t i = 0; i < count; i++) {
         uint32_t at = offset + i;
-        /* Continues round the circle if the list has all successors; else begins it again. */
+        /* Wraps around at the end of the list, whether or not it has all successors. */
         slots_out[i] = list->slots[at % (known < all ? known : all)];
     }
     return count;
@@ -163,7 +163,8 @@ uint32_t targets_successors(struct node_state *state, uint32_t sent, bool has_fi
                        cross, slots_out + near);
 }
 
-/* How many members of the list come before `distance`. The list is complete up to there. */
+/* The number of members in the list that are closer than `distance`. The list is complete up to
+ * that point. */
 static uint32_t count_before(const struct node_state *state, const struct successors *list,
                              uint64_t distance) {
     uint32_t count = 0;

@@ -1,14 +1,13 @@
-/* membership/state/targets.h - chooses the members that get news: members at random, or this node's
- * successors.
+/* membership/state/targets.h - chooses gossip targets: random members, or this node's successors.
  *
- * Successors are the members that follow this node in the circle of name hashes. There is one list
- * for this node's zone (equal region and zone) and one for all other zones. NEAR_SHARE of NEAR_OF
- * copies of a wave stay in the zone; the others leave it. On average no more copies leave than if
- * all targets were drawn from all members, so that a large zone does not flood a small one. Without
- * zones all members are near.
+ * Successors are the members that follow this node in name hash order, which wraps around. There is
+ * one list for this node's zone (same region and zone) and one for all other zones. NEAR_SHARE out
+ * of NEAR_OF copies in a wave stay in the zone. On average, no more copies cross zones than with
+ * uniformly random targets, so that a large zone does not flood a small one. Without zones, all
+ * members are near.
  *
- * A list has the nearest successors without a gap, as far as they are known. When it has become too
- * short, one pass over all members fills it again. */
+ * Each list is a gapless prefix of the known successors. When it gets too short, it is refilled
+ * with one pass over all members. */
 #ifndef MEMBERSHIP_STATE_TARGETS_H
 #define MEMBERSHIP_STATE_TARGETS_H
 
@@ -16,24 +15,24 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Adds a member that can receive news, or removes it. Call targets_remove before the table's count
- * changes, and targets_add after it. */
+/* Adds or removes a member that can receive gossip. Call targets_remove before the table's counts
+ * change, and targets_add afterwards. */
 void targets_add(struct node_state *state, uint32_t slot);
 void targets_remove(struct node_state *state, uint32_t slot);
 /* This node has moved to another zone. */
 void targets_rezone(struct node_state *state);
 
-/* Chooses up to `count` distinct members for a first wave: the next successor, in the zone if
- * possible, and others at random. A single target is random. Returns how many. */
+/* Chooses up to `count` distinct targets for a first wave, and returns their number: the first
+ * successor, in this zone if possible, and random members. A single target is random. */
 uint32_t targets_first(struct node_state *state, uint32_t count, uint32_t *slots_out);
-/* Chooses up to `count` successors for a later wave. `sent` copies have gone to the successors
- * before them, and one more to the successor from targets_first if `has_first`. */
+/* Chooses up to `count` successors for a later wave. It skips the `sent` successors that already
+ * have a copy, and also the one from targets_first if `has_first` is set. */
 uint32_t targets_successors(struct node_state *state, uint32_t sent, bool has_first, uint32_t count,
                             uint32_t *slots_out);
-/* True if this node is one of the `count` members that come before this one in the circle. */
+/* True if this node is one of the member's `count` nearest predecessors. */
 bool targets_is_predecessor(struct node_state *state, uint32_t slot, uint32_t count);
-/* A DEAD member that should get the news, so that it can refute its death if it is alive; NO_SLOT:
- * none now. */
+/* A DEAD member to gossip to, so that it can refute its death if it is alive, or NO_SLOT if none is
+ * due. */
 uint32_t targets_dead(struct node_state *state);
 
 #endif

@@ -19,7 +19,7 @@ void tombstones_deinit(struct tombstones *tombstones) {
     map_deinit(&tombstones->by_name);
 }
 
-/* All move by the same time, so they stay in the order of their expiry. */
+/* All expiry times shift equally, so their order is preserved. */
 void tombstones_retain(struct tombstones *tombstones, uint64_t retention_ns) {
     for (uint32_t i = 0; i < tombstones->reached; i++) {
         struct tombstone *entry = &tombstones->entries[i];
@@ -79,14 +79,14 @@ static struct henge_address former_peer(struct tombstones *tombstones) {
     return tombstone->liveness.status == HENGE_DEAD ? tombstone->address : none;
 }
 
-/* Takes an entry, and removes the oldest tombstone if all are in use. NO_SLOT: there is no memory
- * for a first one. */
+/* Allocates an entry, displacing the oldest tombstone if all are in use. Returns NO_SLOT if the
+ * first entry cannot be allocated. */
 static uint32_t take(struct tombstones *tombstones, struct henge_address *dropped_out) {
-    bool has_room = tombstones->free_first != NO_SLOT ||
-                    memory_make_room(tombstones->memory, &tombstones->entries,
-                                     &tombstones->capacity, tombstones->reached, tombstones->max,
-                                     sizeof(*tombstones->entries), HENGE_MEMORY_MEMBER);
-    if (!has_room && tombstones->oldest != NO_SLOT) {
+    bool has_space = tombstones->free_first != NO_SLOT ||
+                     memory_make_room(tombstones->memory, &tombstones->entries,
+                                      &tombstones->capacity, tombstones->reached, tombstones->max,
+                                      sizeof(*tombstones->entries), HENGE_MEMORY_MEMBER);
+    if (!has_space && tombstones->oldest != NO_SLOT) {
         *dropped_out = former_peer(tombstones);
         remove_entry(tombstones, tombstones->oldest);
     }

@@ -1,11 +1,11 @@
-/* membership/state/tombstones.h - what this node remembers of members that are not in the table any
- * more.
+/* membership/state/tombstones.h - what this node remembers about members that are no longer in the
+ * table.
  *
- * A tombstone keeps a dead or departed incarnation from coming back through an old message. Only an
- * ALIVE with a higher (generation, version) admits the member again. All tombstones are kept for
- * the same time, so they expire in the order of the list. When the store is full, the oldest one is
- * removed. The address of a DEAD member whose tombstone ends goes back to the caller, which keeps
- * it as a former peer. */
+ * A tombstone keeps an old message from reviving a dead or departed incarnation. Only an ALIVE with
+ * a higher (generation, version) readmits the member. All tombstones have the same retention, so
+ * they expire in list order, and the oldest is displaced when the store is full. When a DEAD
+ * member's tombstone is dropped, its address is returned to the caller, which keeps it as a former
+ * peer. */
 #ifndef MEMBERSHIP_STATE_TOMBSTONES_H
 #define MEMBERSHIP_STATE_TOMBSTONES_H
 
@@ -18,11 +18,11 @@ struct tombstone {
     uint64_t expires_ns;
     struct liveness liveness;
     struct proof proof; /* LEFT: its proof; DEAD: the commitment that a later LEFT must match */
-    struct henge_address address; /* family 0: not known */
-    uint32_t next, previous; /* neighbours in the order of expiry; `next` also links free entries */
-    uint32_t age_ms;         /* how long the member had been dead when the tombstone was put */
+    struct henge_address address; /* family 0 if unknown */
+    uint32_t next, previous;      /* links in expiry order; `next` also links free entries */
+    uint32_t age_ms; /* how long the member had been dead when the tombstone was added */
     uint8_t is_used;
-    /* Learnt from a peer's table: it is not passed on, or it would circulate for ever. */
+    /* Learned from a peer's table. It is not forwarded, or it would circulate forever. */
     uint8_t is_second_hand;
 };
 
@@ -31,7 +31,7 @@ struct tombstones {
     struct tombstone *entries;
     struct map by_name;
     uint32_t count;   /* entries in use */
-    uint32_t reached; /* entries used so far; the others were never written */
+    uint32_t reached; /* high-water mark; later entries are uninitialized */
     uint32_t capacity, max;
     uint32_t oldest, newest, free_first;
     bool has_dropped_dead; /* the tombstone of a DEAD member has expired or been displaced */
@@ -41,28 +41,28 @@ struct tombstones {
 bool tombstones_init(struct tombstones *tombstones, struct memory *memory, uint32_t max,
                      uint64_t retention_ns);
 void tombstones_deinit(struct tombstones *tombstones);
-/* Keeps all tombstones for so long, those that are there too. */
+/* Sets the retention of all tombstones, including existing ones. */
 void tombstones_retain(struct tombstones *tombstones, uint64_t retention_ns);
-/* The tombstone of this name, or NULL. Valid until the next tombstones_put. */
+/* The tombstone for this name, or NULL. Valid until the next tombstones_put. */
 struct tombstone *tombstones_find(const struct tombstones *tombstones, uint64_t name_hash);
-/* Adds or renews a tombstone. *dropped_out, which must not be NULL, gets the address of a DEAD
- * member whose tombstone was removed to make room (family 0: none). */
+/* Adds or renews a tombstone. If that displaces the tombstone of a DEAD member, *dropped_out
+ * receives its address, and otherwise family 0. `dropped_out` must not be NULL. */
 void tombstones_put(struct tombstones *tombstones, uint64_t name_hash,
                     const struct liveness *liveness, const struct henge_address *address,
                     bool is_second_hand, uint64_t now_ns, struct henge_address *dropped_out);
 /* Sets the proof of a tombstone. tombstones_put keeps it while the generation stays the same. */
 void tombstones_prove(struct tombstones *tombstones, uint64_t name_hash, const struct proof *proof);
-/* How long ago the tombstone was put, and how long ago its member died. */
+/* How long ago the tombstone was added, and how long ago its member died. */
 uint64_t tombstone_kept_ns(const struct tombstones *tombstones, const struct tombstone *tombstone,
                            uint64_t now_ns);
 uint64_t tombstone_age_ns(const struct tombstones *tombstones, const struct tombstone *tombstone,
                           uint64_t now_ns);
-/* Sets the age of the death, for a tombstone that has just been put. */
+/* Sets the age of the death, for a tombstone that has just been added. */
 void tombstones_date(struct tombstones *tombstones, uint64_t name_hash, uint32_t age_ms);
 /* The tombstone as an update for other nodes. */
 struct update tombstone_update(const struct tombstone *tombstone);
 void tombstones_remove(struct tombstones *tombstones, uint64_t name_hash);
-/* Removes the oldest tombstone if its time is over. False: there is none to remove. */
+/* Removes the oldest tombstone if it has expired. Returns false if there is none to remove. */
 bool tombstones_expire(struct tombstones *tombstones, uint64_t now_ns,
                        struct henge_address *address_out);
 uint64_t tombstones_deadline(const struct tombstones *tombstones);

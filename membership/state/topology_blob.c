@@ -5,8 +5,8 @@
 #include <string.h>
 
 struct topology_blob *topology_blob_find(struct record_store *store, const struct topology_id *id) {
-    const struct list_link *head = &store->topology_blobs;
-    for (struct list_link *link = head->next; link != head; link = link->next) {
+    const struct list_link *list = &store->topology_blobs;
+    for (struct list_link *link = list->next; link != list; link = link->next) {
         struct topology_blob *blob = LIST_ITEM(link, struct topology_blob, link);
         if (topology_id_is_equal(&blob->id, id)) {
             return topology_blob_retain(blob);

@@ -7,7 +7,7 @@
 
 #include "membership/state/record.h"
 
-/* All 0: no record. */
+/* All zero if there is no record. */
 struct topology_id {
     uint64_t cluster_id, epoch;
     uint64_t hash; /* hash64 of the bytes */
@@ -30,10 +30,11 @@ static inline bool topology_id_is_equal(const struct topology_id *one,
 
 /* Returns a new reference to the blob with this ID, or NULL if no node holds it. */
 struct topology_blob *topology_blob_find(struct record_store *store, const struct topology_id *id);
-/* Returns a blob whose bytes the caller must fill in before the next lookup. NULL: no memory. */
+/* Returns a blob whose bytes the caller must fill in before the next lookup, or NULL if out of
+ * memory. */
 struct topology_blob *topology_blob_create(struct record_store *store, const struct topology_id *id,
                                            size_t size);
-/* Finds the blob with these bytes, or copies them into a new one. NULL: no memory. */
+/* Finds the blob with these bytes, or copies them into a new one. Returns NULL if out of memory. */
 struct topology_blob *topology_blob_get(struct record_store *store, uint64_t cluster_id,
                                         uint64_t epoch, const void *bytes, size_t size);
 /* Adds a reference. Returns the blob. */

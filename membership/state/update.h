@@ -1,7 +1,7 @@
-/* membership/state/update.h - what one node says about one member.
+/* membership/state/update.h - one node's statement about one member.
  *
- * Every message that spreads membership consists of updates, and merge_update takes them. An update
- * points into the message or the table from which it was read. It owns nothing. */
+ * Every message that disseminates membership consists of updates, which are passed to merge_update.
+ * An update owns no memory, and points into the message or table that it was read from. */
 #ifndef MEMBERSHIP_STATE_UPDATE_H
 #define MEMBERSHIP_STATE_UPDATE_H
 
@@ -9,11 +9,11 @@
 #include "membership/state/member.h"
 #include <stdint.h>
 
-/* How a LEFT is proven. On the wire it comes with OWNER or EVICTED. */
+/* How a LEFT is proven. Only OWNER and EVICTED appear on the wire. */
 enum proof_kind {
     PROOF_NONE = 0,
     PROOF_OWNER,     /* the secret whose commitment is in the record */
-    PROOF_EVICTED,   /* an operator's verdict on the generation */
+    PROOF_EVICTED,   /* an operator has evicted the generation */
     PROOF_COMMITMENT /* never on the wire: a tombstone keeps it to check a later LEFT */
 };
 
@@ -21,7 +21,8 @@ struct proof {
     uint8_t kind; /* enum proof_kind */
     union {
         uint8_t bytes[RECORD_PROOF_BYTES]; /* OWNER, COMMITMENT */
-        /* EVICTED: name hash of the member on which the operator gave the order; 0: unknown. */
+        /* EVICTED: the name hash of the member on which the operator issued the command, or 0 if
+         * unknown. */
         uint64_t evictor;
     };
 };
@@ -45,15 +46,16 @@ struct notice {
 struct update {
     uint64_t name_hash;
     struct liveness liveness;
-    uint8_t accusers_count; /* only with SUSPECT */
+    uint8_t reporters_count; /* only with SUSPECT */
     bool has_age;
     uint32_t age_ms; /* how long the sender has, or had, considered the member dead */
     struct notice notice;
-    uint64_t accusers[ACCUSERS_MAX];
+    uint64_t reporters[REPORTERS_MAX];
     struct proof proof;     /* only with LEFT */
     const uint8_t *encoded; /* canonical record of the same generation, or NULL */
     uint16_t encoded_bytes;
-    /* The stored record with these bytes, without a reference; NULL: unknown, or not looked up. */
+    /* The stored record with these bytes, not retained. NULL if it is unknown or was not looked
+     * up. */
     struct record *known;
 };
 

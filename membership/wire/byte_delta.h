@@ -13,10 +13,11 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 
-/* Both sizes are below 2^28. Fails the writer if the delta does not fit, or there is no memory. */
+/* Both sizes must be below 2^28. Fails the writer if the delta does not fit or allocation fails. */
 void byte_delta_encode(struct memory *memory, const uint8_t *base, size_t base_size,
                        const uint8_t *target, size_t target_size, struct bytes_writer *writer);
-/* Reads a delta from any source. False: it is malformed, or does not yield target_size bytes. */
+/* Applies an untrusted delta. Returns false if it is malformed or does not yield target_size
+ * bytes. */
 bool byte_delta_apply(struct bytes_reader delta, const uint8_t *base, size_t base_size,
                       uint8_t *target_out, size_t target_size);
 

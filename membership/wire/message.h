@@ -1,4 +1,4 @@
-/* membership/wire/message.h - the message types, and the head of every message.
+/* membership/wire/message.h - the message types, and the header common to all messages.
  *
  *     u8   type
  *     u8   0; in a PING or ACK the checksums of probe_wire.h
@@ -30,7 +30,7 @@ enum message_type {
     MESSAGE_IDENTITY_REPLY,
     MESSAGE_BROADCAST,
     MESSAGE_RING = 13, /* body in ring_wire.h */
-    MESSAGE_KEYS,      /* the runtime takes it: core/roles/key_spread.h */
+    MESSAGE_KEYS,      /* handled by the runtime: core/roles/key_spread.h */
     MESSAGE_OFFER,
     MESSAGE_SLOW = 16,            /* without a body: protocol/slow_reports.h */
     MESSAGE_COMPARE,              /* protocol/comparison.h */
@@ -46,26 +46,28 @@ enum message_type {
     MESSAGE_NOT_ME,
 };
 
-enum { MESSAGE_HEAD_BYTES = 18 };
+enum { MESSAGE_HEADER_BYTES = 18 };
 
-struct message_head {
+struct message_header {
     uint8_t type;
     uint64_t source_name_hash;
     uint64_t source_generation;
 };
 
-static inline void message_head_put(struct bytes_writer *writer, const struct message_head *head) {
-    bytes_put_u8(writer, head->type);
+static inline void message_header_put(struct bytes_writer *writer,
+                                      const struct message_header *header) {
+    bytes_put_u8(writer, header->type);
     bytes_put_u8(writer, 0);
-    bytes_put_u64(writer, head->source_name_hash);
-    bytes_put_u64(writer, head->source_generation);
+    bytes_put_u64(writer, header->source_name_hash);
+    bytes_put_u64(writer, header->source_generation);
 }
 
-static inline bool message_head_get(struct bytes_reader *reader, struct message_head *head_out) {
-    head_out->type = bytes_get_u8(reader);
+static inline bool message_header_get(struct bytes_reader *reader,
+                                      struct message_header *header_out) {
+    header_out->type = bytes_get_u8(reader);
     (void)bytes_get_u8(reader); /* reserved: skipped, so that a later version can use it */
-    head_out->source_name_hash = bytes_get_u64(reader);
-    head_out->source_generation = bytes_get_u64(reader);
+    header_out->source_name_hash = bytes_get_u64(reader);
+    header_out->source_generation = bytes_get_u64(reader);
     return !reader->failed;
 }
 

@@ -23,11 +23,11 @@ static uint32_t version_get(struct bytes_reader *reader) {
 
 enum probe_wire_result probe_wire_get(struct bytes_reader *reader,
                                       struct probe_message *message_out) {
-    const uint8_t *header = reader->at;
-    if (!message_head_get(reader, &message_out->head)) {
+    const uint8_t *start = reader->at;
+    if (!message_header_get(reader, &message_out->header)) {
         return PROBE_WIRE_MALFORMED;
     }
-    const uint8_t type = message_out->head.type;
+    const uint8_t type = message_out->header.type;
     if (type < MESSAGE_PING || type > MESSAGE_NOT_ME) {
         return PROBE_WIRE_UNKNOWN;
     }
@@ -42,7 +42,7 @@ enum probe_wire_result probe_wire_get(struct bytes_reader *reader,
         message_out->held.version = message_out->held.flags != 0 ? message_out->held.version : 0;
     }
     if (type <= MESSAGE_ACK) {
-        message_out->checksums = header[CHECKSUMS_OFFSET];
+        message_out->checksums = start[CHECKSUMS_OFFSET];
         message_out->vitals.version = version_get(reader);
         message_out->vitals.fingerprint = bytes_get_u64(reader);
         message_out->vitals.fingerprint_age_ms = bytes_get_u32(reader);
@@ -53,12 +53,12 @@ enum probe_wire_result probe_wire_get(struct bytes_reader *reader,
 }
 
 void probe_wire_put(struct bytes_writer *writer, const struct probe_message *message) {
-    const uint8_t type = message->head.type;
+    const uint8_t type = message->header.type;
     ASSERT(type >= MESSAGE_PING && type <= MESSAGE_NOT_ME);
-    uint8_t *header = writer->at;
-    message_head_put(writer, &message->head);
+    uint8_t *start = writer->at;
+    message_header_put(writer, &message->header);
     if (type <= MESSAGE_ACK && !writer->failed) {
-        header[CHECKSUMS_OFFSET] = message->checksums;
+        start[CHECKSUMS_OFFSET] = message->checksums;
     }
     bytes_put_u32(writer, message->sequence);
     if (type != MESSAGE_NACK) {

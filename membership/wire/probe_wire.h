@@ -1,12 +1,12 @@
-/* membership/wire/probe_wire.h - the messages of the detector channel: bytes to a struct and back.
+/* membership/wire/probe_wire.h - encodes and decodes the messages of the detector channel.
  *
- *     PING      asks a member for an answer, and whether it still is this incarnation
- *     ACK       the answer of the pinged member, sent by itself or passed on by a helper
- *     PING_REQ  asks a helper to ping another member
- *     NACK      the helper is alive, but the target has not answered it yet
- *     NOT_ME    the pinged member is not at this address; the sender in the head is
+ *     PING      checks that a member is alive and still has this incarnation
+ *     ACK       the pinged member's reply, sent directly or forwarded by a relay
+ *     PING_REQ  asks a relay to ping another member
+ *     NACK      the relay is alive, but the target has not replied to it yet
+ *     NOT_ME    the pinged member is not at this address; the header identifies who is
  *
- * A body has the fields of its column, in this order:
+ * A body has the fields in its column, in this order:
  *
  *                                     PING  ACK  PING_REQ  NOT_ME  NACK
  *     u32  sequence                    x     x      x        x      x
@@ -16,12 +16,12 @@
  *     16   vitals of the sender        x     x
  *     u32  remaining us                             x
  *
- * An answer has the sequence of its question. The vitals in an ACK are those of the pinged member,
- * also when a helper passes it on; `held` is empty then.
+ * A reply echoes the sequence number of its request. The vitals in an ACK are those of the pinged
+ * member, even if a relay forwards it, in which case `held` is empty.
  *
- * Any bytes decode to a message or to the reason why they are none. A version above VERSION_MAX is
- * malformed. Trailing bytes and unknown flag bits are skipped, so a cluster can run different
- * versions. message.h has the head that comes before a body. */
+ * Decoding accepts arbitrary input, and yields either a message or an error. A version above
+ * VERSION_MAX is malformed. Trailing bytes and unknown flag bits are skipped, so a cluster can run
+ * mixed versions. The header that precedes each body is in message.h. */
 #ifndef MEMBERSHIP_WIRE_PROBE_WIRE_H
 #define MEMBERSHIP_WIRE_PROBE_WIRE_H
 
@@ -29,7 +29,7 @@
 #include "membership/wire/message.h"
 #include <stdint.h>
 
-/* Held: the status at which the sender holds the receiver (PING, ACK) or the target (PING_REQ).
+/* The held status: the sender's view of the receiver (PING, ACK) or of the target (PING_REQ).
  *
  *     u8   bit 0 SUSPECT, bit 1 DEAD; none: ALIVE or unknown
  *     u32  the version with this status; 0 without a flag */
@@ -40,7 +40,7 @@ struct held {
     uint32_t version;
 };
 
-/* Vitals: what a member says about itself.
+/* Vitals: a member's own version and fingerprint.
  *
  *     u32  version, in the generation that the message names
  *     u64  fingerprint of its member table
@@ -66,20 +66,20 @@ uint8_t probe_wire_checksums(uint64_t ring, uint64_t settings, uint32_t sequence
 
 /* Only the fields of its type are set. */
 struct probe_message {
-    struct message_head head;
+    struct message_header header;
     uint32_t sequence;
-    uint64_t name_hash; /* of the target, and its incarnation */
+    uint64_t name_hash; /* of the target, as is the generation */
     uint64_t generation;
     struct held held;
     struct vitals vitals;
-    uint8_t checksums;     /* 0: none */
-    uint32_t remaining_us; /* until the sender judges the target */
+    uint8_t checksums;     /* 0 if there are none */
+    uint32_t remaining_us; /* until the sender's probe ends */
 };
 
 enum probe_wire_result { PROBE_WIRE_OK = 0, PROBE_WIRE_MALFORMED, PROBE_WIRE_UNKNOWN };
 
 /* The longest message: a PING. */
-enum { PROBE_WIRE_BYTES_MAX = MESSAGE_HEAD_BYTES + 41 };
+enum { PROBE_WIRE_BYTES_MAX = MESSAGE_HEADER_BYTES + 41 };
 
 enum probe_wire_result probe_wire_get(struct bytes_reader *reader,
                                       struct probe_message *message_out);

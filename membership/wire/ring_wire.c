@@ -27,7 +27,8 @@ void wire_topology_put(struct bytes_writer *writer, const struct wire_ring *body
 }
 
 bool wire_topology_get(struct bytes_reader *reader, struct wire_ring *body_out) {
-    const bool is_good = wire_ring_get(reader, body_out);
+    const bool is_valid = wire_ring_get(reader, body_out);
     body_out->cluster_id = bytes_get_u64(reader);
-    return is_good && !reader->failed && (body_out->cluster_id == 0) == (body_out->id.version == 0);
+    return is_valid && !reader->failed &&
+           (body_out->cluster_id == 0) == (body_out->id.version == 0);
 }

@@ -1,4 +1,4 @@
-/* membership/wire/ring_wire.h - the body of RING, which tells of an installed ring and carries it.
+/* membership/wire/ring_wire.h - the body of RING, which advertises or carries an installed ring.
  *
  *     u64  version; 0: none
  *     u64  hash of the content; 0 if there is none
@@ -9,8 +9,8 @@
  * TOPOLOGY has the same body, followed by a u64 cluster ID (0: none). Its version is the epoch, its
  * hash is that of the whole record even if the content is deltas, and it has more flags.
  *
- * Bytes that follow belong to a later version and are skipped. message.h has the head that comes
- * before a body, docs/protocol.md who sends what to whom. */
+ * Trailing bytes belong to a later version and are skipped. The header that precedes each body is
+ * in message.h, and docs/protocol.md describes the exchanges. */
 #ifndef MEMBERSHIP_WIRE_RING_WIRE_H
 #define MEMBERSHIP_WIRE_RING_WIRE_H
 
@@ -25,7 +25,7 @@ enum {
     TOPOLOGY_FETCH = 8,     /* the content does not fit in a datagram */
     TOPOLOGY_ANSWER = 16,   /* to a datagram or a census query */
     TOPOLOGY_OUTSIDER = 32, /* the sender doubts that it is in the right cluster */
-    TOPOLOGY_CENSUS = 64    /* the offset is an index and the part a nonce, which answers echo */
+    TOPOLOGY_CENSUS = 64    /* the offset is an index and the part a nonce, which replies echo */
 };
 
 struct wire_ring {

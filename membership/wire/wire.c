@@ -9,8 +9,8 @@ enum {
     PULL_HAS_SUMS = 1,
     PULL_IS_FOR_OFFER = 2,
     HELD_KIND_MASK = 3,
-    HELD_HAS_CHOICES = 4, /* in the same byte as the kind */
-    REPLY_HAS_CROWD = 8,  /* there too */
+    HELD_HAS_CHOICES = 4,     /* in the same byte as the kind */
+    REPLY_HAS_JOIN_BURST = 8, /* likewise */
     UPDATE_STATUS_MASK = 3,
     UPDATE_HAS_RECORD = 4,
     UPDATE_IS_EVICTED = 8,
@@ -22,16 +22,16 @@ enum {
     UPDATE_LENGTH_BYTES = 2,
     UPDATE_FIXED_BYTES = 1 + 4 + 1,
     UPDATE_BYTES_MAX =
-        UPDATE_LENGTH_BYTES + UPDATE_FIXED_BYTES + 2 + RECORD_ENCODED_BYTES_MAX + 8 * ACCUSERS_MAX
+        UPDATE_LENGTH_BYTES + UPDATE_FIXED_BYTES + 2 + RECORD_ENCODED_BYTES_MAX + 8 * REPORTERS_MAX
 };
-_Static_assert(RECORD_PROOF_BYTES <= 8 * ACCUSERS_MAX, "no update has both");
-_Static_assert(AGE_BYTES + NOTICE_BYTES <= 8 * ACCUSERS_MAX, "no update has both");
-_Static_assert(MESSAGE_HEAD_BYTES + WIRE_RECORDS_BYTES + UPDATE_BYTES_MAX <= MESSAGE_BYTES_MAX,
+_Static_assert(RECORD_PROOF_BYTES <= 8 * REPORTERS_MAX, "no update has both");
+_Static_assert(AGE_BYTES + NOTICE_BYTES <= 8 * REPORTERS_MAX, "no update has both");
+_Static_assert(MESSAGE_HEADER_BYTES + WIRE_RECORDS_BYTES + UPDATE_BYTES_MAX <= MESSAGE_BYTES_MAX,
                "the largest record with its suspicion must fit into one message");
-_Static_assert(MESSAGE_HEAD_BYTES + WIRE_RECORDS_BYTES + UPDATE_BYTES_MAX <=
+_Static_assert(MESSAGE_HEADER_BYTES + WIRE_RECORDS_BYTES + UPDATE_BYTES_MAX <=
                    RECORD_MESSAGE_BYTES + RECORD_ENCODED_BYTES_MAX,
                "what RECORD_MESSAGE_BYTES says");
-_Static_assert(MESSAGE_HEAD_BYTES + WIRE_JOIN_REPLY_BYTES + UPDATE_LENGTH_BYTES +
+_Static_assert(MESSAGE_HEADER_BYTES + WIRE_JOIN_REPLY_BYTES + UPDATE_LENGTH_BYTES +
                        UPDATE_FIXED_BYTES + 2 <=
                    RECORD_MESSAGE_BYTES,
                "a join reply has no more beside its first record");
@@ -41,8 +41,8 @@ size_t wire_update_bytes(const struct update *update) {
     size_t proof = update->proof.kind == PROOF_OWNER     ? RECORD_PROOF_BYTES
                    : update->proof.kind == PROOF_EVICTED ? sizeof(update->proof.evictor)
                                                          : 0;
-    return UPDATE_LENGTH_BYTES + UPDATE_FIXED_BYTES + subject + 8 * (size_t)update->accusers_count +
-           proof + (update->has_age ? AGE_BYTES : 0) +
+    return UPDATE_LENGTH_BYTES + UPDATE_FIXED_BYTES + subject +
+           8 * (size_t)update->reporters_count + proof + (update->has_age ? AGE_BYTES : 0) +
            (update->notice.kind != NOTICE_NONE ? NOTICE_BYTES : 0);
 }
 
@@ -59,7 +59,7 @@ static void put_age_and_notice(struct bytes_writer *writer, const struct update 
 }
 
 void wire_update_put(struct bytes_writer *writer, const struct update *update) {
-    ASSERT(update->accusers_count <= ACCUSERS_MAX);
+    ASSERT(update->reporters_count <= REPORTERS_MAX);
     bytes_put_u16(writer, (uint16_t)(wire_update_bytes(update) - UPDATE_LENGTH_BYTES));
     uint8_t kind = update->liveness.status;
     kind |= update->has_age ? UPDATE_HAS_AGE : 0;
@@ -79,9 +79,9 @@ void wire_update_put(struct bytes_writer *writer, const struct update *update) {
         bytes_put_u64(writer, update->liveness.generation);
     }
     bytes_put_u32(writer, update->liveness.version);
-    bytes_put_u8(writer, update->accusers_count);
-    for (size_t i = 0; i < update->accusers_count; i++) {
-        bytes_put_u64(writer, update->accusers[i]);
+    bytes_put_u8(writer, update->reporters_count);
+    for (size_t i = 0; i < update->reporters_count; i++) {
+        bytes_put_u64(writer, update->reporters[i]);
     }
     if (update->proof.kind == PROOF_OWNER) {
         bytes_put(writer, update->proof.bytes, RECORD_PROOF_BYTES);
@@ -117,15 +117,15 @@ static void get_record(struct bytes_reader *item, struct record_store *store, st
     update->liveness.generation = fields->generation;
 }
 
-static void get_accusers(struct bytes_reader *item, struct update *update) {
+static void get_reporters(struct bytes_reader *item, struct update *update) {
     uint8_t count = bytes_get_u8(item);
-    if (count > ACCUSERS_MAX || (count > 0 && update->liveness.status != HENGE_SUSPECT)) {
+    if (count > REPORTERS_MAX || (count > 0 && update->liveness.status != HENGE_SUSPECT)) {
         item->failed = true;
         return;
     }
-    update->accusers_count = count;
+    update->reporters_count = count;
     for (size_t i = 0; i < count; i++) {
-        update->accusers[i] = bytes_get_u64(item);
+        update->reporters[i] = bytes_get_u64(item);
     }
 }
 
@@ -182,10 +182,10 @@ static bool get_update(struct bytes_reader *reader, struct record_store *store,
         update_out->liveness.generation = bytes_get_u64(&item);
     }
     update_out->liveness.version = bytes_get_u32(&item);
-    get_accusers(&item, update_out);
+    get_reporters(&item, update_out);
     get_proof(&item, kind, update_out);
     get_age_and_notice(&item, kind, update_out);
-    /* Generation 0 means "not known" elsewhere, so no incarnation has it. */
+    /* Generation 0 means "unknown" elsewhere, so no incarnation has it. */
     if (item.failed || update_out->liveness.generation == 0 ||
         update_out->liveness.version > VERSION_MAX) {
         reader->failed = true;
@@ -255,9 +255,9 @@ void wire_address_get(struct bytes_reader *reader, struct henge_address *address
 }
 
 void wire_join_reply_put(struct bytes_writer *writer, const struct wire_join_reply *reply) {
-    bytes_put_u8(writer, reply->verdict);
+    bytes_put_u8(writer, reply->result);
     bytes_put_u8(writer, (uint8_t)(reply->held_kind | (reply->has_tokens ? HELD_HAS_CHOICES : 0) |
-                                   (reply->has_crowd ? REPLY_HAS_CROWD : 0)));
+                                   (reply->has_join_burst ? REPLY_HAS_JOIN_BURST : 0)));
     bytes_put_u8(writer, reply->is_complete);
     bytes_put_u32(writer, reply->request_id);
     put_liveness(writer, &reply->held);
@@ -281,11 +281,11 @@ static void get_held_tokens(struct bytes_reader *reader, struct wire_join_reply 
 }
 
 bool wire_join_reply_get(struct bytes_reader *reader, struct wire_join_reply *reply_out) {
-    reply_out->verdict = bytes_get_u8(reader);
+    reply_out->result = bytes_get_u8(reader);
     uint8_t held = bytes_get_u8(reader);
     reply_out->held_kind = held & HELD_KIND_MASK;
     reply_out->has_tokens = (held & HELD_HAS_CHOICES) != 0;
-    reply_out->has_crowd = (held & REPLY_HAS_CROWD) != 0;
+    reply_out->has_join_burst = (held & REPLY_HAS_JOIN_BURST) != 0;
     reply_out->is_complete = bytes_get_u8(reader);
     reply_out->request_id = bytes_get_u32(reader);
     get_liveness(reader, &reply_out->held);

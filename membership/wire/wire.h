@@ -1,12 +1,12 @@
-/* membership/wire/wire.h - the bodies of the gossip channel's messages: bytes to structs and back.
+/* membership/wire/wire.h - encodes and decodes the message bodies of the gossip channel.
  *
- * The layout of each body is drawn above its struct. Integers are little-endian. message.h has the
- * head that comes before every body. docs/protocol.md says who sends what to whom.
+ * The layout of each body is shown above its struct. Integers are little-endian. The header that
+ * precedes each body is in message.h, and docs/protocol.md describes the exchanges.
  *
- * The functions keep no state. They read and write through a bounded cursor (base/bytes.h) and
- * return false when the bytes are malformed. Updates are decoded one at a time from the message's
- * own bytes. Nothing is copied or allocated, and no count on the wire determines a size. So a
- * receiver can check a whole message first and apply it in a second pass. */
+ * The functions are stateless. They read and write through a bounded cursor (base/bytes.h), and
+ * return false on malformed input. Updates are decoded in place, one at a time. Nothing is copied
+ * or allocated, and no count on the wire determines an allocation size, so a receiver can validate
+ * a whole message first and apply it in a second pass. */
 #ifndef MEMBERSHIP_WIRE_WIRE_H
 #define MEMBERSHIP_WIRE_WIRE_H
 
@@ -17,7 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Update: what the sender says about one member.
+/* Update: the sender's view of one member.
  *
  *     u16  bytes that follow
  *     u8   bits 0..1 status; bit 2 a record follows; bit 3 evicted; bit 4 a proof follows;
@@ -25,22 +25,22 @@
  *          bit 2 set:    u16 record bytes, record
  *          bit 2 clear:  u64 name hash, u64 generation
  *     u32  version
- *     u8   accusers, then u64 name hash of each; only SUSPECT has any
+ *     u8   reporters, then u64 name hash of each; only SUSPECT has any
  *          bit 4 set:    16 bytes proof; only with LEFT
- *          bit 3 set:    u64 name hash of the member on which the eviction was ordered;
+ *          bit 3 set:    u64 name hash of the member on which the eviction was issued;
  *                        may be absent
  *          bit 5 set:    u32 ms for which the sender has considered the member dead
  *          bit 6 set:    u8 kind, u16 side, u32 id, u32 ms since the member returned
  *
- * Bytes that follow belong to a later version and are skipped. */
+ * Trailing bytes belong to a later version and are skipped. */
 size_t wire_update_bytes(const struct update *update);
 void wire_update_put(struct bytes_writer *writer, const struct update *update);
-/* Reads an update. *fields_out is written only if the update has a record. A record that is in
- * `store` (may be NULL) is used instead of being decoded. */
+/* Decodes an update. *fields_out is written only if the update has a record. If the record is in
+ * `store`, which may be NULL, it is not decoded again. */
 bool wire_update_get(struct bytes_reader *reader, struct record_store *store,
                      struct update *update_out, struct record_fields *fields_out);
-/* The same without the fields, which most updates do not need: they repeat what is known. False:
- * malformed. */
+/* Like wire_update_get, but without the fields, which most updates do not need because they repeat
+ * a known record. */
 bool wire_update_check(struct bytes_reader *reader, struct record_store *store,
                        struct update *update_out);
 
@@ -67,11 +67,11 @@ struct wire_join {
 void wire_join_put(struct bytes_writer *writer, const struct wire_join *join);
 bool wire_join_get(struct bytes_reader *reader, struct wire_join *join_out);
 
-/* JOIN_REPLY: the seed's verdict, and the members it knows.
+/* JOIN_REPLY: the seed's decision, and the members that it knows.
  *
- *     u8   verdict
+ *     u8   result
  *     u8   bits 0..1 held kind; bit 2: the token choices of the one held follow below;
- *          bit 3: a crowd is joining
+ *          bit 3: a join burst is in progress
  *     u8   1: the updates are the whole table
  *     u32  request id
  *     13   liveness held: u64 generation, u32 version, u8 status
@@ -82,7 +82,7 @@ bool wire_join_get(struct bytes_reader *reader, struct wire_join *join_out);
  *     ...  updates: the seed's own first if accepted; other members to ask if busy
  *
  * The "held" fields describe what the seed knew under the joiner's name, and are 0 if nothing. */
-enum join_verdict {
+enum join_result {
     JOIN_ACCEPTED = 0,
     JOIN_REFUSED_RING, /* the ring parameters differ */
     JOIN_REFUSED_FULL, /* the table is full, or the generation is too far ahead */
@@ -92,13 +92,13 @@ enum join_verdict {
 enum held_kind { HELD_NOTHING = 0, HELD_OTHER_BOOT, HELD_SAME_BOOT };
 
 struct wire_join_reply {
-    uint8_t verdict;     /* enum join_verdict; unknown values refuse */
+    uint8_t result;      /* enum join_result; unknown values are rejections */
     uint8_t held_kind;   /* enum held_kind: what the seed knew under this name before */
-    uint8_t is_complete; /* else the joiner pulls the table over a stream */
-    bool has_crowd;      /* the seed holds new members back: protocol/lazy_push.h */
+    uint8_t is_complete; /* otherwise the joiner pulls the table over a stream */
+    bool has_join_burst; /* the seed is batching new members: protocol/lazy_push.h */
     uint32_t request_id;
     struct liveness held;
-    struct henge_address held_address; /* family 0: not known */
+    struct henge_address held_address; /* family 0 if unknown */
     uint32_t members_total;
     uint16_t count;
     bool has_tokens; /* the known member had tokens in the ring, with these choices */
@@ -154,7 +154,7 @@ size_t wire_pull_bytes(const struct wire_pull *pull);
 void wire_pull_put(struct bytes_writer *writer, const struct wire_pull *pull);
 bool wire_pull_get(struct bytes_reader *reader, struct wire_pull *pull_out);
 
-/* RECORDS: one part of the answer to a PULL.
+/* RECORDS: one part of the reply to a PULL.
  *
  *     u32  request id
  *     u8   flags
@@ -164,7 +164,7 @@ bool wire_pull_get(struct bytes_reader *reader, struct wire_pull *pull_out);
 enum {
     RECORDS_LAST = 1,       /* nothing follows this part */
     RECORDS_USE_STREAM = 2, /* too much for datagrams: send the PULL again over a stream */
-    RECORDS_BUSY = 4        /* the sender can't answer another PULL now */
+    RECORDS_BUSY = 4        /* the sender cannot serve another PULL now */
 };
 
 struct wire_records {
@@ -214,7 +214,7 @@ struct wire_identity_query {
 void wire_identity_query_put(struct bytes_writer *writer, const struct wire_identity_query *query);
 bool wire_identity_query_get(struct bytes_reader *reader, struct wire_identity_query *query_out);
 
-/* IDENTITY_REPLY: confirms it.
+/* IDENTITY_REPLY: confirms that it is.
  *
  *     u64  nonce of the query
  *     25   claim of the sender
@@ -226,7 +226,7 @@ struct wire_identity_reply {
 void wire_identity_reply_put(struct bytes_writer *writer, const struct wire_identity_reply *reply);
 bool wire_identity_reply_get(struct bytes_reader *reader, struct wire_identity_reply *reply_out);
 
-/* BROADCAST: short messages of the program to all members (protocol/broadcast.h).
+/* BROADCAST: short application messages for all members (protocol/broadcast.h).
  *
  *     u16  count
  *     ...  broadcasts, each:
@@ -236,7 +236,7 @@ bool wire_identity_reply_get(struct bytes_reader *reader, struct wire_identity_r
  *          u64  sequence number, from 1
  *          u16  payload bytes, at most BROADCAST_BYTES_MAX; payload
  *
- * Bytes that follow belong to a later version and are skipped. */
+ * Trailing bytes belong to a later version and are skipped. */
 struct wire_broadcast {
     uint64_t origin;
     uint64_t generation;
@@ -248,7 +248,7 @@ enum { WIRE_BROADCAST_BYTES = 2 + 8 + 8 + 8 + 2 }; /* without payload */
 void wire_broadcast_put(struct bytes_writer *writer, const struct wire_broadcast *broadcast);
 bool wire_broadcast_get(struct bytes_reader *reader, struct wire_broadcast *broadcast_out);
 
-/* LEAVE_ACK: confirms a LEAVE.
+/* LEAVE_ACK: acknowledges a LEAVE.
  *
  *     u64  generation that leaves */
 

@@ -44,7 +44,7 @@ size_t message_change(uint8_t *message, size_t bytes) {
         return at + value % 64;
     } else { /* another type, with the head of this one */
         message[0] = (uint8_t)((message[0] & 32) + value % 16);
-        for (bytes = MESSAGE_HEAD_BYTES; bytes < MESSAGE_HEAD_BYTES + at; bytes++) {
+        for (bytes = MESSAGE_HEADER_BYTES; bytes < MESSAGE_HEADER_BYTES + at; bytes++) {
             message[bytes] = script_next();
         }
     }

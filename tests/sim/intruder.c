@@ -57,19 +57,19 @@ static void hand_in(struct sim *sim, uint32_t host, const uint8_t *message, size
 }
 
 static struct bytes_writer begin(struct sim *sim, uint32_t host, uint8_t *room,
-                                 enum message_type type, struct message_head *head) {
+                                 enum message_type type, struct message_header *head) {
     struct bytes_writer writer = bytes_writer_of(room, ROOM);
     const struct member *own = sim_look(sim, host, host);
-    *head = (struct message_head){.type = (uint8_t)type,
-                                  .source_name_hash = hash64_text(intruder_name),
-                                  .source_generation = member_generation(own)};
-    message_head_put(&writer, head);
+    *head = (struct message_header){.type = (uint8_t)type,
+                                    .source_name_hash = hash64_text(intruder_name),
+                                    .source_generation = member_generation(own)};
+    message_header_put(&writer, head);
     return writer;
 }
 
 void intruder_joins(struct sim *sim, uint32_t host) {
     uint8_t room[ROOM], encoded[ROOM];
-    struct message_head head;
+    struct message_header head;
     struct bytes_writer writer = begin(sim, host, room, MESSAGE_JOIN, &head);
     struct record_fields fields = {.name = intruder_name,
                                    .name_bytes = sizeof(intruder_name) - 1,
@@ -97,7 +97,7 @@ void intruder_joins(struct sim *sim, uint32_t host) {
 
 void intruder_syncs(struct sim *sim, uint32_t host) {
     uint8_t room[ROOM];
-    struct message_head head;
+    struct message_header head;
     struct bytes_writer writer = begin(sim, host, room, MESSAGE_SYNC, &head);
     struct wire_sync sync = {.ring_parameters = OTHER_PARAMETERS, .fingerprint = 1};
     wire_sync_put(&writer, &sync);
@@ -108,7 +108,7 @@ void intruder_babbles(struct sim *sim, uint32_t host, uint64_t seed) {
     struct random random = random_of_seed(seed);
     for (uint32_t i = 0; i < BABBLES; i++) {
         uint8_t room[ROOM];
-        struct message_head head;
+        struct message_header head;
         size_t bytes = random_below(&random, BABBLE_BYTES_MAX);
         enum message_type type = (enum message_type)(1 + random_below(&random, MESSAGE_LEAVE_ACK));
         struct bytes_writer writer = begin(sim, host, room, type, &head);

@@ -20,7 +20,7 @@ static void tally_change(void *context, struct sim *sim, uint32_t host,
         return;
     }
     stage->tally.changes[change->status]++;
-    stage->tally.verdicts[change->status] += change->origin == CHANGE_VERDICT;
+    stage->tally.verdicts[change->status] += change->origin == CHANGE_DETECTED;
 }
 
 static void tally_event(void *context, struct sim *sim, uint32_t host,

@@ -247,7 +247,7 @@ Test(checkers, a_healthy_member_is_not_declared_dead) {
     struct tried tried = try_checker(&checker_verdicts);
     change(&tried, suspect, dead, CHANGE_REPORTED);
     cr_assert_eq(found(), 0, "another's word is another's verdict");
-    change(&tried, suspect, dead, CHANGE_VERDICT);
+    change(&tried, suspect, dead, CHANGE_DETECTED);
     cr_assert_eq(found(), 1);
     cr_assert_eq(watch.counts.false_positives, 1);
     cr_assert_eq(watch.counts.false_positives_healthy, 1);
@@ -262,10 +262,10 @@ Test(checkers, an_earlier_generation_of_a_healthy_member_may_be_declared_dead) {
     watch_issued(&watch, 2, 6, 0, 0);
     watch_issued(&watch, 2, 7, 0, 0);
     watch.now_ns += 100 * SECOND;
-    change(&tried, suspect, dead, CHANGE_VERDICT);
+    change(&tried, suspect, dead, CHANGE_DETECTED);
     cr_assert_eq(found(), 0);
     change(&tried, (struct held){6, 0, HENGE_SUSPECT, 0}, (struct held){6, 0, HENGE_DEAD, 0},
-           CHANGE_VERDICT);
+           CHANGE_DETECTED);
     cr_assert_eq(found(), 1, "the present process has borne that one");
     end(&tried);
 }
@@ -300,11 +300,11 @@ Test(checkers, the_fault_set_ends_a_settle_after_the_fault) {
     struct tried tried = try_checker(&checker_verdicts);
     pause_host(2, 10 * SECOND);
     watch.now_ns += 33 * SECOND - 1;
-    change(&tried, suspect, dead, CHANGE_VERDICT);
+    change(&tried, suspect, dead, CHANGE_DETECTED);
     cr_assert_eq(found(), 0);
     cr_assert_eq(watch.counts.verdicts_about_faulty, 1);
     watch.now_ns += 2;
-    change(&tried, suspect, dead, CHANGE_VERDICT);
+    change(&tried, suspect, dead, CHANGE_DETECTED);
     cr_assert_eq(found(), 1);
     cr_assert_eq(watch.counts.false_positives, 0, "it was faulty once: no figure of experiments");
     end(&tried);
@@ -314,13 +314,13 @@ Test(checkers, under_heavy_loss_verdicts_are_only_counted) {
     struct tried tried = try_checker(&checker_verdicts);
     struct sim_action action = {.kind = SIM_LOSS, .duration_ns = SECOND, .amount = 100001};
     watch_action(&watch, &action);
-    change(&tried, suspect, dead, CHANGE_VERDICT);
+    change(&tried, suspect, dead, CHANGE_DETECTED);
     cr_assert_eq(found(), 0);
     cr_assert_eq(watch.counts.false_positives_healthy, 1);
     action.amount = 100000;
     watch.now_ns += 30 * SECOND;
     watch_action(&watch, &action);
-    change(&tried, suspect, dead, CHANGE_VERDICT);
+    change(&tried, suspect, dead, CHANGE_DETECTED);
     cr_assert_eq(found(), 1, "ten percent is no excuse");
     end(&tried);
 }
@@ -345,20 +345,20 @@ Test(checkers, heal_ends_the_fault_and_a_boot_ends_being_down) {
 Test(checkers, a_node_that_wakes_accuses_nobody_for_a_period) {
     struct tried tried = try_checker(&checker_waking);
     const struct held alive = {5, 0, HENGE_ALIVE, 0};
-    change(&tried, alive, suspect, CHANGE_VERDICT);
+    change(&tried, alive, suspect, CHANGE_DETECTED);
     pause_host(1, 10 * SECOND);
     watch.now_ns += 10 * SECOND + SECOND / 2;
     change(&tried, alive, suspect, CHANGE_REPORTED);
     cr_assert_eq(found(), 0);
-    change(&tried, alive, suspect, CHANGE_VERDICT);
+    change(&tried, alive, suspect, CHANGE_DETECTED);
     cr_assert_eq(found(), 1);
     watch.now_ns += SECOND;
-    change(&tried, alive, suspect, CHANGE_VERDICT);
+    change(&tried, alive, suspect, CHANGE_DETECTED);
     cr_assert_eq(found(), 1, "a probe of its own may have failed");
-    change(&tried, suspect, dead, CHANGE_VERDICT);
+    change(&tried, suspect, dead, CHANGE_DETECTED);
     cr_assert_eq(found(), 2);
     watch_boot(&watch, 2, true);
-    change(&tried, suspect, dead, CHANGE_VERDICT);
+    change(&tried, suspect, dead, CHANGE_DETECTED);
     cr_assert_eq(found(), 2, "it is down indeed");
     end(&tried);
 }

@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
-#include "membership/state/belief.h"
+#include "membership/state/precedence.h"
 #include "membership/state/suspicion.h"
 #include "membership/wire/message.h"
 #include "tests/support/cluster_network.h"
@@ -95,7 +95,7 @@ static void on_change(void *context, const struct member_change *change) {
     *view = (struct cluster_view){now, true};
 }
 
-static bool on_accused(void *context, uint64_t generation, uint32_t version) {
+static bool on_suspected(void *context, uint64_t generation, uint32_t version) {
     struct cluster_node *node = context;
     node->accused_calls++;
     if (node->accused_refused)
@@ -182,7 +182,7 @@ void cluster_start(struct cluster *cluster, uint32_t number, uint64_t generation
     struct membership_observer observer = {.context = node,
                                            .on_firm_suspicion = on_firm_suspicion,
                                            .on_change = on_change,
-                                           .on_accused = on_accused,
+                                           .on_suspected = on_suspected,
                                            .on_generation = on_generation,
                                            .on_conflict = on_conflict,
                                            .on_broadcast = on_broadcast};
@@ -256,7 +256,7 @@ void cluster_reset_counts(struct cluster *cluster) {
 bool cluster_all_joined(struct cluster *cluster) {
     for (uint32_t i = 0; i < CLUSTER_NODES_MAX; i++) {
         const struct membership *membership = cluster->nodes[i].membership;
-        if (membership != NULL && membership_join_state(membership) == JOIN_UNDER_WAY)
+        if (membership != NULL && membership_join_state(membership) == JOIN_IN_PROGRESS)
             return false;
     }
     return true;

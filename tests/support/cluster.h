@@ -38,7 +38,7 @@ struct cluster_node {
     bool has_yielded; /* another one bears its name: it has fallen silent */
     struct henge_address winner;
     uint64_t no_streams_ns; /* connections to it fail after so long; 0: they do not */
-    bool accused_refused;   /* on_accused answers "no room" */
+    bool accused_refused;   /* on_suspected answers "no room" */
     /* The detector's essence. */
     uint64_t generation;
     uint32_t version;

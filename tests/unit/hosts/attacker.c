@@ -68,8 +68,8 @@ struct host_datagram attack_open(const struct host_datagram *datagram, struct se
 struct bytes_writer lie_begin(enum message_type type) {
     struct bytes_writer writer =
         bytes_writer_of(lie.data + SEAL_HEADER_BYTES, sizeof(lie.data) - SEAL_OVERHEAD_BYTES);
-    message_head_put(&writer, &(struct message_head){(uint8_t)type, attacker.as.name_hash,
-                                                     attacker.as.generation});
+    message_header_put(&writer, &(struct message_header){(uint8_t)type, attacker.as.name_hash,
+                                                         attacker.as.generation});
     return writer;
 }
 

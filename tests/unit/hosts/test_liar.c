@@ -98,11 +98,11 @@ Test(liar, extreme_values_at_every_place_of_every_message_break_nothing) {
         const uint8_t *message = datagram.data + SEAL_HEADER_BYTES;
         const size_t places = (seen >> message[0] & 1) != 0 ? 0 : opened.payload_bytes;
         seen |= UINT64_C(1) << message[0];
-        for (size_t way = MESSAGE_HEAD_BYTES * 15; way < places * 15; way++) {
+        for (size_t way = MESSAGE_HEADER_BYTES * 15; way < places * 15; way++) {
             struct bytes_writer writer = lie_begin(message[0]);
             const uint32_t width = 1u << way % 3, extreme = extremes[way / 3 % 5];
             const uint32_t value = extreme >> (32 - 8 * width);
-            bytes_put(&writer, message + MESSAGE_HEAD_BYTES, places - MESSAGE_HEAD_BYTES);
+            bytes_put(&writer, message + MESSAGE_HEADER_BYTES, places - MESSAGE_HEADER_BYTES);
             memcpy(writer.start + way / 15, &value, width);
             lie_send(&writer, 0);
         }

@@ -69,10 +69,10 @@ static bool keep_payload(void *context, uint32_t stream, const uint8_t *payload,
 
 static struct bytes_writer message_of(uint8_t message[MESSAGE_BYTES_MAX], enum message_type type) {
     struct bytes_writer writer = bytes_writer_of(message, MESSAGE_BYTES_MAX);
-    const struct message_head head = {.type = (uint8_t)type,
-                                      .source_name_hash = hash64_text("m1"),
-                                      .source_generation = GENERATION};
-    message_head_put(&writer, &head);
+    const struct message_header head = {.type = (uint8_t)type,
+                                        .source_name_hash = hash64_text("m1"),
+                                        .source_generation = GENERATION};
+    message_header_put(&writer, &head);
     return writer;
 }
 

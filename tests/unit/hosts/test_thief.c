@@ -47,8 +47,8 @@ static void pose_as(int host) {
 static struct update about_victim(uint64_t generation, uint32_t version, uint8_t status) {
     struct update update = {.name_hash = victim()->name_hash,
                             .liveness = {generation, version, status}};
-    for (int host = 2; status == HENGE_SUSPECT && host < 2 + ACCUSERS_MAX; host++) {
-        update.accusers[update.accusers_count++] = hash64_text(hosts[host].config.name);
+    for (int host = 2; status == HENGE_SUSPECT && host < 2 + REPORTERS_MAX; host++) {
+        update.reporters[update.reporters_count++] = hash64_text(hosts[host].config.name);
     }
     return update;
 }
@@ -103,8 +103,8 @@ static void claim_name(void) {
     hosts_run(LOOK_MS);
     const struct host_datagram question = attack_open(&attacker.last_answer, &opened);
     struct bytes_reader reader =
-        bytes_reader_of(question.data + SEAL_HEADER_BYTES + MESSAGE_HEAD_BYTES,
-                        opened.payload_bytes - MESSAGE_HEAD_BYTES);
+        bytes_reader_of(question.data + SEAL_HEADER_BYTES + MESSAGE_HEADER_BYTES,
+                        opened.payload_bytes - MESSAGE_HEADER_BYTES);
     if (question.data[SEAL_HEADER_BYTES] != MESSAGE_IDENTITY_QUERY ||
         !wire_identity_query_get(&reader, &query)) {
         return;

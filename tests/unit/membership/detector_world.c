@@ -333,10 +333,10 @@ void world_forge(uint32_t to, const struct henge_address *from, uint64_t destina
     deliver(&packet);
 }
 
-struct message_head world_head(uint32_t node, uint8_t type) {
-    return (struct message_head){.type = type,
-                                 .source_name_hash = world_name(node),
-                                 .source_generation = world.nodes[node].generation};
+struct message_header world_head(uint32_t node, uint8_t type) {
+    return (struct message_header){.type = type,
+                                   .source_name_hash = world_name(node),
+                                   .source_generation = world.nodes[node].generation};
 }
 
 struct detector_counters world_counters(uint32_t node) {
@@ -348,7 +348,7 @@ struct detector_counters world_counters(uint32_t node) {
 uint32_t world_sent_count(uint32_t from, uint8_t type, uint32_t since) {
     uint32_t count = 0;
     for (uint32_t i = since; i < world.log_count; i++) {
-        count += world.log[i].from == from && world.log[i].message.head.type == type;
+        count += world.log[i].from == from && world.log[i].message.header.type == type;
     }
     return count;
 }
@@ -356,7 +356,7 @@ uint32_t world_sent_count(uint32_t from, uint8_t type, uint32_t since) {
 const struct world_sent *world_sent_last(uint32_t from, uint8_t type, uint32_t since) {
     for (uint32_t i = world.log_count; i > since; i--) {
         const struct world_sent *sent = &world.log[i - 1];
-        if (sent->from == from && sent->message.head.type == type) {
+        if (sent->from == from && sent->message.header.type == type) {
             return sent;
         }
     }
@@ -379,7 +379,8 @@ const struct world_sent *world_run_to_ping(uint32_t node, uint32_t peer) {
         bool has_begun = world_counters(node).probes_sent > probes;
         for (uint32_t k = since; has_begun && k < world.log_count; k++) {
             const struct world_sent *sent = &world.log[k];
-            if (sent->from == node && sent->to == peer && sent->message.head.type == MESSAGE_PING) {
+            if (sent->from == node && sent->to == peer &&
+                sent->message.header.type == MESSAGE_PING) {
                 return sent;
             }
         }
@@ -389,7 +390,7 @@ const struct world_sent *world_run_to_ping(uint32_t node, uint32_t peer) {
 }
 
 struct probe_message world_ping(uint32_t from, uint32_t to) {
-    return (struct probe_message){.head = world_head(from, MESSAGE_PING),
+    return (struct probe_message){.header = world_head(from, MESSAGE_PING),
                                   .sequence = 4711,
                                   .name_hash = world_name(to),
                                   .generation = world.nodes[to].generation};
@@ -397,7 +398,7 @@ struct probe_message world_ping(uint32_t from, uint32_t to) {
 
 struct probe_message world_request(uint32_t from, uint32_t target, uint32_t sequence,
                                    uint32_t remaining_us) {
-    return (struct probe_message){.head = world_head(from, MESSAGE_PING_REQ),
+    return (struct probe_message){.header = world_head(from, MESSAGE_PING_REQ),
                                   .sequence = sequence,
                                   .name_hash = world_name(target),
                                   .generation = world.nodes[target].generation,

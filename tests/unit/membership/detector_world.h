@@ -105,7 +105,7 @@ void world_forge(uint32_t to, const struct henge_address *from, uint64_t destina
 void world_forge_bytes(uint32_t to, uint32_t from, const uint8_t *bytes, size_t count);
 /* The outbox of `node`, for functions that the world does not call itself. */
 struct outbox world_outbox(uint32_t node);
-struct message_head world_head(uint32_t node, uint8_t type);
+struct message_header world_head(uint32_t node, uint8_t type);
 struct detector_counters world_counters(uint32_t node);
 /* Counts the messages of a type that `from` has sent since log index `since`. */
 uint32_t world_sent_count(uint32_t from, uint8_t type, uint32_t since);

@@ -70,12 +70,12 @@ Test(repair, the_parts_that_differ_are_those_of_the_members_that_do) {
     for (uint32_t salt = 0; salt < 1000; salt++) {
         struct sub_bucket_sums sums;
         sub_buckets_sum(right, BUCKETS_ALL, salt, &sums);
-        struct sub_buckets sub_buckets = sub_buckets_that_differ(left, BUCKETS_ALL, salt, &sums);
+        struct sub_buckets sub_buckets = differing_sub_buckets(left, BUCKETS_ALL, salt, &sums);
         for (uint32_t i = 10; i < 13; i++) {
             hidden +=
                 !sub_buckets_have(&sub_buckets, cluster_look(cluster, 0, i)->record->name_hash);
         }
-        struct sub_buckets none = sub_buckets_that_differ(left, 0, salt, &sums);
+        struct sub_buckets none = differing_sub_buckets(left, 0, salt, &sums);
         for (uint32_t i = 0; i < SYNC_BUCKETS; i++) {
             cr_assert_eq(none.of_bucket[i], 0);
         }
@@ -90,7 +90,7 @@ Test(repair, where_no_part_differs_the_whole_bucket_is_sent) {
     const struct table *table = &cluster->nodes[0].membership->state.table;
     struct sub_bucket_sums sums;
     sub_buckets_sum(table, 5, 7, &sums);
-    struct sub_buckets sub_buckets = sub_buckets_that_differ(table, 5, 7, &sums);
+    struct sub_buckets sub_buckets = differing_sub_buckets(table, 5, 7, &sums);
     for (uint32_t i = 0; i < SYNC_BUCKETS; i++) {
         cr_assert_eq(sub_buckets.of_bucket[i], i == 0 || i == 2 ? UINT16_MAX : 0);
     }

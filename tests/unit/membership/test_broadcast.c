@@ -45,11 +45,11 @@ static uint32_t count_received(uint32_t count, uint64_t sequence) {
 static void inject(struct cluster *cluster, uint32_t to, uint32_t from,
                    const struct wire_broadcast *broadcasts, uint16_t count) {
     const struct member *sender = membership_member(cluster->nodes[from].membership, 0);
-    const struct message_head head = {MESSAGE_BROADCAST, sender->record->name_hash,
-                                      member_generation(sender)};
+    const struct message_header head = {MESSAGE_BROADCAST, sender->record->name_hash,
+                                        member_generation(sender)};
     uint8_t message[1448];
     struct bytes_writer writer = bytes_writer_of(message, sizeof(message));
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     bytes_put_u16(&writer, count);
     for (uint32_t i = 0; i < count; i++) {
         wire_broadcast_put(&writer, &broadcasts[i]);

@@ -77,7 +77,7 @@ static void inject_exact(struct cluster *cluster, uint32_t to, const uint8_t *by
 Test(decoders, the_sample_has_every_type) {
     struct cluster *cluster = talkative(400);
     for (size_t i = 0; i < sizeof types; i++) {
-        cr_assert_gt(kept_bytes[types[i]], MESSAGE_HEAD_BYTES, "type %u", types[i]);
+        cr_assert_gt(kept_bytes[types[i]], MESSAGE_HEADER_BYTES, "type %u", types[i]);
     }
     cluster_destroy(cluster);
 }
@@ -154,10 +154,10 @@ Test(decoders, survive_noise) {
             noise[0] = (uint8_t)random_below(&random, MESSAGE_BROADCAST + 2);
         }
         struct bytes_writer writer = bytes_writer_of(noise, size);
-        const struct message_head head = {noise[0], random_u64(&random),
-                                          i}; /* or it would be refused */
+        const struct message_header head = {noise[0], random_u64(&random),
+                                            i}; /* or it would be refused */
         if (i % 2 == 0) {
-            message_head_put(&writer, &head);
+            message_header_put(&writer, &head);
         }
         inject_exact(cluster, 0, noise, size);
     }
@@ -173,7 +173,7 @@ Test(decoders, the_highest_counts_are_only_numbers) {
     for (size_t i = 0; i < sizeof counted; i++) {
         uint8_t changed[1448];
         memcpy(changed, kept[counted[i]], kept_bytes[counted[i]]);
-        changed[MESSAGE_HEAD_BYTES] = changed[MESSAGE_HEAD_BYTES + 1] = 0xff;
+        changed[MESSAGE_HEADER_BYTES] = changed[MESSAGE_HEADER_BYTES + 1] = 0xff;
         uint32_t to = listener(counted[i]);
         uint64_t before = cluster_counters(cluster, to).malformed;
         inject_exact(cluster, to, changed, kept_bytes[counted[i]]);
@@ -212,8 +212,8 @@ Test(decoders, a_flood_of_strangers_stops_at_the_table) {
                                 .encoded = encoded,
                                 .encoded_bytes = (uint16_t)bytes_written(&record)};
         struct bytes_writer writer = bytes_writer_of(message, sizeof message);
-        struct message_head head = {MESSAGE_GOSSIP, 4711, 4711};
-        message_head_put(&writer, &head);
+        struct message_header head = {MESSAGE_GOSSIP, 4711, 4711};
+        message_header_put(&writer, &head);
         bytes_put_u16(&writer, 1);
         wire_update_put(&writer, &update);
         cluster_inject(cluster, 0, 1, message, bytes_written(&writer));

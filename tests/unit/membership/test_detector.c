@@ -7,7 +7,7 @@
 #include <string.h>
 
 static bool drops_ack_from_1_to_0(const struct world_sent *sent) {
-    return sent->message.head.type == MESSAGE_ACK && sent->from == 1 && sent->to == 0;
+    return sent->message.header.type == MESSAGE_ACK && sent->from == 1 && sent->to == 0;
 }
 
 /* -- Without faults -- */
@@ -80,7 +80,7 @@ Test(detector, every_member_is_pinged_within_2n_minus_1_periods) {
         uint32_t peers = count - 1;
         for (uint32_t i = 0; i < world.log_count; i++) {
             const struct world_sent *sent = &world.log[i];
-            if (sent->from != 0 || sent->message.head.type != MESSAGE_PING) {
+            if (sent->from != 0 || sent->message.header.type != MESSAGE_PING) {
                 continue;
             }
             uint64_t since_ns = sent->time_ns - last_ns[sent->to];
@@ -104,7 +104,7 @@ Test(detector, first_period_has_a_random_phase) {
         const struct world_sent *sent = NULL;
         for (uint32_t k = 0; sent == NULL && k < world.log_count; k++) {
             bool is_first =
-                world.log[k].from == i && world.log[k].message.head.type == MESSAGE_PING;
+                world.log[k].from == i && world.log[k].message.header.type == MESSAGE_PING;
             sent = is_first ? &world.log[k] : NULL;
         }
         cr_assert_not_null(sent);
@@ -132,7 +132,7 @@ Test(detector, lost_ack_is_made_up_by_a_helper) {
 
 static bool drops_every_first_ping(const struct world_sent *sent) {
     static uint32_t count;
-    return sent->message.head.type == MESSAGE_PING && sent->from == 0 && count++ % 2 == 0;
+    return sent->message.header.type == MESSAGE_PING && sent->from == 0 && count++ % 2 == 0;
 }
 
 /* Each ping has its own number, so the answer to the second one is not timed from the first
@@ -200,7 +200,7 @@ Test(detector, exactly_three_helpers_are_asked) {
     uint32_t asked[WORLD_NODES_MAX] = {0}, sequence = 0, probes = 0, in_this = 3;
     for (uint32_t i = 0; i < world.log_count; i++) {
         const struct world_sent *sent = &world.log[i];
-        if (sent->from != 0 || sent->message.head.type != MESSAGE_PING_REQ) {
+        if (sent->from != 0 || sent->message.header.type != MESSAGE_PING_REQ) {
             continue;
         }
         const struct probe_message *request = &sent->message;
@@ -300,7 +300,7 @@ Test(detector, an_ack_that_waited_in_the_inbox_counts) {
     world.nodes[1].is_crashed = true;
     world_run(2 * PERIOD);
     cr_assert(detector_wants_watermark(node->detector));
-    struct probe_message ack = {.head = world_head(1, MESSAGE_ACK),
+    struct probe_message ack = {.header = world_head(1, MESSAGE_ACK),
                                 .sequence = world_sent_last(0, MESSAGE_PING, 0)->message.sequence,
                                 .name_hash = world_name(1),
                                 .generation = world.nodes[1].generation};
@@ -363,7 +363,7 @@ Test(detector, left_is_never_probed_and_dead_now_and_then) {
     uint32_t dead_pings = 0, pings = 0;
     for (uint32_t i = 0; i < world.log_count; i++) {
         const struct world_sent *sent = &world.log[i];
-        bool is_ping = sent->message.head.type == MESSAGE_PING;
+        bool is_ping = sent->message.header.type == MESSAGE_PING;
         cr_assert_neq(sent->to, 3);
         cr_assert(sent->to != 2 || is_ping);
         dead_pings += sent->to == 2;

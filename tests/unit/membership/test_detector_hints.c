@@ -26,7 +26,7 @@ static void settle(uint32_t count) {
 
 static void make_unhealthy(void) {
     for (uint32_t i = 0; i < 2; i++) {
-        detector_accused(world.nodes[0].detector, FIRST_GENERATION, i);
+        detector_suspected(world.nodes[0].detector, FIRST_GENERATION, i);
     }
     cr_assert(detector_health(world.nodes[0].detector) == 2);
 }

@@ -9,7 +9,7 @@
 #include <criterion/criterion.h>
 
 static bool drops_nacks(const struct world_sent *sent) {
-    return sent->message.head.type == MESSAGE_NACK;
+    return sent->message.header.type == MESSAGE_NACK;
 }
 
 /* -- Answers without a question -- */
@@ -18,7 +18,7 @@ Test(detector, late_and_foreign_acks_show_contact_but_answer_no_probe) {
     world_create(3, 1);
     (void)world_run_to_ping(0, 1);
     uint32_t sequence = world_sent_last(0, MESSAGE_PING, 0)->message.sequence;
-    struct probe_message ack = {.head = world_head(1, MESSAGE_ACK),
+    struct probe_message ack = {.header = world_head(1, MESSAGE_ACK),
                                 .sequence = sequence + 1000,
                                 .name_hash = world_name(1),
                                 .generation = FIRST_GENERATION + 1};
@@ -61,7 +61,7 @@ Test(detector, messages_under_the_own_name_are_dropped) {
     world_create(2, 2);
     for (uint64_t step = 0; step < 2; step++) {
         struct probe_message ping = world_ping(0, 0);
-        ping.head.source_generation += step;
+        ping.header.source_generation += step;
         ping.held = (struct held){HELD_DEAD, 5};
         world_forge(0, &world.nodes[1].address, FIRST_GENERATION, &ping);
     }
@@ -106,7 +106,7 @@ Test(detector, nack_leaves_at_four_fifths_of_the_time_remaining) {
     cr_assert_eq(nack->to, 1);
     cr_assert_eq(nack->message.sequence, 88);
     /* An ack after the nack, but before the end, is still passed on. */
-    struct probe_message ack = {.head = world_head(3, MESSAGE_ACK),
+    struct probe_message ack = {.header = world_head(3, MESSAGE_ACK),
                                 .sequence = ping->message.sequence,
                                 .name_hash = world_name(3),
                                 .generation = FIRST_GENERATION + 3,
@@ -191,15 +191,15 @@ Test(detector, foreign_and_doubled_nacks_do_not_count) {
     }
     const struct world_sent *request = world_sent_last(0, MESSAGE_PING_REQ, 0);
     cr_assert_not_null(request);
-    struct probe_message nack = {.head = world_head(request->to, MESSAGE_NACK),
+    struct probe_message nack = {.header = world_head(request->to, MESSAGE_NACK),
                                  .sequence = request->message.sequence};
     struct henge_address helper = world_address(request->to);
     world_forge(0, &helper, FIRST_GENERATION, &nack);
     world_forge(0, &helper, FIRST_GENERATION, &nack);
     cr_assert_eq(world_counters(0).nacks_received, 1);
-    nack.head = world_head(4, MESSAGE_NACK);
+    nack.header = world_head(4, MESSAGE_NACK);
     world_forge(0, &world.nodes[4].address, FIRST_GENERATION, &nack);
-    nack.head = world_head(request->to, MESSAGE_NACK);
+    nack.header = world_head(request->to, MESSAGE_NACK);
     nack.sequence += 5;
     world_forge(0, &helper, FIRST_GENERATION, &nack);
     cr_assert_eq(world_counters(0).nacks_received, 1);
@@ -223,15 +223,15 @@ Test(detector, a_report_that_the_observer_refused_is_told_again) {
     world_create(4, 1);
     struct world_node *node = &world.nodes[0];
     node->is_refusing = true;
-    detector_accused(node->detector, FIRST_GENERATION, 0);
+    detector_suspected(node->detector, FIRST_GENERATION, 0);
     struct probe_message ping = world_ping(2, 0);
     ping.vitals.version = 7;
     world_forge(0, &world.nodes[2].address, FIRST_GENERATION, &ping);
     ping.vitals.version = 6; /* the later message has the older version */
     world_forge(0, &world.nodes[2].address, FIRST_GENERATION, &ping);
-    struct probe_message not_me = {.head = {.type = MESSAGE_NOT_ME,
-                                            .source_name_hash = world_name(30),
-                                            .source_generation = 1},
+    struct probe_message not_me = {.header = {.type = MESSAGE_NOT_ME,
+                                              .source_name_hash = world_name(30),
+                                              .source_generation = 1},
                                    .name_hash = world_name(3),
                                    .generation = FIRST_GENERATION + 3};
     world_forge(0, &world.nodes[3].address, FIRST_GENERATION, &not_me);
@@ -286,7 +286,7 @@ Test(detector, refused_version_of_an_old_generation_is_not_told) {
     world_create(2, 2);
     struct world_node *node = &world.nodes[0];
     node->is_refusing = true;
-    detector_accused(node->detector, FIRST_GENERATION, 0);
+    detector_suspected(node->detector, FIRST_GENERATION, 0);
     node->generation = FIRST_GENERATION + 9;
     detector_generation_set(node->detector, FIRST_GENERATION + 9);
     node->is_refusing = false;
@@ -420,13 +420,13 @@ Test(detector, random_bodies_after_valid_heads_do_no_harm) {
     struct random random = random_of_seed(5);
     for (int round = 0; round < 20000; round++) {
         struct probe_message message = {
-            .head = world_head(1 + (uint32_t)random_below(&random, 3),
-                               (uint8_t)(MESSAGE_PING + random_below(&random, 5)))};
+            .header = world_head(1 + (uint32_t)random_below(&random, 3),
+                                 (uint8_t)(MESSAGE_PING + random_below(&random, 5)))};
         uint8_t *body = (uint8_t *)&message;
         for (size_t i = offsetof(struct probe_message, sequence); i < sizeof(message); i++) {
             body[i] = random_below(&random, 3) == 0 ? (uint8_t)random_u64(&random) : 0;
         }
-        if (random_below(&random, 2) == 0 && message.head.type == MESSAGE_PING_REQ) {
+        if (random_below(&random, 2) == 0 && message.header.type == MESSAGE_PING_REQ) {
             message = world_request(1, 2, (uint32_t)random_u64(&random), message.remaining_us);
         }
         struct henge_address from = world_address((uint32_t)random_below(&random, 4));

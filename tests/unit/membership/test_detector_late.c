@@ -38,7 +38,7 @@ Test(detector, far_peer_that_crashes_is_found) {
 
 /* Node 1's answer to the ping, from an address that no node knows. */
 static struct probe_message answer_to(const struct world_sent *ping) {
-    return (struct probe_message){.head = world_head(1, MESSAGE_ACK),
+    return (struct probe_message){.header = world_head(1, MESSAGE_ACK),
                                   .sequence = ping->message.sequence,
                                   .name_hash = world_name(1),
                                   .generation = world.nodes[1].generation};

@@ -160,7 +160,7 @@ Test(peers, helpers_are_distinct_alive_and_never_the_target) {
     }
     uint32_t hits[40] = {0};
     for (int round = 0; round < 3000; round++) {
-        uint32_t slots[PROBE_HELPERS_MAX];
+        uint32_t slots[PROBE_RELAYS_MAX];
         cr_assert_eq(peers_sample_alive(&peers, &random, 8, slots, 3), 3);
         cr_assert(slots[0] != slots[1] && slots[1] != slots[2] && slots[0] != slots[2]);
         for (int i = 0; i < 3; i++) {
@@ -192,7 +192,7 @@ Test(peers, helpers_of_a_long_list_are_as_likely_each) {
     }
     uint32_t hits[300] = {0};
     for (int round = 0; round < 33000; round++) {
-        uint32_t slots[PROBE_HELPERS_MAX];
+        uint32_t slots[PROBE_RELAYS_MAX];
         cr_assert_eq(peers_sample_alive(&peers, &random, 9, slots, 3), 3);
         cr_assert(slots[0] != slots[1] && slots[1] != slots[2] && slots[0] != slots[2]);
         for (int i = 0; i < 3; i++) {
@@ -290,22 +290,22 @@ Test(peers, memory_per_peer) {
 /* Sixty-four reports can wait. One more is dropped. Later the table is empty again. */
 Test(pending, is_bounded_and_closes_its_gaps) {
     struct memory memory;
-    struct pendings pendings = {.memory = &memory};
+    struct pending_reports pending_reports = {.memory = &memory};
     memory_init(&memory, NULL);
-    for (uint32_t slot = 0; slot < PENDINGS_MAX; slot++) {
-        cr_assert_not_null(pending_add(&pendings, slot, PENDING_ALIVE));
+    for (uint32_t slot = 0; slot < PENDING_REPORTS_MAX; slot++) {
+        cr_assert_not_null(pending_add(&pending_reports, slot, PENDING_ALIVE));
     }
-    cr_assert_null(pending_add(&pendings, 900, PENDING_FAILED));
-    cr_assert_not_null(pending_add(&pendings, 5, PENDING_FAILED), "it stands there already");
-    pending_drop(&pendings, 7, PENDING_ALIVE);
-    cr_assert_null(pending_find(&pendings, 7));
-    struct pending *pending = pending_add(&pendings, 900, PENDING_FAILED);
+    cr_assert_null(pending_add(&pending_reports, 900, PENDING_FAILED));
+    cr_assert_not_null(pending_add(&pending_reports, 5, PENDING_FAILED), "it stands there already");
+    pending_drop(&pending_reports, 7, PENDING_ALIVE);
+    cr_assert_null(pending_find(&pending_reports, 7));
+    struct pending *pending = pending_add(&pending_reports, 900, PENDING_FAILED);
     cr_assert_not_null(pending);
     cr_assert_eq(pending->reports, PENDING_FAILED);
-    pending_drop_all(&pendings, PENDING_ALIVE);
-    cr_assert_eq(pending_compact(&pendings), 2);
-    cr_assert_eq(pending_find(&pendings, 5)->reports, PENDING_FAILED);
-    pendings_deinit(&pendings);
+    pending_drop_all(&pending_reports, PENDING_ALIVE);
+    cr_assert_eq(pending_compact(&pending_reports), 2);
+    cr_assert_eq(pending_find(&pending_reports, 5)->reports, PENDING_FAILED);
+    pending_reports_deinit(&pending_reports);
 }
 
 /* An identity is stored once for all detectors and disappears with the last one. */
@@ -315,7 +315,7 @@ static uint32_t take(struct peer_interning *interning, uint64_t name_hash, uint6
     struct detector_peer known = known_peer(host, HENGE_ALIVE);
     known.name_hash = name_hash;
     known.generation = generation;
-    return peer_interning_take(interning, &known);
+    return peer_interning_acquire(interning, &known);
 }
 
 Test(peer_interning, equal_identities_are_stored_once) {
@@ -327,9 +327,9 @@ Test(peer_interning, equal_identities_are_stored_once) {
     uint32_t life = take(peer_interning, 5, 2, 1);
     uint32_t moved = take(peer_interning, 5, 1, 2);
     cr_assert(life != first && moved != first && moved != life);
-    peer_interning_give_back(peer_interning, first);
+    peer_interning_release(peer_interning, first);
     cr_assert_eq(peer_interning->all[first].known.generation, 1, "one still knows it");
-    peer_interning_give_back(peer_interning, first);
+    peer_interning_release(peer_interning, first);
     cr_assert_eq(take(peer_interning, 9, 4, 2), first, "its place is free");
     cr_assert_eq(take(peer_interning, 5, 2, 1), life);
     cr_assert_eq(take(peer_interning, 5, 1, 2), moved);
@@ -349,7 +349,7 @@ Test(peer_interning, agree_with_an_array_through_growth_and_return) {
         uint32_t name = (uint32_t)random_below(&random, NAMES);
         uint32_t life = (uint32_t)random_below(&random, LIVES);
         if (held[name][life] > 0 && random_below(&random, 2) == 0) {
-            peer_interning_give_back(peer_interning, index_of[name][life]);
+            peer_interning_release(peer_interning, index_of[name][life]);
             held[name][life]--;
             continue;
         }

@@ -6,7 +6,7 @@
 #include <criterion/criterion.h>
 
 static bool drops_nacks(const struct world_sent *sent) {
-    return sent->message.head.type == MESSAGE_NACK;
+    return sent->message.header.type == MESSAGE_NACK;
 }
 
 /* Plain SWIM has no nacks, no local health and one timeout for all. It does not tell a suspect that
@@ -27,14 +27,14 @@ Test(profile, classic_is_plain_swim) {
     world_run(60 * PERIOD);
     for (uint32_t i = 0; i < world.log_count; i++) {
         const struct probe_message *message = &world.log[i].message;
-        cr_assert_neq(message->head.type, MESSAGE_NACK);
-        cr_assert(message->head.type != MESSAGE_PING || message->held.flags == 0);
-        cr_assert(message->head.type != MESSAGE_ACK || message->held.flags == 0);
-        cr_assert(message->head.type != MESSAGE_PING_REQ || message->held.flags == 0);
+        cr_assert_neq(message->header.type, MESSAGE_NACK);
+        cr_assert(message->header.type != MESSAGE_PING || message->held.flags == 0);
+        cr_assert(message->header.type != MESSAGE_ACK || message->held.flags == 0);
+        cr_assert(message->header.type != MESSAGE_PING_REQ || message->held.flags == 0);
     }
     cr_assert_eq(detector_version(world.nodes[4].detector), 0, "it never heard of it");
     cr_assert_eq(detector_health(world.nodes[0].detector), 0);
-    detector_accused(world.nodes[0].detector, FIRST_GENERATION, 0);
+    detector_suspected(world.nodes[0].detector, FIRST_GENERATION, 0);
     cr_assert_eq(detector_health(world.nodes[0].detector), 0);
     cr_assert_eq(detector_version(world.nodes[0].detector), 1);
     world_destroy();
@@ -91,7 +91,7 @@ Test(profile, lifeguard_tells_the_suspect_and_stretches_its_largest_timeout) {
     (void)world_run_to_ping(0, 1);
     world_run(2 * LATENCY);
     cr_assert_eq(detector_version(world.nodes[1].detector), 1);
-    detector_accused(world.nodes[0].detector, FIRST_GENERATION, 0);
+    detector_suspected(world.nodes[0].detector, FIRST_GENERATION, 0);
     world.nodes[1].is_crashed = true;
     uint64_t begun_ns = world_run_to_ping(0, 1)->time_ns;
     uint32_t since = world.log_count;
@@ -106,7 +106,7 @@ Test(profile, lifeguard_tells_the_suspect_and_stretches_its_largest_timeout) {
 static uint32_t pings_to_1;
 
 static bool drops_all_to_1_but_the_fifth_ping(const struct world_sent *sent) {
-    bool is_ping = sent->from == 0 && sent->to == 1 && sent->message.head.type == MESSAGE_PING;
+    bool is_ping = sent->from == 0 && sent->to == 1 && sent->message.header.type == MESSAGE_PING;
     pings_to_1 += is_ping;
     return sent->to == 1 && !(is_ping && pings_to_1 == 5);
 }
@@ -123,7 +123,7 @@ Test(profile, henge_asks_a_silent_target_again_each_timeout) {
     cr_assert_eq(pings_to_1, 5, "answered: no more");
     for (uint32_t i = since; i < world.log_count; i++) {
         const struct world_sent *sent = &world.log[i];
-        if (sent->from != 0 || sent->to != 1 || sent->message.head.type != MESSAGE_PING) {
+        if (sent->from != 0 || sent->to != 1 || sent->message.header.type != MESSAGE_PING) {
             continue;
         }
         cr_assert_geq(sent->time_ns - last_ns, 2 * LATENCY, "time for an answer between them");
@@ -144,7 +144,7 @@ static uint32_t pings_of_a_failed_probe(const struct profile *profile) {
     }
     for (uint32_t i = since; i < world.log_count; i++) {
         pings += world.log[i].from == 0 && world.log[i].to == 1 &&
-                 world.log[i].message.head.type == MESSAGE_PING &&
+                 world.log[i].message.header.type == MESSAGE_PING &&
                  world.log[i].time_ns < world.nodes[0].failed_ns;
     }
     cr_assert_eq(world.nodes[0].failed[2], 1);

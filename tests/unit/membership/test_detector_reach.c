@@ -44,7 +44,8 @@ Test(own_reach, one_accuser_alone_needs_longer) {
 /* How long the node waits until it may raise its version again. */
 static uint64_t silence(const struct own_reach *reach, bool is_contacted) {
     uint64_t periods = 0;
-    while (!own_reach_may_speak(reach, is_contacted, PERIOD, reach->last_ns + periods * PERIOD)) {
+    while (
+        !own_reach_may_announce(reach, is_contacted, PERIOD, reach->last_ns + periods * PERIOD)) {
         periods++;
     }
     return periods;
@@ -61,7 +62,7 @@ Test(own_reach, an_unreachable_node_raises_its_version_ever_more_rarely) {
             2 * expected < UNREACHED_SILENT_PERIODS ? 2 * expected : UNREACHED_SILENT_PERIODS;
     }
     cr_assert(own_reach_pinged(&reach));
-    cr_assert_not(own_reach_may_speak(&reach, true, PERIOD, TIME_NEVER), "no need to");
+    cr_assert_not(own_reach_may_announce(&reach, true, PERIOD, TIME_NEVER), "no need to");
 }
 
 /* Node 1 claims in each answer that node 0 is suspected. The others still ping node 0. */
@@ -70,7 +71,7 @@ Test(detector, a_member_that_lies_makes_nobody_unreachable) {
         world_create(size, size);
         for (int i = 0; i < 2000; i++) {
             struct probe_message ack = {
-                .head = world_head(1, MESSAGE_ACK),
+                .header = world_head(1, MESSAGE_ACK),
                 .sequence = 1,
                 .name_hash = world_name(1),
                 .generation = world.nodes[1].generation,
@@ -87,9 +88,9 @@ Test(detector, a_member_that_lies_makes_nobody_unreachable) {
 
 Test(unanswered, a_peer_that_refutes_but_never_answers_is_unreachable) {
     struct memory memory;
-    struct unanswereds peers;
+    struct unanswered_peers peers;
     memory_init(&memory, NULL);
-    peers = (struct unanswereds){.memory = &memory};
+    peers = (struct unanswered_peers){.memory = &memory};
     for (uint32_t i = 0; i < UNANSWERED_PROBES; i++) {
         cr_assert_not(unanswered_is_unreachable(&peers, 7, 9, PERIOD, 100 * PERIOD));
         unanswered_add(&peers, 7, 3, 10 * PERIOD);
@@ -101,15 +102,15 @@ Test(unanswered, a_peer_that_refutes_but_never_answers_is_unreachable) {
     cr_assert_not(unanswered_is_unreachable(&peers, 8, 4, PERIOD, later_ns));
     unanswered_drop(&peers, 7);
     cr_assert_not(unanswered_is_unreachable(&peers, 7, 4, PERIOD, later_ns), "it answered");
-    unanswereds_deinit(&peers);
+    unanswered_peers_deinit(&peers);
 }
 
 /* After four deaths each further one takes twice as many probes. */
 Test(unanswered, each_death_after_the_fourth_takes_twice_as_many_probes) {
     struct memory memory;
-    struct unanswereds peers;
+    struct unanswered_peers peers;
     memory_init(&memory, NULL);
-    peers = (struct unanswereds){.memory = &memory};
+    peers = (struct unanswered_peers){.memory = &memory};
     uint32_t needed = UNANSWERED_PROBES;
     for (uint32_t death = 0; death < 20; death++) {
         uint32_t probes = 0;
@@ -121,14 +122,14 @@ Test(unanswered, each_death_after_the_fourth_takes_twice_as_many_probes) {
         unanswered_died(&peers, 7);
         needed *= death >= UNANSWERED_DEATHS && needed < 1024 ? 2 : 1;
     }
-    unanswereds_deinit(&peers);
+    unanswered_peers_deinit(&peers);
 }
 
 Test(unanswered, the_peer_that_failed_least_makes_room_in_a_full_table) {
     struct memory memory;
-    struct unanswereds peers;
+    struct unanswered_peers peers;
     memory_init(&memory, NULL);
-    peers = (struct unanswereds){.memory = &memory};
+    peers = (struct unanswered_peers){.memory = &memory};
     for (uint32_t i = 0; i < UNANSWERED_PROBES; i++) {
         unanswered_add(&peers, 7, 1, 0);
     }
@@ -137,10 +138,10 @@ Test(unanswered, the_peer_that_failed_least_makes_room_in_a_full_table) {
     }
     cr_assert_eq(peers.count, UNANSWERED_MAX);
     cr_assert(unanswered_is_unreachable(&peers, 7, 2, PERIOD, 100 * PERIOD));
-    unanswereds_deinit(&peers);
-    peers = (struct unanswereds){.memory = &memory};
+    unanswered_peers_deinit(&peers);
+    peers = (struct unanswered_peers){.memory = &memory};
     memory_fail_after(&memory, 0);
     unanswered_add(&peers, 7, 1, 0);
     cr_assert_eq(peers.count, 0);
-    unanswereds_deinit(&peers);
+    unanswered_peers_deinit(&peers);
 }

@@ -106,7 +106,7 @@ Test(detector, waiting_for_the_receive_watermark_is_no_pause) {
         world_create(3, 1);
         struct world_node *node = &world.nodes[0];
         const struct world_sent *sent = world_run_to_ping(0, 1);
-        struct probe_message ack = {.head = world_head(1, MESSAGE_ACK),
+        struct probe_message ack = {.header = world_head(1, MESSAGE_ACK),
                                     .sequence = sent->message.sequence,
                                     .name_hash = world_name(1),
                                     .generation = world.nodes[1].generation};
@@ -134,12 +134,12 @@ Test(detector, a_report_that_waits_is_no_pause) {
     world_create(2, 1);
     struct world_node *node = &world.nodes[0];
     for (uint32_t version = 0; version < LOCAL_HEALTH_MAX; version++) {
-        detector_accused(node->detector, FIRST_GENERATION, version);
+        detector_suspected(node->detector, FIRST_GENERATION, version);
     }
     (void)world_run_to_ping(0, 1);
     world_run(3 * PERIOD);
     node->is_refusing = true;
-    detector_accused(node->detector, FIRST_GENERATION, LOCAL_HEALTH_MAX);
+    detector_suspected(node->detector, FIRST_GENERATION, LOCAL_HEALTH_MAX);
     node->is_refusing = false;
     world_run(0);
     cr_assert_eq(node->self_version, LOCAL_HEALTH_MAX + 1);
@@ -295,7 +295,7 @@ static uint64_t patience_in_a_long_backlog(uint64_t latency_ns) {
     world_run(20 * PERIOD);
     uint64_t asked_ns = TIME_NEVER;
     for (uint32_t i = since; i < world.log_count; i++) {
-        if (world.log[i].from == 0 && world.log[i].message.head.type == MESSAGE_PING_REQ) {
+        if (world.log[i].from == 0 && world.log[i].message.header.type == MESSAGE_PING_REQ) {
             asked_ns = time_earlier(asked_ns, world.log[i].time_ns);
         }
     }
@@ -360,7 +360,7 @@ Test(detector, verdict_is_told_by_the_ack_too) {
 
 Test(detector, ack_for_an_earlier_incarnation_accuses_nobody) {
     world_create(2, 2);
-    struct probe_message ack = {.head = world_head(1, MESSAGE_ACK),
+    struct probe_message ack = {.header = world_head(1, MESSAGE_ACK),
                                 .sequence = 1,
                                 .name_hash = world_name(1),
                                 .generation = world.nodes[1].generation,
@@ -378,24 +378,24 @@ Test(detector, ack_for_an_earlier_incarnation_accuses_nobody) {
 Test(detector, refutation_is_above_what_was_heard) {
     world_create(2, 2);
     struct detector *detector = world.nodes[0].detector;
-    detector_accused(detector, FIRST_GENERATION, 41);
+    detector_suspected(detector, FIRST_GENERATION, 41);
     cr_assert_eq(detector_version(detector), 42);
     cr_assert_eq(world.nodes[0].self_version, 42);
     cr_assert_eq(detector_health(detector), 1);
-    detector_accused(detector, FIRST_GENERATION - 1, 77);
-    detector_accused(detector, FIRST_GENERATION + 1, 77);
+    detector_suspected(detector, FIRST_GENERATION - 1, 77);
+    detector_suspected(detector, FIRST_GENERATION + 1, 77);
     cr_assert_eq(detector_version(detector), 42, "not this incarnation");
-    detector_accused(detector, FIRST_GENERATION, 41);
+    detector_suspected(detector, FIRST_GENERATION, 41);
     cr_assert_eq(detector_version(detector), 42, "refuted already");
     cr_assert_eq(world.nodes[0].self_versions, 2, "but told again: gossip had not heard");
-    detector_accused(detector, FIRST_GENERATION, 42);
+    detector_suspected(detector, FIRST_GENERATION, 42);
     cr_assert_eq(detector_version(detector), 43);
-    detector_accused(detector, FIRST_GENERATION, UINT32_MAX);
+    detector_suspected(detector, FIRST_GENERATION, UINT32_MAX);
     cr_assert_eq(detector_version(detector), VERSION_MAX, "does not wrap");
     world.nodes[0].generation = FIRST_GENERATION + 5;
     detector_generation_set(detector, FIRST_GENERATION + 5);
     cr_assert_eq(detector_version(detector), 0);
-    detector_accused(detector, FIRST_GENERATION + 5, 0);
+    detector_suspected(detector, FIRST_GENERATION + 5, 0);
     cr_assert_eq(detector_version(detector), 1);
     detector_generation_set(detector, FIRST_GENERATION + 5);
     cr_assert_eq(detector_version(detector), 1, "the same generation is no new one");
@@ -419,14 +419,14 @@ Test(detector, suspicion_reaches_its_subject_through_a_helper) {
 Test(detector, higher_generation_in_a_ping_is_news) {
     world_create(2, 2);
     struct probe_message ping = world_ping(1, 0);
-    ping.head.source_generation = FIRST_GENERATION + 100;
+    ping.header.source_generation = FIRST_GENERATION + 100;
     ping.vitals.version = 3;
     world_forge(0, &world.nodes[1].address, FIRST_GENERATION, &ping);
     cr_assert_eq(world.nodes[0].alive[2], 1);
     cr_assert_eq(world.nodes[0].last_generation, FIRST_GENERATION + 100);
     cr_assert_eq(world.nodes[0].last_version, 3);
     cr_assert_eq(world.nodes[0].contacts[2], 0, "not the incarnation we hold");
-    ping.head.source_generation = FIRST_GENERATION - 1;
+    ping.header.source_generation = FIRST_GENERATION - 1;
     ping.vitals.version = 9;
     world_forge(0, &world.nodes[1].address, FIRST_GENERATION, &ping);
     cr_assert_eq(world.nodes[0].alive[2], 1, "an old incarnation is none");
@@ -463,16 +463,16 @@ Test(detector, another_name_at_the_address_answers_not_me) {
     cr_assert_eq(reply->message.sequence, 4711);
     cr_assert_eq(reply->message.name_hash, world_name(17));
     cr_assert_eq(reply->message.generation, FIRST_GENERATION);
-    cr_assert_eq(reply->message.head.source_name_hash, world_name(0));
+    cr_assert_eq(reply->message.header.source_name_hash, world_name(0));
     cr_assert_eq(world_sent_count(0, MESSAGE_ACK, 0), 0);
     world_destroy();
 }
 
 Test(detector, not_me_is_believed_only_from_the_address_and_about_the_generation_held) {
     world_create(3, 3);
-    struct probe_message not_me = {.head = {.type = MESSAGE_NOT_ME,
-                                            .source_name_hash = world_name(1),
-                                            .source_generation = FIRST_GENERATION + 50},
+    struct probe_message not_me = {.header = {.type = MESSAGE_NOT_ME,
+                                              .source_name_hash = world_name(1),
+                                              .source_generation = FIRST_GENERATION + 50},
                                    .sequence = 1,
                                    .name_hash = world_name(1),
                                    .generation = FIRST_GENERATION + 1};
@@ -480,10 +480,10 @@ Test(detector, not_me_is_believed_only_from_the_address_and_about_the_generation
     not_me.generation = FIRST_GENERATION;
     world_forge(0, &world.nodes[1].address, FIRST_GENERATION, &not_me);
     not_me.generation = FIRST_GENERATION + 1;
-    not_me.head.source_generation = FIRST_GENERATION;
+    not_me.header.source_generation = FIRST_GENERATION;
     world_forge(0, &world.nodes[1].address, FIRST_GENERATION, &not_me);
     cr_assert_eq(world.nodes[0].not_me[2], 0, "older self: its detector is behind its gossip");
-    not_me.head.source_generation = FIRST_GENERATION + 50;
+    not_me.header.source_generation = FIRST_GENERATION + 50;
     world_forge(0, &world.nodes[1].address, FIRST_GENERATION, &not_me);
     cr_assert_eq(world.nodes[0].not_me[2], 1);
     world_destroy();

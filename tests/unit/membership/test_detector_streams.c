@@ -100,10 +100,10 @@ Test(streams, member_that_only_a_stream_reaches_is_alive) {
         0);
     cr_assert_eq(request->target.generation, FIRST_GENERATION + 1);
     cr_assert_eq(request->request_token, 0, "nobody waits for its end");
-    cr_assert_eq(request->message.head.type, MESSAGE_PING);
+    cr_assert_eq(request->message.header.type, MESSAGE_PING);
     cr_assert_eq(request->message.name_hash, world_name(1));
     uint32_t health = detector_health(world.nodes[0].detector);
-    struct probe_message ack = {.head = world_head(1, MESSAGE_ACK),
+    struct probe_message ack = {.header = world_head(1, MESSAGE_ACK),
                                 .sequence = request->message.sequence,
                                 .name_hash = world_name(1),
                                 .generation = FIRST_GENERATION + 1,
@@ -128,13 +128,13 @@ Test(streams, ping_over_a_stream_is_answered_over_it) {
     carry(&ping, 0, &client, 9);
     cr_assert_eq(calls_count, 1);
     cr_assert_eq(calls[0].stream, 9);
-    cr_assert_eq(calls[0].message.head.type, MESSAGE_ACK);
+    cr_assert_eq(calls[0].message.header.type, MESSAGE_ACK);
     cr_assert_eq(calls[0].message.sequence, 4711);
     cr_assert_eq(calls[0].message.vitals.version, 1, "refuted at once");
     ping.generation++;
     carry(&ping, 0, &client, 10);
     cr_assert_eq(calls[1].stream, 10);
-    cr_assert_eq(calls[1].message.head.type, MESSAGE_NOT_ME);
+    cr_assert_eq(calls[1].message.header.type, MESSAGE_NOT_ME);
     cr_assert_eq(world.log_count, 0, "no datagram to a port that nobody knows");
     cr_assert_eq(world.nodes[0].contacts[2], 0, "whose address that is cannot be told");
     world_destroy();
@@ -145,7 +145,7 @@ Test(streams, requests_for_others_do_not_come_over_streams) {
     struct henge_address client = client_of(1);
     struct probe_message request = world_request(1, 2, 5, 500000);
     carry(&request, 0, &client, 9);
-    struct probe_message nack = {.head = world_head(1, MESSAGE_NACK), .sequence = 5};
+    struct probe_message nack = {.header = world_head(1, MESSAGE_NACK), .sequence = 5};
     carry(&nack, 0, &client, 9);
     cr_assert_eq(world_counters(0).misdirected, 2);
     cr_assert_eq(world.log_count + calls_count, 0);

@@ -68,16 +68,16 @@ Test(local_health, stays_between_0_and_8_and_stretches) {
     struct local_health health = {.max = LOCAL_HEALTH_MAX};
     local_health_improve(&health);
     cr_assert_eq(health.score, 0);
-    cr_assert_eq(local_health_stretch(&health, 100), 100);
+    cr_assert_eq(local_health_scale(&health, 100), 100);
     local_health_worsen(&health, 2);
-    cr_assert_eq(local_health_stretch(&health, 100), 300);
+    cr_assert_eq(local_health_scale(&health, 100), 300);
     local_health_worsen(&health, UINT32_MAX);
     cr_assert_eq(health.score, LOCAL_HEALTH_MAX);
     local_health_improve(&health);
-    cr_assert_eq(local_health_stretch(&health, 100), 800);
+    cr_assert_eq(local_health_scale(&health, 100), 800);
     struct local_health none = {0};
     local_health_worsen(&none, 5);
-    cr_assert_eq(local_health_stretch(&none, 100), 100, "a profile without it");
+    cr_assert_eq(local_health_scale(&none, 100), 100, "a profile without it");
 }
 
 /* rotation */

@@ -99,7 +99,7 @@ Test(verify, a_node_with_bad_local_health_is_no_witness) {
         settle(4);
         world.nodes[3].is_crashed = true;
         for (uint32_t i = 0; i < health; i++) {
-            detector_accused(world.nodes[0].detector, FIRST_GENERATION, i);
+            detector_suspected(world.nodes[0].detector, FIRST_GENERATION, i);
         }
         verify(0, 3, 0);
         world_run(2 * VERIFICATION - NS_PER_MS);

@@ -10,9 +10,9 @@
 static struct probe_message random_message(struct random *random, uint8_t type) {
     struct probe_message message;
     memset(&message, 0, sizeof(message));
-    message.head = (struct message_head){.type = type,
-                                         .source_name_hash = random_u64(random),
-                                         .source_generation = random_u64(random)};
+    message.header = (struct message_header){.type = type,
+                                             .source_name_hash = random_u64(random),
+                                             .source_generation = random_u64(random)};
     message.sequence = (uint32_t)random_u64(random);
     if (type != MESSAGE_NACK) {
         message.name_hash = random_u64(random);
@@ -72,14 +72,15 @@ Test(probe_wire, round_trip_truncation_and_trailing_bytes) {
 
 /* Compares a PING with the layout in docs/protocol.md, so that a change of either is noticed. */
 Test(probe_wire, a_ping_has_the_documented_bytes) {
-    struct probe_message message = {.head = {MESSAGE_PING, 0x1112131415161718, 0x2122232425262728},
-                                    .sequence = 0x31323334,
-                                    .name_hash = 0x4142434445464748,
-                                    .generation = 0x5152535455565758,
-                                    .held = {HELD_DEAD, 0x61626364},
-                                    .vitals = {.version = 0x71727374,
-                                               .fingerprint = 0x8182838485868788,
-                                               .fingerprint_age_ms = 0x91929394}};
+    struct probe_message message = {
+        .header = {MESSAGE_PING, 0x1112131415161718, 0x2122232425262728},
+        .sequence = 0x31323334,
+        .name_hash = 0x4142434445464748,
+        .generation = 0x5152535455565758,
+        .held = {HELD_DEAD, 0x61626364},
+        .vitals = {.version = 0x71727374,
+                   .fingerprint = 0x8182838485868788,
+                   .fingerprint_age_ms = 0x91929394}};
     static const uint8_t expected[] = {
         32,   0,    0x18, 0x17, 0x16, 0x15, 0x14, 0x13, 0x12, 0x11, 0x28, 0x27, 0x26, 0x25, 0x24,
         0x23, 0x22, 0x21, 0x34, 0x33, 0x32, 0x31, 0x48, 0x47, 0x46, 0x45, 0x44, 0x43, 0x42, 0x41,

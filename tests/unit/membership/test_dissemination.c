@@ -275,8 +275,8 @@ Test(dissemination, status_leaves_room_for_payloads) {
                       cluster->now_ns);
     }
     uint32_t slot = membership_slots(membership) - 1;
-    struct merge_result news = {.outcome = MERGE_NEWS, .slot = slot, .payload_news = true};
-    gossip_news(&membership->gossip, &membership->state, &news);
+    struct merge_result news = {.outcome = MERGE_CHANGED, .slot = slot, .is_new_payload = true};
+    gossip_enqueue(&membership->gossip, &membership->state, &news);
     cr_assert_eq(gossip_entry_of(&membership->gossip, slot)->class, GOSSIP_PAYLOAD);
     cluster->loss_permille = 1000;
     cluster->nodes[0].is_dirty = true;

@@ -24,15 +24,15 @@ static void call_by(struct cluster *cluster, uint32_t to, uint32_t from, uint8_t
     const struct member *member = membership_member(cluster->nodes[to].membership, 0);
     uint8_t message[128];
     struct bytes_writer writer = bytes_writer_of(message, sizeof message);
-    struct message_head head = {MESSAGE_GOSSIP, sender->record->name_hash,
-                                member_generation(sender)};
+    struct message_header head = {MESSAGE_GOSSIP, sender->record->name_hash,
+                                  member_generation(sender)};
     struct update update = {.name_hash = member->record->name_hash,
                             .liveness = {member_generation(member), member->version, status}};
     if (accuser != NOBODY) {
-        update.accusers[update.accusers_count++] =
+        update.reporters[update.reporters_count++] =
             membership_member(cluster->nodes[accuser].membership, 0)->record->name_hash;
     }
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     bytes_put_u16(&writer, 1);
     wire_update_put(&writer, &update);
     cluster_inject(cluster, to, from, message, bytes_written(&writer));
@@ -204,7 +204,7 @@ static void accuse_often(struct cluster *cluster, uint32_t to, uint32_t times, u
 
 Test(flap_damping, a_node_that_many_accuse_is_quarantined_for_a_minute) {
     struct cluster *cluster = formed(606, 10);
-    accuse_often(cluster, 2, QUARANTINE_ACCUSATIONS - 1, 4 * NS_PER_S, 5);
+    accuse_often(cluster, 2, QUARANTINE_SUSPICIONS - 1, 4 * NS_PER_S, 5);
     cr_assert_eq(state_at(cluster, 0, 2), HENGE_RING_ACTIVE);
     accuse_often(cluster, 2, 1, 4 * NS_PER_S, 5);
     cr_assert_eq(state_at(cluster, 0, 2), HENGE_RING_JOINING);
@@ -219,7 +219,7 @@ Test(flap_damping, a_node_that_many_accuse_is_quarantined_for_a_minute) {
 
 Test(flap_damping, one_address_with_many_names_causes_no_quarantine) {
     struct cluster *cluster = formed(609, 10);
-    for (uint32_t i = 0; i < 3 * QUARANTINE_ACCUSATIONS; i++) {
+    for (uint32_t i = 0; i < 3 * QUARANTINE_SUSPICIONS; i++) {
         call_by(cluster, 2, 3, HENGE_SUSPECT, 4 + i % 6);
         cluster_run(cluster, 2 * NS_PER_S);
     }
@@ -230,7 +230,7 @@ Test(flap_damping, one_address_with_many_names_causes_no_quarantine) {
 /* Accusations at the same moment count once, however many there are. */
 Test(flap_damping, accusations_of_one_moment_count_once) {
     struct cluster *cluster = formed(610, 10);
-    accuse_often(cluster, 2, 3 * QUARANTINE_ACCUSATIONS, 10 * NS_PER_MS, 6);
+    accuse_often(cluster, 2, 3 * QUARANTINE_SUSPICIONS, 10 * NS_PER_MS, 6);
     cr_assert_eq(state_at(cluster, 0, 2), HENGE_RING_ACTIVE);
     cluster_destroy(cluster);
 }
@@ -240,7 +240,7 @@ Test(flap_damping, rare_accusations_or_few_accusers_cause_no_quarantine) {
     accuse_often(cluster, 2, 20, 15 * NS_PER_S, 5);
     cr_assert_eq(state_at(cluster, 0, 2), HENGE_RING_ACTIVE, "twenty in five minutes");
     cluster_run(cluster, 60 * NS_PER_S);
-    accuse_often(cluster, 2, 50, NS_PER_S, QUARANTINE_ACCUSERS - 1);
+    accuse_often(cluster, 2, 50, NS_PER_S, QUARANTINE_REPORTERS - 1);
     cr_assert_eq(state_at(cluster, 0, 2), HENGE_RING_ACTIVE, "fifty by three");
     cluster_destroy(cluster);
 }
@@ -254,7 +254,7 @@ static void accuse(struct cluster *cluster, uint32_t by, uint32_t subject) {
 
 Test(flap_damping, nobody_is_quarantined_when_all_are_accused) {
     struct cluster *cluster = formed(608, 10);
-    for (uint32_t round = 0; round < 2 * QUARANTINE_ACCUSATIONS; round++) {
+    for (uint32_t round = 0; round < 2 * QUARANTINE_SUSPICIONS; round++) {
         for (uint32_t subject = 0; subject < 10; subject++) {
             accuse(cluster, (subject + 1 + round % 9) % 10, subject);
         }
@@ -262,7 +262,7 @@ Test(flap_damping, nobody_is_quarantined_when_all_are_accused) {
     }
     for (uint32_t i = 0; i < 10; i++) {
         cr_assert_geq(membership_member(cluster->nodes[i].membership, 0)->version,
-                      QUARANTINE_ACCUSATIONS);
+                      QUARANTINE_SUSPICIONS);
         cr_assert_eq(state_at(cluster, i, i), HENGE_RING_ACTIVE);
     }
     cluster_destroy(cluster);

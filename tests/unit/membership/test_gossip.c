@@ -251,8 +251,8 @@ Test(gossip, an_answer_is_made_when_the_packet_has_been_heard) {
     cluster_form(cluster, 4);
     const struct member *member = cluster_look(cluster, 0, 2);
     const struct member *sender = membership_member(cluster->nodes[1].membership, 0);
-    const struct message_head head = {MESSAGE_GOSSIP, sender->record->name_hash,
-                                      member_generation(sender)};
+    const struct message_header head = {MESSAGE_GOSSIP, sender->record->name_hash,
+                                        member_generation(sender)};
     struct update stale = {.name_hash = member->record->name_hash,
                            .liveness = {member_generation(member), 1, HENGE_DEAD}};
     uint8_t message[1448];
@@ -260,7 +260,7 @@ Test(gossip, an_answer_is_made_when_the_packet_has_been_heard) {
     record_fields_of(member->record, &fields);
     for (uint16_t round = 0; round < 2; round++) {
         struct bytes_writer writer = bytes_writer_of(message, sizeof message);
-        message_head_put(&writer, &head);
+        message_header_put(&writer, &head);
         bytes_put_u16(&writer, 1 + round);
         if (round == 1) {
             wire_update_put(&writer, &stale);

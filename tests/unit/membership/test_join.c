@@ -96,7 +96,7 @@ Test(join, is_retried_until_the_seed_is_there) {
     cluster_start(cluster, 1, 0, 1000);
     cluster_join(cluster, 1, 0);
     cluster_run(cluster, 5 * NS_PER_S);
-    cr_assert_eq(membership_join_state(cluster->nodes[1].membership), JOIN_UNDER_WAY);
+    cr_assert_eq(membership_join_state(cluster->nodes[1].membership), JOIN_IN_PROGRESS);
     cr_assert_geq(cluster->nodes[1].packets_by_type[MESSAGE_JOIN], 5);
     cr_assert_leq(cluster->nodes[1].packets_by_type[MESSAGE_JOIN], 7);
     cluster_start(cluster, 0, 0, 1000);
@@ -119,7 +119,7 @@ Test(join, a_node_cannot_join_itself) {
     cluster_start(cluster, 0, 0, 1000);
     cluster_join(cluster, 0, 0);
     cluster_run(cluster, 3 * NS_PER_S);
-    cr_assert_eq(membership_join_state(cluster->nodes[0].membership), JOIN_UNDER_WAY);
+    cr_assert_eq(membership_join_state(cluster->nodes[0].membership), JOIN_IN_PROGRESS);
     cr_assert_eq(cluster_counters(cluster, 0).alive, 1);
     cluster_destroy(cluster);
 }
@@ -288,7 +288,7 @@ Test(join, works_where_no_stream_is_to_be_had_later) {
     cluster_start(cluster, 30, 0, 5000000);
     cluster_join(cluster, 30, 0);
     cluster_run(cluster, 3 * NS_PER_S);
-    cr_assert_eq(membership_join_state(cluster->nodes[30].membership), JOIN_UNDER_WAY);
+    cr_assert_eq(membership_join_state(cluster->nodes[30].membership), JOIN_IN_PROGRESS);
     cluster->streams_refused = false;
     cr_assert(cluster_run_until(cluster, 3 * NS_PER_S, cluster_all_joined));
     cr_assert_eq(cluster_counters(cluster, 30).alive, 31);
@@ -305,7 +305,7 @@ Test(join, a_joined_node_is_not_done_before_a_seed_has_answered) {
     cluster_join(cluster, 1, 90);
     membership_join_seeds_only(joined, cluster->now_ns + 10 * NS_PER_S);
     cluster_run(cluster, 9 * NS_PER_S);
-    cr_assert_eq(membership_join_state(joined), JOIN_UNDER_WAY);
+    cr_assert_eq(membership_join_state(joined), JOIN_IN_PROGRESS);
     cr_assert(membership_join_report(joined, 0, report, sizeof(report)));
     cr_assert_str_eq(report, "127.1.0.90:7000 does not answer: check that it is running with the "
                              "same key, label and kind of transport, and that UDP port 7000 is "
@@ -337,7 +337,7 @@ Test(join, a_clock_more_than_a_year_behind_is_named_and_may_be_set) {
     cluster_join(cluster, 20, 0);
     cluster_run(cluster, 5 * NS_PER_S);
     struct membership *membership = cluster->nodes[20].membership;
-    cr_assert_eq(membership_join_state(membership), JOIN_UNDER_WAY);
+    cr_assert_eq(membership_join_state(membership), JOIN_IN_PROGRESS);
     cr_assert(membership_join_report(membership, 0, report, sizeof(report)));
     cr_assert_str_eq(report, "127.1.0.0:7000 answers, but its clock is at least 20833 days ahead "
                              "of this node's; correct whichever clock is wrong");

@@ -6,7 +6,7 @@
 #include "tests/support/cluster.h"
 #include <criterion/criterion.h>
 
-enum { OLD = 24, ALL = 120, HELD = ALL - OLD - CROWD_MEMBERS };
+enum { OLD = 24, ALL = 120, HELD = ALL - OLD - JOIN_BURST_MEMBERS };
 
 static uint64_t sent(const struct cluster *cluster, enum message_type type) {
     uint64_t packets = 0;
@@ -57,7 +57,7 @@ static bool drop_offers(struct cluster *cluster, uint32_t from, uint32_t to, uin
 static struct cluster *before_a_crowd(uint64_t seed) {
     struct cluster *cluster = old_members(seed);
     cluster->filter = drop_repairs;
-    start_and_join(cluster, OLD, OLD + CROWD_MEMBERS, wall_ms(cluster));
+    start_and_join(cluster, OLD, OLD + JOIN_BURST_MEMBERS, wall_ms(cluster));
     cr_assert(cluster_run_until(cluster, NS_PER_S, cluster_all_joined));
     cr_assert_eq(sent(cluster, MESSAGE_OFFER), 0);
     return cluster;
@@ -84,10 +84,10 @@ Test(lazy_push, a_crowd_reaches_every_member_without_repairs_and_the_offers_end)
 
 Test(lazy_push, members_that_come_one_by_one_are_gossiped_also_after_a_crowd) {
     struct cluster *cluster = cluster_create(6);
-    cluster_form(cluster, 2 * CROWD_MEMBERS);
+    cluster_form(cluster, 2 * JOIN_BURST_MEMBERS);
     cr_assert_gt(sent(cluster, MESSAGE_OFFER), 0);
     cluster_reset_counts(cluster);
-    for (uint32_t i = 2 * CROWD_MEMBERS; i < ALL; i++) {
+    for (uint32_t i = 2 * JOIN_BURST_MEMBERS; i < ALL; i++) {
         start_and_join(cluster, i, i + 1, wall_ms(cluster));
         cluster_run(cluster, NS_PER_S / 10);
         cr_assert_not_null(cluster_look(cluster, 1, i));
@@ -121,23 +121,23 @@ Test(lazy_push, an_overloaded_seed_waits_longer_but_not_for_ever) {
     struct cluster *cluster = before_a_crowd(9);
     membership_overloaded(cluster->nodes[0].membership, true);
     const uint64_t hold_ns = lazy_push_pause_ns(&cluster->nodes[0].membership->state, ALL) / 2;
-    uint32_t next = OLD + CROWD_MEMBERS;
+    uint32_t next = OLD + JOIN_BURST_MEMBERS;
     const uint64_t begin_ns = cluster->now_ns;
     for (; next < ALL && sent(cluster, MESSAGE_OFFER) == 0; next++) {
         start_and_join(cluster, next, next + 1, wall_ms(cluster));
         cluster_run(cluster, hold_ns / 6);
     }
     cr_assert_lt(next, ALL, "the crowd has not paused, and is offered");
-    cr_assert_gt(cluster->now_ns - begin_ns, OVERLOAD_STRETCH / 2 * hold_ns);
+    cr_assert_gt(cluster->now_ns - begin_ns, OVERLOAD_FACTOR / 2 * hold_ns);
     cluster_destroy(cluster);
 }
 
 static void offer(struct cluster *cluster, uint32_t to, uint32_t from, struct wire_offer body) {
     uint8_t message[64];
     struct bytes_writer writer = bytes_writer_of(message, sizeof(message));
-    const struct message_head head =
-        message_own_head(&cluster->nodes[from].membership->state, MESSAGE_OFFER);
-    message_head_put(&writer, &head);
+    const struct message_header head =
+        message_own_header(&cluster->nodes[from].membership->state, MESSAGE_OFFER);
+    message_header_put(&writer, &head);
     wire_offer_put(&writer, &body);
     cluster_inject(cluster, to, from, message, bytes_written(&writer));
 }

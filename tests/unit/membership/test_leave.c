@@ -20,7 +20,7 @@ Test(leave, is_known_everywhere_within_a_second_and_nobody_suspects) {
     cluster_run(cluster, 3 * NS_PER_S);
     cluster_reset_counts(cluster);
     leave(cluster, 4, 5 * NS_PER_S);
-    cr_assert_eq(membership_leave_state(cluster->nodes[4].membership), LEAVE_UNDER_WAY);
+    cr_assert_eq(membership_leave_state(cluster->nodes[4].membership), LEAVE_IN_PROGRESS);
     cluster_run(cluster, NS_PER_S);
     cr_assert_eq(membership_leave_state(cluster->nodes[4].membership), LEAVE_DONE);
     cr_assert_geq(membership_leave_acks(cluster->nodes[4].membership), 3);
@@ -63,7 +63,7 @@ Test(leave, unheard_ends_at_the_deadline) {
     cluster->nodes[1].side = 1;
     leave(cluster, 1, 2 * NS_PER_S);
     cluster_run(cluster, 2 * NS_PER_S - NS_PER_S / 10);
-    cr_assert_eq(membership_leave_state(cluster->nodes[1].membership), LEAVE_UNDER_WAY);
+    cr_assert_eq(membership_leave_state(cluster->nodes[1].membership), LEAVE_IN_PROGRESS);
     cluster_run(cluster, NS_PER_S / 5);
     cr_assert_eq(membership_leave_state(cluster->nodes[1].membership), LEAVE_DONE);
     cr_assert_eq(membership_leave_acks(cluster->nodes[1].membership), 0);
@@ -95,7 +95,7 @@ Test(leave, among_dead_that_nobody_found_out_one_ack_will_do_after_a_while) {
     leave(cluster, 1, 10 * NS_PER_S);
     cluster_run(cluster, NS_PER_S - NS_PER_S / 10);
     cr_assert_eq(membership_leave_acks(cluster->nodes[1].membership), 1);
-    cr_assert_eq(membership_leave_state(cluster->nodes[1].membership), LEAVE_UNDER_WAY);
+    cr_assert_eq(membership_leave_state(cluster->nodes[1].membership), LEAVE_IN_PROGRESS);
     cluster_run(cluster, NS_PER_S / 2);
     cr_assert_eq(membership_leave_state(cluster->nodes[1].membership), LEAVE_DONE);
     cluster_destroy(cluster);
@@ -155,11 +155,11 @@ static size_t leave_message(const struct cluster *cluster, uint8_t *bytes, size_
     const struct member *left = membership_member(cluster->nodes[subject].membership, 0);
     const struct member *says = membership_member(cluster->nodes[sender].membership, 0);
     struct bytes_writer writer = bytes_writer_of(bytes, room);
-    struct message_head head = {MESSAGE_LEAVE, says->record->name_hash, member_generation(left)};
+    struct message_header head = {MESSAGE_LEAVE, says->record->name_hash, member_generation(left)};
     struct update update = {.name_hash = left->record->name_hash,
                             .liveness = {member_generation(left), left->version, HENGE_LEFT},
                             .proof = leave_proof_own(&cluster->nodes[subject].membership->state)};
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     bytes_put_u16(&writer, 1);
     wire_update_put(&writer, &update);
     return bytes_written(&writer);

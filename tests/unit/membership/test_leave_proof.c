@@ -18,9 +18,9 @@ static void tell(struct cluster *cluster, uint32_t to, uint32_t from, uint8_t ty
     const struct member *sender = membership_member(cluster->nodes[from].membership, 0);
     uint8_t message[1448];
     struct bytes_writer writer = bytes_writer_of(message, sizeof message);
-    struct message_head head = {type, sender->record->name_hash, member_generation(sender)};
+    struct message_header head = {type, sender->record->name_hash, member_generation(sender)};
     struct wire_records records = {.flags = RECORDS_LAST, .count = 1};
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     if (type == MESSAGE_RECORDS) {
         wire_records_put(&writer, &records);
     } else {
@@ -216,7 +216,7 @@ Test(leave_proof, an_evicted_node_tells_nobody_about_the_cluster) {
     cluster_join(cluster, 3, 2);
     cluster_run(cluster, 30 * NS_PER_S);
     cr_assert_null(cluster_look(cluster, 3, 0));
-    cr_assert_eq(membership_join_state(cluster->nodes[3].membership), JOIN_UNDER_WAY);
+    cr_assert_eq(membership_join_state(cluster->nodes[3].membership), JOIN_IN_PROGRESS);
     cluster_join(cluster, 3, 1);
     cr_assert(cluster_run_until(cluster, 5 * NS_PER_S, cluster_all_joined));
     cluster_destroy(cluster);

@@ -19,17 +19,17 @@ static void lie(struct cluster *cluster, uint32_t victim, uint32_t way) {
         {.liveness = {generation, held->version + 1000, HENGE_DEAD}},
         {.liveness = {generation + 1, 0, HENGE_DEAD}},
         {.liveness = {generation, VERSION_MAX, HENGE_LEFT}, .proof = {.kind = PROOF_EVICTED}},
-        {.liveness = {generation, held->version, HENGE_SUSPECT}, .accusers_count = ACCUSERS_MAX}};
+        {.liveness = {generation, held->version, HENGE_SUSPECT}, .reporters_count = REPORTERS_MAX}};
     struct update update = lies[way % (sizeof(lies) / sizeof(lies[0]))];
     update.name_hash = held->record->name_hash;
-    for (uint32_t i = 0; i < update.accusers_count; i++) { /* it names honest members */
-        update.accusers[i] = hash64_text(cluster->nodes[VICTIMS + (way + i) % 90].name);
+    for (uint32_t i = 0; i < update.reporters_count; i++) { /* it names honest members */
+        update.reporters[i] = hash64_text(cluster->nodes[VICTIMS + (way + i) % 90].name);
     }
     uint8_t message[MESSAGE_BYTES_MAX];
     struct bytes_writer writer = bytes_writer_of(message, sizeof(message));
     const struct cluster_node *liar = &cluster->nodes[LIAR];
-    message_head_put(
-        &writer, &(struct message_head){MESSAGE_GOSSIP, hash64_text(liar->name), liar->generation});
+    message_header_put(&writer, &(struct message_header){MESSAGE_GOSSIP, hash64_text(liar->name),
+                                                         liar->generation});
     bytes_put_u16(&writer, 1);
     wire_update_put(&writer, &update);
     cluster_inject(cluster, to, LIAR, message, bytes_written(&writer));

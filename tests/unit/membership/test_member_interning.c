@@ -31,9 +31,9 @@ static void first_believes(uint32_t subject, uint32_t version, uint8_t status) {
     const struct member *member = cluster_look(cluster, 0, subject);
     const struct update update = {.name_hash = member->record->name_hash,
                                   .liveness = {member_generation(member), version, status},
-                                  .accusers_count = status == HENGE_SUSPECT,
-                                  .accusers = {first->state.name_hash}};
-    cr_assert_eq(membership_merge(first, &update, MERGE_VERDICT).outcome, MERGE_NEWS);
+                                  .reporters_count = status == HENGE_SUSPECT,
+                                  .reporters = {first->state.name_hash}};
+    cr_assert_eq(membership_merge(first, &update, MERGE_DETECTED).outcome, MERGE_CHANGED);
 }
 
 Test(member_interning, equal_members_are_one_and_a_change_is_one_nodes_own) {
@@ -99,7 +99,7 @@ Test(member_interning, a_packed_snapshot_is_the_table_as_it_was) {
         expected_bytes +=
             snapshot_message(&snapshot, expected + expected_bytes, MESSAGE_BYTES_MAX, 0, parts);
     }
-    packed_head_put(&writer, &first->state);
+    packed_header_put(&writer, &first->state);
     for (snapshot_start(&snapshot, &first->state, &all, false); snapshot.has_next;) {
         packed_message_put(&writer, &snapshot);
     }

@@ -3,7 +3,7 @@
 #include "base/hash.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
-#include "membership/state/belief.h"
+#include "membership/state/precedence.h"
 #include "membership/wire/message.h"
 #include "tests/support/cluster.h"
 #include <criterion/criterion.h>
@@ -13,10 +13,10 @@ enum { TRIALS = 20000 };
 
 static const uint8_t contents[3][4] = {"aaa", "aab", "zz"};
 
-static struct belief any_belief(struct random *random) {
-    struct belief belief = {.liveness = {1 + random_below(random, 3),
-                                         (uint32_t)random_below(random, 3),
-                                         (uint8_t)random_below(random, 4)}};
+static struct member_state any_belief(struct random *random) {
+    struct member_state belief = {.liveness = {1 + random_below(random, 3),
+                                               (uint32_t)random_below(random, 3),
+                                               (uint8_t)random_below(random, 4)}};
     if (random_below(random, 4) == 0) {
         return belief; /* without a payload */
     }
@@ -28,7 +28,7 @@ static struct belief any_belief(struct random *random) {
     return belief;
 }
 
-static bool is_equal(const struct belief *left, const struct belief *right) {
+static bool is_equal(const struct member_state *left, const struct member_state *right) {
     return liveness_compare(&left->liveness, &right->liveness) == 0 &&
            payload_compare(&left->payload, &right->payload) == 0;
 }
@@ -36,13 +36,14 @@ static bool is_equal(const struct belief *left, const struct belief *right) {
 Test(merge, is_commutative_associative_and_idempotent) {
     struct random random = random_of_seed(1);
     for (uint32_t i = 0; i < TRIALS; i++) {
-        struct belief a = any_belief(&random), b = any_belief(&random), c = any_belief(&random);
-        struct belief ab = belief_merge(&a, &b), ba = belief_merge(&b, &a);
+        struct member_state a = any_belief(&random), b = any_belief(&random),
+                            c = any_belief(&random);
+        struct member_state ab = member_state_merge(&a, &b), ba = member_state_merge(&b, &a);
         cr_assert(is_equal(&ab, &ba));
-        struct belief bc = belief_merge(&b, &c);
-        struct belief left = belief_merge(&ab, &c), right = belief_merge(&a, &bc);
+        struct member_state bc = member_state_merge(&b, &c);
+        struct member_state left = member_state_merge(&ab, &c), right = member_state_merge(&a, &bc);
         cr_assert(is_equal(&left, &right));
-        struct belief same = belief_merge(&ab, &b);
+        struct member_state same = member_state_merge(&ab, &b);
         cr_assert(is_equal(&same, &ab));
         cr_assert_geq(liveness_compare(&ab.liveness, &a.liveness), 0, "never backwards");
         cr_assert_geq(payload_compare(&ab.payload, &a.payload), 0);
@@ -52,7 +53,8 @@ Test(merge, is_commutative_associative_and_idempotent) {
 Test(merge, orders_are_total) {
     struct random random = random_of_seed(2);
     for (uint32_t i = 0; i < TRIALS; i++) {
-        struct belief a = any_belief(&random), b = any_belief(&random), c = any_belief(&random);
+        struct member_state a = any_belief(&random), b = any_belief(&random),
+                            c = any_belief(&random);
         int ab = liveness_compare(&a.liveness, &b.liveness);
         cr_assert_eq(ab, -liveness_compare(&b.liveness, &a.liveness));
         if (ab <= 0 && liveness_compare(&b.liveness, &c.liveness) <= 0) {
@@ -101,9 +103,9 @@ static size_t gossip_of(const struct cluster *cluster, const struct liveness *li
                         const struct record_fields *fields, uint8_t *message, size_t room) {
     const struct member *sender = membership_member(cluster->nodes[1].membership, 0);
     struct bytes_writer writer = bytes_writer_of(message, room);
-    struct message_head head = {MESSAGE_GOSSIP, sender->record->name_hash,
-                                member_generation(sender)};
-    message_head_put(&writer, &head);
+    struct message_header head = {MESSAGE_GOSSIP, sender->record->name_hash,
+                                  member_generation(sender)};
+    message_header_put(&writer, &head);
     bytes_put_u16(&writer, 1);
     struct update update = {.name_hash = stranger_hash(), .liveness = *liveness};
     uint8_t encoded[RECORD_ENCODED_BYTES_MAX];
@@ -313,9 +315,9 @@ static void tell_self(struct cluster *cluster, uint64_t generation, uint32_t ver
     uint8_t message[256];
     struct bytes_writer writer = bytes_writer_of(message, sizeof message);
     const struct member *sender = membership_member(cluster->nodes[1].membership, 0);
-    struct message_head head = {MESSAGE_GOSSIP, sender->record->name_hash,
-                                member_generation(sender)};
-    message_head_put(&writer, &head);
+    struct message_header head = {MESSAGE_GOSSIP, sender->record->name_hash,
+                                  member_generation(sender)};
+    message_header_put(&writer, &head);
     bytes_put_u16(&writer, 1);
     wire_update_put(&writer, &update);
     cluster_inject(cluster, 0, 1, message, bytes_written(&writer));
@@ -378,9 +380,9 @@ Test(merge, payload_versions_at_their_end_raise_the_generation) {
     uint8_t message[1448];
     struct bytes_writer writer = bytes_writer_of(message, sizeof message);
     const struct member *sender = membership_member(cluster->nodes[1].membership, 0);
-    struct message_head head = {MESSAGE_GOSSIP, sender->record->name_hash,
-                                member_generation(sender)};
-    message_head_put(&writer, &head);
+    struct message_header head = {MESSAGE_GOSSIP, sender->record->name_hash,
+                                  member_generation(sender)};
+    message_header_put(&writer, &head);
     bytes_put_u16(&writer, 1);
     wire_update_put(&writer, &update);
     cluster_inject(cluster, 0, 1, message, bytes_written(&writer));

@@ -50,7 +50,7 @@ Test(merge_refusals, a_name_with_the_same_hash_does_not_take_a_members_place) {
     cr_expect_eq(state->counters.updates_refused, 3);
     cr_expect_eq(member_at(state, slot)->status, HENGE_ALIVE);
     cr_expect_eq(member_generation(member_at(state, slot)), 5);
-    cr_expect_eq(merge_as_first("first", 6, HENGE_ALIVE).outcome, MERGE_NEWS);
+    cr_expect_eq(merge_as_first("first", 6, HENGE_ALIVE).outcome, MERGE_CHANGED);
 }
 
 Test(merge_refusals, nothing_is_held_about_an_unknown_name_until_it_has_a_tombstone) {

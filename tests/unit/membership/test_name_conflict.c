@@ -210,7 +210,7 @@ Test(name_conflict, after_a_pause_an_earlier_rival_is_not_surpassed) {
     struct membership *woken = cluster->nodes[1].membership;
     const uint64_t generation = member_generation(membership_member(woken, 0));
     cluster->now_ns += 600 * NS_PER_S;
-    refutation_surpass(&woken->refutation, &woken->state, generation + 1000);
+    refutation_supersede(&woken->refutation, &woken->state, generation + 1000);
     membership_paused(woken, 600 * NS_PER_S, cluster->now_ns);
     cluster_run(cluster, 100 * NS_PER_MS);
     cr_assert_eq(member_generation(membership_member(woken, 0)), generation);
@@ -221,9 +221,9 @@ static size_t message_of(const struct cluster *cluster, uint32_t from, uint8_t t
                          uint8_t flags, uint64_t seniority, uint8_t *message, size_t room) {
     const struct member *sender = membership_member(cluster->nodes[from].membership, 0);
     struct bytes_writer writer = bytes_writer_of(message, room);
-    struct message_head head = {type, sender->record->name_hash, member_generation(sender)};
+    struct message_header head = {type, sender->record->name_hash, member_generation(sender)};
     struct wire_claim claim = {.flags = flags, .seniority = seniority};
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     if (type == MESSAGE_IDENTITY_QUERY) {
         struct wire_identity_query who = {nonce, sender->record->name_hash, claim};
         wire_identity_query_put(&writer, &who);
@@ -269,12 +269,12 @@ Test(name_conflict, two_contents_of_one_payload_version_are_counted_and_the_grea
     struct record *copy = record_store_get(cluster->store, &fields);
     uint8_t message[1448];
     struct bytes_writer writer = bytes_writer_of(message, sizeof message);
-    struct message_head head = {MESSAGE_GOSSIP, 4711, 1};
+    struct message_header head = {MESSAGE_GOSSIP, 4711, 1};
     struct update update = {.name_hash = copy->name_hash,
                             .liveness = {copy->generation, 0, HENGE_ALIVE},
                             .encoded = copy->encoded,
                             .encoded_bytes = copy->encoded_bytes};
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     bytes_put_u16(&writer, 1);
     wire_update_put(&writer, &update);
     cluster_inject(cluster, 0, 1, message, bytes_written(&writer));
@@ -317,9 +317,9 @@ Test(name_conflict, only_the_answer_to_the_open_query_counts) {
 static void tell_of(struct cluster *cluster, uint32_t to, uint32_t subject) {
     uint8_t message[1448];
     struct bytes_writer writer = bytes_writer_of(message, sizeof message);
-    struct message_head head = {MESSAGE_GOSSIP, 4711, 1};
+    struct message_header head = {MESSAGE_GOSSIP, 4711, 1};
     struct update update = merge_update_of(&cluster->nodes[subject].membership->state, 0, true);
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     bytes_put_u16(&writer, 1);
     wire_update_put(&writer, &update);
     cluster_inject(cluster, to, 30, message, bytes_written(&writer));
@@ -353,14 +353,14 @@ Test(name_conflict, a_process_that_lost_its_name_is_told_when_it_syncs) {
     uint8_t message[1448];
     struct bytes_writer writer = bytes_writer_of(message, sizeof message);
     const struct member *own = membership_member(cluster->nodes[1].membership, 0);
-    struct message_head head = {MESSAGE_SYNC, own->record->name_hash, member_generation(own)};
+    struct message_header head = {MESSAGE_SYNC, own->record->name_hash, member_generation(own)};
     struct wire_sync sync = {.flags = SYNC_IS_ANSWER,
                              .ring_parameters = 77,
                              .fingerprint = membership_fingerprint(cluster->nodes[0].membership)};
     for (uint32_t i = 0; i < SYNC_BUCKETS; i++) {
         sync.sums[i] = table_sum_folded(&cluster->nodes[0].membership->state.table, i);
     }
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     wire_sync_put(&writer, &sync);
     cluster_inject(cluster, 0, 1, message, bytes_written(&writer));
     cr_assert_eq(cluster->nodes[0].packets_by_type[MESSAGE_GOSSIP_REPLY], 1);
@@ -405,8 +405,8 @@ Test(name_conflict, a_node_that_leaves_or_is_evicted_while_asking_stays_gone) {
         }
         cluster->nodes[is_evicted == 1 ? 0 : 4].is_dirty = true;
         cluster_run(cluster, 100 * NS_PER_MS);
-        refutation_surpass(&membership->refutation, &membership->state,
-                           member_generation(membership_member(membership, 0)));
+        refutation_supersede(&membership->refutation, &membership->state,
+                             member_generation(membership_member(membership, 0)));
         cluster_run(cluster, 20 * NS_PER_S);
         cr_assert_eq(membership_member(membership, 0)->status, HENGE_LEFT);
         cr_assert_eq(cluster_look(cluster, 0, 4)->status, HENGE_LEFT);

@@ -126,11 +126,11 @@ static void tell_record(struct cluster *cluster, uint32_t to, uint32_t from, uin
     const struct member *member = membership_member(cluster->nodes[subject].membership, 0);
     uint8_t message[128];
     struct bytes_writer writer = bytes_writer_of(message, sizeof message);
-    struct message_head head = {type, sender->record->name_hash, member_generation(sender)};
+    struct message_header head = {type, sender->record->name_hash, member_generation(sender)};
     struct wire_records records = {.flags = RECORDS_LAST, .count = 1};
     struct update update = {.name_hash = member->record->name_hash,
                             .liveness = {member_generation(member), member->version, status}};
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     if (type == MESSAGE_RECORDS) {
         wire_records_put(&writer, &records);
     } else {

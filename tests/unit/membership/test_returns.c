@@ -15,10 +15,10 @@ static bool drop_notices(struct cluster *unused, uint32_t from, uint32_t to, uin
     (void)from;
     (void)to;
     struct bytes_reader reader = bytes_reader_of(message, bytes);
-    struct message_head head;
+    struct message_header head;
     struct update update;
-    const bool is_notice = message_head_get(&reader, &head) && head.type == MESSAGE_GOSSIP_REPLY &&
-                           bytes_get_u16(&reader) == 1 &&
+    const bool is_notice = message_header_get(&reader, &head) &&
+                           head.type == MESSAGE_GOSSIP_REPLY && bytes_get_u16(&reader) == 1 &&
                            wire_update_check(&reader, NULL, &update) &&
                            update.notice.kind == NOTICE_RETURNED;
     notices_seen += is_notice;
@@ -47,8 +47,8 @@ static struct membership *node(uint32_t number) {
 static void inject(uint8_t type, const struct update *update) {
     uint8_t message[MESSAGE_BYTES_MAX];
     struct bytes_writer writer = bytes_writer_of(message, sizeof(message));
-    const struct message_head head = message_own_head(&node(1)->state, type);
-    message_head_put(&writer, &head);
+    const struct message_header head = message_own_header(&node(1)->state, type);
+    message_header_put(&writer, &head);
     if (type == MESSAGE_RECORDS) {
         wire_records_put(&writer, &(struct wire_records){.flags = RECORDS_LAST, .count = 1});
     } else {

@@ -178,12 +178,12 @@ static void give(struct cluster *cluster, uint32_t to, uint32_t from, uint32_t s
                  const struct wire_ring *ring) {
     uint8_t message[MESSAGE_BYTES_MAX];
     struct bytes_writer writer = bytes_writer_of(message, sizeof(message));
-    const struct message_head head =
-        message_own_head(&cluster->nodes[from].membership->state, MESSAGE_RING);
+    const struct message_header head =
+        message_own_header(&cluster->nodes[from].membership->state, MESSAGE_RING);
     const struct packet_source source = {
         .address = cluster_address(from), .received_ns = cluster->now_ns, .stream = stream};
     struct outbox outbox = cluster_outbox(&cluster->nodes[to]);
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     wire_ring_put(&writer, ring);
     membership_receive(cluster->nodes[to].membership, message, bytes_written(&writer), &source,
                        cluster->now_ns, &outbox);
@@ -259,13 +259,13 @@ Test(ring_spread, messages_of_any_bytes_do_no_harm) {
     for (int i = 0; i < 20000; i++) {
         uint8_t message[80];
         struct bytes_writer writer = bytes_writer_of(message, sizeof(message));
-        const struct message_head head = {MESSAGE_RING, hash64_text("node-1"), 1000};
+        const struct message_header head = {MESSAGE_RING, hash64_text("node-1"), 1000};
         const struct wire_ring ring = {.id = {random_below(&random, 2), random_u64(&random)},
                                        .flags = (uint8_t)random_u64(&random),
                                        .offset = (uint32_t)random_below(&random, 30),
                                        .part_bytes = (uint16_t)random_below(&random, 20),
                                        .part = message};
-        message_head_put(&writer, &head);
+        message_header_put(&writer, &head);
         wire_ring_put(&writer, &ring);
         cluster_inject(cluster, 0, 1, message,
                        (size_t)random_below(&random, bytes_written(&writer) + 1));

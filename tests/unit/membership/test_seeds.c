@@ -184,7 +184,7 @@ Test(seeds, one_that_refuses_does_not_end_the_join_while_others_may_accept) {
     join_three(cluster, 50);
     struct membership *joiner = cluster->nodes[50].membership;
     cluster_run(cluster, 3 * NS_PER_S);
-    cr_assert_eq(membership_join_state(joiner), JOIN_UNDER_WAY);
+    cr_assert_eq(membership_join_state(joiner), JOIN_IN_PROGRESS);
     char text[256];
     cr_assert(membership_join_report(joiner, 0, text, sizeof(text)));
     cr_assert_not_null(strstr(text, "127.1.0.0:7000 rejected this node: its member table is full"),

@@ -66,11 +66,11 @@ static void tell_records(struct cluster *cluster, uint32_t to, uint32_t from, ui
     const struct member *sender = membership_member(cluster->nodes[from].membership, 0);
     uint8_t message[1448];
     struct bytes_writer writer = bytes_writer_of(message, sizeof message);
-    struct message_head head = {MESSAGE_RECORDS, sender->record->name_hash,
-                                member_generation(sender)};
+    struct message_header head = {MESSAGE_RECORDS, sender->record->name_hash,
+                                  member_generation(sender)};
     struct wire_records records = {.flags = RECORDS_LAST, .count = 1};
     struct update update = merge_update_of(&cluster->nodes[subject].membership->state, 0, true);
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     wire_records_put(&writer, &records);
     wire_update_put(&writer, &update);
     cluster_inject(cluster, to, from, message, bytes_written(&writer));

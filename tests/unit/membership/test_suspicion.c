@@ -37,7 +37,7 @@ static uint8_t status_at(const struct cluster *cluster, uint32_t at, uint32_t su
 static uint32_t accusers_at(const struct cluster *cluster, uint32_t at, uint32_t subject) {
     const struct membership *membership = cluster->nodes[at].membership;
     uint32_t id = suspicion_of(&membership->state.suspicions, cluster_slot(cluster, at, subject));
-    return id == NO_SLOT ? 0 : membership->state.suspicions.entries[id].accusers_count;
+    return id == NO_SLOT ? 0 : membership->state.suspicions.entries[id].reporters_count;
 }
 
 static uint64_t min_ns(const struct cluster *cluster) {
@@ -459,7 +459,7 @@ Test(suspicion, a_live_accuser_replaces_one_that_has_gone) {
         fail_probe(cluster, i, 8);
     }
     cluster_run(cluster, NS_PER_S);
-    cr_assert_eq(accusers_at(cluster, 5, 8), ACCUSERS_MAX);
+    cr_assert_eq(accusers_at(cluster, 5, 8), REPORTERS_MAX);
     for (uint32_t i = 0; i < 4; i++) {
         cluster_kill(cluster, i);
         fail_probe(cluster, 4 + i, i);

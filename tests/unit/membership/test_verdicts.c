@@ -29,7 +29,7 @@ static uint8_t status_at(const struct cluster *cluster, uint32_t at, uint32_t su
 static uint32_t accusers_at(const struct cluster *cluster, uint32_t at, uint32_t subject) {
     const struct membership *membership = cluster->nodes[at].membership;
     uint32_t id = suspicion_of(&membership->state.suspicions, cluster_slot(cluster, at, subject));
-    return id == NO_SLOT ? 0 : membership->state.suspicions.entries[id].accusers_count;
+    return id == NO_SLOT ? 0 : membership->state.suspicions.entries[id].reporters_count;
 }
 
 static struct cluster *cluster_of(uint64_t seed, const struct profile *profile, uint32_t count) {
@@ -106,14 +106,14 @@ static uint32_t asked[CLUSTER_NODES_MAX];
 static uint32_t witnesses;
 static bool is_asking_refused;
 
-static bool on_verify(void *context, uint32_t slot, bool is_witness) {
+static bool on_verify(void *context, uint32_t slot, bool reports_failure) {
     struct cluster_node *node = context;
     cr_assert_eq(membership_member(node->membership, slot)->status, HENGE_SUSPECT);
     if (is_asking_refused) {
         return false;
     }
     asked[node->number]++;
-    witnesses += is_witness;
+    witnesses += reports_failure;
     return true;
 }
 
@@ -248,10 +248,10 @@ static void accuse(struct cluster *cluster, uint32_t at, uint32_t accuser, uint3
     const struct member *member = cluster_look(cluster, at, subject);
     struct update update = {.name_hash = member->record->name_hash,
                             .liveness = {member_generation(member), member->version, HENGE_SUSPECT},
-                            .accusers_count = 1,
-                            .accusers = {cluster_look(cluster, at, accuser)->record->name_hash}};
+                            .reporters_count = 1,
+                            .reporters = {cluster_look(cluster, at, accuser)->record->name_hash}};
     membership->state.now_ns = cluster->now_ns;
-    (void)merge_update(&membership->state, &update, NULL, MERGE_GOSSIP, update.accusers[0]);
+    (void)merge_update(&membership->state, &update, NULL, MERGE_GOSSIP, update.reporters[0]);
 }
 
 Test(verdicts, accusations_beyond_the_rate_limit_do_not_count) {
@@ -285,12 +285,12 @@ Test(verdicts, many_accusers_are_watched_in_little_room) {
     memory_init(&memory, NULL);
     for (uint64_t accuser = 1; accuser < 1000; accuser++) {
         for (uint32_t i = 0; i < 6; i++) {
-            cr_assert_eq(accuser_budgets_spend(&budgets, accuser, true, NS_PER_S, NS_PER_S), i < 4);
+            cr_assert_eq(reporter_limits_spend(&budgets, accuser, true, NS_PER_S, NS_PER_S), i < 4);
         }
     }
-    cr_assert(accuser_budgets_spend(&budgets, 999, false, NS_PER_S, NS_PER_S));
-    cr_assert_eq(budgets.count, ACCUSERS_WATCHED_MAX);
-    accuser_budgets_deinit(&budgets);
+    cr_assert(reporter_limits_spend(&budgets, 999, false, NS_PER_S, NS_PER_S));
+    cr_assert_eq(budgets.count, REPORTERS_TRACKED_MAX);
+    reporter_limits_deinit(&budgets);
 }
 
 /* Isolation. */
@@ -327,7 +327,7 @@ Test(verdicts, an_isolated_node_gives_no_verdicts_for_a_while) {
     uint64_t max_ns = 6 * membership_suspicion_min_ns(membership);
     probes_fail(cluster, 0, 1, 8);
     cr_assert_eq(partitions_begun, 1);
-    cr_assert(membership->state.isolation.is_cut_off);
+    cr_assert(membership->state.isolation.is_isolated);
     uint64_t frozen_ns = membership->state.isolation.since_ns;
     cr_assert_leq(frozen_ns, from_ns + 7 * NS_PER_S);
     cluster_run(cluster, frozen_ns + max_ns - TENTH - cluster->now_ns);
@@ -405,13 +405,13 @@ Test(verdicts, an_isolated_node_stays_so_until_it_hears_somebody) {
     cluster_run(cluster, 120 * NS_PER_S);
     cr_assert_geq(cluster_counters(cluster, 0).dead, 3);
     cr_assert_eq(partitions_ended, 0);
-    cr_assert_eq(isolation_was_cut_off_ns(&membership->state), membership->state.now_ns - since_ns);
+    cr_assert_eq(isolation_recent_ns(&membership->state), membership->state.now_ns - since_ns);
     cluster->nodes[0].side = 0;
     report_fingerprint(membership, 1, 1, 0, cluster->now_ns);
     cluster->nodes[0].is_dirty = true;
     cluster_run(cluster, TENTH);
     cr_assert_eq(partitions_ended, 1);
-    cr_assert_geq(isolation_was_cut_off_ns(&membership->state), 120 * NS_PER_S,
+    cr_assert_geq(isolation_recent_ns(&membership->state), 120 * NS_PER_S,
                   "for the hold that follows");
     cluster_destroy(cluster);
 }

@@ -94,16 +94,16 @@ void hear_said(const char *speaker, const struct record_fields *fields, const st
     struct bytes_writer encoded = bytes_writer_of(record, sizeof(record));
     struct bytes_writer writer = bytes_writer_of(message, sizeof(message));
     record_encode(&encoded, fields);
-    struct message_head head = {.type = MESSAGE_GOSSIP,
-                                .source_name_hash = hash64_text(speaker),
-                                .source_generation = fields->generation};
+    struct message_header head = {.type = MESSAGE_GOSSIP,
+                                  .source_name_hash = hash64_text(speaker),
+                                  .source_generation = fields->generation};
     struct update update = *said;
     update.name_hash = hash64_text(fields->name);
     update.liveness.generation = fields->generation;
     update.encoded = record;
     update.encoded_bytes = (uint16_t)bytes_written(&encoded);
     struct packet_source source = {.address = fields->address, .received_ns = world.now_ns};
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     bytes_put_u16(&writer, 1);
     wire_update_put(&writer, &update);
     gossip_node_receive(world.node, message, bytes_written(&writer), &source, world.now_ns,

@@ -34,8 +34,8 @@ static void expect(enum henge_event_type type, enum henge_event_cause cause, con
 static void suspect_b(void) {
     const struct record_fields b = fields_of("b", GENERATION, OLD_PORT);
     const struct update said = {.liveness = {.version = 1, .status = HENGE_SUSPECT},
-                                .accusers_count = 2,
-                                .accusers = {hash64_text("c"), hash64_text("a")}};
+                                .reporters_count = 2,
+                                .reporters = {hash64_text("c"), hash64_text("a")}};
     hear_said("c", &b, &said);
 }
 

@@ -122,11 +122,11 @@ static void put_member(struct bytes_writer *writer, uint32_t number, uint32_t ve
 static void hear(uint32_t first, uint32_t count, uint32_t version) {
     uint8_t message[1400];
     struct bytes_writer writer = bytes_writer_of(message, sizeof(message));
-    struct message_head head = {.type = MESSAGE_GOSSIP,
-                                .source_name_hash = hash64_text("m0"),
-                                .source_generation = GENERATION};
+    struct message_header head = {.type = MESSAGE_GOSSIP,
+                                  .source_name_hash = hash64_text("m0"),
+                                  .source_generation = GENERATION};
     struct packet_source source = {.address = {.family = 4}, .received_ns = scale.now_ns};
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     bytes_put_u16(&writer, (uint16_t)count);
     for (uint32_t i = 0; i < count; i++) {
         put_member(&writer, first + i, version);

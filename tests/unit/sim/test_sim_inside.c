@@ -17,9 +17,9 @@ static void send_unknown(uint32_t from, uint32_t to) {
                                    .channel = CHANNEL_GOSSIP};
     size_t room;
     uint8_t *message = outbox.begin(outbox.context, &room);
-    memset(message, 0, MESSAGE_HEAD_BYTES);
+    memset(message, 0, MESSAGE_HEADER_BYTES);
     message[0] = UNKNOWN_TYPE;
-    outbox.commit(outbox.context, &target, MESSAGE_HEAD_BYTES);
+    outbox.commit(outbox.context, &target, MESSAGE_HEADER_BYTES);
 }
 
 static void form(uint32_t hosts, uint64_t delay_ns) {

@@ -10,7 +10,7 @@ static void on_change(void *context, struct sim *sim, uint32_t host,
                       const struct member_change *change) {
     (void)context;
     (void)host;
-    if (change->origin == CHANGE_VERDICT && change->status == HENGE_DEAD) {
+    if (change->origin == CHANGE_DETECTED && change->status == HENGE_DEAD) {
         const struct member *member =
             membership_member(sim_gossip(sim, host)->membership, change->slot);
         world.verdicts[sim_host_of_name_hash(sim, member->record->name_hash)]++;

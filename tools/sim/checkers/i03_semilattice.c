@@ -70,7 +70,7 @@ static void on_send(struct watch *watch, void *state, const struct packet_sight 
     /* A DEAD counts for less if its sender is DEAD too, which is no law of merging. So all messages
      * get a sender that is not a member. */
     struct bytes_writer writer = bytes_writer_of(kept->data, kept->bytes);
-    message_head_put(&writer, &(struct message_head){MESSAGE_GOSSIP, hash64_text("relay"), 1});
+    message_header_put(&writer, &(struct message_header){MESSAGE_GOSSIP, hash64_text("relay"), 1});
     if (own->count < MESSAGES_MAX) {
         own->count++;
     }
@@ -137,13 +137,13 @@ static struct membership *listener(const struct watch *watch, uint32_t host,
 static void write_record(struct kept_message *kept, const struct member *member) {
     struct bytes_writer writer = bytes_writer_of(kept->data, sizeof(kept->data));
     const struct record *record = member->record;
-    struct message_head head = {MESSAGE_GOSSIP, record->name_hash, record->generation};
+    struct message_header head = {MESSAGE_GOSSIP, record->name_hash, record->generation};
     struct update update = {
         .name_hash = record->name_hash,
         .liveness = {member_generation(member), member->version, member->status},
         .encoded = record->encoded,
         .encoded_bytes = record->encoded_bytes};
-    message_head_put(&writer, &head);
+    message_header_put(&writer, &head);
     bytes_put_u16(&writer, 1);
     wire_update_put(&writer, &update);
     kept->bytes = (uint16_t)(writer.failed ? 0 : bytes_written(&writer));

@@ -26,7 +26,7 @@ static void count(struct watch *watch, const struct sight *sight) {
 static void on_change(struct watch *watch, void *state, const struct sight *sight) {
     (void)state;
     const struct member_change *change = sight->change;
-    if (change->origin != CHANGE_VERDICT || change->is_forgotten || sight->status != HENGE_DEAD ||
+    if (change->origin != CHANGE_DETECTED || change->is_forgotten || sight->status != HENGE_DEAD ||
         (!change->is_new && change->before_status >= HENGE_DEAD) || sight->subject == SIM_NOBODY ||
         sight->subject == sight->host) {
         return;

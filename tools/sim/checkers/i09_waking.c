@@ -22,7 +22,7 @@ static bool was_only_stopped(const struct watch *watch, const struct host_facts 
 static void on_change(struct watch *watch, void *state, const struct sight *sight) {
     (void)state;
     const struct member_change *change = sight->change;
-    if (change->origin != CHANGE_VERDICT || change->is_forgotten ||
+    if (change->origin != CHANGE_DETECTED || change->is_forgotten ||
         (sight->status != HENGE_SUSPECT && sight->status != HENGE_DEAD) ||
         sight->subject == SIM_NOBODY || sight->subject == sight->host) {
         return;

@@ -81,10 +81,10 @@ static void check_gossip(struct watch *watch, uint32_t host, struct window *wind
 /* A census asks the whole roster at its own pace, which is above the gossip rate limit. */
 static bool is_census_query(const struct packet_sight *packet) {
     struct bytes_reader reader = bytes_reader_of(packet->message, packet->bytes);
-    struct message_head head;
+    struct message_header head;
     struct wire_ring body;
     return packet->bytes > 0 && packet->message[0] == MESSAGE_TOPOLOGY &&
-           message_head_get(&reader, &head) && wire_topology_get(&reader, &body) &&
+           message_header_get(&reader, &head) && wire_topology_get(&reader, &body) &&
            (body.flags & (TOPOLOGY_CENSUS | TOPOLOGY_ANSWER)) == TOPOLOGY_CENSUS;
 }
 

@@ -127,13 +127,13 @@ size_t network_later_append(struct host *host, uint8_t *message, size_t bytes, s
 
 static void later_unknown(struct host *host, struct flight flight) {
     struct random *random = &host->sim->random;
-    uint8_t message[MESSAGE_HEAD_BYTES + LATER_BYTES_MAX];
+    uint8_t message[MESSAGE_HEADER_BYTES + LATER_BYTES_MAX];
     if (random_below(random, LATER_UNKNOWN_ONE_IN) != 0) {
         return;
     }
-    memcpy(message, flight.message, MESSAGE_HEAD_BYTES);
+    memcpy(message, flight.message, MESSAGE_HEADER_BYTES);
     message[0] = (uint8_t)(LATER_TYPE_FIRST + random_below(random, LATER_TYPES));
-    flight.bytes = network_later_append(host, message, MESSAGE_HEAD_BYTES, sizeof(message));
+    flight.bytes = network_later_append(host, message, MESSAGE_HEADER_BYTES, sizeof(message));
     flight.message = message;
     transmit(host, &flight);
 }
@@ -155,7 +155,7 @@ static void outbox_commit(void *context, const struct packet_target *target, siz
     flight.to = host_at(sim, &target->address, &flight.address);
     trace_send(host, flight.to, target->channel, sim->message, bytes);
     if (host_has(host, SIM_LATER_VERSION)) {
-        if (bytes >= MESSAGE_HEAD_BYTES) {
+        if (bytes >= MESSAGE_HEADER_BYTES) {
             later_unknown(host, flight);
         }
         flight.bytes = network_later_append(host, sim->message, bytes, network_payload_max(sim));

@@ -1,5 +1,5 @@
-/* membership/state/belief.c - see belief.h. */
-#include "membership/state/belief.h"
+/* membership/state/precedence.c - see precedence.h. */
+#include "membership/state/precedence.h"
 #include "base/mutant.h"
 #include "henge/members.h"
 #include <string.h>
@@ -39,8 +39,9 @@ int payload_compare(const struct payload_key *left, const struct payload_key *ri
            (left->encoded_bytes < right->encoded_bytes);
 }
 
-struct belief belief_merge(const struct belief *held, const struct belief *received) {
-    struct belief after = *held;
+struct member_state member_state_merge(const struct member_state *held,
+                                       const struct member_state *received) {
+    struct member_state after = *held;
     if (liveness_compare(&received->liveness, &held->liveness) > 0) {
         after.liveness = received->liveness;
     }
@@ -50,12 +51,12 @@ struct belief belief_merge(const struct belief *held, const struct belief *recei
     return after;
 }
 
-bool belief_is_admissible(const struct belief *belief) {
-    if (belief->liveness.status >= HENGE_DEAD) {
+bool member_state_is_admissible(const struct member_state *member_state) {
+    if (member_state->liveness.status >= HENGE_DEAD) {
         return true;
     }
-    return belief->payload.encoded != NULL &&
-           belief->payload.generation == belief->liveness.generation;
+    return member_state->payload.encoded != NULL &&
+           member_state->payload.generation == member_state->liveness.generation;
 }
 
 struct payload_key payload_key_of(const struct record *record) {
