@@ -1,4 +1,5 @@
-/* io/transport_create.c - checks the settings, chooses the driver, creates and destroys. */
+/* io/transport_create.c - validates the settings, selects a driver, and creates and destroys
+ * transports. */
 #include "base/assert.h"
 #include "io/transport/proactor.h"
 #include "io/transport/reason.h"
@@ -8,7 +9,7 @@
 
 enum {
     ENDPOINTS_LIMIT = 65535,
-    STREAMS_LIMIT = 65535,         /* the slot half of a stream id */
+    STREAMS_LIMIT = 65535,         /* the slot half of a stream ID */
     RECEIVE_BUFFERS_LIMIT = 32768, /* the kernel's limit for a provided-buffer ring */
     SENDS_LIMIT = 1 << 20
 };
@@ -44,19 +45,19 @@ static bool settings_are_valid(const struct transport_settings *settings, char *
     return true;
 }
 
-/* Without UDP, datagrams go over streams: the pool gets its own, and the driver needs no buffers.
- * */
+/* Without UDP, datagrams are carried over streams. The connection pool gets dedicated streams, and
+ * the driver needs no receive buffers. */
 static bool add_tcp(struct transport *transport) {
     struct transport_settings *settings = &transport->settings;
-    const uint32_t shown = settings->streams_max, room = STREAMS_LIMIT - shown;
+    const uint32_t shown = settings->streams_max, available = STREAMS_LIMIT - shown;
     const bool has_datagrams = settings->adapter != NULL ? settings->adapter->send != NULL
                                                          : settings->kind != HENGE_TRANSPORT_TCP;
-    transport->streams_shown = shown;
+    transport->streams_public = shown;
     if (has_datagrams) {
         return true;
     }
     const uint32_t wanted = tcp_connections_for(settings);
-    const uint32_t connections = wanted < room ? wanted : room;
+    const uint32_t connections = wanted < available ? wanted : available;
     transport->tcp = tcp_create(transport, shown, connections, settings->receive_buffers);
     if (transport->tcp == NULL) {
         return false;
@@ -120,8 +121,8 @@ enum henge_status transport_create(const struct transport_settings *settings, st
     }
     enum henge_status status = create_with(drivers[settings->kind], settings, memory, transport_out,
                                            reason_out, reason_bytes);
-    /* Epoll is tried only when the kernel lacks something: it needs as much memory. The reason why
-     * io_uring was not taken is kept; epoll overwrites it if it fails as well. */
+    /* Fall back to epoll only if the kernel lacks a feature, since epoll needs just as much memory.
+     * The reason for not using io_uring is kept, unless epoll fails too and overwrites it. */
     if (status == HENGE_UNSUPPORTED && settings->kind != HENGE_TRANSPORT_IO_URING) {
         status =
             create_with(&epoll_driver, settings, memory, transport_out, reason_out, reason_bytes);

@@ -122,7 +122,7 @@ static bool net_batch(struct net *net) {
         if (net->answers == NET_PINGS && net->sent == 2 * NET_PINGS) {
             return true;
         }
-        (void)transport_turn(net->transport, clock_monotonic_ns(), NET_WAIT_MS * NS_PER_MS);
+        (void)transport_poll(net->transport, clock_monotonic_ns(), NET_WAIT_MS * NS_PER_MS);
     }
     return false;
 }

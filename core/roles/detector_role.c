@@ -173,7 +173,7 @@ static void step(void *context, uint64_t now_ns) {
         role_loop_timer(loop, node->id, detector_node_timer(node->detector), now_ns);
     }
     loop->touched_count = 0;
-    if (buffer_pool_tidy(&loop->sends, now_ns)) {
+    if (buffer_pool_trim(&loop->sends, now_ns)) {
         role_queues_tidy(&loop->runtime->queues, loop->holder);
     }
     roles_wake(loop->runtime, ROLE_DETECTOR, &loop->wakes);

@@ -285,7 +285,7 @@ static void step(void *context, uint64_t now_ns) {
     step_nodes(role, now_ns);
     reclaim(role, now_ns, has_worked);
     gossip_role_controls(role, now_ns);
-    if (buffer_pool_tidy(&loop->sends, now_ns)) {
+    if (buffer_pool_trim(&loop->sends, now_ns)) {
         queues_tidy(loop);
     }
     role->evict_ns = ring_cache_evict(loop->runtime->rings, now_ns);

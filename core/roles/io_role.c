@@ -235,7 +235,7 @@ static void step(void *context, uint64_t now_ns) {
     detaches_step(role);
     drops_look(role);
     if (now_ns >= role->tidy_ns) {
-        role->tidy_ns = now_ns + BUFFERS_LOOK_NS;
+        role->tidy_ns = now_ns + BUFFERS_TRIM_NS;
         role_queues_tidy(queues, BUFFER_HOLDER_IO);
     }
     roles_wake(role->runtime, ROLE_IO, &role->wakes);
@@ -307,7 +307,7 @@ static void wait_for_packets(void *context, uint64_t now_ns, uint64_t timeout_ns
     struct transport *transport = role->runtime->transport;
     role->now_ns = now_ns;
     role->sent = 0;
-    const uint32_t delivered = transport_turn(transport, now_ns, timeout_ns);
+    const uint32_t delivered = transport_poll(transport, now_ns, timeout_ns);
     watermark_grant(role, now_ns, !transport_is_behind(transport));
     role->has_news = delivered > role->sent;
     backlog_note(role, delivered - role->sent >= TURN_FULL);

@@ -62,7 +62,7 @@ enum admission_verdict admission_judge(struct admission *admission,
         return ADMISSION_REPLAYED;
     }
     /* Also of a packet for anybody, so that it gets one challenge and no more. */
-    const enum replay_verdict verdict = replay_window_take(
+    const enum replay_result verdict = replay_window_take(
         &admission->window, envelope->run | (is_frame ? SENDER_OF_STREAMS : 0), opened->counter);
     if (verdict != REPLAY_NEW) {
         return verdict == REPLAY_SEEN ? ADMISSION_REPLAYED : ADMISSION_NO_MEMORY;

@@ -1,11 +1,11 @@
-/* io/check/check.h - the conformance suite: what every transport does, as cases over a world.
+/* io/check/check.h - the conformance suite, which every transport must pass.
  *
- *     world.*       a transport whose callbacks write down what happens
- *     fixture.c     setup, teardown and failure of a case
- *     datagrams.c, streams.c, endpoints.c    the cases
+ *     world.*       a transport whose callbacks record what happens
+ *     fixture.c     setup, teardown and failure of a test case
+ *     datagrams.c, streams.c, endpoints.c    the test cases
  *     run.c         runs them all: henge_transport_check
  *
- * A case ends at the first thing that is wrong: the functions that find it do not return. */
+ * A test case stops at its first failure: the functions that detect one do not return. */
 #ifndef IO_CHECK_CHECK_H
 #define IO_CHECK_CHECK_H
 
@@ -16,9 +16,9 @@
 enum { CHECK_THREADS_MAX = 2 };
 
 struct check {
-    struct transport_settings settings; /* a case changes a copy */
-    const char *address;                /* of endpoints, with port 0 */
-    struct world *world;                /* the present one; NULL: none */
+    struct transport_settings settings; /* test cases modify a copy */
+    const char *address;                /* for endpoints, with port 0 */
+    struct world *world;                /* the current one, or NULL */
     pthread_t threads[CHECK_THREADS_MAX];
     uint32_t threads_count;
     jmp_buf failed;
@@ -30,7 +30,7 @@ struct check_case {
     void (*run)(struct check *check);
 };
 
-/* Each ends with a case without a rule. */
+/* Each list is terminated by an entry whose rule is NULL. */
 extern const struct check_case check_datagrams[];
 extern const struct check_case check_streams[];
 extern const struct check_case check_endpoints[];
@@ -42,7 +42,7 @@ extern const struct check_case check_endpoints[];
 _Noreturn void check_fail(void *check, const char *problem);
 struct world *check_begin(struct check *check, const struct transport_settings *settings);
 void check_end(struct check *check);
-/* Beside the case; `run` gets the check, and must end by itself. */
+/* Starts a thread alongside the test case. `run` receives the check, and must return by itself. */
 void check_thread(struct check *check, void *(*run)(void *check));
 void check_join(struct check *check);
 

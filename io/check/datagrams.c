@@ -1,4 +1,4 @@
-/* io/check/datagrams.c - the conformance suite: datagrams. */
+/* io/check/datagrams.c - conformance tests for datagrams. */
 #include "io/check/check.h"
 #include <string.h>
 
@@ -67,14 +67,14 @@ CASE(receiving_resumes_when_buffers_are_given_back) {
 
 CASE(sends_to_a_closed_port_do_not_disturb_others) {
     struct world *world = check_begin(check, &check->settings);
-    struct henge_address a_bound, b_bound, nobody;
+    struct henge_address a_bound, b_bound, closed_port;
     const uint32_t a = world_endpoint(world, check->address, &a_bound);
     const uint32_t b = world_endpoint(world, check->address, &b_bound);
-    const uint32_t gone = world_endpoint(world, check->address, &nobody);
+    const uint32_t gone = world_endpoint(world, check->address, &closed_port);
     endpoint_close(world->transport, gone);
     UNTIL(check, world->endpoints_closed[gone] == 1);
     for (uint32_t i = 1; i <= 20; i++) {
-        EXPECT(check, world_send(world, a, &nobody, 20, i));
+        EXPECT(check, world_send(world, a, &closed_port, 20, i));
         EXPECT(check, world_send(world, b, &a_bound, 20, i));
         UNTIL(check, world->arrivals_count == i && world->sends_done == 2 * i);
     }

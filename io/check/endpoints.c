@@ -1,5 +1,5 @@
-/* io/check/endpoints.c - the conformance suite: endpoints that come and go, and turns that sleep
- * and are woken. */
+/* io/check/endpoints.c - conformance tests for opening and closing endpoints, and for sleeping and
+ * waking in transport_poll. */
 #include "io/check/check.h"
 #include <errno.h>
 #include <string.h>
@@ -10,7 +10,7 @@ CASE(a_datagram_sent_before_the_close_arrives) {
     struct henge_address a_bound, b_bound;
     const uint32_t a = world_endpoint(world, check->address, &a_bound);
     (void)world_endpoint(world, check->address, &b_bound);
-    /* The first one opens the way, where a network has to. */
+    /* The first datagram sets up the path, on networks that need that. */
     EXPECT(check, world_send(world, a, &b_bound, 10, 0));
     UNTIL(check, world->arrivals_count == 1);
     world_settle(world);
@@ -23,7 +23,7 @@ CASE(a_datagram_sent_before_the_close_arrives) {
     EXPECT(check, world->sends_failed == 1 && world->last_send_error == ECANCELED);
     world_settle(world);
     EXPECT(check, world->endpoints_closed[a] == 1 && world->arrivals_count == 2);
-    /* Neither does a send from what is closed already get lost. */
+    /* A send from an endpoint that is already closed also completes. */
     EXPECT(check, world_send(world, a, &b_bound, 10, 3));
     UNTIL(check, world->sends_done == 4);
     EXPECT(check, world->sends_failed == 2);
@@ -44,7 +44,7 @@ CASE(an_endpoint_id_is_used_again_after_its_end) {
     EXPECT(check, endpoint_open(world->transport, &any, 0, &third, &ignored, reason,
                                 sizeof(reason)) == HENGE_FULL);
     EXPECT(check, strlen(reason) > 0);
-    /* The address is free for the next as soon as it is discarded, or said to be closed. */
+    /* The address is reusable as soon as the endpoint is discarded or reported closed. */
     endpoint_discard(world->transport, first);
     for (uint32_t i = 1; i <= 20; i++) {
         EXPECT(check, endpoint_open(world->transport, &bound, 0, &first, &ignored, reason,
@@ -70,7 +70,7 @@ CASE(an_address_in_use_is_refused) {
     struct henge_address bound, ignored;
     (void)world_endpoint(world, check->address, &bound);
     uint32_t endpoint = 0;
-    for (int i = 0; i < 3; i++) { /* more often than there are endpoints: none is lost */
+    for (int i = 0; i < 3; i++) { /* more attempts than endpoints, to detect a leak */
         char reason[200] = "";
         EXPECT(check, endpoint_open(world->transport, &bound, 0, &endpoint, &ignored, reason,
                                     sizeof(reason)) != HENGE_OK);
@@ -94,7 +94,7 @@ static void *open_and_discard(void *argument) {
     return NULL;
 }
 
-/* endpoint_open and endpoint_discard beside the io thread and beside each other. */
+/* endpoint_open and endpoint_discard run concurrently with each other and with the I/O thread. */
 CASE(other_threads_open_and_discard_endpoints) {
     struct world *world = check_begin(check, &check->settings);
     struct henge_address bound;
@@ -120,33 +120,33 @@ CASE(wake_ends_a_turn) {
     struct world *world = check_begin(check, &check->settings);
     for (int i = 0; i < 5; i++) {
         check_thread(check, wake_later);
-        (void)world_turn(world, TIME_NEVER);
+        (void)world_poll(world, TIME_NEVER);
         check_join(check);
-        /* Of another thread's wake the turn may have been told twice; from here on it is calm. */
-        (void)world_turn(world, 0);
+        /* A wake from another thread may be delivered twice, so drain it first. */
+        (void)world_poll(world, 0);
         transport_wake(world->transport);
-        (void)world_turn(world, TIME_NEVER);
+        (void)world_poll(world, TIME_NEVER);
     }
     check_end(check);
 }
 
-/* A turn sleeps: a tenth of a second is not filled with hundreds of turns. And it ends. */
+/* A poll must sleep, so 100 ms cannot contain hundreds of them, and it must also return. */
 CASE(a_turn_sleeps_until_its_timeout) {
     struct world *world = check_begin(check, &check->settings);
     struct henge_address bound;
     (void)world_endpoint(world, check->address, &bound);
     world_settle(world);
     for (int i = 0; i < 100; i++) {
-        EXPECT(check, world_turn(world, 0) == 0);
+        EXPECT(check, world_poll(world, 0) == 0);
     }
     transport_wake(world->transport);
     const uint64_t end = clock_monotonic_ns() + 100 * NS_PER_MS;
-    uint32_t turns = 0;
+    uint32_t polls = 0;
     while (clock_monotonic_ns() < end) {
-        EXPECT(check, world_turn(world, 10 * NS_PER_MS) == 0);
-        turns++;
+        EXPECT(check, world_poll(world, 10 * NS_PER_MS) == 0);
+        polls++;
     }
-    EXPECT(check, turns <= 20);
+    EXPECT(check, polls <= 20);
     check_end(check);
 }
 

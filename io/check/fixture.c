@@ -1,4 +1,4 @@
-/* io/check/fixture.c - the setup, teardown and failure handling that test cases call. */
+/* io/check/fixture.c - setup, teardown and failure handling for the test cases. */
 #include "io/check/check.h"
 #include <stdio.h>
 

@@ -1,10 +1,10 @@
-/* io/check/run.c - runs the cases one after the other. See check.h. */
+/* io/check/run.c - runs the test cases in sequence. See check.h. */
 #include "base/caller_struct.h"
 #include "henge/transport_check.h"
 #include "io/check/check.h"
 #include <string.h>
 
-/* What a case that has failed leaves behind is cleaned up; more that is wrong then is not told. */
+/* Cleans up after a failed test case. Further failures during cleanup are not reported. */
 static void run(struct check *check, const struct check_case *one) {
     check->problem[0] = '\0';
     if (setjmp(check->failed) == 0) {

@@ -1,4 +1,4 @@
-/* io/check/streams.c - the conformance suite: streams, and closing with everything under way. */
+/* io/check/streams.c - conformance tests for streams, and for closing with operations in flight. */
 #include "io/check/check.h"
 #include <errno.h>
 #include <stdlib.h>
@@ -33,7 +33,7 @@ static struct world_stream *connect_one(const struct pair *pair) {
     return stream;
 }
 
-/* Nothing is called back from inside another call. */
+/* Callbacks must never run from inside another call. */
 static void close_and_wait(struct check *check, const struct world_stream *stream) {
     stream_close(check->world->transport, stream->id);
     EXPECT(check, stream->closed == 0);
@@ -49,7 +49,7 @@ CASE(a_megabyte_passes_both_ways) {
     struct world_stream *client = connect_one(&pair);
     struct world_stream *server = world_accepted(world, pair.server_endpoint, 0);
     EXPECT(check, server != NULL);
-    /* A host may have chosen another of its addresses. */
+    /* The host may have chosen a different source address. */
     EXPECT(check, server->peer.family == pair.client_bound.family && server->peer.port != 0);
     UNTIL(check, client->read == MEGABYTE && server->read == MEGABYTE);
     EXPECT(check, client->written == MEGABYTE && server->written == MEGABYTE);
@@ -90,13 +90,13 @@ CASE(a_refused_connect_is_reported) {
     struct world *world = check->world;
     endpoint_close(world->transport, pair.server_endpoint);
     UNTIL(check, world->endpoints_closed[pair.server_endpoint] == 1);
-    for (int i = 0; i < 10; i++) { /* more often than there are streams: the id comes back */
+    for (int i = 0; i < 10; i++) { /* more attempts than streams, to detect a leak */
         const uint32_t id = world_connect(world, pair.client_endpoint, &pair.server_bound);
         EXPECT(check, id != TRANSPORT_NO_STREAM);
         struct world_stream *stream = world_stream(world, id);
         UNTIL(check, stream->is_connect_over);
         EXPECT(check, stream->connect_error > 0);
-        /* A late word to a dead id changes nothing. */
+        /* Operations on a stale ID are ignored. */
         stream_close(world->transport, id);
         world_read(world, stream);
     }
@@ -109,7 +109,7 @@ CASE(a_refused_connect_is_reported) {
     check_end(check);
 }
 
-/* The writer closes as soon as its last byte is taken: all of it arrives, then the end. */
+/* The writer closes as soon as its last byte is accepted. All data must arrive, followed by EOF. */
 static void close_after_writing(struct check *check, bool is_client, bool leaves_unread) {
     enum { BYTES = 300 * 1000 };
     struct pair pair = pair_create(check, &check->settings);
@@ -150,7 +150,7 @@ CASE(closing_over_unread_data_does_not_reset_the_connection) {
     close_after_writing(check, false, true);
 }
 
-/* Close with a read, and a write that nobody takes, under way: both end without a word. */
+/* Closes a stream with a read and a blocked write in flight. Neither may produce a callback. */
 CASE(closing_cancels_reads_and_writes_without_a_callback) {
     struct pair pair = pair_create(check, &check->settings);
     struct world *world = check->world;
@@ -159,7 +159,7 @@ CASE(closing_cancels_reads_and_writes_without_a_callback) {
         world_read(world, client);
         world_write(world, client, UINT64_C(1) << 40);
         world_settle(world);
-        EXPECT(check, client->is_write_under_way && !client->has_ended);
+        EXPECT(check, client->is_write_in_flight && !client->has_ended);
         const uint64_t written = client->written;
         close_and_wait(check, client);
         world_settle(world);
@@ -216,8 +216,8 @@ CASE(streams_beyond_streams_max_are_refused) {
     struct pair pair = pair_create(check, &settings);
     struct world *world = check->world;
     struct world_stream *first = connect_one(&pair);
-    /* Two are open. The third is the client's half of a connection that finds no room at its
-     * server's side. */
+    /* Two streams are open. The third is the client side of a connection for which the server has
+     * no stream left. */
     world->reads_streams = true;
     struct transport_counters before, after;
     transport_counters_get(world->transport, &before);
@@ -230,18 +230,18 @@ CASE(streams_beyond_streams_max_are_refused) {
     UNTIL(check, third->connect_error != 0 || third->has_ended);
     EXPECT(check, world->accepted_count == 1);
     transport_counters_get(world->transport, &after);
-    /* The one that could not be begun, and the one that was not accepted. */
+    /* One connect could not be started, and one connection was not accepted. */
     EXPECT(check, after.streams_refused == before.streams_refused + 2);
     if (third->connect_error == 0) {
         close_and_wait(check, third);
     }
     close_and_wait(check, first);
     close_and_wait(check, world_accepted(world, pair.server_endpoint, 0));
-    (void)connect_one(&pair); /* there is room again */
+    (void)connect_one(&pair); /* streams are available again */
     check_end(check);
 }
 
-/* Many uses of few slots: a word to an id of a former use reaches nobody. */
+/* Reuses a few slots many times. Operations on an ID from an earlier use must have no effect. */
 CASE(ids_of_closed_streams_are_ignored) {
     struct transport_settings settings = check->settings;
     settings.streams_max = 2;
@@ -266,13 +266,13 @@ CASE(ids_of_closed_streams_are_ignored) {
         old[1] = server->id;
         close_and_wait(check, client);
         close_and_wait(check, server);
-        /* The slots may be taken the other way round next time. */
+        /* The slots may be assigned in the opposite order next time. */
         client->is_accepted = server->is_accepted = false;
     }
     check_end(check);
 }
 
-/* Closing ends everything once: streams that read, write, connect, sends that were queued. */
+/* Closing completes everything exactly once: reads, writes, connects and queued sends. */
 CASE(closing_an_endpoint_ends_each_stream_once) {
     enum { STREAMS = 6, SENDS = 20 };
     for (int settled = 0; settled < 2; settled++) {
@@ -314,7 +314,7 @@ CASE(closing_an_endpoint_ends_each_stream_once) {
     }
 }
 
-/* Destroy without closing first: a runtime whose threads have stopped does that. */
+/* Destroys without closing first, as a runtime does after its threads have stopped. */
 CASE(destroying_a_busy_transport_leaks_nothing) {
     enum { ROUNDS = 5 };
     struct transport_settings settings = check->settings;
@@ -335,12 +335,12 @@ CASE(destroying_a_busy_transport_leaks_nothing) {
         for (uint32_t j = 0; j < 10; j++) {
             EXPECT(check, world_send(world, pair.client_endpoint, &pair.server_bound, 100, j));
         }
-        (void)world_turn(world, 0);
+        (void)world_poll(world, 0);
         (void)world_connect(world, pair.client_endpoint, &pair.server_bound);
         EXPECT(check, world_send(world, pair.client_endpoint, &pair.server_bound, 100, 0));
         check_end(check);
         if (i == 0) {
-            before = open_descriptors(); /* after what libraries open once */
+            before = open_descriptors(); /* after libraries' one-time initialization */
         }
     }
     EXPECT(check, open_descriptors() == before);
@@ -373,7 +373,7 @@ CASE(an_endpoint_without_sockets_has_streams_only) {
     UNTIL(check, world->endpoints_closed[pair.client_endpoint] == 1);
     EXPECT(check, client->closed == 1);
     UNTIL(check, server->has_ended);
-    /* Its id is free, also for an endpoint with sockets. */
+    /* Its ID is reusable, including for an endpoint with sockets. */
     EXPECT(check,
            world_endpoint(world, check->address, &pair.client_bound) == pair.client_endpoint);
     EXPECT(check, world_send(world, pair.client_endpoint, &pair.server_bound, 10, 2));
@@ -381,7 +381,8 @@ CASE(an_endpoint_without_sockets_has_streams_only) {
     check_end(check);
 }
 
-/* More than any network keeps: the writer is told how much was taken, and goes on from there. */
+/* Writes more than any network buffers. The writer learns how much was accepted, and continues from
+ * there. */
 CASE(a_write_that_does_not_fit_reports_its_bytes) {
     enum { BYTES = 8 << 20 };
     struct pair pair = pair_create(check, &check->settings);
@@ -394,7 +395,7 @@ CASE(a_write_that_does_not_fit_reports_its_bytes) {
         large[i] = world_pattern(i);
     }
     client->to_write = BYTES;
-    client->is_write_under_way = true;
+    client->is_write_in_flight = true;
     stream_write(world->transport, client->id, large, BYTES);
     UNTIL(check, client->written > 0);
     EXPECT(check, client->written < BYTES);
@@ -405,23 +406,23 @@ CASE(a_write_that_does_not_fit_reports_its_bytes) {
     check_end(check);
 }
 
-/* Some transports take nothing at once. */
+/* On some transports, stream_write_now accepts nothing. */
 CASE(what_was_written_at_once_comes_first) {
-    enum { AT_ONCE = 1000, LATER = 500 };
+    enum { IMMEDIATE = 1000, LATER = 500 };
     struct pair pair = pair_create(check, &check->settings);
     struct world *world = check->world;
     world->reads_streams = true;
     struct world_stream *client = connect_one(&pair);
     struct world_stream *server = world_accepted(world, pair.server_endpoint, 0);
-    uint8_t bytes[AT_ONCE];
-    for (uint32_t i = 0; i < AT_ONCE; i++) {
+    uint8_t bytes[IMMEDIATE];
+    for (uint32_t i = 0; i < IMMEDIATE; i++) {
         bytes[i] = world_pattern(i);
     }
-    client->written = stream_write_now(world->transport, client->id, bytes, AT_ONCE);
+    client->written = stream_write_now(world->transport, client->id, bytes, IMMEDIATE);
     client->to_write = client->written;
-    EXPECT(check, client->written <= AT_ONCE);
-    world_write(world, client, AT_ONCE + LATER - client->written);
-    UNTIL(check, server->read == AT_ONCE + LATER);
+    EXPECT(check, client->written <= IMMEDIATE);
+    world_write(world, client, IMMEDIATE + LATER - client->written);
+    UNTIL(check, server->read == IMMEDIATE + LATER);
     check_end(check);
 }
 

@@ -16,13 +16,13 @@ uint8_t world_pattern(uint64_t place) {
     return (uint8_t)(place % 251);
 }
 
-/* Byte `place` of a datagram after its tag. */
+/* The byte at offset `place` in a datagram, after its tag. */
 static uint8_t datagram_pattern(uint32_t tag, uint32_t place) {
     return (uint8_t)(tag * 31 + place * 7);
 }
 
-void world_wrong(struct world *world, const char *problem) {
-    if (!world->is_in_turn) {
+void world_report_failure(struct world *world, const char *problem) {
+    if (!world->is_polling) {
         world->fail(world->fail_context, problem);
     } else if (world->problem == NULL) {
         world->problem = problem;
@@ -39,11 +39,11 @@ static void check_datagram(struct world *world, const struct buffer *buffer, uin
 
 static void on_datagram(void *context, struct buffer *buffer) {
     struct world *world = context;
-    WORLD_EXPECT(world, world->is_in_turn);
+    WORLD_EXPECT(world, world->is_polling);
     WORLD_EXPECT(world, buffer->packet_bytes <= PACKET_BYTES_MAX);
     WORLD_EXPECT(world, buffer->received_ns > 0 && buffer->received_ns <= clock_monotonic_ns());
     if (world->arrivals_count == WORLD_ARRIVALS_MAX) {
-        world_wrong(world, "more datagrams were received than were sent");
+        world_report_failure(world, "more datagrams were received than were sent");
         transport_recycle(world->transport, buffer);
         return;
     }
@@ -65,14 +65,14 @@ static void on_datagram(void *context, struct buffer *buffer) {
 
 static void on_sent(void *context, struct buffer *buffer, int error) {
     struct world *world = context;
-    WORLD_EXPECT(world, world->is_in_turn);
+    WORLD_EXPECT(world, world->is_polling);
     WORLD_EXPECT(world, buffer->pool == &world->pool);
     world->sends_done++;
     if (error != 0) {
         world->sends_failed++;
         world->last_send_error = error;
     }
-    buffer_give(buffer); /* asserts when one comes twice into a full pool */
+    buffer_give(buffer); /* asserts if a double completion overfills the pool */
 }
 
 static void begin(struct world *world, uint32_t endpoint, uint32_t id, bool is_accepted) {
@@ -87,7 +87,7 @@ void world_read(struct world *world, struct world_stream *stream) {
 }
 
 static void write_on(struct world *world, struct world_stream *stream) {
-    if (stream->is_write_under_way || stream->written >= stream->to_write) {
+    if (stream->is_write_in_flight || stream->written >= stream->to_write) {
         return;
     }
     const uint64_t left = stream->to_write - stream->written;
@@ -95,7 +95,7 @@ static void write_on(struct world *world, struct world_stream *stream) {
     for (uint32_t i = 0; i < bytes; i++) {
         stream->out[i] = world_pattern(stream->written + i);
     }
-    stream->is_write_under_way = true;
+    stream->is_write_in_flight = true;
     stream_write(world->transport, stream->id, stream->out, bytes);
 }
 
@@ -115,7 +115,7 @@ static void opened(struct world *world, struct world_stream *stream) {
 static void on_accepted(void *context, uint32_t endpoint, uint32_t id,
                         const struct henge_address *peer) {
     struct world *world = context;
-    WORLD_EXPECT(world, world->is_in_turn);
+    WORLD_EXPECT(world, world->is_polling);
     begin(world, endpoint, id, true);
     world->accepted_count++;
     world_stream(world, id)->peer = *peer;
@@ -124,7 +124,7 @@ static void on_accepted(void *context, uint32_t endpoint, uint32_t id,
 
 static void on_connected(void *context, uint32_t id, int error) {
     struct world *world = context;
-    WORLD_EXPECT(world, world->is_in_turn);
+    WORLD_EXPECT(world, world->is_polling);
     struct world_stream *stream = world_stream(world, id);
     WORLD_EXPECT(world, !stream->is_accepted && !stream->is_connect_over && stream->closed == 0);
     stream->is_connect_over = true;
@@ -136,7 +136,7 @@ static void on_connected(void *context, uint32_t id, int error) {
 
 static void on_read(void *context, uint32_t id, int32_t bytes) {
     struct world *world = context;
-    WORLD_EXPECT(world, world->is_in_turn);
+    WORLD_EXPECT(world, world->is_polling);
     struct world_stream *stream = world_stream(world, id);
     WORLD_EXPECT(world, stream->is_open && !stream->has_ended);
     WORLD_EXPECT(world, bytes <= WORLD_CHUNK_BYTES);
@@ -158,10 +158,10 @@ static void on_read(void *context, uint32_t id, int32_t bytes) {
 
 static void on_written(void *context, uint32_t id, int32_t bytes) {
     struct world *world = context;
-    WORLD_EXPECT(world, world->is_in_turn);
+    WORLD_EXPECT(world, world->is_polling);
     struct world_stream *stream = world_stream(world, id);
-    WORLD_EXPECT(world, stream->is_open && stream->is_write_under_way && bytes != 0);
-    stream->is_write_under_way = false;
+    WORLD_EXPECT(world, stream->is_open && stream->is_write_in_flight && bytes != 0);
+    stream->is_write_in_flight = false;
     if (bytes < 0) {
         stream->write_error = bytes;
         return;
@@ -172,21 +172,21 @@ static void on_written(void *context, uint32_t id, int32_t bytes) {
 
 static void on_closed(void *context, uint32_t id) {
     struct world *world = context;
-    WORLD_EXPECT(world, world->is_in_turn);
+    WORLD_EXPECT(world, world->is_polling);
     struct world_stream *stream = world_stream(world, id);
     WORLD_EXPECT(world, stream->closed == 0);
     WORLD_EXPECT(world, !stream->is_connect_over || stream->connect_error == 0);
     stream->closed++;
     stream->is_open = false;
     world->closed_count++;
-    /* Nothing refers to this memory any more: a late write into it is a sanitizer's matter no
-     * longer, so it is made visible. */
+    /* The transport must no longer use this buffer. A sanitizer would not catch a late write to it,
+     * so fill it with a pattern that tests can check. */
     memset(stream->in, 0xee, sizeof(stream->in));
 }
 
 static void on_endpoint_closed(void *context, uint32_t endpoint) {
     struct world *world = context;
-    WORLD_EXPECT(world, world->is_in_turn);
+    WORLD_EXPECT(world, world->is_polling);
     world->endpoints_closed[endpoint]++;
     for (uint32_t i = 0; i < WORLD_STREAMS_MAX; i++) {
         const struct world_stream *stream = &world->streams[i];
@@ -196,7 +196,7 @@ static void on_endpoint_closed(void *context, uint32_t endpoint) {
 
 static void on_refused(void *context, uint32_t endpoint, const struct henge_address *peer) {
     struct world *world = context;
-    WORLD_EXPECT(world, world->is_in_turn);
+    WORLD_EXPECT(world, world->is_polling);
     world->refusals++;
     world->last_refused = *peer;
     world->last_refused_endpoint = endpoint;
@@ -250,12 +250,12 @@ void world_destroy(struct world *world) {
     }
 }
 
-uint32_t world_turn(struct world *world, uint64_t timeout_ns) {
-    world->is_in_turn = true;
-    const uint32_t delivered = transport_turn(world->transport, clock_monotonic_ns(), timeout_ns);
-    world->is_in_turn = false;
+uint32_t world_poll(struct world *world, uint64_t timeout_ns) {
+    world->is_polling = true;
+    const uint32_t delivered = transport_poll(world->transport, clock_monotonic_ns(), timeout_ns);
+    world->is_polling = false;
     if (world->problem != NULL) {
-        world_wrong(world, world->problem);
+        world_report_failure(world, world->problem);
     }
     return delivered;
 }
@@ -263,13 +263,13 @@ uint32_t world_turn(struct world *world, uint64_t timeout_ns) {
 void world_settle(struct world *world) {
     const uint64_t deadline_ns = clock_monotonic_ns() + WORLD_DEADLINE_S * NS_PER_S;
     for (int quiet = 0; quiet < 5 && clock_monotonic_ns() < deadline_ns;) {
-        quiet = world_turn(world, 20 * NS_PER_MS) == 0 ? quiet + 1 : 0;
+        quiet = world_poll(world, 20 * NS_PER_MS) == 0 ? quiet + 1 : 0;
     }
 }
 
 struct henge_address world_address(const char *text) {
     struct henge_address address = {0};
-    (void)!henge_address_parse(text, &address); /* the endpoint cannot be opened then */
+    (void)!henge_address_parse(text, &address); /* on failure, endpoint_open fails too */
     return address;
 }
 
@@ -292,7 +292,7 @@ bool world_send(struct world *world, uint32_t from, const struct henge_address *
                 uint32_t tag) {
     struct buffer *buffer = buffer_take(&world->pool);
     if (buffer == NULL) {
-        world_wrong(world, "the buffers of sent datagrams were not released");
+        world_report_failure(world, "the buffers of sent datagrams were not released");
         return false;
     }
     buffer->endpoint = from;

@@ -1,6 +1,6 @@
-/* io/check/world.h - a transport with a sink that writes down what comes out of it, checks the
- * rules that hold always (see io/transport/transport.h), and moves patterned bytes through streams.
- * One world is one transport; all its endpoints talk to each other. */
+/* io/check/world.h - a test harness around one transport, whose endpoints all talk to each other.
+ * Its sink records every callback, checks the invariants in io/transport/transport.h, and moves a
+ * known byte pattern through streams. */
 #ifndef IO_CHECK_WORLD_H
 #define IO_CHECK_WORLD_H
 
@@ -12,39 +12,39 @@ enum {
     WORLD_STREAMS_MAX = 64,
     WORLD_ARRIVALS_MAX = 32768,
     WORLD_SEND_BUFFERS = 256,
-    WORLD_CHUNK_BYTES = 7000, /* of stream reads and writes; no divisor of anything */
+    WORLD_CHUNK_BYTES = 7000, /* per stream read or write; deliberately not a round size */
     WORLD_DEADLINE_S = 20
 };
 
 struct arrival {
     uint32_t endpoint;
     uint32_t bytes;
-    uint32_t tag; /* the first four bytes, when there are as many */
+    uint32_t tag; /* the first four bytes, if the datagram has that many */
     struct henge_address peer;
 };
 
-/* What a stream has done, by slot; begins anew when the id does. */
+/* The history of a stream, indexed by slot and reset with each new ID. */
 struct world_stream {
     uint32_t id;
     uint32_t endpoint;
     struct henge_address peer;
-    bool is_accepted; /* else connected from here */
+    bool is_accepted; /* otherwise it was connected from here */
     bool is_open;
     bool is_connect_over;
     int connect_error;
     uint32_t closed; /* on_closed calls */
-    bool has_ended;  /* read 0 or an error */
+    bool has_ended;  /* a read returned 0 or an error */
     int32_t read_error;
     int32_t write_error;
     uint64_t to_write;
     uint64_t written;
     uint64_t read;
-    bool is_write_under_way;
+    bool is_write_in_flight;
     uint8_t in[WORLD_CHUNK_BYTES];
     uint8_t out[WORLD_CHUNK_BYTES];
 };
 
-/* Is told the first thing that is wrong, outside a turn. It must not return. */
+/* Receives the first failure, outside of a poll. It must not return. */
 typedef void (*world_fail)(void *context, const char *problem);
 
 struct world {
@@ -53,12 +53,12 @@ struct world {
     struct memory memory;
     struct transport *transport;
     struct buffer_pool pool; /* for sends */
-    bool is_in_turn;
-    const char *problem; /* found in this turn, to be told at its end */
-    /* What the sink does. */
-    bool holds;            /* keeps datagrams */
-    bool reads_streams;    /* reads from each stream from its opening on */
-    uint64_t writes_bytes; /* to_write of each stream that opens */
+    bool is_polling;
+    const char *problem; /* found during this poll, and reported when it returns */
+    /* How the sink behaves. */
+    bool holds;            /* retain received datagrams */
+    bool reads_streams;    /* read from each stream as soon as it opens */
+    uint64_t writes_bytes; /* to write to each stream when it opens */
     struct buffer *held;
     uint32_t held_count;
 
@@ -76,58 +76,57 @@ struct world {
     struct world_stream streams[WORLD_STREAMS_MAX];
 };
 
-/* Settings that suffice for most cases; a case changes what it is about. */
+/* Default settings, which a test case overrides as needed. */
 struct transport_settings world_settings(enum henge_transport kind);
 struct world *world_open(const struct transport_settings *settings, world_fail fail,
                          void *fail_context);
-/* Checks that nothing of the transport's memory is left. */
+/* Also checks that the transport has freed all its memory. */
 void world_destroy(struct world *world);
-/* `problem` lives as long as the world. */
-void world_wrong(struct world *world, const char *problem);
+/* `problem` must outlive the world. */
+void world_report_failure(struct world *world, const char *problem);
 #define WORLD_EXPECT(world, condition)                                                             \
     do {                                                                                           \
         if (!(condition)) {                                                                        \
-            world_wrong((world), "assertion failed: " #condition);                                 \
+            world_report_failure((world), "assertion failed: " #condition);                        \
         }                                                                                          \
     } while (0)
 
-uint32_t world_turn(struct world *world, uint64_t timeout_ns);
-/* Turns until the condition holds; it is wrong when it does not by the deadline. */
+uint32_t world_poll(struct world *world, uint64_t timeout_ns);
+/* Polls until the condition holds, and fails if the deadline passes first. */
 #define WORLD_UNTIL(world, condition)                                                              \
     do {                                                                                           \
         const uint64_t until_deadline = clock_monotonic_ns() + WORLD_DEADLINE_S * NS_PER_S;        \
         while (!(condition) && clock_monotonic_ns() < until_deadline) {                            \
-            (void)world_turn((world), 20 * NS_PER_MS);                                             \
+            (void)world_poll((world), 20 * NS_PER_MS);                                             \
         }                                                                                          \
         if (!(condition)) {                                                                        \
-            world_wrong((world), "timed out waiting for: " #condition);                            \
+            world_report_failure((world), "timed out waiting for: " #condition);                   \
         }                                                                                          \
     } while (0)
-/* Turns until nothing has happened for a while. */
+/* Polls until the transport has been idle for a while. */
 void world_settle(struct world *world);
 
 struct henge_address world_address(const char *text);
-/* Opens and attaches on an address with port 0. */
+/* Opens and attaches an endpoint, on an address with port 0. */
 uint32_t world_endpoint(struct world *world, const char *address, struct henge_address *bound_out);
-/* The payload is a pattern of tag and place. False: sends_max. */
+/* The payload is derived from the tag and the offset. Returns false at sends_max. */
 bool world_send(struct world *world, uint32_t from, const struct henge_address *to, uint32_t bytes,
                 uint32_t tag);
 uint32_t world_arrivals_of(const struct world *world, uint32_t endpoint);
 void world_recycle_held(struct world *world);
 
-/* Byte `place` of what is written to a stream. Its period is a prime, so chunks out of order are
- * noticed. */
+/* The byte at offset `place` in a stream. The period is prime, so reordered chunks are detected. */
 uint8_t world_pattern(uint64_t place);
 struct world_stream *world_stream(struct world *world, uint32_t id);
-/* The stream that the other side accepted from this connecting one; NULL when there is none. */
+/* The nth stream that this endpoint has accepted, or NULL if there is none. */
 struct world_stream *world_accepted(struct world *world, uint32_t endpoint, uint32_t nth);
 uint32_t world_connect(struct world *world, uint32_t endpoint, const struct henge_address *peer);
-/* Takes over a connected socket; NULL when the transport refuses it. */
+/* Takes over a connected socket. Returns NULL if the transport rejects it. */
 struct world_stream *world_attach(struct world *world, uint32_t endpoint,
                                   const struct henge_address *peer, int descriptor);
 void world_write(struct world *world, struct world_stream *stream, uint64_t bytes);
 void world_read(struct world *world, struct world_stream *stream);
-/* Of this process. */
+/* The number of descriptors that this process has open. */
 uint32_t open_descriptors(void);
 
 #endif

@@ -9,7 +9,7 @@
 #include "io/crypto/aead_record.h"
 
 struct aead_context {
-    struct gcry_cipher_handle *handle; /* NULL: use libsodium */
+    struct gcry_cipher_handle *handle; /* NULL selects libsodium */
     bool has_key;
     uint8_t key[AEAD_KEY_BYTES];
 };
@@ -31,7 +31,8 @@ void aead_gather(uint8_t *to, const struct aead_piece *pieces, size_t count);
  * library fails, the record is zeroed, so the receiver rejects it. */
 void aead_encrypt(struct aead *aead, const struct aead_record *record,
                   const struct aead_piece *pieces, size_t count);
-/* Decrypts in place. False: the record is not authentic, and its text must not be used. */
+/* Decrypts in place. Returns false if the record is not authentic, in which case its text must not
+ * be used. */
 bool aead_decrypt(struct aead *aead, const struct aead_record *record);
 
 #endif

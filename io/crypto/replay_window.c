@@ -7,7 +7,7 @@
 enum { CAPACITY_MIN = 16 };
 
 struct replay_sender {
-    uint64_t sender; /* 0: the cell is free */
+    uint64_t sender; /* 0 if the cell is free */
     uint64_t highest;
 };
 
@@ -38,7 +38,7 @@ uint64_t replay_window_bytes_max(uint32_t senders_max) {
     while (!holds(capacity, senders_max)) {
         capacity *= 2;
     }
-    /* Two tables, and the smaller one from which the newer has just grown. */
+    /* Two tables, plus the half-size one from which the newer has just grown. */
     return ((uint64_t)capacity * 2 + capacity / 2) * sizeof(struct replay_sender);
 }
 
@@ -47,7 +47,7 @@ static uint32_t home_of(const struct replay_window *window, const struct replay_
     return (uint32_t)hash64_pair(window->seed, sender) & (table->capacity - 1);
 }
 
-/* The cell of the sender, or the free one where it belongs. */
+/* The sender's cell, or the free cell where it would go. */
 static struct replay_sender *cell_of(const struct replay_window *window,
                                      const struct replay_table *table, uint64_t sender) {
     const uint32_t mask = table->capacity - 1;
@@ -124,8 +124,8 @@ void replay_window_prefetch(const struct replay_window *window, uint64_t sender)
     prefetch_bytes(&window->gaps[window->next_gap % REPLAY_GAPS], sizeof(*window->gaps));
 }
 
-enum replay_verdict replay_window_take(struct replay_window *window, uint64_t sender,
-                                       uint64_t counter) {
+enum replay_result replay_window_take(struct replay_window *window, uint64_t sender,
+                                      uint64_t counter) {
     ASSERT(sender != 0);
     struct replay_sender *newer = find(window, &window->newer, sender);
     const struct replay_sender *known =

@@ -8,7 +8,7 @@
 
 enum {
     FORMAT_VERSION = 1,
-    FORMAT_VERSION_MAX = 15, /* what a later henge may send; beyond, it is another protocol */
+    FORMAT_VERSION_MAX = 15, /* the range reserved for later releases; higher is another protocol */
     KEY_ID_INSECURE = 0,
     KEY_ID_COUNT = 255, /* 1..255 */
     OFFSET_VERSION = 0,
@@ -20,7 +20,7 @@ enum {
     OFFSET_RUN = 16,
     OFFSET_RECEIVER = 24,
     OFFSET_COUNTER = 28,
-    ASSOCIATED_BYTES = OFFSET_NONCE, /* of the header; the rest of it is the nonce */
+    ASSOCIATED_BYTES = OFFSET_NONCE, /* of the header; the remainder is the nonce */
     ASSOCIATED_BYTES_MAX = ASSOCIATED_BYTES + HENGE_LABEL_BYTES,
     KEY_BYTES = 32
 };
@@ -32,15 +32,17 @@ _Static_assert(SEAL_TAG_BYTES == crypto_aead_xchacha20poly1305_ietf_ABYTES, "tag
 _Static_assert(KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "key bytes");
 _Static_assert(SEAL_TAG_BYTES == sizeof(struct hash128), "the insecure tag fills the same place");
 
-/* The purpose goes into each hash of the key: bytes made for one use mean nothing in another. */
+/* Domain separation: each key derivation includes its purpose, so a value derived for one use is
+ * useless for another. */
 static const char PURPOSE_PACKET[] = "henge packet key 1";
 static const char PURPOSE_KEY_ID[] = "henge key id 1";
 
-#define SENDER_NS (1 * NS_PER_MS)        /* random bytes are used for so long */
-#define HAS_RUN (UINT64_C(1) << 63)      /* in the counter */
-#define WALL_STEP_NS ((int64_t)NS_PER_S) /* less is the grain of the clocks, or their drift */
+#define SENDER_NS (1 * NS_PER_MS)        /* the lifetime of the random bytes */
+#define HAS_RUN (UINT64_C(1) << 63)      /* a flag in the counter */
+#define WALL_STEP_NS ((int64_t)NS_PER_S) /* smaller steps are clock granularity or drift */
 #define RUN_MASK ((UINT64_C(1) << 63) - 1)
-#define WALL_MS_MAX (HAS_RUN / 4 * 3 / NS_PER_MS) /* the year 2189; leaves the counter 73 years */
+/* The year 2189, which leaves the counter 73 years. */
+#define WALL_MS_MAX (HAS_RUN / 4 * 3 / NS_PER_MS)
 
 static void store_u64(uint8_t *to, uint64_t value) {
     uint64_t word = htole64(value);
@@ -53,19 +55,19 @@ static uint64_t load_u64(const uint8_t *from) {
     return le64toh(word);
 }
 
-/* The tag is in the middle of its bytes, and becomes the low half. */
+/* The tag is in the middle of the field, and is rotated into the low half. */
 static uint64_t run_of(const uint8_t *packet) {
     const uint64_t word = load_u64(packet + OFFSET_RUN);
     return (word >> 16 | word << 48) & RUN_MASK;
 }
 
-/* Keyed BLAKE2b of purpose and label. */
+/* Keyed BLAKE2b of the purpose and label. */
 static bool derive(const uint8_t key[KEY_BYTES], const char *purpose, const char *label,
                    uint8_t derived_out[KEY_BYTES]) {
     crypto_generichash_state state;
     bool is_ok =
         crypto_generichash_init(&state, key, KEY_BYTES, KEY_BYTES) == 0 &&
-        /* With its NUL: no purpose and label run into one another. */
+        /* Include the NUL, so that the boundary with the label is unambiguous. */
         crypto_generichash_update(&state, (const uint8_t *)purpose, strlen(purpose) + 1) == 0 &&
         crypto_generichash_update(&state, (const uint8_t *)label, strlen(label)) == 0 &&
         crypto_generichash_final(&state, derived_out, KEY_BYTES) == 0;
@@ -77,7 +79,8 @@ uint8_t seal_key_id(uint64_t fingerprint) {
     return (uint8_t)(1 + fingerprint % KEY_ID_COUNT);
 }
 
-/* The id is of the key alone: it says which key, and clusters differ by the label. */
+/* The ID depends only on the cluster key. It identifies the key, while the label distinguishes
+ * clusters. */
 bool seal_key_derive(const uint8_t key[32], const char *label, struct seal_key *key_out) {
     uint8_t id_bytes[KEY_BYTES];
     if (!derive(key, PURPOSE_KEY_ID, "", id_bytes)) {
@@ -117,8 +120,9 @@ enum henge_status seal_keyring_init(struct seal_keyring *keyring, const uint8_t 
     return key == NULL || seal_key_derive(key, label, &keyring->keys[0]) ? HENGE_OK : HENGE_SYSTEM;
 }
 
-/* Each step forwards counts, also one that only undoes a step back: it may follow a restore. */
-static void wall_follow(struct seal_sender *sender, int64_t wall_ahead_ns) {
+/* Every forward step counts, even one that merely undoes a backward step, because it may follow a
+ * restore. */
+static void track_wall_clock(struct seal_sender *sender, int64_t wall_ahead_ns) {
     const int64_t step_ns = wall_ahead_ns - sender->wall_ahead_ns;
     if (step_ns > WALL_STEP_NS) {
         const uint64_t ahead_ns = sender->ahead_ns + (uint64_t)step_ns;
@@ -133,7 +137,7 @@ void seal_sender_renew(struct seal_sender *sender, uint64_t now_ns, uint64_t wal
     const uint64_t wall_ns = (wall_ms < WALL_MS_MAX ? wall_ms : WALL_MS_MAX) * NS_PER_MS;
     randombytes_buf(sender->random, sizeof(sender->random));
     sender->renew_ns = now_ns + SENDER_NS;
-    wall_follow(sender, (int64_t)wall_ns - (int64_t)now_ns);
+    track_wall_clock(sender, (int64_t)wall_ns - (int64_t)now_ns);
     if (now_ns + sender->ahead_ns > sender->counter) {
         sender->counter = now_ns + sender->ahead_ns;
     }
@@ -196,9 +200,9 @@ static void insecure_tag(const struct seal_keyring *keyring, const uint8_t *pack
 static void nonce_write(struct seal_sender *sender, const struct seal_envelope *envelope,
                         uint8_t *packet) {
     memcpy(packet + OFFSET_NONCE, sender->random, sizeof(sender->random));
-    /* Before use: no failure behind this line can lead to a nonce being used twice. */
+    /* Increment before use, so that no later failure can cause nonce reuse. */
     uint64_t counter = ++sender->counter & ~HAS_RUN;
-    if (envelope->run != 0) { /* the counter overwrites the excess of the receiver */
+    if (envelope->run != 0) { /* the counter overwrites the upper half of the receiver's store */
         store_u64(packet + OFFSET_RUN, envelope->run << 16 | envelope->run >> 48);
         store_u64(packet + OFFSET_RECEIVER, envelope->receiver);
         counter |= HAS_RUN;
@@ -246,7 +250,7 @@ static bool is_authentic(const struct seal_keyring *keyring, const struct seal_k
 
 bool seal_open(const struct seal_keyring *keyring, uint8_t *packet, size_t packet_bytes,
                struct seal_opened *opened_out) {
-    /* What can be refused without computing is: another key id is never tried. */
+    /* Reject what can be rejected without cryptography. Other key IDs are never tried. */
     if (packet_bytes < SEAL_OVERHEAD_BYTES || packet[OFFSET_VERSION] != FORMAT_VERSION ||
         packet[OFFSET_RESERVED] != 0) {
         return false;

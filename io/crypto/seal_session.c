@@ -62,39 +62,39 @@ static void record_prepare(struct aead_record *record, uint8_t key[32], uint64_t
     record->key = key;
 }
 
-static struct aead_record record_of(const struct seal_session *session, const uint8_t *head,
-                                    size_t head_bytes, uint8_t *text, size_t text_bytes) {
+static struct aead_record record_of(const struct seal_session *session, const uint8_t *header,
+                                    size_t header_bytes, uint8_t *text, size_t text_bytes) {
     return (struct aead_record){.cipher = session->cipher,
-                                .header = head,
-                                .header_bytes = head_bytes,
+                                .header = header,
+                                .header_bytes = header_bytes,
                                 .text = text,
                                 .text_bytes = text_bytes};
 }
 
-void seal_session_close_from(struct seal_session *session, const uint8_t *head, size_t head_bytes,
-                             uint8_t *text, size_t text_bytes, const struct aead_piece *pieces,
-                             size_t count) {
+void seal_session_close_from(struct seal_session *session, const uint8_t *header,
+                             size_t header_bytes, uint8_t *text, size_t text_bytes,
+                             const struct aead_piece *pieces, size_t count) {
     if (session->is_plain) {
         aead_gather(text, pieces, count);
         return;
     }
-    struct aead_record record = record_of(session, head, head_bytes, text, text_bytes);
+    struct aead_record record = record_of(session, header, header_bytes, text, text_bytes);
     record_prepare(&record, session->send_key, &session->sent, &session->sent_bytes);
     aead_encrypt(session->aead, &record, pieces, count);
 }
 
-void seal_session_close(struct seal_session *session, const uint8_t *head, size_t head_bytes,
+void seal_session_close(struct seal_session *session, const uint8_t *header, size_t header_bytes,
                         uint8_t *text, size_t text_bytes) {
     const struct aead_piece whole = {text, text_bytes};
-    seal_session_close_from(session, head, head_bytes, text, text_bytes, &whole, 1);
+    seal_session_close_from(session, header, header_bytes, text, text_bytes, &whole, 1);
 }
 
-bool seal_session_open(struct seal_session *session, const uint8_t *head, size_t head_bytes,
+bool seal_session_open(struct seal_session *session, const uint8_t *header, size_t header_bytes,
                        uint8_t *text, size_t text_bytes) {
     if (session->is_plain) {
         return true;
     }
-    struct aead_record record = record_of(session, head, head_bytes, text, text_bytes);
+    struct aead_record record = record_of(session, header, header_bytes, text, text_bytes);
     record_prepare(&record, session->receive_key, &session->received, &session->received_bytes);
     return aead_decrypt(session->aead, &record);
 }

@@ -1,8 +1,8 @@
-/* io/epoll/epoll_datagram.c - batches of datagrams, by recvmmsg and sendmmsg.
+/* io/epoll/epoll_datagram.c - sends and receives datagrams in batches, with sendmmsg and recvmmsg.
  *
- * When no buffer is left to receive into, the endpoint is not watched for input any more (a
- * readable socket that nobody reads would make every wait return at once) and stands in the list
- * `stalled` until buffers are given back. */
+ * When the receive buffers run out, the endpoint stops polling for input, because an unread socket
+ * would make every wait return immediately. It stays on the `stalled` list until buffers are
+ * returned. */
 #include "base/assert.h"
 #include "io/epoll/epoll_loop.h"
 #include <errno.h>
@@ -20,7 +20,7 @@ void epoll_receive_init(struct epoll_loop *loop) {
     }
 }
 
-/* Tops the batch up from the pool. */
+/* Refills the batch from the pool. */
 static void fill_batch(struct epoll_loop *loop) {
     struct receive_batch *batch = &loop->receive;
     while (batch->count < RECEIVE_BATCH) {
@@ -35,13 +35,14 @@ static void fill_batch(struct epoll_loop *loop) {
     }
 }
 
-/* Takes the first `count` buffers, filled, out of the batch. */
+/* Removes the first `count` buffers, which have been filled, from the batch. */
 static void take_filled(struct receive_batch *batch, uint32_t count, struct buffer **filled_out) {
     for (uint32_t i = 0; i < count; i++) {
         struct msghdr *header = &batch->messages[i].msg_hdr;
         struct buffer *buffer = batch->buffers[i];
         buffer->packet_bytes = batch->messages[i].msg_len;
-        /* Without a sender's address there is nobody to answer: dropped by its zero family. */
+        /* A datagram without a source address cannot be answered. Its family is 0, so deliver drops
+         * it. */
         (void)proactor_sender_set(buffer, &batch->names[i], batch->controls[i],
                                   header->msg_controllen);
         header->msg_namelen = sizeof(batch->names[i]);
@@ -62,13 +63,13 @@ static void stall(struct epoll_loop *loop, uint32_t id) {
 }
 
 void epoll_resume_stalled(struct epoll_loop *loop) {
-    uint32_t room = loop->received.free_count + loop->receive.count;
-    while (room > 0 && !list_is_empty(&loop->stalled)) {
+    uint32_t available = loop->received.free_count + loop->receive.count;
+    while (available > 0 && !list_is_empty(&loop->stalled)) {
         struct epoll_endpoint *endpoint =
             LIST_ITEM(loop->stalled.next, struct epoll_endpoint, stalled);
         uint32_t id = (uint32_t)(endpoint - loop->endpoints);
         list_remove(&endpoint->stalled);
-        room--;
+        available--;
         if (!epoll_watch_datagrams(loop, id, endpoint->datagram_events | EPOLLIN)) {
             epoll_pause_datagrams(loop, id, "epoll_ctl", errno);
         }
@@ -76,7 +77,7 @@ void epoll_resume_stalled(struct epoll_loop *loop) {
 }
 
 static void deliver(struct epoll_loop *loop, uint32_t id, struct buffer *buffer) {
-    /* A callback before this one may have closed the endpoint. */
+    /* An earlier callback may have closed the endpoint. */
     if (buffer->peer.family == 0 ||
         proactor_endpoint_state(&loop->transport, id) != ENDPOINT_ATTACHED) {
         buffer_give(buffer);
@@ -100,7 +101,7 @@ static void receive(struct epoll_loop *loop, uint32_t id) {
         if (errno == ENOMEM || errno == ENOBUFS) {
             epoll_pause_datagrams(loop, id, "receive", errno);
         }
-        return; /* other errors are those of earlier sends: each is reported once */
+        return; /* other errors belong to earlier sends, and each is reported once */
     }
     take_filled(batch, (uint32_t)count, filled);
     for (int i = 0; i < count; i++) {
@@ -137,7 +138,7 @@ void epoll_recycle(struct transport *transport, struct buffer *buffer) {
     buffer_give(buffer);
 }
 
-/* Looks at the first buffers of the queue, without taking them. */
+/* Prepares messages for the first buffers in the queue, without dequeuing them. */
 static uint32_t fill_messages(const struct transport *transport, struct buffer *first,
                               struct mmsghdr *messages_out) {
     uint32_t count = 0;
@@ -149,8 +150,8 @@ static uint32_t fill_messages(const struct transport *transport, struct buffer *
     return count;
 }
 
-/* Waits for room in the socket; when even that cannot be had, the datagram is lost. */
-static bool wait_for_room(struct epoll_loop *loop, uint32_t id) {
+/* Polls for the socket to become writable. If even that fails, the datagram is dropped. */
+static bool wait_until_writable(struct epoll_loop *loop, uint32_t id) {
     return epoll_watch_datagrams(loop, id, loop->endpoints[id].datagram_events | EPOLLOUT);
 }
 
@@ -163,19 +164,19 @@ bool epoll_endpoint_send(struct transport *transport, uint32_t id) {
         int error = 0;
         int sent = -1;
         if (messages[0].msg_hdr.msg_namelen == 0) {
-            error = EAFNOSUPPORT; /* no name: sendmmsg would ask for a connected socket */
+            error = EAFNOSUPPORT; /* without an address, sendmmsg needs a connected socket */
         } else {
             sent = sendmmsg(loop->transport.endpoints[id].datagram_socket, messages, count,
                             MSG_DONTWAIT | MSG_NOSIGNAL);
             error = sent < 0 ? errno : 0;
         }
-        if (error == EAGAIN && wait_for_room(loop, id)) {
+        if (error == EAGAIN && wait_until_writable(loop, id)) {
             return false;
         }
         if (error != 0 && proactor_may_retry(transport, unsent->first, error)) {
             continue;
         }
-        /* An error is the first datagram's; those behind it are tried by the next call. */
+        /* An error applies to the first datagram. The next call tries the rest. */
         for (int i = 0; i < (sent < 0 ? 1 : sent); i++) {
             proactor_sent(transport, proactor_next_unsent(transport, id), error);
         }

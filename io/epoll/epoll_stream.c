@@ -1,17 +1,17 @@
-/* io/epoll/epoll_stream.c - TCP connections. Operations are tried first and wait for an event only
- * when they would block. A watch on input is kept from one read to the next: that saves three
- * system calls for each, and costs one when input comes that nobody asked for. A watch on output is
- * not kept, because there is nearly always room. */
+/* io/epoll/epoll_stream.c - TCP connections. Each operation is attempted first, and waits for an
+ * event only if it would block. EPOLLIN stays registered between reads, which saves three system
+ * calls per read and costs one when unrequested input arrives. EPOLLOUT does not, because a socket
+ * is almost always writable. */
 #include "io/epoll/epoll_loop.h"
 #include "io/transport/socket.h"
 #include <errno.h>
 
-/* Descriptors or kernel memory are short: the listener would be readable at once again. */
+/* Out of descriptors or kernel memory. Retrying would spin, since the listener stays readable. */
 static bool is_shortage(int error) {
     return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM;
 }
 
-/* False when there is nothing more to accept now. */
+/* Returns false when there is nothing more to accept. */
 static bool accept_one(struct epoll_loop *loop, uint32_t id) {
     struct sockaddr_storage name = {0};
     socklen_t name_bytes = sizeof(name);
@@ -23,7 +23,7 @@ static bool accept_one(struct epoll_loop *loop, uint32_t id) {
             epoll_pause_listener(loop, id, "accept", errno);
             return false;
         }
-        /* Other errors are of a connection that is gone already: the next one may be good. */
+        /* Other errors concern a connection that is already gone, and the next may succeed. */
         return errno != EAGAIN;
     }
     if (address_of_sockaddr(&name, &peer)) {
@@ -42,7 +42,7 @@ void epoll_listener_event(struct epoll_loop *loop, uint32_t id) {
     }
 }
 
-/* The result of a system call in the proactor's terms. What would block waits for `event`. */
+/* Converts a system call's result for the proactor. If it would block, registers for `event`. */
 static int32_t result_of(struct epoll_loop *loop, uint32_t slot, ssize_t result, uint32_t event) {
     if (result >= 0) {
         return (int32_t)result;
@@ -65,9 +65,9 @@ static int32_t connect_begin(struct epoll_loop *loop, uint32_t slot) {
         return 0;
     }
     if (errno == EINPROGRESS && epoll_watch_stream(loop, slot, EPOLLOUT)) {
-        return -EAGAIN; /* tried again when there is an event */
+        return -EAGAIN; /* retried on the next event */
     }
-    /* EAGAIN of connect is a shortage in the kernel: no event would follow. */
+    /* From connect, EAGAIN means that the kernel is out of resources, and no event would follow. */
     return errno == EAGAIN ? -ENOBUFS : -errno;
 }
 
@@ -90,7 +90,7 @@ int32_t epoll_stream_try(struct transport *transport, uint32_t slot,
         return stream->descriptor < 0 ? connect_begin(loop, slot) : connect_result(loop, slot);
     }
     if (operation == OPERATION_READ) {
-        /* If there is input, the wait of this turn reports it. */
+        /* If there is input, this iteration's wait will report it. */
         if ((loop->stream_events[slot] & EPOLLIN) != 0 && !loop->is_in_stream_event) {
             return -EAGAIN;
         }
@@ -103,9 +103,9 @@ int32_t epoll_stream_try(struct transport *transport, uint32_t slot,
         EPOLLOUT);
 }
 
-/* Watches on for what is still wanted, and for nothing that nobody would take. */
-static void watch_on(struct epoll_loop *loop, const struct proactor_stream *stream,
-                     uint32_t events) {
+/* Keeps the events that are still needed, and unregisters those that would go unhandled. */
+static void update_watch(struct epoll_loop *loop, const struct proactor_stream *stream,
+                         uint32_t events) {
     const uint32_t slot = stream_id_slot(stream->id);
     const bool is_over = (events & (EPOLLHUP | EPOLLERR)) != 0;
     const bool is_read_wanted = (stream->pending & OPERATION_READ) != 0;
@@ -128,7 +128,7 @@ void epoll_stream_event(struct epoll_loop *loop, uint32_t id, uint32_t events) {
     uint32_t ready = OPERATION_CONNECT;
     if (stream->state == STREAM_OPEN) {
         const bool is_over = (events & (EPOLLHUP | EPOLLERR)) != 0;
-        watch_on(loop, stream, events);
+        update_watch(loop, stream, events);
         ready = (is_over || (events & EPOLLIN) != 0 ? OPERATION_READ : 0) |
                 (is_over || (events & EPOLLOUT) != 0 ? OPERATION_WRITE : 0);
     }

@@ -1,5 +1,5 @@
-/* io/epoll/epoll_transport.c - the epoll driver: create, wait, dispatch, destroy; and a node's
- * sockets, from open to release. */
+/* io/epoll/epoll_transport.c - the epoll driver: create, wait, dispatch and destroy, and the
+ * lifecycle of a node's sockets. */
 #include "base/clock.h"
 #include "base/log.h"
 #include "io/epoll/epoll_loop.h"
@@ -7,7 +7,7 @@
 #include "io/transport/socket.h"
 #include <errno.h>
 
-/* An event's data: [u8 source][u56 endpoint id or stream id]. */
+/* Event data: [u8 source][u56 endpoint ID or stream ID]. */
 enum epoll_source { SOURCE_WAKE = EVENT_SET_WAKE, SOURCE_DATAGRAM, SOURCE_LISTENER, SOURCE_STREAM };
 enum { SOURCE_SHIFT = 56 };
 
@@ -52,14 +52,15 @@ static enum henge_status epoll_endpoint_open(struct transport *transport, uint32
                         &transport->endpoints[id].listener, bound_out, reason_out, reason_bytes);
 }
 
-/* Deregisters by name: close alone would leave the registration to a copy of the descriptor that a
- * forked child may hold. */
+/* Unregisters explicitly, because close alone would leave the registration in place while a forked
+ * child holds a copy of the descriptor. */
 static void epoll_endpoint_release(struct transport *transport, uint32_t id) {
     struct epoll_loop *loop = epoll_loop_of(transport);
     struct epoll_endpoint *endpoint = &loop->endpoints[id];
     endpoint->is_datagram_paused = false;
     endpoint->is_listener_paused = false;
-    /* The link is the io thread's; a discarded endpoint was never stalled, removing is a no-op. */
+    /* The link belongs to the I/O thread, but a discarded endpoint has never stalled, so this is a
+     * no-op on other threads. */
     list_remove(&endpoint->stalled);
     (void)epoll_watch_datagrams(loop, id, 0);
     (void)epoll_watch_listener(loop, id, 0);
@@ -69,7 +70,7 @@ static void epoll_stream_release(struct transport *transport, uint32_t slot) {
     (void)epoll_watch_stream(epoll_loop_of(transport), slot, 0);
 }
 
-/* The new stream watches when it has to wait. */
+/* The new stream registers itself when it has to wait. */
 static void epoll_stream_move(struct transport *transport, uint32_t from_slot, uint32_t to_slot) {
     (void)to_slot;
     epoll_stream_release(transport, from_slot);
@@ -97,7 +98,7 @@ void epoll_pause_listener(struct epoll_loop *loop, uint32_t id, const char *call
     retry_later(loop, id, call, error);
 }
 
-/* Sockets that cannot be registered now are registered after a pause. */
+/* Sockets that cannot be registered now are retried after a delay. */
 static void epoll_endpoint_start(struct transport *transport, uint32_t id) {
     struct epoll_loop *loop = epoll_loop_of(transport);
     if (transport->tcp == NULL && !epoll_watch_datagrams(loop, id, EPOLLIN)) {
@@ -108,7 +109,7 @@ static void epoll_endpoint_start(struct transport *transport, uint32_t id) {
     }
 }
 
-/* False when something cannot be registered yet: it is left for the next time. */
+/* Returns false if a socket still cannot be registered, and needs another retry. */
 static bool resume(struct epoll_loop *loop, uint32_t id) {
     struct epoll_endpoint *endpoint = &loop->endpoints[id];
     if (endpoint->is_datagram_paused &&
@@ -121,7 +122,7 @@ static bool resume(struct epoll_loop *loop, uint32_t id) {
     return !endpoint->is_datagram_paused && !endpoint->is_listener_paused;
 }
 
-/* Rare: so it looks at every endpoint. */
+/* This is rare, so it simply scans all endpoints. */
 static void retry_paused(struct epoll_loop *loop) {
     const uint64_t now_ns = loop->transport.now_ns;
     if (loop->retry_at_ns == TIME_NEVER || now_ns < loop->retry_at_ns) {
@@ -161,16 +162,16 @@ static uint64_t until_retry_ns(const struct epoll_loop *loop) {
     return loop->retry_at_ns > now_ns ? loop->retry_at_ns - now_ns : 0;
 }
 
-static void epoll_turn_wait(struct transport *transport, uint64_t timeout_ns) {
+static void epoll_driver_wait(struct transport *transport, uint64_t timeout_ns) {
     struct epoll_loop *loop = epoll_loop_of(transport);
-    struct epoll_event events[EVENTS_PER_TURN];
+    struct epoll_event events[EVENTS_PER_POLL];
     retry_paused(loop);
     epoll_resume_stalled(loop);
-    (void)buffer_pool_tidy(&loop->received, transport->now_ns);
+    (void)buffer_pool_trim(&loop->received, transport->now_ns);
     const uint64_t limit_ns = until_retry_ns(loop);
-    const int count = event_set_wait(&loop->events, events, EVENTS_PER_TURN,
+    const int count = event_set_wait(&loop->events, events, EVENTS_PER_POLL,
                                      timeout_ns < limit_ns ? timeout_ns : limit_ns);
-    transport->is_behind = count == EVENTS_PER_TURN;
+    transport->is_behind = count == EVENTS_PER_POLL;
     if (timeout_ns > 0) {
         transport->now_ns = clock_monotonic_ns();
     }
@@ -188,11 +189,11 @@ static int epoll_descriptor(struct transport *transport) {
     return epoll_loop_of(transport)->events.epoll;
 }
 
-/* Callbacks of the turn may have given back buffers that a stalled endpoint waits for. */
+/* Callbacks may have returned buffers that a stalled endpoint is waiting for. */
 static uint64_t epoll_due(struct transport *transport) {
     const struct epoll_loop *loop = epoll_loop_of(transport);
-    const bool has_room = loop->received.free_count + loop->receive.count > 0;
-    return has_room && !list_is_empty(&loop->stalled) ? 0 : loop->retry_at_ns;
+    const bool has_buffers = loop->received.free_count + loop->receive.count > 0;
+    return has_buffers && !list_is_empty(&loop->stalled) ? 0 : loop->retry_at_ns;
 }
 
 static void epoll_close_own(struct transport *transport) {
@@ -260,7 +261,7 @@ const struct proactor_driver epoll_driver = {
     .stream_try = epoll_stream_try,
     .stream_move = epoll_stream_move,
     .stream_release = epoll_stream_release,
-    .wait = epoll_turn_wait,
+    .wait = epoll_driver_wait,
     .wake = epoll_wake,
     .descriptor = epoll_descriptor,
     .due = epoll_due,

@@ -1,4 +1,5 @@
-/* io/stream/stream_frames.c - bytes to frames and records to bytes. See stream_hub.h. */
+/* io/stream/stream_frames.c - decodes received bytes into frames, and encodes records for sending.
+ * See stream_hub.h. */
 #include "base/assert.h"
 #include "io/stream/stream_hub.h"
 #include <endian.h>
@@ -15,12 +16,12 @@ static void store_u16(uint8_t *to, uint32_t value) {
     memcpy(to, &word, sizeof(word));
 }
 
-static void wait_for_room(struct stream_hub *hub, struct hub_stream *stream) {
+static void add_to_waiting(struct stream_hub *hub, struct hub_stream *stream) {
     list_remove(&stream->waiting);
     list_insert_last(&hub->waiting, &stream->waiting);
 }
 
-/* False when the consumer has no room. It may end the stream from within. */
+/* Returns false if the consumer is full. The callback may close the stream. */
 static bool hand_over(struct stream_hub *hub, struct hub_stream *stream, struct buffer *buffer) {
     if (hub->sink.on_frame(hub->sink.context, buffer)) {
         return true;
@@ -30,7 +31,7 @@ static bool hand_over(struct stream_hub *hub, struct hub_stream *stream, struct 
         return false;
     }
     stream->refused = buffer;
-    wait_for_room(hub, stream);
+    add_to_waiting(hub, stream);
     return false;
 }
 
@@ -40,7 +41,7 @@ static void forged(struct stream_hub *hub, struct hub_stream *stream, enum seal_
     hub->sink.on_forged(hub->sink.context, stream->endpoint, &peer, refusal);
 }
 
-/* False: the stream is closed. */
+/* Returns false if the stream has been closed. */
 static bool admit(struct stream_hub *hub, struct hub_stream *stream, const struct buffer *buffer,
                   const struct seal_opened *opened) {
     const struct seal_envelope *envelope = &opened->envelope;
@@ -63,7 +64,7 @@ static bool admit(struct stream_hub *hub, struct hub_stream *stream, const struc
     return true;
 }
 
-/* False: the stream is closed. */
+/* Returns false if the stream has been closed. */
 static bool open_frame(struct stream_hub *hub, struct hub_stream *stream, struct buffer *buffer) {
     const struct seal_keyring *keyring = hub->settings.keyring;
     struct seal_opened opened;
@@ -78,27 +79,27 @@ static bool open_frame(struct stream_hub *hub, struct hub_stream *stream, struct
     return admit(hub, stream, buffer, &opened);
 }
 
-/* The frame at `in + at`: its bytes with the head, 0 when it is not whole, or UINT32_MAX when
- * frames never have such a length. */
+/* The size of the frame at `in + at`, including its header. Returns 0 if it is incomplete, or
+ * UINT32_MAX if its length is invalid. */
 static uint32_t frame_at(const struct hub_stream *stream, uint32_t at) {
     uint32_t left = stream->in_bytes - at;
-    if (left < FRAME_HEAD_BYTES) {
+    if (left < FRAME_HEADER_BYTES) {
         return 0;
     }
     uint32_t bytes = load_u16(stream->in + at);
     if (bytes < SEAL_OVERHEAD_BYTES || bytes > PACKET_BYTES_MAX) {
         return UINT32_MAX;
     }
-    return left - FRAME_HEAD_BYTES < bytes ? 0 : FRAME_HEAD_BYTES + bytes;
+    return left - FRAME_HEADER_BYTES < bytes ? 0 : FRAME_HEADER_BYTES + bytes;
 }
 
-/* Takes one frame of `bytes` (head included). False: no more now. */
+/* Consumes one frame of `bytes`, including its header. Returns false if decoding must stop. */
 static bool take_frame(struct stream_hub *hub, struct hub_stream *stream, uint32_t at,
                        uint32_t bytes, uint64_t now_ns) {
     struct buffer *buffer = buffer_take(&hub->pool);
-    buffer->packet_bytes = bytes - FRAME_HEAD_BYTES;
+    buffer->packet_bytes = bytes - FRAME_HEADER_BYTES;
     buffer->received_ns = now_ns;
-    memcpy(buffer->packet, stream->in + at + FRAME_HEAD_BYTES, buffer->packet_bytes);
+    memcpy(buffer->packet, stream->in + at + FRAME_HEADER_BYTES, buffer->packet_bytes);
     if (!open_frame(hub, stream, buffer)) {
         stream_buffer_give(hub, buffer);
         return false;
@@ -112,7 +113,7 @@ static bool take_frame(struct stream_hub *hub, struct hub_stream *stream, uint32
     return hand_over(hub, stream, buffer);
 }
 
-/* Makes frames until the bytes, the buffers, or the consumer's room is at its end. */
+/* Decodes frames until the input or the buffers run out, or the consumer is full. */
 static void take_frames(struct stream_hub *hub, struct hub_stream *stream) {
     const uint64_t now_ns = transport_now(hub->settings.transport);
     uint32_t at = 0;
@@ -127,7 +128,7 @@ static void take_frames(struct stream_hub *hub, struct hub_stream *stream) {
         }
         if (hub->pool.free_count == 0) {
             hub->is_short_of_buffers = true;
-            wait_for_room(hub, stream);
+            add_to_waiting(hub, stream);
             break;
         }
         stream->taken_bytes = at + bytes;
@@ -164,30 +165,30 @@ void hub_pump_in(struct stream_hub *hub, struct hub_stream *stream) {
     }
 }
 
-/* Seals as many records as there is room for. */
+/* Seals as many records as fit in the output buffer. */
 static void seal_records(struct stream_hub *hub, struct hub_stream *stream) {
     struct seal_sender *sender = hub->sink.sender_of(hub->sink.context);
     while (stream->payload_at < stream->payload_bytes) {
         size_t left = stream->payload_bytes - stream->payload_at;
         const uint8_t *record = stream->payload + stream->payload_at;
-        ASSERT(left >= FRAME_HEAD_BYTES);
+        ASSERT(left >= FRAME_HEADER_BYTES);
         size_t payload_bytes = load_u16(record);
-        size_t frame_bytes = FRAME_HEAD_BYTES + SEAL_OVERHEAD_BYTES + payload_bytes;
-        ASSERT(payload_bytes <= left - FRAME_HEAD_BYTES);
-        ASSERT(frame_bytes <= FRAME_HEAD_BYTES + PACKET_BYTES_MAX);
+        size_t frame_bytes = FRAME_HEADER_BYTES + SEAL_OVERHEAD_BYTES + payload_bytes;
+        ASSERT(payload_bytes <= left - FRAME_HEADER_BYTES);
+        ASSERT(frame_bytes <= FRAME_HEADER_BYTES + PACKET_BYTES_MAX);
         if (frame_bytes > STREAM_BUFFER_BYTES - stream->out_end) {
             return;
         }
         uint8_t *frame = stream->out + stream->out_end;
-        uint8_t *packet = frame + FRAME_HEAD_BYTES;
-        memcpy(packet + SEAL_HEADER_BYTES, record + FRAME_HEAD_BYTES, payload_bytes);
+        uint8_t *packet = frame + FRAME_HEADER_BYTES;
+        memcpy(packet + SEAL_HEADER_BYTES, record + FRAME_HEADER_BYTES, payload_bytes);
         store_u16(frame, (uint32_t)seal_close(hub->settings.keyring, sender, &stream->envelope,
                                               packet, payload_bytes));
         if (stream->payload_at == 0) {
             stream->request_counter = (uint32_t)sender->counter;
         }
         stream->out_end += (uint32_t)frame_bytes;
-        stream->payload_at += FRAME_HEAD_BYTES + payload_bytes;
+        stream->payload_at += FRAME_HEADER_BYTES + payload_bytes;
     }
 }
 

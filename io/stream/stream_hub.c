@@ -1,20 +1,20 @@
-/* io/stream/stream_hub.c - requests and answers over streams. See stream.h and stream_hub.h.
+/* io/stream/stream_hub.c - requests and replies over streams. See stream.h and stream_hub.h.
  *
  *   client   FREE -> CONNECTING -> OPEN -> CLOSING -> FREE; a connect that fails: -> FREE
  *   server   FREE -> OPEN -> CLOSING -> FREE
  *
- * The sink hears of a stream's end in one place, `finish`, when the transport has closed it. Only a
- * payload that is all sealed is given back earlier.
+ * The end of a stream is reported in one place, `finish`, after the transport has closed it. Only a
+ * fully sealed payload is returned earlier.
  *
- * Deadlines count from the step after something moved: the hub has no clock of its own, and the
- * time of the last step may be as old as the sleep that the movement ended. */
+ * Deadlines are counted from the first step after any progress. The hub has no clock, and the time
+ * of the previous step may predate the sleep that the progress interrupted. */
 #include "base/assert.h"
 #include "base/clock.h"
 #include "io/stream/stream_hub.h"
 #include "io/transport/transport.h"
 
-/* Clients that have yet to prove that they hold the key may have this share of all streams. Beyond
- * it the oldest of them goes: honest ones need one round trip, so they are seldom the oldest. */
+/* Unauthenticated clients may use up to 1 / HALF_OPEN_SHARE of all streams. Beyond that, the oldest
+ * is closed. Legitimate clients need only one round trip, so they are rarely the oldest. */
 enum { HALF_OPEN_SHARE = 2 };
 
 static uint32_t half_open_max(const struct stream_hub *hub) {
@@ -81,7 +81,7 @@ static uint32_t index_of(const struct stream_hub *hub, const struct hub_stream *
     return (uint32_t)(stream - hub->streams);
 }
 
-/* NULL for a stream that the hub does not have (any more). */
+/* Returns NULL if the stream is not, or no longer, in the hub. */
 static struct hub_stream *find(struct stream_hub *hub, uint32_t id) {
     uint32_t slot = stream_id_slot(id);
     if (slot >= slots_count(hub)) {
@@ -91,7 +91,7 @@ static struct hub_stream *find(struct stream_hub *hub, uint32_t id) {
     return stream->state != HUB_FREE && stream->id == id ? stream : NULL;
 }
 
-/* NULL when the transport has more streams than the hub. */
+/* Returns NULL if the hub has no free stream, although the transport had one. */
 static struct hub_stream *begin(struct stream_hub *hub, uint32_t id, uint32_t endpoint,
                                 const struct henge_address *peer, enum hub_state state) {
     uint32_t slot = stream_id_slot(id);
@@ -147,7 +147,7 @@ void hub_authenticated(struct stream_hub *hub, struct hub_stream *stream) {
     hub_touch(hub, stream);
 }
 
-/* Takes it out of all lists, and gives its buffer back. */
+/* Removes the stream from all lists, and releases its buffer. */
 static void retire(struct stream_hub *hub, struct hub_stream *stream) {
     leave_half_open(hub, stream);
     list_remove(&stream->touched);
@@ -179,7 +179,7 @@ static void vacate(struct stream_hub *hub, struct hub_stream *stream) {
     hub->open_count--;
 }
 
-/* The transport has no such stream any more. */
+/* The transport has finished with the stream. */
 static void finish(struct stream_hub *hub, struct hub_stream *stream) {
     vacate(hub, stream);
     const struct hub_stream ended = *stream;
@@ -252,7 +252,8 @@ void stream_buffer_give(struct stream_hub *hub, struct buffer *buffer) {
     buffer_give(buffer);
 }
 
-/* Those that wait now; whoever is refused again stands behind the mark, for the next time. */
+/* Serves the streams that are waiting now. Any that blocks again is queued after the marker, for
+ * the next call. */
 static void pump_waiting(struct stream_hub *hub) {
     struct list_link mark;
     hub->is_short_of_buffers = false;
@@ -308,7 +309,8 @@ void stream_hub_read(struct stream_hub *hub, uint32_t id, int32_t bytes) {
     }
     stream->is_reading = false;
     if (bytes <= 0) {
-        /* The server's close ends a request well, if there was an answer and it is whole. */
+        /* A request succeeds if the server closes the stream after a reply that ends on a frame
+         * boundary. */
         hub_close(hub, stream,
                   bytes == 0 && !stream->is_server && stream->frames > 0 && stream->in_bytes == 0);
         return;
@@ -325,7 +327,8 @@ void stream_hub_written(struct stream_hub *hub, uint32_t id, int32_t bytes) {
     }
     stream->is_writing = false;
     if (bytes <= 0) {
-        /* A server may answer and close before it has read all: its answer is still read. */
+        /* A server may reply and close before it has read everything, so the reply is still
+         * read. */
         stream->cannot_write = true;
         if (stream->is_server) {
             hub_close(hub, stream, false);
@@ -351,11 +354,12 @@ static uint64_t time_allowed_ns(const struct hub_stream *stream) {
     return (stream->is_half_open ? STREAM_FIRST_FRAME_MS : STREAM_IDLE_MS) * NS_PER_MS;
 }
 
-/* After a flood: the next turn that is late enough has nothing to do. */
-static void tidy(struct stream_hub *hub, uint64_t now_ns) {
-    (void)buffer_pool_tidy(&hub->pool, now_ns);
+/* Releases memory after a load spike, in the first sufficiently late step that finds the hub
+ * idle. */
+static void trim(struct stream_hub *hub, uint64_t now_ns) {
+    (void)buffer_pool_trim(&hub->pool, now_ns);
     if (hub->open_count > 0) {
-        hub->area_until_ns = now_ns + BUFFERS_LOOK_NS;
+        hub->area_until_ns = now_ns + BUFFERS_TRIM_NS;
     } else if (hub->area_until_ns != 0 && now_ns >= hub->area_until_ns) {
         hub->area_until_ns = 0;
         memory_discard(hub->area, (size_t)hub->settings.streams_max * 2 * STREAM_BUFFER_BYTES);
@@ -363,7 +367,7 @@ static void tidy(struct stream_hub *hub, uint64_t now_ns) {
 }
 
 void stream_hub_step(struct stream_hub *hub, uint64_t now_ns) {
-    tidy(hub, now_ns);
+    trim(hub, now_ns);
     while (!list_is_empty(&hub->to_write)) {
         struct hub_stream *stream = LIST_ITEM(hub->to_write.next, struct hub_stream, work);
         list_remove(&stream->work);

@@ -1,11 +1,12 @@
-/* io/transport/buffers.c - packet buffers: one table of descriptions, one area of packet memory. */
+/* io/transport/buffers.c - buffer pools: one array of descriptors, and one area of packet
+ * memory. */
 #include "io/transport/buffers.h"
 #include "base/assert.h"
 
 enum {
     CACHE_LINE_BYTES = 64,
-    AREA_ALIGNMENT_BYTES = 4096, /* a page: io_uring pins whole pages */
-    USUAL_MIN = 64
+    AREA_ALIGNMENT_BYTES = 4096, /* a page, because io_uring pins whole pages */
+    BASELINE_MIN = 64
 };
 
 bool buffer_pool_init(struct buffer_pool *pool, struct memory *memory, uint32_t count,
@@ -13,7 +14,7 @@ bool buffer_pool_init(struct buffer_pool *pool, struct memory *memory, uint32_t 
     uint32_t stride = headroom + PACKET_BYTES_MAX;
     stride = (stride + CACHE_LINE_BYTES - 1) / CACHE_LINE_BYTES * CACHE_LINE_BYTES;
     *pool = (struct buffer_pool){.count = count,
-                                 .usual_count = count,
+                                 .baseline_count = count,
                                  .free_count = count,
                                  .stride = stride,
                                  .headroom = headroom};
@@ -55,7 +56,7 @@ struct buffer *buffer_take(struct buffer_pool *pool) {
     }
     pool->free_count--;
     const uint32_t out = pool->count - pool->free_count;
-    pool->busiest = out > pool->busiest ? out : pool->busiest;
+    pool->peak_in_use = out > pool->peak_in_use ? out : pool->peak_in_use;
     if (pool->free != NULL) {
         return take_first(&pool->free);
     }
@@ -68,7 +69,7 @@ struct buffer *buffer_take(struct buffer_pool *pool) {
 
 void buffer_give(struct buffer *buffer) {
     struct buffer_pool *pool = buffer->pool;
-    const bool is_spare = buffer->index >= pool->usual_count;
+    const bool is_spare = buffer->index >= pool->baseline_count;
     struct buffer **list = is_spare ? &pool->spares : &pool->free;
     ASSERT(pool->free_count < pool->count);
     buffer->next = *list;
@@ -77,10 +78,10 @@ void buffer_give(struct buffer *buffer) {
     pool->spares_count += is_spare;
 }
 
-static void spares_choose(struct buffer_pool *pool, uint32_t usual_count) {
+static void spares_choose(struct buffer_pool *pool, uint32_t baseline_count) {
     struct buffer *buffer = pool->free;
     pool->free = NULL;
-    pool->usual_count = usual_count;
+    pool->baseline_count = baseline_count;
     while (buffer != NULL) {
         struct buffer *next = buffer->next;
         pool->free_count--;
@@ -90,27 +91,27 @@ static void spares_choose(struct buffer_pool *pool, uint32_t usual_count) {
 }
 
 static void spares_forget(struct buffer_pool *pool) {
-    const uint32_t kept = pool->usual_count, gone = pool->used_count - kept;
+    const uint32_t kept = pool->baseline_count, gone = pool->used_count - kept;
     pool->spares = NULL;
     pool->spares_count = 0;
-    pool->usual_count = pool->count;
+    pool->baseline_count = pool->count;
     pool->used_count = kept;
     memory_discard(pool->area + (size_t)kept * pool->stride, (size_t)gone * pool->stride);
     memory_discard(&pool->buffers[kept], gone * sizeof(struct buffer));
 }
 
-/* Twice as many as were out stay, for the next wave is not the same. */
-bool buffer_pool_tidy(struct buffer_pool *pool, uint64_t now_ns) {
-    if (now_ns < pool->look_ns) {
+/* Keeps twice the recent peak, since the next burst may be larger. */
+bool buffer_pool_trim(struct buffer_pool *pool, uint64_t now_ns) {
+    if (now_ns < pool->trim_ns) {
         return false;
     }
-    const uint32_t usual_count = 2 * pool->busiest + USUAL_MIN;
-    pool->look_ns = now_ns + BUFFERS_LOOK_NS;
-    pool->busiest = pool->count - pool->free_count;
-    if (pool->spares_count > 0 && pool->spares_count == pool->used_count - pool->usual_count) {
+    const uint32_t baseline_count = 2 * pool->peak_in_use + BASELINE_MIN;
+    pool->trim_ns = now_ns + BUFFERS_TRIM_NS;
+    pool->peak_in_use = pool->count - pool->free_count;
+    if (pool->spares_count > 0 && pool->spares_count == pool->used_count - pool->baseline_count) {
         spares_forget(pool);
-    } else if (pool->usual_count == pool->count && usual_count < pool->used_count) {
-        spares_choose(pool, usual_count);
+    } else if (pool->baseline_count == pool->count && baseline_count < pool->used_count) {
+        spares_choose(pool, baseline_count);
     }
     return true;
 }

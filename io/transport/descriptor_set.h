@@ -5,8 +5,8 @@
 
 #include <stddef.h>
 
-/* Returns a descriptor that is readable while any of these is; the caller closes it. Negative
- * descriptors are skipped. -1: errno has the cause. */
+/* Returns a descriptor that is readable while any of these is, or -1 with errno set. The caller
+ * closes it. Negative descriptors are skipped. */
 int descriptor_set_open(const int *descriptors, size_t count);
 
 #endif

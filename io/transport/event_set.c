@@ -35,10 +35,10 @@ bool event_set_open(struct event_set *set, const struct transport_settings *sett
         (settings->has_wake_descriptor && !watch_wakes(set, settings->wake_descriptor))) {
         return false;
     }
-    /* Tried for real: Linux 5.11 has it, a seccomp filter may not. */
+    /* Test by calling it: Linux 5.11 has epoll_pwait2, but a seccomp filter may block it. */
     struct epoll_event event;
-    const struct timespec at_once = {0};
-    set->has_pwait2 = wait_exactly(set, &event, 1, &at_once) >= 0;
+    const struct timespec zero_timeout = {0};
+    set->has_pwait2 = wait_exactly(set, &event, 1, &zero_timeout) >= 0;
     return true;
 }
 
@@ -62,11 +62,11 @@ int event_set_wait(struct event_set *set, struct epoll_event *events, int events
         struct timespec limit = {.tv_sec = (time_t)(timeout_ns / NS_PER_S),
                                  .tv_nsec = (long)(timeout_ns % NS_PER_S)};
         count = wait_exactly(set, events, events_max, timeout_ns == TIME_NEVER ? NULL : &limit);
-        /* The program may have installed a seccomp filter since. */
+        /* The application may have installed a seccomp filter in the meantime. */
         set->has_pwait2 = count >= 0 || (errno != ENOSYS && errno != EPERM);
     }
     if (!set->has_pwait2) {
-        /* Upwards: a turn that ends before its deadline would be followed by one that spins. */
+        /* Round up, because waking before the deadline would make the loop spin. */
         count = epoll_wait(set->epoll, events, events_max, milliseconds_up(timeout_ns));
     }
     ASSERT(count >= 0 || errno == EINTR);
@@ -75,6 +75,6 @@ int event_set_wait(struct event_set *set, struct epoll_event *events, int events
 
 void event_set_wake(const struct event_set *set) {
     const uint64_t one = 1;
-    /* Fails only when the counter is full, after 2^64 wakes. */
+    /* Fails only if the counter is full, after 2^64 wakeups. */
     (void)!write(set->wake_descriptor, &one, sizeof(one));
 }

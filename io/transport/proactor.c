@@ -1,4 +1,5 @@
-/* io/transport/proactor.c - endpoints, datagrams and the turn of a transport. See proactor.h. */
+/* io/transport/proactor.c - endpoints, datagrams and the poll loop of a transport. See
+ * proactor.h. */
 #include "io/transport/proactor.h"
 #include "base/assert.h"
 #include "io/transport/reason.h"
@@ -45,12 +46,13 @@ static void set_state(struct transport *transport, uint32_t endpoint, enum endpo
     atomic_store_explicit(&transport->endpoints[endpoint].state, state, memory_order_release);
 }
 
-/* endpoints_max when all are taken. */
+/* Returns endpoints_max if all are in use. */
 static uint32_t take_free(struct transport *transport) {
     const uint32_t count = transport->settings.endpoints_max;
     for (uint32_t i = 0; i < count; i++) {
         uint32_t expected = ENDPOINT_FREE;
-        /* Acquire: pairs with set_state(FREE), so this thread sees the former use ended. */
+        /* Acquire pairs with set_state(FREE), so that this thread sees the end of the previous
+         * use. */
         if (atomic_compare_exchange_strong_explicit(&transport->endpoints[i].state, &expected,
                                                     ENDPOINT_OPENING, memory_order_acquire,
                                                     memory_order_relaxed)) {
@@ -130,7 +132,7 @@ void endpoint_defer_accept(struct transport *transport, uint32_t endpoint) {
 
 void endpoint_link_set(struct transport *transport, uint32_t endpoint, uint32_t link) {
     ASSERT(endpoint < transport->settings.endpoints_max);
-    /* Relaxed: a number by itself; whoever reads the old one uses the old link once more. */
+    /* Relaxed is enough for a standalone value: a stale read just uses the old link once more. */
     atomic_store_explicit(&transport->endpoints[endpoint].link, link, memory_order_relaxed);
 }
 
@@ -164,7 +166,7 @@ void endpoint_close(struct transport *transport, uint32_t id) {
     if (transport->tcp != NULL) {
         tcp_flush(transport->tcp);
     }
-    /* What was sent before is tried once more; what would block now is given up. */
+    /* Queued sends get one more attempt, and any that would block are canceled. */
     (void)transport->driver->endpoint_send(transport, id);
     set_state(transport, id, ENDPOINT_CLOSING);
     list_remove(&endpoint->work);
@@ -187,7 +189,7 @@ bool transport_send(struct transport *transport, struct buffer *buffer) {
         return false;
     }
     transport->sends++;
-    endpoint->under_way++;
+    endpoint->in_flight++;
     buffer->tries = 0;
     if (proactor_endpoint_state(transport, buffer->endpoint) != ENDPOINT_ATTACHED) {
         proactor_sent(transport, buffer, ECANCELED);
@@ -196,7 +198,7 @@ bool transport_send(struct transport *transport, struct buffer *buffer) {
     } else if (transport->tcp != NULL) {
         proactor_sent(transport, buffer, tcp_send(transport->tcp, buffer));
     } else {
-        proactor_send_again(transport, buffer);
+        proactor_resend(transport, buffer);
     }
     return true;
 }
@@ -249,8 +251,8 @@ static void report_endpoints(struct transport *transport) {
         struct proactor_endpoint *endpoint = LIST_ITEM(now.next, struct proactor_endpoint, work);
         const uint32_t id = (uint32_t)(endpoint - transport->endpoints);
         list_remove(&endpoint->work);
-        if (endpoint->under_way > 0) {
-            continue; /* one was sent, and refused, meanwhile: it is reported first */
+        if (endpoint->in_flight > 0) {
+            continue; /* a send was rejected in the meantime, and is reported first */
         }
         release(transport, id);
         transport->delivered++;
@@ -259,7 +261,7 @@ static void report_endpoints(struct transport *transport) {
     }
 }
 
-uint32_t transport_turn(struct transport *transport, uint64_t now_ns, uint64_t timeout_ns) {
+uint32_t transport_poll(struct transport *transport, uint64_t now_ns, uint64_t timeout_ns) {
     transport->now_ns = now_ns;
     transport->delivered = 0;
     try_sends(transport);
@@ -267,11 +269,11 @@ uint32_t transport_turn(struct transport *transport, uint64_t now_ns, uint64_t t
         tcp_flush(transport->tcp);
     }
     proactor_streams_try(transport);
-    const bool is_owing = transport->sent.first != NULL ||
-                          !list_is_empty(&transport->streams_finished) ||
-                          !list_is_empty(&transport->endpoints_ended) ||
-                          (transport->tcp != NULL && tcp_has_work(transport->tcp));
-    transport->driver->wait(transport, is_owing ? 0 : timeout_ns);
+    const bool has_pending = transport->sent.first != NULL ||
+                             !list_is_empty(&transport->streams_finished) ||
+                             !list_is_empty(&transport->endpoints_ended) ||
+                             (transport->tcp != NULL && tcp_has_work(transport->tcp));
+    transport->driver->wait(transport, has_pending ? 0 : timeout_ns);
     report_sends(transport);
     proactor_streams_report(transport);
     transport->is_behind |= transport->tcp != NULL && tcp_resume(transport->tcp);
@@ -287,7 +289,7 @@ int transport_descriptor(struct transport *transport) {
     return transport->driver->descriptor(transport);
 }
 
-/* What callbacks of the last turn have begun is submitted by the next one. */
+/* Operations started by callbacks in the last poll are submitted by the next one. */
 uint64_t transport_due(struct transport *transport) {
     const bool has_work =
         transport->sent.first != NULL || !list_is_empty(&transport->endpoint_work) ||

@@ -1,27 +1,30 @@
-/* io/transport/proactor.h - what a transport is: the states of its endpoints, sends and streams,
- * which exist once, and the driver beneath, which carries out single operations. Internal to io.
+/* io/transport/proactor.h - the transport core, which keeps the state of endpoints, sends and
+ * streams for all drivers, and the interface to the driver, which performs individual operations.
+ * Internal to io.
  *
- *     transport.h                      what the rest of henge calls
+ *     transport.h                      the interface for the rest of henge
  *     proactor.c                       implements it: endpoint lifetimes and the loop iteration
  *     tcp_datagrams.c                  datagrams over streams, where there is no UDP
- *     proactor_stream.c                streams: ids, states, lifetimes, errors, callbacks
+ *     proactor_stream.c                streams: IDs, states, lifetimes, errors, callbacks
  *     proactor_endpoint.c              sends and receives in progress
  *     uring_*, epoll_*, memory_*       the drivers
  *
- * How an operation lives. A call from outside marks it and puts its owner (endpoint or stream) on a
- * work list. A turn
- *     1. gives the driver what is on the work lists. The driver finishes it at once, or keeps it
- *        under way in the kernel, or says that it would block and later puts the owner back on the
- *        list (proactor_endpoint_ready, proactor_stream_ready);
- *     2. lets the driver wait, unless a completion is owed already;
- *     3. reports completions through the sink: sends, then streams, then endpoints.
- * What callbacks of 3 begin is for the next turn, so each turn is bounded.
+ * Starting an operation marks it as pending and puts its endpoint or stream on a work list. Each
+ * call to transport_poll then:
  *
- * An endpoint or a stream ends when nothing of it is under way: then no memory of the caller is
- * referred to any more, and its id is free.
+ *     1. passes the work lists to the driver. For each operation, the driver completes it
+ *        immediately, keeps it in flight in the kernel, or reports that it would block and
+ *        requeues its owner later (proactor_endpoint_ready, proactor_stream_ready);
+ *     2. lets the driver wait, unless a completion is already pending;
+ *     3. reports completions to the sink: sends, then streams, then endpoints.
  *
- * All of it belongs to the io thread; an endpoint in the states FREE, OPENING and OPEN belongs to
- * the thread that opens it. */
+ * Operations started by callbacks in step 3 are left for the next poll, so each poll is bounded.
+ *
+ * An endpoint or stream ends once it has no operations in flight. At that point the caller's memory
+ * is no longer referenced, and the ID is free.
+ *
+ * All state belongs to the I/O thread, except that an endpoint that is FREE, OPENING or OPEN
+ * belongs to the thread that opens it. */
 #ifndef IO_TRANSPORT_PROACTOR_H
 #define IO_TRANSPORT_PROACTOR_H
 
@@ -31,7 +34,7 @@
 #include "io/transport/transport.h"
 #include <stdatomic.h>
 
-/* FREE -> OPENING -> OPEN -> ATTACHED -> CLOSING -> FREE, or OPEN -> FREE by a discard. */
+/* FREE -> OPENING -> OPEN -> ATTACHED -> CLOSING -> FREE, or OPEN -> FREE if it is discarded. */
 enum endpoint_state {
     ENDPOINT_FREE = 0,
     ENDPOINT_OPENING,
@@ -40,43 +43,43 @@ enum endpoint_state {
     ENDPOINT_CLOSING
 };
 
-/* FREE -> CONNECTING -> OPEN -> CLOSING -> FREE; accepted streams begin OPEN, and a connect that
- * fails goes from CONNECTING to FREE. */
+/* FREE -> CONNECTING -> OPEN -> CLOSING -> FREE. Accepted streams start as OPEN, and a failed
+ * connect goes from CONNECTING to FREE. */
 enum stream_state { STREAM_FREE = 0, STREAM_CONNECTING, STREAM_OPEN, STREAM_CLOSING };
 
-/* Bits of `pending`, `under_way` and `finished_bits` of a stream. */
+/* Flags in a stream's `pending`, `in_flight` and `finished_bits`. */
 enum stream_operation {
     OPERATION_READ = 1,
     OPERATION_WRITE = 2,
     OPERATION_CONNECT = 4,
     OPERATION_ACCEPT = 8,
-    OPERATION_CLOSE = 16 /* as an order to the driver: cancel what is under way */
+    OPERATION_CLOSE = 16 /* asks the driver to cancel the operations in flight */
 };
 
 struct proactor_endpoint {
     _Atomic uint32_t state; /* enum endpoint_state; FREE -> OPENING is a compare-exchange */
     _Atomic uint32_t link;  /* see endpoint_open */
     struct henge_address address;
-    bool is_for_streams; /* endpoint_open_streams: the driver does not know it */
-    int datagram_socket; /* -1: none, as always with the memory driver */
-    int listener;        /* -1: none */
-    uint32_t under_way;  /* sends not yet reported, and operations of the driver's own */
-    bool is_blocked;     /* the driver says when to try `unsent` again */
+    bool is_for_streams; /* from endpoint_open_streams; unknown to the driver */
+    int datagram_socket; /* -1 if there is none, as with the memory driver */
+    int listener;        /* -1 if there is none */
+    uint32_t in_flight;  /* unreported sends, and the driver's own operations */
+    bool is_blocked;     /* the driver will signal when to retry `unsent` */
     struct buffer_queue unsent;
-    struct list_link work;    /* transport.endpoint_work or endpoints_ended */
-    struct list_link streams; /* its proactor_stream.sibling */
+    struct list_link work;    /* in transport.endpoint_work or endpoints_ended */
+    struct list_link streams; /* linked by proactor_stream.sibling */
 };
 
 struct proactor_stream {
     uint32_t state; /* enum stream_state */
-    uint32_t id;    /* of the present use */
+    uint32_t id;    /* of the slot's current use */
     uint32_t endpoint;
-    int descriptor;         /* -1: none */
-    uint32_t pending;       /* begun by the caller, to be given to the driver */
-    uint32_t under_way;     /* the kernel works on it */
-    uint32_t finished_bits; /* finished, not reported */
-    bool is_announced;      /* the sink knows the id */
-    bool is_greeted;        /* see io/transport/tcp_datagrams.h */
+    int descriptor;         /* -1 if there is none */
+    uint32_t pending;       /* started by the caller, but not yet passed to the driver */
+    uint32_t in_flight;     /* submitted to the kernel */
+    uint32_t finished_bits; /* completed, but not yet reported */
+    bool is_announced;      /* the sink knows the ID */
+    bool has_handshake;     /* see io/transport/tcp_datagrams.h */
     int32_t connect_result; /* 0 or -errno */
     int32_t read_result;
     int32_t write_result;
@@ -85,64 +88,64 @@ struct proactor_stream {
     uint8_t *read_into;
     const uint8_t *write_from;
     struct henge_address peer;
-    struct list_link work;     /* transport.streams_free or stream_work */
-    struct list_link finished; /* transport.streams_finished */
+    struct list_link work;     /* in transport.streams_free or stream_work */
+    struct list_link finished; /* in transport.streams_finished */
     struct list_link sibling;
 };
 
-/* How the driver wants the sockets of its streams. */
+/* The kind of stream sockets that the driver needs. */
 enum socket_mode { SOCKETS_NONE = 0, SOCKETS_BLOCKING, SOCKETS_NONBLOCKING };
 
-/* Ids of endpoints and slots of streams index the driver's own arrays. Members marked "optional"
- * may be NULL. */
+/* A driver indexes its own arrays by endpoint ID and stream slot. Members marked "optional" may be
+ * NULL. */
 struct proactor_driver {
     const char *name;
-    size_t bytes; /* of the driver's struct, which begins with struct transport and is zeroed */
+    size_t bytes; /* of the driver's zeroed struct, which starts with struct transport */
     enum socket_mode sockets;
 
-    /* The driver's own parts. On failure it writes the reason, and destroy cleans up. */
+    /* Initializes the driver. On failure it writes the reason, and destroy cleans up. */
     enum henge_status (*create)(struct transport *transport, char *reason_out, size_t reason_bytes);
-    /* Calls proactor_close_all when the kernel works on nothing any more. */
+    /* Must call proactor_close_all once the kernel has no operations in flight. */
     void (*destroy)(struct transport *transport);
     enum henge_status (*adopt)(struct transport *transport); /* optional */
-    /* Closes the driver's own descriptors, and nothing else: for a forked child. Optional. */
+    /* Closes only the driver's own descriptors, for a forked child. Optional. */
     void (*close_own)(struct transport *transport);
 
-    /* Any thread. Opens the endpoint's sockets. */
+    /* Opens the endpoint's sockets. Any thread. */
     enum henge_status (*endpoint_open)(struct transport *transport, uint32_t endpoint,
                                        const struct henge_address *bind, uint32_t link,
                                        struct henge_address *bound_out, char *reason_out,
                                        size_t reason_bytes);
-    /* Starts receiving and accepting. What cannot be had now is tried again by the driver. */
+    /* Starts receiving and accepting. The driver retries if resources are unavailable. */
     void (*endpoint_start)(struct transport *transport, uint32_t endpoint);
-    /* Ends what the driver has under way (proactor_endpoint_done). Optional. */
+    /* Cancels the driver's operations in flight (proactor_endpoint_done). Optional. */
     void (*endpoint_stop)(struct transport *transport, uint32_t endpoint);
-    /* Before the sockets are closed. Any thread for an endpoint that is OPEN. */
+    /* Called before the sockets are closed, from any thread if the endpoint is OPEN. */
     void (*endpoint_release)(struct transport *transport, uint32_t endpoint);
-    /* Takes from `unsent` (proactor_next_unsent), ends each by proactor_sent. False: the rest would
-     * block, proactor_endpoint_ready comes later. */
+    /* Dequeues buffers with proactor_next_unsent, and completes each with proactor_sent. Returns
+     * false if the rest would block, and calls proactor_endpoint_ready later. */
     bool (*endpoint_send)(struct transport *transport, uint32_t endpoint);
     void (*recycle)(struct transport *transport, struct buffer *buffer);
 
-    /* Carries out one operation. Returns its result: bytes, 0 = connected or end of stream, -errno.
-     * Or -EAGAIN: it stays pending, proactor_stream_ready comes later.
-     * Or -EINPROGRESS: it is under way, proactor_stream_completed comes later. */
+    /* Performs one operation, and returns a byte count, 0 (connected, or end of stream) or -errno.
+     * After -EAGAIN it stays pending until proactor_stream_ready. After -EINPROGRESS it is in
+     * flight until proactor_stream_completed. */
     int32_t (*stream_try)(struct transport *transport, uint32_t slot,
                           enum stream_operation operation);
-    /* Takes what the driver has of one stream to another one. Optional. */
+    /* Moves the driver's state from one stream slot to another. Optional. */
     void (*stream_move)(struct transport *transport, uint32_t from_slot, uint32_t to_slot);
-    /* Before the descriptor is closed; also of a stream whose connect failed. Optional. */
+    /* Called before the descriptor is closed, also after a failed connect. Optional. */
     void (*stream_release)(struct transport *transport, uint32_t slot);
-    /* Bytes that are waiting to be read from a stream without a socket. May be NULL. */
+    /* The number of unread bytes on a stream without a socket. Optional. */
     uint32_t (*stream_queued)(struct transport *transport, uint32_t slot);
 
-    /* Waits at most timeout_ns, not at all when that is 0, and hands over what came: datagrams by
-     * proactor_datagram, the rest by the functions below. Sets transport->now_ns after a sleep, and
-     * transport->is_behind. */
+    /* Waits for up to timeout_ns, which may be 0, and delivers datagrams through proactor_datagram
+     * and other events through the functions below. Sets transport->is_behind, and
+     * transport->now_ns after sleeping. */
     void (*wait)(struct transport *transport, uint64_t timeout_ns);
     void (*wake)(struct transport *transport);
 
-    /* See transport.h. `due` knows only of the driver's own work. */
+    /* See transport.h. `due` covers only the driver's own work. */
     int (*descriptor)(struct transport *transport);
     uint64_t (*due)(struct transport *transport);
 };
@@ -152,54 +155,54 @@ extern const struct proactor_driver epoll_driver;
 extern const struct proactor_driver memory_driver;
 extern const struct proactor_driver adapter_driver;
 
-/* The first member of each driver's own struct. Driver, memory and settings do not change. */
+/* The first member of each driver's struct. The driver, memory and settings are immutable. */
 struct transport {
     const struct proactor_driver *driver;
-    const char *name; /* the driver's, or that of the program's adapter */
+    const char *name; /* of the driver, or of the application's adapter */
     struct memory *memory;
     struct transport_settings settings;
     struct transport_sink sink; /* all NULL until adopted */
     struct transport_counters counters;
-    bool is_behind; /* written by each turn */
+    bool is_behind; /* set by each poll */
     uint64_t now_ns;
-    uint32_t delivered; /* callbacks of this turn */
-    uint32_t sends;     /* not yet reported, of all endpoints */
+    uint32_t delivered; /* callbacks in this poll */
+    uint32_t sends;     /* not yet reported, across all endpoints */
     struct buffer_queue sent;
     struct proactor_endpoint *endpoints;
     struct list_link endpoint_work;
     struct list_link endpoints_ended;
     struct proactor_stream *streams;
-    /* Slots from streams_ready up to streams_shown have never been used and are still all zero, so
+    /* Slots from streams_ready up to streams_public have never been used and are still all zero, so
      * a high streams_max costs address space only. */
     uint32_t streams_ready;
-    uint32_t streams_open; /* below streams_shown */
+    uint32_t streams_open; /* below streams_public */
     struct list_link streams_free;
     struct list_link stream_work;
     struct list_link streams_finished;
-    /* Where there is no UDP; else NULL. Its streams are those from streams_shown on. */
+    /* NULL unless UDP is unavailable. Its streams use the slots from streams_public on. */
     struct tcp_datagrams *tcp;
     struct transport_sink tcp_sink;
-    uint32_t streams_shown;
+    uint32_t streams_public;
     struct list_link pool_free;
     struct log_pace mismatch_pace;
-    struct reply_source *reply_sources; /* REPLY_SOURCES; used as soon as */
-    bool has_local;                     /* ... a datagram says where it arrived */
+    struct reply_source *reply_sources; /* REPLY_SOURCES entries; used once has_local is set */
+    bool has_local;                     /* some datagram has reported its local address */
 };
 
-/* False when there is no memory; proactor_deinit cleans up what was made. */
+/* Returns false if out of memory. Call proactor_deinit to clean up. */
 bool proactor_init(struct transport *transport);
-/* Closes streams and endpoints that are still there, without callbacks. */
+/* Closes the remaining streams and endpoints, without callbacks. */
 void proactor_close_all(struct transport *transport);
 void proactor_deinit(struct transport *transport);
 
 /* For drivers: endpoints and datagrams. */
 static inline uint32_t proactor_endpoint_state(const struct transport *transport,
                                                uint32_t endpoint) {
-    /* Pairs with set_state: what the thread that opened (or ended) the endpoint wrote is seen. */
+    /* Pairs with set_state, to see the writes of the thread that opened or freed the endpoint. */
     return atomic_load_explicit(&transport->endpoints[endpoint].state, memory_order_acquire);
 }
 
-/* NULL: datagrams go over streams, and the endpoint has no UDP socket. */
+/* Returns NULL if datagrams are carried over streams, so that the endpoint has no UDP socket. */
 static inline int *proactor_datagram_socket(struct transport *transport, uint32_t endpoint) {
     return transport->tcp == NULL ? &transport->endpoints[endpoint].datagram_socket : NULL;
 }
@@ -208,79 +211,80 @@ static inline struct buffer *proactor_next_unsent(struct transport *transport, u
     return buffer_queue_take(&transport->endpoints[endpoint].unsent);
 }
 
-/* One operation of the driver's own, counted in `under_way`, is over. */
+/* One of the driver's own operations, counted in `in_flight`, has completed. */
 void proactor_endpoint_done(struct transport *transport, uint32_t endpoint);
-/* Fills in buffer->message: what to send, where to and, for an answer, where from. False when the
- * peer's address is none. */
+/* Fills in buffer->message with the data, the destination and, for a reply, the source address.
+ * Returns false if the peer has no address. */
 bool proactor_message(const struct transport *transport, struct buffer *buffer);
-/* A datagram could not be sent. True when it is to be tried again: the error was an earlier
- * datagram's, or this host has lost the address to reply from. */
+/* A send has failed. Returns true if it should be retried, because the error belongs to an earlier
+ * datagram or this host has lost the source address. */
 bool proactor_may_retry(struct transport *transport, struct buffer *buffer, int error);
-/* The buffer is the caller's again: reported at the end of the turn. */
+/* Completes a send. The buffer is returned to the caller at the end of the poll. */
 void proactor_sent(struct transport *transport, struct buffer *buffer, int error);
-/* The same, reported at once, while the buffer is in the processor's cache. Only from `wait`. */
+/* Like proactor_sent, but reports immediately, while the buffer is still cached. Only from
+ * `wait`. */
 void proactor_report_sent(struct transport *transport, struct buffer *buffer, int error);
-/* Puts a buffer that was taken back to `unsent`, behind the others. */
-void proactor_send_again(struct transport *transport, struct buffer *buffer);
+/* Puts a dequeued buffer back at the end of `unsent`. */
+void proactor_resend(struct transport *transport, struct buffer *buffer);
 void proactor_endpoint_ready(struct transport *transport, uint32_t endpoint);
-/* Who sent it and, for wildcard sockets, to which address of ours. False when the name is none that
- * could be answered. */
+/* Records a datagram's source and, for wildcard sockets, its local address. Returns false if the
+ * source cannot be replied to. */
 bool proactor_sender_set(struct buffer *buffer, const struct sockaddr_storage *name, void *control,
                          size_t control_bytes);
-/* Calls the sink; buffer->peer and packet_bytes are set. Only from `wait`. */
+/* Delivers a datagram to the sink. buffer->peer and packet_bytes must be set. Only from `wait`. */
 void proactor_datagram(struct transport *transport, uint32_t endpoint, struct buffer *buffer);
-/* A datagram from the endpoint to `peer` found nobody there. Only from `wait`. */
+/* A datagram from the endpoint to `peer` hit a closed port. Only from `wait`. */
 void proactor_refused(struct transport *transport, uint32_t endpoint,
                       const struct henge_address *peer);
-/* Empties the endpoint's error queue and tells the sink of the refusals in it. Only from `wait`. */
+/* Drains the endpoint's error queue and reports closed ports to the sink. Only from `wait`. */
 void proactor_refusals(struct transport *transport, uint32_t endpoint);
 
 /* For drivers: streams. */
 /* Iterates over the slots that may be in use, starting at 0 and ending at streams_max. */
 static inline uint32_t proactor_next_slot(const struct transport *transport, uint32_t slot) {
-    return slot + 1 == transport->streams_ready ? transport->streams_shown : slot + 1;
+    return slot + 1 == transport->streams_ready ? transport->streams_public : slot + 1;
 }
-/* A new stream that a peer opened; owns the descriptor, which may be -1. NULL when streams_max are
- * open (counted): the descriptor is closed. */
+/* Creates a stream for an accepted connection, and takes ownership of the descriptor, which may be
+ * -1. If streams_max are open, counts the refusal, closes the descriptor and returns NULL. */
 struct proactor_stream *proactor_accepted(struct transport *transport, uint32_t endpoint,
                                           const struct henge_address *peer, int descriptor);
-/* Makes the socket of a stream that connects. Returns 0 or an errno. */
+/* Creates the socket of a connecting stream. Returns 0 or an errno. */
 int proactor_stream_socket(struct transport *transport, uint32_t slot,
                            struct sockaddr_storage *name_out, socklen_t *name_bytes_out);
-/* NULL for an id whose stream is gone. */
+/* Returns NULL for a stale ID. */
 struct proactor_stream *proactor_stream_find(struct transport *transport, uint32_t stream);
 /* Puts the stream's pending operations on the work list. */
 void proactor_stream_ready(struct transport *transport, struct proactor_stream *stream);
-/* Tries the pending operations among `operations` now. */
+/* Attempts those of `operations` that are pending. */
 void proactor_stream_try(struct transport *transport, struct proactor_stream *stream,
                          uint32_t operations);
-/* An operation that was under way is over. */
+/* An operation in flight has completed. */
 void proactor_stream_completed(struct transport *transport, struct proactor_stream *stream,
                                enum stream_operation operation, int32_t result);
 
-/* What io/transport/tcp_datagrams.c does where there is no UDP. */
+/* Datagrams without UDP, implemented in io/transport/tcp_datagrams.c. */
 struct tcp_datagrams;
 
 void tcp_destroy(struct tcp_datagrams *tcp);
-/* Returns 0 or an errno; the datagram is copied. */
+/* Copies the datagram. Returns 0 or an errno. */
 int tcp_send(struct tcp_datagrams *tcp, const struct buffer *buffer);
-/* Begins to write what was sent since the last call, and closes what is to make room. */
+/* Starts writing the datagrams sent since the last call, and closes excess connections. */
 void tcp_flush(struct tcp_datagrams *tcp);
-/* In each turn, after tcp_flush: hands over what had to wait for buffers. True: there may be
- * datagrams that have come and are not handed over. */
+/* Call on every poll, after tcp_flush. Delivers the datagrams that were waiting for buffers, and
+ * returns true if undelivered ones may remain. */
 bool tcp_resume(struct tcp_datagrams *tcp);
 bool tcp_has_work(const struct tcp_datagrams *tcp);
-/* The datagram was authentic. */
+/* The datagram has been authenticated. */
 void tcp_trust(struct tcp_datagrams *tcp, const struct buffer *buffer);
 
 /* For io/transport/tcp_datagrams.c. */
-/* Like stream_connect, from the endpoint's own address, for a stream of the pool. */
+/* Like stream_connect, but for a pooled stream, which binds to the endpoint's own address. */
 uint32_t proactor_pool_connect(struct transport *transport, uint32_t endpoint,
                                const struct henge_address *peer);
-/* The connection is one of the caller's: it gets a stream of its own, as if accepted now. The
- * pool's stream is to be closed. */
+/* Moves a connection that is meant for the caller to a new stream, as if it had just been accepted.
+ * The pooled stream must be closed afterwards. */
 void proactor_pool_hand_over(struct transport *transport, uint32_t stream);
-/* `peer` has TCP instead of UDP, and this node has not; or the other way round. */
+/* Logs that only one of `peer` and this node uses TCP instead of UDP. */
 void proactor_note_mismatch(struct transport *transport, const struct henge_address *peer);
 
 /* Shared among the proactor*.c files. */
@@ -289,9 +293,9 @@ void proactor_streams_drop(struct transport *transport);
 void proactor_streams_try(struct transport *transport);
 void proactor_streams_report(struct transport *transport);
 void proactor_streams_close(struct transport *transport, uint32_t endpoint);
-/* Ends a closing endpoint when nothing of it is under way any more. */
+/* Finishes closing an endpoint if it has no operations in flight. */
 void proactor_endpoint_settle(struct transport *transport, uint32_t endpoint);
-/* The form in which sockets take a peer's address; returns its length, 0 for "no address". */
+/* Converts a peer's address to a socket address. Returns its length, or 0 for "no address". */
 socklen_t proactor_peer_name(const struct transport *transport, uint32_t endpoint,
                              const struct henge_address *peer, struct sockaddr_storage *name_out);
 

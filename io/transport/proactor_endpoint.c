@@ -4,15 +4,15 @@
 #include "io/transport/socket.h"
 
 enum {
-    REFUSALS_AT_ONCE = 16,
-    /* Of one datagram, when the call reports errors of earlier ones: of N refused ones before it in
-     * a batch, half are reported at each try. */
+    REFUSAL_BATCH = 16,
+    /* Attempts per datagram, when the call reports errors from earlier ones. If N datagrams before
+     * it in a batch were refused, each attempt reports half of them. */
     SEND_TRIES = 10
 };
 
 void proactor_endpoint_settle(struct transport *transport, uint32_t id) {
     struct proactor_endpoint *endpoint = &transport->endpoints[id];
-    if (endpoint->under_way == 0 && proactor_endpoint_state(transport, id) == ENDPOINT_CLOSING &&
+    if (endpoint->in_flight == 0 && proactor_endpoint_state(transport, id) == ENDPOINT_CLOSING &&
         list_is_empty(&endpoint->streams)) {
         list_remove(&endpoint->work);
         list_insert_last(&transport->endpoints_ended, &endpoint->work);
@@ -20,21 +20,21 @@ void proactor_endpoint_settle(struct transport *transport, uint32_t id) {
 }
 
 void proactor_endpoint_done(struct transport *transport, uint32_t endpoint) {
-    transport->endpoints[endpoint].under_way--;
+    transport->endpoints[endpoint].in_flight--;
     proactor_endpoint_settle(transport, endpoint);
 }
 
-static void put_to_work(struct transport *transport, struct proactor_endpoint *endpoint) {
+static void schedule(struct transport *transport, struct proactor_endpoint *endpoint) {
     if (list_is_empty(&endpoint->work)) {
         list_insert_last(&transport->endpoint_work, &endpoint->work);
     }
 }
 
-void proactor_send_again(struct transport *transport, struct buffer *buffer) {
+void proactor_resend(struct transport *transport, struct buffer *buffer) {
     struct proactor_endpoint *endpoint = &transport->endpoints[buffer->endpoint];
     buffer_queue_append(&endpoint->unsent, buffer);
     if (!endpoint->is_blocked) {
-        put_to_work(transport, endpoint);
+        schedule(transport, endpoint);
     }
 }
 
@@ -43,7 +43,7 @@ bool proactor_may_retry(struct transport *transport, struct buffer *buffer, int 
            reply_source_forget(transport->reply_sources, buffer);
 }
 
-/* The error stays in a field of the buffer that is the transport's until on_sent. */
+/* The error is stored in a buffer field that belongs to the transport until on_sent. */
 void proactor_sent(struct transport *transport, struct buffer *buffer, int error) {
     buffer->message.msg_flags = error;
     buffer_queue_append(&transport->sent, buffer);
@@ -62,7 +62,7 @@ void proactor_endpoint_ready(struct transport *transport, uint32_t id) {
     endpoint->is_blocked = false;
     if (endpoint->unsent.first != NULL &&
         proactor_endpoint_state(transport, id) == ENDPOINT_ATTACHED) {
-        put_to_work(transport, endpoint);
+        schedule(transport, endpoint);
     }
 }
 
@@ -114,12 +114,12 @@ void proactor_refused(struct transport *transport, uint32_t endpoint,
 
 void proactor_refusals(struct transport *transport, uint32_t endpoint) {
     const int descriptor = transport->endpoints[endpoint].datagram_socket;
-    struct henge_address peers[REFUSALS_AT_ONCE];
+    struct henge_address peers[REFUSAL_BATCH];
     uint32_t count;
     do {
-        count = socket_refusals(descriptor, peers, REFUSALS_AT_ONCE);
+        count = socket_refusals(descriptor, peers, REFUSAL_BATCH);
         for (uint32_t i = 0; i < count; i++) {
             proactor_refused(transport, endpoint, &peers[i]);
         }
-    } while (count == REFUSALS_AT_ONCE);
+    } while (count == REFUSAL_BATCH);
 }

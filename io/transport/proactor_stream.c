@@ -1,7 +1,8 @@
 /* io/transport/proactor_stream.c - the streams of a transport. See proactor.h.
  *
- * A slot comes again only after its end was reported, each time with a new generation in its id. */
-#include "io/transport/tcp_greeting.h"
+ * A slot is reused only after its end has been reported, each time with a new generation in its
+ * ID. */
+#include "io/transport/tcp_handshake.h"
 #include "base/assert.h"
 #include "base/log.h"
 #include "io/transport/proactor.h"
@@ -10,15 +11,15 @@
 #include <errno.h>
 #include <sys/ioctl.h>
 
-/* Slots are reused in FIFO order, so this many keep the generation in an id from wrapping soon. */
+/* Slots are reused in FIFO order, so this many keep the generation in an ID from wrapping soon. */
 enum { SLOTS_READY_FIRST = 1024 };
 
 static struct list_link *free_list(struct transport *transport, uint32_t slot) {
-    return slot < transport->streams_shown ? &transport->streams_free : &transport->pool_free;
+    return slot < transport->streams_public ? &transport->streams_free : &transport->pool_free;
 }
 
 static const struct transport_sink *sink_of(const struct transport *transport, uint32_t id) {
-    return stream_id_slot(id) < transport->streams_shown ? &transport->sink : &transport->tcp_sink;
+    return stream_id_slot(id) < transport->streams_public ? &transport->sink : &transport->tcp_sink;
 }
 
 static void slot_init(struct transport *transport, uint32_t slot) {
@@ -31,7 +32,7 @@ static void slot_init(struct transport *transport, uint32_t slot) {
 }
 
 bool proactor_streams_init(struct transport *transport) {
-    const uint32_t count = transport->settings.streams_max, shown = transport->streams_shown;
+    const uint32_t count = transport->settings.streams_max, shown = transport->streams_public;
     transport->streams = memory_alloc_array(transport->memory, count,
                                             sizeof(struct proactor_stream), HENGE_MEMORY_NET);
     if (transport->streams == NULL) {
@@ -67,19 +68,19 @@ void proactor_streams_drop(struct transport *transport) {
     }
 }
 
-/* From one of the free lists; NULL when it is empty. */
+/* Allocates from one of the free lists. Returns NULL if it is empty. */
 static struct proactor_stream *take(struct transport *transport, struct list_link *free,
                                     uint32_t endpoint, const struct henge_address *peer,
                                     enum stream_state state) {
-    const bool is_shown = free == &transport->streams_free;
-    if (list_is_empty(free) && is_shown && transport->streams_ready < transport->streams_shown) {
+    const bool is_public = free == &transport->streams_free;
+    if (list_is_empty(free) && is_public && transport->streams_ready < transport->streams_public) {
         slot_init(transport, transport->streams_ready++);
     }
     if (list_is_empty(free)) {
         transport->counters.streams_refused++;
         return NULL;
     }
-    transport->streams_open += is_shown;
+    transport->streams_open += is_public;
     struct proactor_stream *stream = LIST_ITEM(free->next, struct proactor_stream, work);
     list_remove(&stream->work);
     stream->id = stream_id_of(slot_of(stream), (stream->id >> 16) + 1);
@@ -89,14 +90,14 @@ static struct proactor_stream *take(struct transport *transport, struct list_lin
     stream->pending = 0;
     stream->finished_bits = 0;
     stream->is_announced = false;
-    stream->is_greeted = false;
+    stream->has_handshake = false;
     list_insert_last(&transport->endpoints[endpoint].streams, &stream->sibling);
     return stream;
 }
 
 static void free_slot(struct transport *transport, struct proactor_stream *stream) {
     stream->state = STREAM_FREE;
-    transport->streams_open -= slot_of(stream) < transport->streams_shown;
+    transport->streams_open -= slot_of(stream) < transport->streams_public;
     list_remove(&stream->sibling);
     list_remove(&stream->finished);
     list_remove(&stream->work);
@@ -104,7 +105,7 @@ static void free_slot(struct transport *transport, struct proactor_stream *strea
     proactor_endpoint_settle(transport, stream->endpoint);
 }
 
-static void give_back(struct transport *transport, struct proactor_stream *stream) {
+static void release_and_free(struct transport *transport, struct proactor_stream *stream) {
     release(transport, stream);
     free_slot(transport, stream);
 }
@@ -137,7 +138,7 @@ struct proactor_stream *proactor_accepted(struct transport *transport, uint32_t 
     }
     stream->descriptor = descriptor;
     if (descriptor >= 0) {
-        socket_send_at_once(descriptor);
+        socket_set_no_delay(descriptor);
     }
     finish(transport, stream, OPERATION_ACCEPT);
     return stream;
@@ -155,8 +156,8 @@ int proactor_stream_socket(struct transport *transport, uint32_t slot,
     if (stream->descriptor < 0) {
         return errno;
     }
-    socket_send_at_once(stream->descriptor);
-    const bool is_pooled = slot >= transport->streams_shown;
+    socket_set_no_delay(stream->descriptor);
+    const bool is_pooled = slot >= transport->streams_public;
     return is_pooled ? socket_prepare_pooled(stream->descriptor,
                                              &transport->endpoints[stream->endpoint].address)
                      : 0;
@@ -210,14 +211,14 @@ void proactor_stream_ready(struct transport *transport, struct proactor_stream *
     }
 }
 
-/* NULL when the stream cannot take the operation: it is gone, or about to go. */
+/* Returns NULL if the stream is closed or closing, and so cannot start the operation. */
 static struct proactor_stream *begin(struct transport *transport, uint32_t id,
                                      enum stream_operation operation) {
     struct proactor_stream *stream = proactor_stream_find(transport, id);
     if (stream == NULL || stream->state != STREAM_OPEN) {
         return NULL;
     }
-    ASSERT(((stream->pending | stream->under_way | stream->finished_bits) & operation) == 0);
+    ASSERT(((stream->pending | stream->in_flight | stream->finished_bits) & operation) == 0);
     stream->pending |= operation;
     proactor_stream_ready(transport, stream);
     return stream;
@@ -247,7 +248,7 @@ uint32_t stream_write_now(struct transport *transport, uint32_t id, const uint8_
     if (stream == NULL || stream->state != STREAM_OPEN || stream->descriptor < 0) {
         return 0;
     }
-    ASSERT(((stream->pending | stream->under_way | stream->finished_bits) & OPERATION_WRITE) == 0);
+    ASSERT(((stream->pending | stream->in_flight | stream->finished_bits) & OPERATION_WRITE) == 0);
     const ssize_t written = send(stream->descriptor, from, bytes, MSG_DONTWAIT | MSG_NOSIGNAL);
     return written > 0 ? (uint32_t)written : 0;
 }
@@ -309,7 +310,7 @@ static void set_result(struct transport *transport, struct proactor_stream *stre
 
 void proactor_stream_try(struct transport *transport, struct proactor_stream *stream,
                          uint32_t operations) {
-    /* Writes before reads: the peer may wait for them, and then answer. */
+    /* Writes come before reads, since the peer may need them before it replies. */
     static const enum stream_operation order[] = {OPERATION_CONNECT, OPERATION_WRITE,
                                                   OPERATION_READ, OPERATION_CLOSE};
     for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++) {
@@ -319,7 +320,7 @@ void proactor_stream_try(struct transport *transport, struct proactor_stream *st
         const int32_t result = transport->driver->stream_try(transport, slot_of(stream), order[i]);
         if (result == -EINPROGRESS) {
             stream->pending &= ~(uint32_t)order[i];
-            stream->under_way |= order[i];
+            stream->in_flight |= order[i];
         } else if (result != -EAGAIN) {
             set_result(transport, stream, order[i], result);
         }
@@ -328,11 +329,11 @@ void proactor_stream_try(struct transport *transport, struct proactor_stream *st
 
 void proactor_stream_completed(struct transport *transport, struct proactor_stream *stream,
                                enum stream_operation operation, int32_t result) {
-    ASSERT((stream->under_way & operation) != 0);
-    stream->under_way &= ~(uint32_t)operation;
+    ASSERT((stream->in_flight & operation) != 0);
+    stream->in_flight &= ~(uint32_t)operation;
     if (stream->state != STREAM_CLOSING) {
         set_result(transport, stream, operation, result);
-    } else if (stream->under_way == 0) {
+    } else if (stream->in_flight == 0) {
         finish(transport, stream, OPERATION_CLOSE);
     }
 }
@@ -341,13 +342,13 @@ static void close_stream(struct transport *transport, struct proactor_stream *st
     if (stream->state == STREAM_CLOSING) {
         return;
     }
-    /* What was begun to be written and fits is still delivered. */
+    /* A pending write is still delivered, as far as it fits. */
     proactor_stream_try(transport, stream, OPERATION_WRITE);
     stream->state = STREAM_CLOSING;
     stream->pending = 0;
     list_remove(&stream->work);
     list_remove(&stream->finished);
-    if (stream->under_way == 0) {
+    if (stream->in_flight == 0) {
         finish(transport, stream, OPERATION_CLOSE);
     } else {
         stream->pending = OPERATION_CLOSE;
@@ -367,7 +368,7 @@ int stream_detach(struct transport *transport, uint32_t id) {
     if (stream == NULL || stream->state != STREAM_OPEN || stream->descriptor < 0) {
         return -1;
     }
-    ASSERT((stream->pending | stream->under_way | stream->finished_bits) == 0);
+    ASSERT((stream->pending | stream->in_flight | stream->finished_bits) == 0);
     if (transport->driver->stream_release != NULL) {
         transport->driver->stream_release(transport, slot_of(stream));
     }
@@ -392,19 +393,19 @@ uint32_t stream_attach(struct transport *transport, uint32_t endpoint,
     }
     stream->descriptor = descriptor;
     stream->is_announced = true;
-    socket_send_at_once(descriptor);
+    socket_set_no_delay(descriptor);
     return stream->id;
 }
 
 void proactor_streams_close(struct transport *transport, uint32_t endpoint) {
-    struct list_link *head = &transport->endpoints[endpoint].streams;
-    for (struct list_link *link = head->next; link != head; link = link->next) {
+    struct list_link *list = &transport->endpoints[endpoint].streams;
+    for (struct list_link *link = list->next; link != list; link = link->next) {
         close_stream(transport, LIST_ITEM(link, struct proactor_stream, sibling));
     }
 }
 
-/* Ends: an operation that is tried either finishes or waits for the driver, and new ones are only
- * begun by callbacks, of which there are none here. */
+/* This loop terminates: each attempt either completes or waits for the driver, and only callbacks
+ * start new operations, none of which run here. */
 void proactor_streams_try(struct transport *transport) {
     while (!list_is_empty(&transport->stream_work)) {
         struct proactor_stream *stream =
@@ -418,27 +419,27 @@ static void report_closed(struct transport *transport, struct proactor_stream *s
     const struct transport_sink *sink = sink_of(transport, stream->id);
     const uint32_t id = stream->id;
     const bool is_announced = stream->is_announced;
-    give_back(transport, stream);
+    release_and_free(transport, stream);
     if (is_announced) {
         transport->delivered++;
         sink->on_closed(sink->context, id);
     }
 }
 
-/* Where there is no UDP, a stream of the caller first says what it is. True: that has yet to end.
- * */
-static bool greets(struct transport *transport, struct proactor_stream *stream) {
-    if (transport->tcp == NULL || slot_of(stream) >= transport->streams_shown ||
+/* Without UDP, each of the caller's streams starts with a handshake that states its purpose.
+ * Returns true until that has been written. */
+static bool is_handshaking(struct transport *transport, struct proactor_stream *stream) {
+    if (transport->tcp == NULL || slot_of(stream) >= transport->streams_public ||
         stream->connect_result != 0) {
         return false;
     }
-    if (stream->is_greeted) {
-        stream->connect_result = stream->write_result == GREETING_BYTES ? 0 : -ECONNRESET;
+    if (stream->has_handshake) {
+        stream->connect_result = stream->write_result == TCP_HANDSHAKE_BYTES ? 0 : -ECONNRESET;
         return false;
     }
-    stream->is_greeted = true;
-    stream->write_from = tcp_stream_greeting;
-    stream->write_bytes = GREETING_BYTES;
+    stream->has_handshake = true;
+    stream->write_from = tcp_stream_handshake;
+    stream->write_bytes = TCP_HANDSHAKE_BYTES;
     stream->pending |= OPERATION_WRITE;
     proactor_stream_ready(transport, stream);
     return true;
@@ -451,7 +452,7 @@ static void report_connected(struct transport *transport, struct proactor_stream
     if (error == 0) {
         stream->state = STREAM_OPEN;
     } else {
-        give_back(transport, stream);
+        release_and_free(transport, stream);
     }
     transport->delivered++;
     sink->on_connected(sink->context, id, error);
@@ -469,11 +470,11 @@ void proactor_note_mismatch(struct transport *transport, const struct henge_addr
     }
 }
 
-/* The first bytes of a stream may be those of a node that has TCP only. */
-static void look_for_greeting(struct transport *transport, struct proactor_stream *stream) {
-    if (!stream->is_greeted && transport->tcp == NULL && stream->read_result > 0) {
-        stream->is_greeted = true;
-        if (tcp_is_greeting(stream->read_into, (uint32_t)stream->read_result)) {
+/* The first bytes of a stream may be the handshake of a TCP-only node. */
+static void check_for_handshake(struct transport *transport, struct proactor_stream *stream) {
+    if (!stream->has_handshake && transport->tcp == NULL && stream->read_result > 0) {
+        stream->has_handshake = true;
+        if (tcp_is_handshake(stream->read_into, (uint32_t)stream->read_result)) {
             proactor_note_mismatch(transport, &stream->peer);
         }
     }
@@ -491,7 +492,7 @@ static void report_open(struct transport *transport, struct proactor_stream *str
         break;
     }
     case OPERATION_READ:
-        look_for_greeting(transport, stream);
+        check_for_handshake(transport, stream);
         sink->on_read(sink->context, stream->id, stream->read_result);
         break;
     default:
@@ -500,7 +501,8 @@ static void report_open(struct transport *transport, struct proactor_stream *str
     }
 }
 
-/* One completion at a time: a callback may close the stream, and then only its end is reported. */
+/* Reports one completion at a time, because a callback may close the stream, after which only its
+ * end is reported. */
 static void report(struct transport *transport, struct proactor_stream *stream) {
     static const enum stream_operation order[] = {OPERATION_ACCEPT, OPERATION_WRITE,
                                                   OPERATION_READ};
@@ -510,7 +512,7 @@ static void report(struct transport *transport, struct proactor_stream *stream) 
     }
     if (stream->state == STREAM_CONNECTING) {
         stream->finished_bits = 0;
-        if (!greets(transport, stream)) {
+        if (!is_handshaking(transport, stream)) {
             report_connected(transport, stream);
         }
         return;

@@ -19,6 +19,6 @@ const char *error_text(int error) {
     const char *text = strerrordesc_np(error);
     return text != NULL ? text : "unknown error";
 #else
-    return strerror(error); /* musl's texts are constants */
+    return strerror(error); /* musl's strings are constants */
 #endif
 }

@@ -43,14 +43,14 @@ void reply_source_remember(struct reply_source *table, const struct buffer *buff
     }
 }
 
-/* A control message of one item, in buffer->control. */
+/* Writes a single control message to buffer->control. */
 static void put(struct buffer *buffer, int level, int type, const void *item, size_t bytes) {
-    struct cmsghdr *head = (struct cmsghdr *)(void *)buffer->control;
+    struct cmsghdr *header = (struct cmsghdr *)(void *)buffer->control;
     memset(buffer->control, 0, sizeof(buffer->control));
-    head->cmsg_level = level;
-    head->cmsg_type = type;
-    head->cmsg_len = CMSG_LEN(bytes);
-    memcpy(CMSG_DATA(head), item, bytes);
+    header->cmsg_level = level;
+    header->cmsg_type = type;
+    header->cmsg_len = CMSG_LEN(bytes);
+    memcpy(CMSG_DATA(header), item, bytes);
     buffer->message.msg_control = buffer->control;
     buffer->message.msg_controllen = CMSG_SPACE(bytes);
 }

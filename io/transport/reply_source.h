@@ -1,12 +1,12 @@
-/* io/transport/reply_source.h - the source address of replies from a wildcard socket.
+/* io/transport/reply_source.h - chooses the source address of replies from a wildcard socket.
  *
- * A node that is bound to a wildcard address answers from the address that it was asked at. Routing
- * would choose another one where a host has several on a link, and firewalls and address
- * translation drop an answer from there.
+ * A node that is bound to a wildcard address replies from the address on which it received the
+ * request. On a host with several addresses on one link, routing might choose a different one, and
+ * firewalls and NAT would drop the reply.
  *
- * The kernel says where each datagram arrived (IP_PKTINFO); a table keeps that by sender, and
- * datagrams to that sender name it as their source. A sender whose entry is taken by another gets
- * the address that routing chooses. io thread only. */
+ * The kernel reports each datagram's local address (IP_PKTINFO). A hash table stores it by sender,
+ * and datagrams to that sender use it as their source. If a collision displaces a sender's entry,
+ * routing chooses the address. I/O thread only. */
 #ifndef IO_TRANSPORT_REPLY_SOURCE_H
 #define IO_TRANSPORT_REPLY_SOURCE_H
 
@@ -20,16 +20,17 @@ struct reply_source {
     uint8_t local[16];
 };
 
-/* Has the kernel say where datagrams arrive: for a wildcard socket, after bind; best effort. */
+/* Asks the kernel to report local addresses. Call it on a wildcard socket after bind. Best
+ * effort. */
 void reply_source_enable(int descriptor, uint8_t family);
-/* Reads what the kernel wrote beside a datagram into buffer->local. */
+/* Reads the local address from a datagram's control messages into buffer->local. */
 void reply_source_read(struct buffer *buffer, void *control, size_t control_bytes);
-/* The datagram is authentic: from now on replies to its sender come from where it arrived. */
+/* Call once the datagram is authenticated. Replies to its sender then use its local address. */
 void reply_source_remember(struct reply_source *table, const struct buffer *buffer);
-/* Puts the address to send from into buffer->message, if one is known for buffer->peer. */
+/* Adds the source address to buffer->message, if one is known for buffer->peer. */
 void reply_source_set(const struct reply_source *table, struct buffer *buffer);
-/* The datagram could not be sent. If it named a source address, this host may have lost that
- * address: then true, and the datagram is to be tried again without one. */
+/* Call when a send fails. If it specified a source address, this host may have lost that address,
+ * so the function returns true and the send should be retried without one. */
 bool reply_source_forget(struct reply_source *table, struct buffer *buffer);
 
 #endif

@@ -19,25 +19,25 @@ enum {
     /* All members may connect at the same moment. The kernel caps it at net.core.somaxconn. */
     LISTEN_BACKLOG = 4096,
     DEFER_ACCEPT_S = 7, /* The kernel rounds it up to a SYN-ACK retransmission: 1, 3, 7, 15 s. */
-    /* Asked for, best effort: a turn of some ms at 100 000 packets/s must fit, also when the
-     * scheduler is late. The kernel cuts it to net.core.rmem_max. */
+    /* Best effort. The queue must absorb a loop iteration of several milliseconds at 100,000
+     * packets/s, even if scheduling is delayed. The kernel caps it at net.core.rmem_max. */
     RECEIVE_QUEUE_BYTES = 4 << 20,
-    /* A datagram to a dead machine of the same subnet counts against this for 3 s, while the kernel
-     * waits for ARP. 256 fill the usual size, and then nothing is sent to the living either. The
-     * kernel cuts it to net.core.wmem_max. */
+    /* A datagram to a dead host on the same subnet counts against this for 3 s, while the kernel
+     * waits for ARP. 256 of them fill the default size, which then blocks sends to live hosts too.
+     * The kernel caps it at net.core.wmem_max. */
     SEND_QUEUE_BYTES = 4 << 20,
-    /* UDP's free port may be taken for TCP; each try is an independent draw. */
+    /* A port that is free for UDP may be taken for TCP. Each attempt is independent. */
     FREE_PORT_TRIES = 64,
     BUSY_PORT_TRIES = 50,
     BUSY_PORT_WAIT_NS = 20 * 1000 * 1000,
-    /* A peer that does not answer for so long gets a new connection: it may have been restarted. */
+    /* A peer that is unresponsive for this long may have restarted, so it gets a new connection. */
     POOLED_TIMEOUT_MS = 3000,
     POOLED_CONNECT_RETRIES = 1, /* the second attempt follows after one second */
-    DISCARDS_MAX = 512,         /* 8 MiB: more than Linux keeps for a socket by default */
-    DISCARD_BYTES = 16 * 1024   /* never written to, but a sanitizer wants it to be there */
+    DISCARDS_MAX = 512,         /* 8 MiB, more than Linux buffers for a socket by default */
+    DISCARD_BYTES = 16 * 1024   /* never written, but sanitizers require it to exist */
 };
 
-/* What went wrong last, for the reason text. */
+/* The last failure, for the error message. */
 struct failure {
     const char *step;
     int error;
@@ -45,7 +45,7 @@ struct failure {
 
 socklen_t sockaddr_of_address(const struct henge_address *address, uint32_t link,
                               struct sockaddr_storage *socket_address_out) {
-    /* No more than any family needs: this is done for each datagram. */
+    /* Clear only what the largest family needs, since this runs for every datagram. */
     memset(socket_address_out, 0, sizeof(struct sockaddr_in6));
     if (address->family == 4) {
         struct sockaddr_in *in = (struct sockaddr_in *)(void *)socket_address_out;
@@ -120,7 +120,7 @@ void close_descriptor(int *descriptor) {
     }
 }
 
-/* A bound socket of `type`; address->port becomes the one that was taken. */
+/* Opens and binds a socket of `type`, and sets address->port to the bound port. */
 static bool open_bound(struct henge_address *address, uint32_t link, int type, int *descriptor_out,
                        struct failure *failure) {
     struct sockaddr_storage wanted;
@@ -131,13 +131,13 @@ static bool open_bound(struct henge_address *address, uint32_t link, int type, i
     if (descriptor < 0) {
         return fail(failure, "socket");
     }
-    /* Without it an IPv6 wildcard would take the port on IPv4 as well. */
+    /* Otherwise an IPv6 wildcard would also take the IPv4 port. */
     if (address->family == 6 &&
         setsockopt(descriptor, IPPROTO_IPV6, IPV6_V6ONLY, &one, sizeof(one)) != 0) {
         return fail(failure, "setsockopt IPV6_V6ONLY");
     }
-    /* TCP: a restarted node takes its port again in spite of connections in TIME_WAIT. Not UDP:
-     * there it would let two nodes share a port, and each hear half. */
+    /* For TCP, this lets a restarted node rebind despite connections in TIME_WAIT. For UDP it would
+     * let two nodes share a port, with each receiving half of the traffic. */
     if (type == SOCK_STREAM &&
         setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) != 0) {
         return fail(failure, "setsockopt SO_REUSEADDR");
@@ -161,7 +161,7 @@ static void prepare_udp(int descriptor, const struct henge_address *address) {
     const int one = 1;
     const int receive_bytes = RECEIVE_QUEUE_BYTES, send_bytes = SEND_QUEUE_BYTES;
     const int priority = TC_PRIO_INTERACTIVE;
-    /* ICMP errors go to the error queue, with the peer's address. */
+    /* Queue ICMP errors, with the peer's address, on the error queue. */
     (void)setsockopt(descriptor, address->family == 6 ? IPPROTO_IPV6 : IPPROTO_IP,
                      address->family == 6 ? IPV6_RECVERR : IP_RECVERR, &one, sizeof(one));
     if (address_is_wildcard(address)) {
@@ -169,11 +169,11 @@ static void prepare_udp(int descriptor, const struct henge_address *address) {
     }
     (void)setsockopt(descriptor, SOL_SOCKET, SO_RCVBUF, &receive_bytes, sizeof(receive_bytes));
     (void)setsockopt(descriptor, SOL_SOCKET, SO_SNDBUF, &send_bytes, sizeof(send_bytes));
-    /* Where streams fill the network card's queue, probes do not wait behind them. */
+    /* Keep probes from waiting behind streams that fill the interface's transmit queue. */
     (void)setsockopt(descriptor, SOL_SOCKET, SO_PRIORITY, &priority, sizeof(priority));
 }
 
-/* Both sockets on address->port, or on the port that UDP is given when that is 0. */
+/* Opens both sockets on address->port or, if that is 0, on the port assigned to UDP. */
 static bool open_pair(struct henge_address *address, uint32_t link, int *udp_out, int *tcp_out,
                       struct failure *failure) {
     *tcp_out = -1;
@@ -190,9 +190,8 @@ static bool open_pair(struct henge_address *address, uint32_t link, int *udp_out
     return true;
 }
 
-/* The sockets of a killed process that had an io_uring are closed only when the kernel has taken
- * the ring apart, some time after the process has ended. Its successor at the same port has to
- * wait. */
+/* If a killed process used io_uring, its sockets stay open until the kernel has torn down the ring,
+ * some time after the exit. Its successor on the same port has to wait. */
 static void busy_port_wait(void) {
     const struct timespec pause = {.tv_nsec = BUSY_PORT_WAIT_NS};
     nanosleep(&pause, NULL);
@@ -245,7 +244,7 @@ enum henge_status sockets_open(const struct henge_address *bind, uint32_t link, 
     return failure.error == EAFNOSUPPORT ? HENGE_INVALID : HENGE_SYSTEM;
 }
 
-/* Whether the kernel's extended error is an ICMP "port unreachable". */
+/* True if the extended error is an ICMP port unreachable. */
 static bool is_refusal(struct msghdr *message) {
     for (struct cmsghdr *at = CMSG_FIRSTHDR(message); at != NULL; at = CMSG_NXTHDR(message, at)) {
         bool is_error = (at->cmsg_level == IPPROTO_IP && at->cmsg_type == IP_RECVERR) ||
@@ -314,7 +313,7 @@ void socket_defer_accept(int listener) {
     (void)setsockopt(listener, IPPROTO_TCP, TCP_DEFER_ACCEPT, &seconds, sizeof(seconds));
 }
 
-void socket_send_at_once(int descriptor) {
+void socket_set_no_delay(int descriptor) {
     const int one = 1;
     (void)setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 }
@@ -335,7 +334,7 @@ int socket_prepare_pooled(int descriptor, const struct henge_address *from) {
 }
 
 void socket_discard_input(int descriptor) {
-    uint8_t nowhere[DISCARD_BYTES]; /* TCP with MSG_TRUNC drops the bytes without copying them */
+    uint8_t nowhere[DISCARD_BYTES]; /* with MSG_TRUNC, TCP discards without copying */
     for (int i = 0; i < DISCARDS_MAX; i++) {
         if (recv(descriptor, nowhere, sizeof(nowhere), MSG_TRUNC | MSG_DONTWAIT) <= 0) {
             break;

@@ -1,4 +1,5 @@
-/* io/transport/socket.h - an endpoint's two sockets, and addresses as the kernel wants them. */
+/* io/transport/socket.h - an endpoint's two sockets, and conversion to and from socket
+ * addresses. */
 #ifndef IO_TRANSPORT_SOCKET_H
 #define IO_TRANSPORT_SOCKET_H
 
@@ -8,21 +9,21 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
-/* The form that bind, connect and sendto take. `link` is the interface of a link-local address (see
- * base/address.h). Returns its length, 0 for "no address". */
+/* Converts an address for bind, connect and sendto. `link` is the interface of a link-local address
+ * (base/address.h). Returns the length, or 0 for "no address". */
 socklen_t sockaddr_of_address(const struct henge_address *address, uint32_t link,
                               struct sockaddr_storage *socket_address_out);
-/* False, and "no address", for families other than IPv4 and IPv6. */
+/* For families other than IPv4 and IPv6, returns false and stores "no address". */
 bool address_of_sockaddr(const struct sockaddr_storage *socket_address,
                          struct henge_address *address_out);
-/* The interface behind which a link-local address is; 0 for all others. */
+/* The interface of a link-local address, or 0 for any other. */
 uint32_t link_of_sockaddr(const struct sockaddr_storage *socket_address);
 
-/* Opens a UDP socket and a listening TCP socket on one address and port; port 0 means one that is
- * free for both, looked for a bounded number of times. Without udp_out there is no UDP socket. Both
- * are non-blocking and close on exec. bound_out is the address with the port that was taken. On
- * failure nothing stays open and `reason` (cut; may be NULL) names the address, the step and the
- * system's text for the error. Any thread. [may block] */
+/* Opens a UDP socket and a listening TCP socket on the same address and port. Port 0 selects one
+ * that is free for both, in a bounded number of attempts. If udp_out is NULL, no UDP socket is
+ * opened. Both sockets are nonblocking and close-on-exec, and bound_out receives the address with
+ * the chosen port. On failure, nothing stays open, and `reason` (which may be NULL or truncated)
+ * has the address, the failed step and the system error. Any thread. [may block] */
 enum henge_status sockets_open(const struct henge_address *bind, uint32_t link, int *udp_out,
                                int *tcp_out, struct henge_address *bound_out, char *reason,
                                size_t reason_bytes);
@@ -31,31 +32,34 @@ enum henge_status sockets_open(const struct henge_address *bind, uint32_t link, 
  * local, or if that cannot be determined. */
 bool socket_address_is_absent(const struct henge_address *address, uint32_t link);
 
-/* Does nothing for -1. It is set to -1 before the close: a forked child closes the descriptors that
- * it finds (transport_close_in_child), and their numbers must not stand for others by then. */
+/* Does nothing for -1. Sets the variable to -1 before closing, because a forked child closes the
+ * descriptors that it finds (transport_close_in_child), and their numbers must not have been reused
+ * by then. */
 void close_descriptor(int *descriptor);
-/* False: errno says why. */
+/* Returns false and sets errno on failure. */
 bool socket_set_blocking(int descriptor, bool is_blocking);
-/* TCP_NODELAY: each message is written whole, waiting for more would only delay it. */
-void socket_send_at_once(int descriptor);
-/* Before the connect of a connection that carries datagrams: from the endpoint's own address, by
- * which the peer knows it, and given up after seconds, not minutes. Returns 0 or an errno. */
+/* Sets TCP_NODELAY. Messages are written whole, so waiting for more data would only delay them. */
+void socket_set_no_delay(int descriptor);
+/* Prepares a socket that will carry datagrams, before connect. It is bound to the endpoint's own
+ * address, by which the peer identifies it, and times out in seconds rather than minutes. Returns 0
+ * or an errno. */
 int socket_prepare_pooled(int descriptor, const struct henge_address *from);
-/* Before close(2) of a stream: unread input would turn the close into a reset, and what is still
- * queued to be sent would be lost. Bounded: a peer that keeps sending gets its reset. */
+/* Call before closing a stream. Unread input would make close(2) reset the connection, which
+ * discards unsent data. The drain is bounded, so a peer that keeps sending is still reset. */
 void socket_discard_input(int descriptor);
-/* The peers to which datagrams were sent and where no process listens (ICMP: port unreachable).
- * Takes the socket's error queue until it is empty or `max` are found; how many. What is left in
- * the queue keeps the socket readable (EPOLLERR), so call again while the answer is `max`. */
+/* Reads the socket's error queue, and returns up to `max` peers that reported a closed port (ICMP
+ * port unreachable). Entries left in the queue keep signaling EPOLLERR, so call again as long as
+ * the result is `max`. */
 uint32_t socket_refusals(int descriptor, struct henge_address *peers_out, uint32_t max);
-/* Datagrams that the kernel dropped as the receive queue was full, since the socket's beginning. */
+/* The number of datagrams dropped since the socket was opened because its receive queue was
+ * full. */
 uint32_t socket_drops(int descriptor);
-/* Whether this error is of an earlier datagram. The kernel reports what ICMP says (true or forged)
- * once, as the result of a later call that it does not carry out. It also leaves an entry in the
- * error queue, which counts against the receive queue: socket_refusals removes it. */
+/* True if this error belongs to an earlier datagram. The kernel reports an ICMP error, genuine or
+ * forged, once, by failing a later call without performing it. It also leaves an entry in the error
+ * queue, which counts against the receive queue until socket_refusals removes it. */
 bool socket_error_is_earlier(int error);
 
-/* The kernel holds a connection back until its first bytes arrive, or for 7 s. Best effort. */
+/* Makes the kernel withhold a connection until its first bytes arrive, or for 7 s. Best effort. */
 void socket_defer_accept(int listener);
 
 #endif

@@ -1,11 +1,11 @@
 /* io/transport/socket_liveness.h - detects TCP connections that the network has dropped silently,
  * for example because a firewall or NAT has lost its state.
  *
- * Only the peer's kernel can tell such a connection from one under backpressure: it acknowledges
- * window probes even while the application reads nothing. An application-level ping would wait
- * behind the unread data, and TCP_USER_TIMEOUT also aborts connections whose window stays closed.
- * So these functions look for transmissions that the peer's kernel has not acknowledged. Any
- * thread that owns the socket may call them. */
+ * Only the peer's kernel can distinguish such a connection from one under backpressure: it
+ * acknowledges window probes even while the application reads nothing. An application-level ping
+ * would wait behind the unread data, and TCP_USER_TIMEOUT also aborts connections whose window
+ * stays closed. These functions therefore look for transmissions that the peer's kernel has not
+ * acknowledged. Any thread that owns the socket may call them. */
 #ifndef IO_TRANSPORT_SOCKET_LIVENESS_H
 #define IO_TRANSPORT_SOCKET_LIVENESS_H
 

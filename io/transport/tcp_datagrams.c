@@ -1,38 +1,38 @@
 /* io/transport/tcp_datagrams.c - see tcp_datagrams.h.
  *
- * The pool is a user of the transport's streams, like io/stream/stream_hub.c: all it does is to
- * connect, read, write and close, and to hear of it through a sink of its own. */
+ * Like io/stream/stream_hub.c, the pool is a client of the transport's streams: it only connects,
+ * reads, writes and closes, and receives completions through a dedicated sink. */
 #include "io/transport/tcp_datagrams.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/map.h"
-#include "io/transport/tcp_greeting.h"
+#include "io/transport/tcp_handshake.h"
 #include <endian.h>
 #include <errno.h>
 #include <string.h>
 
 enum {
-    FRAME_HEAD_BYTES = 2,
-    CONNECTION_BYTES = 16 * 1024, /* to send, or received */
+    FRAME_HEADER_BYTES = 2,
+    CONNECTION_BYTES = 16 * 1024, /* the send or receive buffer */
     CONNECTIONS_PER_BUFFER = 8,
-    FREE_SHARE = 3 /* of all connections: kept free for those that come next */
+    FREE_SHARE = 3 /* a third of the connections is kept free for new peers */
 };
 
 struct tcp_connection {
-    uint32_t stream; /* TRANSPORT_NO_STREAM: the slot is free */
+    uint32_t stream; /* TRANSPORT_NO_STREAM if the slot is free */
     uint32_t endpoint;
     struct henge_address peer;
     bool is_outgoing;
     bool is_open;
-    bool is_greeted; /* an incoming one has said that it brings datagrams */
+    bool has_handshake; /* an incoming connection has announced datagrams */
     bool is_writing;
     bool is_closing;
-    uint8_t nothing;       /* an outgoing one reads into it, to hear of its end */
+    uint8_t eof_byte;      /* an outgoing connection reads into this to detect EOF */
     uint8_t *bytes;        /* CONNECTION_BYTES */
-    uint32_t start, end;   /* used in `bytes` */
-    struct list_link use;  /* tcp.used or tcp.strangers; the least recently used first */
-    struct list_link work; /* tcp.to_write or tcp.stalled */
+    uint32_t start, end;   /* the used range of `bytes` */
+    struct list_link use;  /* in tcp.used or tcp.unauthenticated, in LRU order */
+    struct list_link work; /* in tcp.to_write or tcp.stalled */
 };
 
 struct tcp_datagrams {
@@ -40,15 +40,15 @@ struct tcp_datagrams {
     struct tcp_connection *connections;
     uint32_t first_slot;
     uint32_t count;
-    uint32_t taken;      /* not free */
-    uint32_t closing;    /* of these, about to be */
+    uint32_t taken;      /* connections in use */
+    uint32_t closing;    /* the subset of `taken` that is closing */
     struct map outgoing; /* endpoint and peer -> its connection */
     struct buffer_pool received;
     struct list_link used;
-    struct list_link strangers; /* incoming, without an authentic datagram */
+    struct list_link unauthenticated; /* incoming, with no authentic datagram yet */
     struct list_link to_write;
-    struct list_link stalled; /* no buffer to receive into */
-    bool is_behind;           /* a connection may have more than was read in this turn */
+    struct list_link stalled; /* waiting for a receive buffer */
+    bool is_behind;           /* a connection may have more input than this poll has read */
 };
 
 uint32_t tcp_connections_for(const struct transport_settings *settings) {
@@ -67,7 +67,7 @@ struct tcp_datagrams *tcp_create(struct transport *transport, uint32_t first_slo
     tcp->first_slot = first_slot;
     tcp->count = connections;
     list_init(&tcp->used);
-    list_init(&tcp->strangers);
+    list_init(&tcp->unauthenticated);
     list_init(&tcp->to_write);
     list_init(&tcp->stalled);
     tcp->outgoing.memory = memory;
@@ -115,7 +115,7 @@ static void move(struct list_link *list, struct list_link *link) {
     list_insert_last(list, link);
 }
 
-/* NULL: no memory; the stream is closed. */
+/* Returns NULL if out of memory, and the caller must close the stream. */
 static struct tcp_connection *begin(struct tcp_datagrams *tcp, uint32_t stream, uint32_t endpoint,
                                     const struct henge_address *peer, bool is_outgoing) {
     struct tcp_connection *connection = connection_of(tcp, stream);
@@ -124,13 +124,13 @@ static struct tcp_connection *begin(struct tcp_datagrams *tcp, uint32_t stream, 
         .stream = stream, .endpoint = endpoint, .peer = *peer, .is_outgoing = is_outgoing};
     list_init(&connection->use);
     list_init(&connection->work);
-    list_insert_last(is_outgoing ? &tcp->used : &tcp->strangers, &connection->use);
+    list_insert_last(is_outgoing ? &tcp->used : &tcp->unauthenticated, &connection->use);
     tcp->taken++;
     connection->bytes = memory_alloc(tcp->transport->memory, CONNECTION_BYTES, HENGE_MEMORY_NET);
     return connection->bytes != NULL ? connection : NULL;
 }
 
-/* It is not used any more from now on. */
+/* Takes the connection out of service. */
 static void forget(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
     const uint64_t key = key_of(connection->endpoint, &connection->peer);
     const uint32_t *found = connection->is_outgoing ? map_find(&tcp->outgoing, key) : NULL;
@@ -150,7 +150,7 @@ static void close_connection(struct tcp_datagrams *tcp, struct tcp_connection *c
     }
 }
 
-/* Nothing of the stream is under way any more. */
+/* The stream has no more operations in flight. */
 static void end(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
     forget(tcp, connection);
     free_bytes(tcp, connection);
@@ -168,7 +168,7 @@ static bool append(struct tcp_connection *connection, const void *bytes, uint32_
     return true;
 }
 
-/* NULL: there is no connection to be had. */
+/* Returns NULL if no connection is available. */
 static struct tcp_connection *connect_to(struct tcp_datagrams *tcp, uint32_t endpoint,
                                          const struct henge_address *peer) {
     struct transport *transport = tcp->transport;
@@ -182,10 +182,10 @@ static struct tcp_connection *connect_to(struct tcp_datagrams *tcp, uint32_t end
         close_connection(tcp, &tcp->connections[index]);
         return NULL;
     }
-    uint8_t greeting[GREETING_BYTES] = GREETING(PURPOSE_DATAGRAMS);
+    uint8_t handshake[TCP_HANDSHAKE_BYTES] = TCP_HANDSHAKE(PURPOSE_DATAGRAMS);
     const uint16_t port = htole16(transport->endpoints[endpoint].address.port);
-    memcpy(greeting + PORT_AT, &port, sizeof(port));
-    (void)append(connection, greeting, sizeof(greeting));
+    memcpy(handshake + PORT_AT, &port, sizeof(port));
+    (void)append(connection, handshake, sizeof(handshake));
     return connection;
 }
 
@@ -193,9 +193,9 @@ static struct tcp_connection *connection_to(struct tcp_datagrams *tcp, uint32_t 
                                             const struct henge_address *peer) {
     const uint32_t *found = map_find(&tcp->outgoing, key_of(endpoint, peer));
     struct tcp_connection *connection = found != NULL ? &tcp->connections[*found] : NULL;
-    const bool is_it = connection != NULL && connection->endpoint == endpoint &&
-                       memcmp(&connection->peer, peer, sizeof(*peer)) == 0;
-    return is_it ? connection : connect_to(tcp, endpoint, peer);
+    const bool is_match = connection != NULL && connection->endpoint == endpoint &&
+                          memcmp(&connection->peer, peer, sizeof(*peer)) == 0;
+    return is_match ? connection : connect_to(tcp, endpoint, peer);
 }
 
 int tcp_send(struct tcp_datagrams *tcp, const struct buffer *buffer) {
@@ -203,26 +203,26 @@ int tcp_send(struct tcp_datagrams *tcp, const struct buffer *buffer) {
         return EAFNOSUPPORT;
     }
     struct tcp_connection *connection = connection_to(tcp, buffer->endpoint, &buffer->peer);
-    const uint16_t head = htole16((uint16_t)buffer->packet_bytes);
+    const uint16_t length = htole16((uint16_t)buffer->packet_bytes);
     if (connection == NULL ||
-        FRAME_HEAD_BYTES + buffer->packet_bytes > CONNECTION_BYTES - connection->end) {
+        FRAME_HEADER_BYTES + buffer->packet_bytes > CONNECTION_BYTES - connection->end) {
         return ENOBUFS;
     }
-    (void)append(connection, &head, sizeof(head));
+    (void)append(connection, &length, sizeof(length));
     (void)append(connection, buffer->packet, buffer->packet_bytes);
     move(&tcp->used, &connection->use);
     move(&tcp->to_write, &connection->work);
     return 0;
 }
 
-/* Moves what is left to the beginning. */
-static void pack(struct tcp_connection *connection) {
+/* Moves the remaining bytes to the start of the buffer. */
+static void compact(struct tcp_connection *connection) {
     connection->end -= connection->start;
     memmove(connection->bytes, connection->bytes + connection->start, connection->end);
     connection->start = 0;
 }
 
-static void write_on(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
+static void continue_write(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
     if (connection->is_open && !connection->is_writing && connection->start < connection->end) {
         connection->is_writing = true;
         stream_write(tcp->transport, connection->stream, connection->bytes + connection->start,
@@ -230,8 +230,8 @@ static void write_on(struct tcp_datagrams *tcp, struct tcp_connection *connectio
     }
 }
 
-/* Those with datagrams that are not written yet stay. */
-static void make_room(struct tcp_datagrams *tcp, struct list_link *from) {
+/* Connections with unwritten datagrams are kept. */
+static void close_excess(struct tcp_datagrams *tcp, struct list_link *from) {
     const uint32_t busy_max = tcp->count - tcp->count / FREE_SHARE;
     struct list_link *link = from->next;
     while (link != from && tcp->taken - tcp->closing > busy_max) {
@@ -249,23 +249,23 @@ void tcp_flush(struct tcp_datagrams *tcp) {
         struct tcp_connection *connection =
             LIST_ITEM(tcp->to_write.next, struct tcp_connection, work);
         list_remove(&connection->work);
-        write_on(tcp, connection);
+        continue_write(tcp, connection);
     }
-    make_room(tcp, &tcp->strangers);
-    make_room(tcp, &tcp->used);
+    close_excess(tcp, &tcp->unauthenticated);
+    close_excess(tcp, &tcp->used);
 }
 
-/* False: the bytes are none that a node sends. */
+/* Returns false if the input is malformed. */
 static bool take_datagrams(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
-    while (connection->end - connection->start >= FRAME_HEAD_BYTES && !connection->is_closing) {
+    while (connection->end - connection->start >= FRAME_HEADER_BYTES && !connection->is_closing) {
         const uint8_t *frame = connection->bytes + connection->start;
-        uint16_t head;
-        memcpy(&head, frame, sizeof(head));
-        const uint32_t bytes = le16toh(head);
+        uint16_t length;
+        memcpy(&length, frame, sizeof(length));
+        const uint32_t bytes = le16toh(length);
         if (bytes > PACKET_BYTES_MAX) {
             return false;
         }
-        if (bytes > connection->end - connection->start - FRAME_HEAD_BYTES) {
+        if (bytes > connection->end - connection->start - FRAME_HEADER_BYTES) {
             break;
         }
         struct buffer *buffer = buffer_take(&tcp->received);
@@ -274,8 +274,8 @@ static bool take_datagrams(struct tcp_datagrams *tcp, struct tcp_connection *con
             move(&tcp->stalled, &connection->work);
             break;
         }
-        memcpy(buffer->packet, frame + FRAME_HEAD_BYTES, bytes);
-        connection->start += FRAME_HEAD_BYTES + bytes;
+        memcpy(buffer->packet, frame + FRAME_HEADER_BYTES, bytes);
+        connection->start += FRAME_HEADER_BYTES + bytes;
         buffer->packet_bytes = bytes;
         buffer->peer = connection->peer;
         buffer->link = 0;
@@ -286,10 +286,10 @@ static bool take_datagrams(struct tcp_datagrams *tcp, struct tcp_connection *con
     return true;
 }
 
-static void read_on(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
-    if (!connection->is_greeted) {
+static void continue_read(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
+    if (!connection->has_handshake) {
         stream_read(tcp->transport, connection->stream, connection->bytes + connection->end,
-                    GREETING_BYTES - connection->end);
+                    TCP_HANDSHAKE_BYTES - connection->end);
         return;
     }
     if (!take_datagrams(tcp, connection)) {
@@ -298,7 +298,7 @@ static void read_on(struct tcp_datagrams *tcp, struct tcp_connection *connection
     if (connection->is_closing || !list_is_empty(&connection->work)) {
         return;
     }
-    pack(connection);
+    compact(connection);
     stream_read(tcp->transport, connection->stream, connection->bytes + connection->end,
                 CONNECTION_BYTES - connection->end);
 }
@@ -309,7 +309,7 @@ bool tcp_resume(struct tcp_datagrams *tcp) {
     while (!list_is_empty(&now)) {
         struct tcp_connection *connection = LIST_ITEM(now.next, struct tcp_connection, work);
         list_remove(&connection->work);
-        read_on(tcp, connection);
+        continue_read(tcp, connection);
     }
     return tcp->is_behind || !list_is_empty(&tcp->stalled);
 }
@@ -326,27 +326,27 @@ void tcp_trust(struct tcp_datagrams *tcp, const struct buffer *buffer) {
     }
 }
 
-/* It answers with a greeting, so that the other side can say what is wrong. */
+/* Replies with a handshake, so that the peer can diagnose the mismatch too. */
 static void refuse(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
     proactor_note_mismatch(tcp->transport, &connection->peer);
-    stream_write(tcp->transport, connection->stream, tcp_stream_greeting, GREETING_BYTES);
+    stream_write(tcp->transport, connection->stream, tcp_stream_handshake, TCP_HANDSHAKE_BYTES);
     close_connection(tcp, connection);
 }
 
-static void greeted(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
-    const uint8_t *greeting = connection->bytes;
-    if (!tcp_is_greeting(greeting, GREETING_BYTES)) {
+static void handle_handshake(struct tcp_datagrams *tcp, struct tcp_connection *connection) {
+    const uint8_t *handshake = connection->bytes;
+    if (!tcp_is_handshake(handshake, TCP_HANDSHAKE_BYTES)) {
         refuse(tcp, connection);
-    } else if (greeting[PURPOSE_AT] == PURPOSE_STREAM) {
+    } else if (handshake[PURPOSE_AT] == PURPOSE_STREAM) {
         proactor_pool_hand_over(tcp->transport, connection->stream);
         close_connection(tcp, connection);
-    } else if (greeting[PURPOSE_AT] == PURPOSE_DATAGRAMS) {
+    } else if (handshake[PURPOSE_AT] == PURPOSE_DATAGRAMS) {
         uint16_t port;
-        memcpy(&port, greeting + PORT_AT, sizeof(port));
+        memcpy(&port, handshake + PORT_AT, sizeof(port));
         connection->peer.port = le16toh(port);
-        connection->is_greeted = true;
+        connection->has_handshake = true;
         connection->end = 0;
-        read_on(tcp, connection);
+        continue_read(tcp, connection);
     } else {
         close_connection(tcp, connection);
     }
@@ -362,7 +362,7 @@ static void on_accepted(void *context, uint32_t endpoint, uint32_t stream,
     }
     connection->is_open = true;
     tcp->is_behind = true;
-    read_on(tcp, connection);
+    continue_read(tcp, connection);
 }
 
 static void on_connected(void *context, uint32_t stream, int error) {
@@ -378,8 +378,8 @@ static void on_connected(void *context, uint32_t stream, int error) {
         return;
     }
     connection->is_open = true;
-    stream_read(tcp->transport, stream, &connection->nothing, sizeof(connection->nothing));
-    write_on(tcp, connection);
+    stream_read(tcp->transport, stream, &connection->eof_byte, sizeof(connection->eof_byte));
+    continue_write(tcp, connection);
 }
 
 static void on_read(void *context, uint32_t stream, int32_t bytes) {
@@ -390,11 +390,11 @@ static void on_read(void *context, uint32_t stream, int32_t bytes) {
         return;
     }
     connection->end += (uint32_t)bytes;
-    tcp->is_behind |= !connection->is_greeted || connection->end == CONNECTION_BYTES;
-    if (!connection->is_greeted && connection->end == GREETING_BYTES) {
-        greeted(tcp, connection);
+    tcp->is_behind |= !connection->has_handshake || connection->end == CONNECTION_BYTES;
+    if (!connection->has_handshake && connection->end == TCP_HANDSHAKE_BYTES) {
+        handle_handshake(tcp, connection);
     } else {
-        read_on(tcp, connection);
+        continue_read(tcp, connection);
     }
 }
 
@@ -407,8 +407,8 @@ static void on_written(void *context, uint32_t stream, int32_t bytes) {
         return;
     }
     connection->start += (uint32_t)bytes;
-    pack(connection);
-    write_on(tcp, connection);
+    compact(connection);
+    continue_write(tcp, connection);
 }
 
 static void on_closed(void *context, uint32_t stream) {

@@ -1,20 +1,20 @@
-/* io/transport/tcp_datagrams.h - datagrams as frames on pooled connections, for networks without
- * UDP.
+/* io/transport/tcp_datagrams.h - carries datagrams as frames on pooled TCP connections, for
+ * networks without UDP.
  *
- * Each side that connects begins with a greeting, and then goes on as it says:
+ * The connecting side starts with a handshake that states the connection's purpose:
  *
  *     [u8 0xff]["henge"][u8 version][u8 purpose][u16 port]
- *       purpose 'd'   datagrams: [u16 bytes][datagram]...; `port` is the one of their sender
+ *       purpose 'd'   datagrams: [u16 bytes][datagram]...; `port` is the sender's
  *       purpose 's'   a stream of the transport's caller
  *
- * A node without this takes the first two bytes for the length of a frame, finds it too large and
- * closes. Both sides say so in their logs.
+ * A node that uses UDP reads the first two bytes as a frame length, finds it too large, and closes
+ * the connection. Both sides log the mismatch.
  *
- * A connection carries datagrams one way. When none is free, the one that was used least recently
- * is closed, and those that never brought an authentic datagram before all others. A datagram that
- * finds no connection, or one that is full, is lost, as in UDP.
+ * A connection carries datagrams in one direction. When the pool is exhausted, the least recently
+ * used connection is closed, starting with those that have never delivered an authentic datagram.
+ * As with UDP, a datagram is dropped if no connection is available or its buffer is full.
  *
- * The pool has streams of the transport for itself, beyond streams_max. io thread only. */
+ * The pool has dedicated transport streams, in addition to streams_max. I/O thread only. */
 #ifndef IO_TRANSPORT_TCP_DATAGRAMS_H
 #define IO_TRANSPORT_TCP_DATAGRAMS_H
 
@@ -22,12 +22,12 @@
 
 enum { TCP_CONNECTIONS_MAX = 768 };
 
-/* How many streams the pool wants. */
+/* The number of streams that the pool needs. */
 uint32_t tcp_connections_for(const struct transport_settings *settings);
-/* The pool's streams are those from first_slot on. NULL: no memory. */
+/* The pool uses the stream slots from first_slot on. Returns NULL if out of memory. */
 struct tcp_datagrams *tcp_create(struct transport *transport, uint32_t first_slot,
                                  uint32_t connections, uint32_t receive_buffers);
-/* What is told of the pool's streams. */
+/* The sink for the pool's streams. */
 struct transport_sink tcp_sink(struct tcp_datagrams *tcp);
 
 #endif

@@ -1,6 +1,6 @@
-/* io/uring/kernel_probe.c - set-up flags, opcodes, the provided-buffer ring, and multishot recvmsg,
- * which has no probe bit and is tried once. Kernel versions in the texts: io_uring_setup(2),
- * io_uring_register(2), io_uring_enter(2). */
+/* io/uring/kernel_probe.c - checks the setup flags, the opcodes, the provided-buffer ring, and
+ * multishot recvmsg, which has no probe bit and is tested by running it. The kernel versions in the
+ * messages are from io_uring_setup(2), io_uring_register(2) and io_uring_enter(2). */
 #include "io/uring/kernel_probe.h"
 #include "io/transport/reason.h"
 #include <errno.h>
@@ -14,22 +14,23 @@ enum {
     PROBE_ENTRIES = 4,
     PROBE_BUFFER_BYTES = 256,
     PROBE_GROUP = 0,
-    PROBE_WAIT_S = 1 /* a loopback datagram is there at once */
+    PROBE_WAIT_S = 1 /* a loopback datagram arrives immediately */
 };
 
-/* Best first. Each line is what a kernel lacks less. R_DISABLED goes with SINGLE_ISSUER: the thread
- * that enables the ring, not the one that made it, becomes its owner. */
+/* In order of preference, with each entry needing fewer kernel features. R_DISABLED accompanies
+ * SINGLE_ISSUER, so that the ring's owner is the thread that enables it rather than the one that
+ * creates it. */
 static const uint32_t flag_sets[] = {
-    /* 6.1: completions are worked off only where the owner asks for them, and a flag in shared
-     * memory says whether there is anything to ask for */
+    /* Linux 6.1: completions are processed only when the owner asks, and a flag in shared memory
+     * shows whether any are pending. */
     IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_R_DISABLED | IORING_SETUP_SUBMIT_ALL |
         IORING_SETUP_DEFER_TASKRUN | IORING_SETUP_TASKRUN_FLAG,
     IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_R_DISABLED | IORING_SETUP_SUBMIT_ALL |
         IORING_SETUP_DEFER_TASKRUN,
-    /* 6.0 */
+    /* Linux 6.0. */
     IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_R_DISABLED | IORING_SETUP_SUBMIT_ALL |
         IORING_SETUP_COOP_TASKRUN,
-    /* any: whatever is missing then is named by the other checks */
+    /* Any kernel. The other checks then report what is missing. */
     IORING_SETUP_R_DISABLED,
 };
 
@@ -151,7 +152,7 @@ static bool registers(struct prober *prober) {
     return result >= 0;
 }
 
-/* One datagram through a socket pair: the completion must promise more to come. */
+/* Sends one datagram through a socket pair. The completion must have IORING_CQE_F_MORE. */
 static bool receives_multishot(struct prober *prober) {
     struct io_uring_sqe *sqe = io_uring_get_sqe(&prober->ring);
     io_uring_prep_recvmsg_multishot(sqe, prober->sockets[0], &prober->message, 0);
@@ -194,7 +195,8 @@ bool kernel_probe_io_uring(struct kernel_features *features_out, char *reason_ou
                     receives_multishot(&prober);
         io_uring_queue_exit(&prober.ring);
     }
-    /* After the ring: its requests hold the sockets and the buffer memory. */
+    /* Only after the ring is closed, since its requests reference the sockets and the buffer
+     * memory. */
     (void)close(prober.sockets[0]);
     (void)close(prober.sockets[1]);
     if (prober.buffers != NULL) {

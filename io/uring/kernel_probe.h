@@ -1,5 +1,5 @@
-/* io/uring/kernel_probe.h - what the running kernel's io_uring can do; the one place that finds
- * out. */
+/* io/uring/kernel_probe.h - detects the io_uring features of the running kernel. No other module
+ * does. */
 #ifndef IO_URING_KERNEL_PROBE_H
 #define IO_URING_KERNEL_PROBE_H
 
@@ -8,13 +8,13 @@
 #include <stdint.h>
 
 struct kernel_features {
-    uint32_t setup_flags; /* IORING_SETUP_*: the best set that this kernel accepts */
+    uint32_t setup_flags; /* the best set of IORING_SETUP_* flags that this kernel accepts */
 };
 
-/* True when everything that io/uring/ needs is there. Otherwise reason_out (cut) says in one
- * line what is missing. Tries for real, on a small ring and a socket pair of its own: what stands
- * in a version number may have been taken away by seccomp, a container or a sysctl.
- * Any thread. [may block: some system calls, at most one second] */
+/* True if every feature that io/uring/ needs is available. Otherwise reason_out (possibly
+ * truncated) names the missing one. It tests them on a small private ring and socket pair, because
+ * seccomp, a container or a sysctl may disable what the kernel version promises. Any thread. [may
+ * block: a few system calls, at most one second] */
 bool kernel_probe_io_uring(struct kernel_features *features_out, char *reason_out,
                            size_t reason_bytes);
 

@@ -1,28 +1,32 @@
-/* io/uring/uring_datagram.c - datagrams: one multishot receive per endpoint into one ring of
- * provided buffers, and sends that go out together with the turn's submission.
+/* io/uring/uring_datagram.c - datagrams: one multishot receive per endpoint into a shared ring of
+ * provided buffers, and sends that are submitted in a batch with each poll.
  *
- * A multishot receive ends for ordinary reasons: an empty datagram, a full completion queue, an
- * ICMP error, no buffer. It is started again whenever F_MORE is missing. Only for want of a buffer
- * (ENOBUFS) the endpoint waits in endpoints_stalled until one is given back: starting at once would
- * fail at once, and spin.
+ * A multishot receive can end for routine reasons: an empty datagram, a full completion queue, an
+ * ICMP error, or no buffers. It is restarted whenever F_MORE is missing. After ENOBUFS, however,
+ * the endpoint waits in endpoints_stalled until a buffer is returned, because an immediate restart
+ * would fail again and spin.
  *
- * The kernel fills provided buffers in turn, so it would touch all there are, however few packets
- * come. So at rest it has one for each endpoint. To have none left costs an endpoint a new start
- * and no packet. The kernel is then given twice as many: up to a share of all, and beyond that if
- * it happens to several endpoints at once. */
+ * The kernel fills provided buffers round-robin, so it would touch all of them however few packets
+ * arrive. An idle transport therefore provides only one per endpoint. Running out costs an endpoint
+ * a restart, but no packets. The number of buffers then doubles, up to a fraction of the pool, and
+ * beyond that if several endpoints run out together. */
 #include "base/assert.h"
 #include "io/transport/socket.h"
 #include "io/uring/uring_loop.h"
 #include <errno.h>
 #include <unistd.h>
 
-/* A send that takes an address needs no message header to be read and checked by the kernel. It
- * came with Linux 6.1, as did this flag of the set-up. Tests do without (test_io_small). */
+/* A send with an address spares the kernel from reading and validating a message header. It was
+ * added in Linux 6.1, together with this setup flag. test_io_small disables it. */
 #ifndef URING_SENDS_BY_ADDRESS
 #define URING_SENDS_BY_ADDRESS IORING_SETUP_DEFER_TASKRUN
 #endif
 
-enum { PROVIDED_SHARE = 16, PROVIDED_MIN = 16, DIRECT_MAX = 32 /* datagrams after an error */ };
+enum {
+    PROVIDED_SHARE = 16,
+    PROVIDED_MIN = 16,
+    DIRECT_MAX = 32 /* datagrams read directly after an error */
+};
 
 static uint32_t least(uint32_t one, uint32_t other) {
     return one < other ? one : other;
@@ -45,19 +49,19 @@ static void provide_wanted(struct uring_loop *loop) {
     }
 }
 
-static uint32_t provided_usual(const struct uring_loop *loop) {
-    const uint32_t usual =
+static uint32_t provided_baseline(const struct uring_loop *loop) {
+    const uint32_t baseline =
         least(loop->transport.settings.endpoints_max, loop->received.count / PROVIDED_SHARE);
-    return least(loop->received.count, usual > PROVIDED_MIN ? usual : PROVIDED_MIN);
+    return least(loop->received.count, baseline > PROVIDED_MIN ? baseline : PROVIDED_MIN);
 }
 
-/* The surplus that the kernel got in a flood is not replaced as it is filled. */
-void uring_receive_tidy(struct uring_loop *loop) {
-    if (!buffer_pool_tidy(&loop->received, loop->transport.now_ns)) {
+/* Buffers that were added during a load spike are not replaced as the kernel fills them. */
+void uring_receive_trim(struct uring_loop *loop) {
+    if (!buffer_pool_trim(&loop->received, loop->transport.now_ns)) {
         return;
     }
     const uint64_t stalls = loop->transport.counters.receive_stalls;
-    if (stalls == loop->stalls_seen && loop->provided_wanted / 2 >= provided_usual(loop)) {
+    if (stalls == loop->stalls_seen && loop->provided_wanted / 2 >= provided_baseline(loop)) {
         loop->provided_wanted /= 2;
     }
     loop->stalls_seen = stalls;
@@ -82,13 +86,13 @@ enum henge_status uring_receive_init(struct uring_loop *loop) {
     if (loop->provided == NULL) {
         return HENGE_NO_MEMORY;
     }
-    loop->provided_wanted = provided_usual(loop);
+    loop->provided_wanted = provided_baseline(loop);
     loop->receive_form.msg_namelen = RECEIVE_NAME_BYTES;
     loop->receive_form.msg_controllen = REPLY_CONTROL_BYTES;
     return provided_register(loop) ? HENGE_OK : HENGE_UNSUPPORTED;
 }
 
-/* The kernel may have filled buffers without reporting it, so it is not known which are left. */
+/* The kernel may have filled buffers without reporting it, so which of them remain is unknown. */
 bool uring_receive_renew(struct uring_loop *loop) {
     (void)io_uring_unregister_buf_ring(&loop->ring, RECEIVE_GROUP);
     for (uint32_t i = 0; i < loop->received.count; i++) {
@@ -121,8 +125,8 @@ void uring_recycle(struct transport *transport, struct buffer *buffer) {
 
 void uring_receive_resume(struct uring_loop *loop) {
     provide_wanted(loop);
-    for (uint32_t room = loop->provided_free; room > 0 && !list_is_empty(&loop->endpoints_stalled);
-         room--) {
+    for (uint32_t available = loop->provided_free;
+         available > 0 && !list_is_empty(&loop->endpoints_stalled); available--) {
         struct uring_endpoint *endpoint =
             LIST_ITEM(loop->endpoints_stalled.next, struct uring_endpoint, stalled);
         list_remove(&endpoint->stalled);
@@ -130,7 +134,7 @@ void uring_receive_resume(struct uring_loop *loop) {
     }
 }
 
-/* Fills in the buffer from what the kernel wrote in front of the packet. */
+/* Fills in the buffer's fields from the header that the kernel wrote before the packet. */
 static bool describe(struct buffer *buffer, int32_t bytes) {
     if (bytes < RECEIVE_HEADROOM) {
         return false;
@@ -138,14 +142,14 @@ static bool describe(struct buffer *buffer, int32_t bytes) {
     struct io_uring_recvmsg_out *out = (void *)(buffer->packet - RECEIVE_HEADROOM);
     const uint32_t kept = (uint32_t)bytes - RECEIVE_HEADROOM;
     buffer->packet_bytes = kept < PACKET_BYTES_MAX ? kept : PACKET_BYTES_MAX;
-    /* Only as much of the name is read as its family has. */
+    /* Only the bytes that the address family needs are read from the name. */
     return out->namelen > 0 &&
            proactor_sender_set(buffer, (const void *)(out + 1),
                                (uint8_t *)(out + 1) + RECEIVE_NAME_BYTES, out->controllen);
 }
 
-/* Errors after which the socket is as good as before. */
-static bool is_passing(int error) {
+/* True for errors that leave the socket usable. */
+static bool is_transient(int error) {
     return socket_error_is_earlier(error) || error == ENETDOWN || error == EINTR ||
            error == EAGAIN || error == ECANCELED;
 }
@@ -154,7 +158,7 @@ static bool is_attached(const struct uring_loop *loop, uint32_t id) {
     return proactor_endpoint_state(&loop->transport, id) == ENDPOINT_ATTACHED;
 }
 
-static void receive_again(struct uring_loop *loop, uint32_t id, int32_t result) {
+static void rearm_receive(struct uring_loop *loop, uint32_t id, int32_t result) {
     proactor_endpoint_done(&loop->transport, id);
     if (!is_attached(loop, id)) {
         return;
@@ -166,24 +170,24 @@ static void receive_again(struct uring_loop *loop, uint32_t id, int32_t result) 
             loop->provided_wanted = least(2 * loop->provided_wanted, loop->received.count);
         }
         list_insert_last(&loop->endpoints_stalled, &loop->endpoints[id].stalled);
-    } else if (result < 0 && !is_passing(-result)) {
+    } else if (result < 0 && !is_transient(-result)) {
         uring_endpoint_pause(loop, id, START_RECEIVE, -result);
     } else {
         uring_endpoint_mark(loop, id, START_RECEIVE);
     }
 }
 
-/* The error queue must not be left with anything in it: it counts against the receive queue, and
- * makes the kernel try the armed receive over and over. */
+/* The error queue must be drained completely. Its entries count against the receive queue, and make
+ * the kernel retry the armed receive repeatedly. */
 static void errors_take(struct uring_loop *loop, uint32_t id) {
     if (is_attached(loop, id)) {
         proactor_refusals(&loop->transport, id);
     }
 }
 
-/* ICMP errors that are forged faster than turns come would end each new receive before it has
- * brought anything. So what is there is read without the ring; a call that reports such an error is
- * made again. */
+/* Forged ICMP errors that arrive faster than the loop iterates would end each new receive before it
+ * delivered anything. Queued datagrams are therefore read without the ring, retrying any call that
+ * reports such an error. */
 static void receive_directly(struct uring_loop *loop, uint32_t id) {
     for (int i = 0; i < DIRECT_MAX && is_attached(loop, id); i++) {
         struct sockaddr_storage name = {0};
@@ -223,7 +227,7 @@ void uring_received(struct uring_loop *loop, uint32_t id, const struct io_uring_
         loop->provided_free--;
     }
     if ((cqe->flags & IORING_CQE_F_MORE) == 0) {
-        receive_again(loop, id, cqe->res);
+        rearm_receive(loop, id, cqe->res);
     }
     if (cqe->res < 0 && socket_error_is_earlier(-cqe->res)) {
         errors_take(loop, id);
@@ -278,7 +282,7 @@ void uring_sent(struct uring_loop *loop, struct buffer *buffer, int32_t result) 
     }
     if (error != 0 && is_attached(loop, buffer->endpoint) &&
         proactor_may_retry(transport, buffer, error)) {
-        proactor_send_again(transport, buffer);
+        proactor_resend(transport, buffer);
     } else {
         proactor_report_sent(transport, buffer, error);
     }

@@ -1,5 +1,5 @@
-/* io/uring/uring_endpoint.c - a node's two sockets: receiving and accepting are started, started
- * again when the kernel has ended them, and cancelled when the endpoint closes. */
+/* io/uring/uring_endpoint.c - a node's two sockets. Starts the receive and accept operations,
+ * restarts them when the kernel ends them, and cancels them when the endpoint closes. */
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -8,7 +8,8 @@
 #include "io/uring/uring_loop.h"
 #include <errno.h>
 
-/* The ring waits by itself; a descriptor that is non-blocking could make it answer EAGAIN. */
+/* The sockets must be blocking. The ring does the waiting, and a nonblocking descriptor could make
+ * it return EAGAIN. */
 enum henge_status uring_endpoint_open(struct transport *transport, uint32_t id,
                                       const struct henge_address *bind, uint32_t link,
                                       struct henge_address *bound_out, char *reason_out,
@@ -44,14 +45,15 @@ void uring_endpoint_release(struct transport *transport, uint32_t id) {
     struct uring_endpoint *endpoint = &uring_loop_of(transport)->endpoints[id];
     endpoint->to_start = 0;
     endpoint->paused = 0;
-    /* The links are the io thread's; a discarded endpoint is in no list, removing is a no-op. */
+    /* The links belong to the I/O thread, but a discarded endpoint is in no list, so this is a
+     * no-op on other threads. */
     list_remove(&endpoint->work);
     list_remove(&endpoint->stalled);
 }
 
 void uring_endpoint_stop(struct transport *transport, uint32_t id) {
     uring_endpoint_release(transport, id);
-    if (transport->endpoints[id].under_way > 0) {
+    if (transport->endpoints[id].in_flight > 0) {
         const uint32_t datagrams = transport->tcp == NULL ? CANCEL_DATAGRAMS : 0;
         uring_endpoint_mark(uring_loop_of(transport), id, datagrams | CANCEL_LISTENER);
     }
@@ -67,7 +69,7 @@ void uring_endpoint_pause(struct uring_loop *loop, uint32_t id, uint32_t to_star
     }
 }
 
-/* Rare: so it looks at every endpoint. */
+/* This is rare, so it simply scans all endpoints. */
 void uring_endpoints_retry(struct uring_loop *loop) {
     if (loop->transport.now_ns < loop->retry_at_ns || loop->retry_at_ns == TIME_NEVER) {
         return;
@@ -83,7 +85,7 @@ void uring_endpoints_retry(struct uring_loop *loop) {
     }
 }
 
-/* `bit` is one of to_start. */
+/* `bit` is one flag from to_start. */
 static void submit(struct uring_loop *loop, uint32_t id, uint32_t bit, struct io_uring_sqe *sqe) {
     struct proactor_endpoint *endpoint = &loop->transport.endpoints[id];
     enum uring_operation operation = URING_CANCEL_ENDPOINT;
@@ -104,7 +106,7 @@ static void submit(struct uring_loop *loop, uint32_t id, uint32_t bit, struct io
         io_uring_prep_cancel_fd(sqe, endpoint->listener, IORING_ASYNC_CANCEL_ALL);
     }
     uring_tag(loop, sqe, operation, id);
-    endpoint->under_way++;
+    endpoint->in_flight++;
 }
 
 void uring_endpoints_flush(struct uring_loop *loop) {
@@ -115,7 +117,7 @@ void uring_endpoints_flush(struct uring_loop *loop) {
             const uint32_t lowest = endpoint->to_start & -endpoint->to_start;
             struct io_uring_sqe *sqe = uring_entry(loop);
             if (sqe == NULL) {
-                return; /* it stays in the list for the next turn */
+                return; /* it stays on the list for the next poll */
             }
             submit(loop, (uint32_t)(endpoint - loop->endpoints), lowest, sqe);
             endpoint->to_start &= ~lowest;

@@ -1,18 +1,18 @@
-/* io/uring/uring_loop.h - the io_uring driver's parts, shared by uring_*.c only.
+/* io/uring/uring_loop.h - the internals of the io_uring driver, shared by uring_*.c only.
  *
  *   uring_transport.c   the ring: create, adopt, wait, submit, wake, destroy
- *   uring_operations.c  what is under way; when the kernel loses completions
- *   uring_endpoint.c    sockets of a node: open, start, stop, and when to start receiving again
+ *   uring_operations.c  operations in flight, and recovery from lost completions
+ *   uring_endpoint.c    a node's sockets: open, start, stop and restart
  *   uring_datagram.c    multishot receive into the provided buffers, and sends
  *   uring_stream.c      accept, connect, read, write, cancel
  *
- * Each operation in the kernel has a number, which its completions carry in user_data. `operations`
- * says what it belongs to: [u8 operation][u56 value], where the value is the endpoint id, the
- * stream id with its operation, or the buffer that is sent. It counts in `under_way` of its
+ * Each submitted operation has a number, which its completions carry in user_data. `operations`
+ * maps the number to [u8 operation][u56 value], where the value is an endpoint ID, a stream ID with
+ * its operation, or the buffer being sent. The operation counts in the `in_flight` field of its
  * endpoint or stream until its last completion.
  *
- * A full submission queue delays and never drops: it is submitted, and what the kernel does not
- * take even then is tried again in the next turn. */
+ * A full submission queue delays operations but never drops them. The queue is submitted, and
+ * anything that the kernel still does not accept is retried in the next poll. */
 #ifndef IO_URING_URING_LOOP_H
 #define IO_URING_URING_LOOP_H
 
@@ -24,13 +24,13 @@
 
 enum {
     RECEIVE_GROUP = 0,
-    /* In front of each datagram the kernel writes struct io_uring_recvmsg_out (16 bytes), then room
-     * for the sender's address (32 hold a sockaddr_in6 and keep the packet on 16 bytes), and for
-     * what reply_source.h wants. */
+    /* Before each datagram, the kernel writes a struct io_uring_recvmsg_out (16 bytes), the source
+     * address (32 bytes hold a sockaddr_in6 and keep the packet 16-byte aligned), and the control
+     * messages for reply_source.h. */
     RECEIVE_NAME_BYTES = 32,
     RECEIVE_HEADROOM =
         (int)sizeof(struct io_uring_recvmsg_out) + RECEIVE_NAME_BYTES + REPLY_CONTROL_BYTES,
-    RETRY_MS = 100 /* an endpoint whose receive or accept failed for want of resources */
+    RETRY_MS = 100 /* after a receive or accept fails for lack of resources */
 };
 _Static_assert(sizeof(struct sockaddr_in6) <= RECEIVE_NAME_BYTES, "a sender's address fits");
 
@@ -45,7 +45,7 @@ enum uring_operation {
     URING_CANCEL_ALL
 };
 
-/* Bits of an endpoint's `to_start`, in the order in which they are submitted. */
+/* Flags in an endpoint's `to_start`, in submission order. */
 enum {
     START_RECEIVE = 1,
     START_ACCEPT = 2,
@@ -55,43 +55,43 @@ enum {
 
 struct uring_endpoint {
     uint32_t to_start;
-    uint32_t paused;          /* bits of to_start that wait for loop->retry_at_ns */
-    struct list_link work;    /* loop->endpoint_work */
-    struct list_link stalled; /* loop->endpoints_stalled: no buffer to receive into */
+    uint32_t paused;          /* to_start flags that are waiting for loop->retry_at_ns */
+    struct list_link work;    /* in loop->endpoint_work */
+    struct list_link stalled; /* in loop->endpoints_stalled while out of receive buffers */
 };
 
 struct uring_stream {
-    struct sockaddr_storage name; /* where it connects to */
+    struct sockaddr_storage name; /* the address to connect to */
     uint64_t read_tag;            /* the user data of its last read */
 };
 
 struct uring_loop {
-    struct transport transport; /* first: a pointer to it is one to this */
+    struct transport transport; /* must be first, for uring_loop_of */
     struct io_uring ring;
     uint32_t setup_flags;
-    pid_t owner;             /* thread that adopted; 0 before */
+    pid_t owner;             /* the thread that adopted the ring, or 0 */
     uint64_t *operations;    /* by number */
     uint32_t operation_free; /* the first free number */
-    uint32_t in_flight;      /* operations whose last completion has not come */
-    bool is_full;            /* the kernel did not take all submissions of this turn */
-    bool has_lost;           /* the kernel did not report all completions */
-    uint32_t cancels;        /* of all operations, ever */
-    int32_t cancelled;       /* result of the last of them; 1: none yet */
+    uint32_t in_flight;      /* operations whose last completion has not arrived */
+    bool is_full;            /* the kernel did not accept all submissions in this poll */
+    bool has_lost;           /* the kernel has dropped completions */
+    uint32_t cancels;        /* cancel-all requests so far */
+    int32_t cancelled;       /* the result of the last one, or 1 while it is pending */
     struct log_pace lost_pace;
-    uint32_t reaped; /* completions of this turn */
+    uint32_t reaped; /* completions in this poll */
 
     int wake_descriptor;
-    uint64_t wake_count; /* where the kernel reads the eventfd into */
+    uint64_t wake_count; /* the target of the eventfd read */
     bool is_wake_armed;
     bool is_callers_wake_armed;
-    int signal_descriptor; /* an eventfd that the kernel writes at a completion; -1: none */
+    int signal_descriptor; /* an eventfd that the kernel signals on completion, or -1 */
 
     struct buffer_pool received;
     struct io_uring_buf_ring *provided;
     size_t provided_bytes;
     uint32_t provided_free;   /* buffers that the kernel may fill */
-    uint32_t provided_wanted; /* as many as it shall have */
-    uint64_t stalls_seen;     /* counters.receive_stalls at the last look */
+    uint32_t provided_wanted; /* the target for provided_free */
+    uint64_t stalls_seen;     /* counters.receive_stalls at the last trim */
     struct msghdr receive_form;
     uint32_t sends_prepared; /* for the next system call */
 
@@ -108,12 +108,12 @@ static inline struct uring_loop *uring_loop_of(struct transport *transport) {
 }
 
 /* uring_transport.c */
-/* An entry of the submission queue, to be prepared and then tagged (uring_tag). Submits when the
- * queue is full. NULL when the kernel takes nothing now. */
+/* Returns a submission queue entry, to be prepared and then passed to uring_tag. Submits the queue
+ * if it is full, and returns NULL if the kernel accepts nothing. */
 struct io_uring_sqe *uring_entry(struct uring_loop *loop);
-/* Makes the system call without waiting. */
-void uring_enter_at_once(struct uring_loop *loop);
-/* Takes the completions that are there now. */
+/* Calls io_uring_enter without waiting. */
+void uring_enter_no_wait(struct uring_loop *loop);
+/* Dispatches the completions that are currently available. */
 void uring_reap(struct uring_loop *loop);
 void uring_dispatch(struct uring_loop *loop, const struct io_uring_cqe *cqe);
 
@@ -123,13 +123,14 @@ bool uring_operations_init(struct uring_loop *loop);
 void uring_operations_deinit(struct uring_loop *loop);
 void uring_tag(struct uring_loop *loop, struct io_uring_sqe *sqe, enum uring_operation operation,
                uint64_t value);
-/* Has the kernel cancel all operations. It has no number: its own completion may be lost as well,
+/* Cancels all operations. This request has no number, because its own completion may also be lost,
  * any number of times. */
 void uring_cancel_all(struct uring_loop *loop, struct io_uring_sqe *sqe);
-/* What a completion belongs to. With the last one the operation's number is free again. */
+/* Looks up the operation of a completion. The last completion frees the operation's number. */
 enum uring_operation uring_operation_of(struct uring_loop *loop, const struct io_uring_cqe *cqe,
                                         uint64_t *value_out);
-/* In a turn, after EBADR: ends everything that is under way. `has_lost` stays when it could not. */
+/* Ends all operations in flight. Call it during a poll, after EBADR. `has_lost` stays set on
+ * failure. */
 void uring_recover(struct uring_loop *loop);
 
 /* uring_endpoint.c */
@@ -141,23 +142,22 @@ void uring_endpoint_start(struct transport *transport, uint32_t endpoint);
 void uring_endpoint_stop(struct transport *transport, uint32_t endpoint);
 void uring_endpoint_release(struct transport *transport, uint32_t endpoint);
 void uring_endpoint_mark(struct uring_loop *loop, uint32_t endpoint, uint32_t to_start);
-/* Starts the operation again when RETRY_MS have passed. */
+/* Restarts the operation after RETRY_MS. */
 void uring_endpoint_pause(struct uring_loop *loop, uint32_t endpoint, uint32_t to_start, int error);
 void uring_endpoints_retry(struct uring_loop *loop);
-/* Submits what is marked. */
+/* Submits the marked operations. */
 void uring_endpoints_flush(struct uring_loop *loop);
 
 /* uring_datagram.c */
-/* HENGE_UNSUPPORTED when the kernel refuses the provided-buffer ring. */
+/* Returns HENGE_UNSUPPORTED if the kernel rejects the provided-buffer ring. */
 enum henge_status uring_receive_init(struct uring_loop *loop);
-void uring_receive_tidy(struct uring_loop *loop);
+void uring_receive_trim(struct uring_loop *loop);
 void uring_receive_deinit(struct uring_loop *loop);
-/* Takes all buffers back from the kernel, which receives into none now, and gives it new ones. */
+/* Reclaims all provided buffers, and provides new ones. No receive may be in flight. */
 bool uring_receive_renew(struct uring_loop *loop);
 void uring_receive_prepare(struct uring_loop *loop, uint32_t endpoint, struct io_uring_sqe *sqe);
 void uring_received(struct uring_loop *loop, uint32_t endpoint, const struct io_uring_cqe *cqe);
-/* Gives the kernel buffers again, and marks stalled endpoints for receiving, as many as there are
- * buffers. */
+/* Replenishes the provided buffers, and restarts as many stalled endpoints as there are buffers. */
 void uring_receive_resume(struct uring_loop *loop);
 void uring_recycle(struct transport *transport, struct buffer *buffer);
 bool uring_endpoint_send(struct transport *transport, uint32_t endpoint);

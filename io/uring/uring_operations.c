@@ -1,12 +1,12 @@
-/* io/uring/uring_operations.c - the operations that are under way, and the recovery when the kernel
- * has lost completions.
+/* io/uring/uring_operations.c - tracks the operations in flight, and recovers when the kernel loses
+ * completions.
  *
- * It loses them when the completion queue is full and there is no memory to keep the surplus. An
- * enter then fails with EBADR, which does not say whose completions they were: io_uring_enter(2).
- * An operation that never ends would stop an endpoint from receiving, or lose a buffer. So all
- * operations are cancelled. Those that have no completion after that never get one, and end here
- * with ECANCELED. Datagrams may be lost by it and streams end, which the protocol tolerates; a
- * connection that was just accepted stays open, unused, until the process ends. */
+ * The kernel loses them if the completion queue is full and it cannot allocate memory for the
+ * overflow. io_uring_enter(2) then fails with EBADR, without identifying the operations. One that
+ * never completed would stop an endpoint from receiving, or leak a buffer, so all operations are
+ * canceled. Those that still have no completion will never get one, and are completed here with
+ * ECANCELED. This can drop datagrams and close streams, which the protocol tolerates. A connection
+ * that had just been accepted is leaked until the process exits. */
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -16,8 +16,8 @@
 enum { OPERATION_SHIFT = 56, CANCEL_TRIES = 10 };
 #define CANCEL_ALL_MARK (UINT64_C(1) << 63)
 
-/* Read and write or connect, and a cancel, per stream; receive, accept and two cancels per
- * endpoint; two wakes. */
+/* Per stream: a read, a write or connect, and a cancel. Per endpoint: a receive, an accept and two
+ * cancels. Plus two wakeups. */
 uint32_t uring_operations_max(const struct transport_settings *settings) {
     return settings->sends_max + 3 * settings->streams_max + 4 * settings->endpoints_max + 2;
 }
@@ -35,8 +35,8 @@ void uring_operations_deinit(struct uring_loop *loop) {
                    HENGE_MEMORY_NET);
 }
 
-/* A free number holds how far the next free one is from the one behind it: so a list of all of them
- * is zeroed memory, which is not touched before it is used. */
+/* A free entry stores the distance from the following entry to the next free one. Zeroed memory is
+ * therefore a complete free list, and is not touched until it is used. */
 static uint32_t next_free(const struct uring_loop *loop, uint32_t number) {
     return number + 1 + (uint32_t)loop->operations[number];
 }
@@ -77,7 +77,7 @@ enum uring_operation uring_operation_of(struct uring_loop *loop, const struct io
     return (enum uring_operation)(word >> OPERATION_SHIFT);
 }
 
-/* False when the kernel may still work on one of them. */
+/* Returns false if some operation may still be running in the kernel. */
 static bool cancel_all(struct uring_loop *loop) {
     for (int i = 0; i < CANCEL_TRIES; i++) {
         struct io_uring_sqe *sqe = uring_entry(loop);
@@ -85,11 +85,11 @@ static bool cancel_all(struct uring_loop *loop) {
             return false;
         }
         uring_cancel_all(loop, sqe);
-        uring_enter_at_once(loop);
+        uring_enter_no_wait(loop);
         uring_reap(loop);
         if (loop->cancelled == 0 || loop->cancelled == -ENOENT) {
-            /* Completions of what the last but one has cancelled are there now, or after this. */
-            uring_enter_at_once(loop);
+            /* Collect any remaining completions from the previous cancel request. */
+            uring_enter_no_wait(loop);
             uring_reap(loop);
             return true;
         }
@@ -105,7 +105,7 @@ void uring_recover(struct uring_loop *loop) {
         log_write(loop->transport.settings.log, HENGE_LOG_ERROR, "%s", text);
     }
     if (!cancel_all(loop)) {
-        return; /* again in the next turn */
+        return; /* retried in the next poll */
     }
     const uint32_t count = uring_operations_max(&loop->transport.settings);
     for (uint32_t i = 0; i < count && loop->in_flight > 0; i++) {

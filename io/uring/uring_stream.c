@@ -1,10 +1,10 @@
-/* io/uring/uring_stream.c - TCP connections: one read and one write under way each. */
+/* io/uring/uring_stream.c - TCP connections, each with up to one read and one write in flight. */
 #include "base/assert.h"
 #include "io/transport/socket.h"
 #include "io/uring/uring_loop.h"
 #include <errno.h>
 
-enum { STREAM_OPERATION_SHIFT = 32 }; /* of user data's value: [stream operation][u32 stream id] */
+enum { STREAM_OPERATION_SHIFT = 32 }; /* the value is [stream operation][u32 stream ID] */
 
 static void prepare(const struct uring_loop *loop, uint32_t slot, enum stream_operation operation,
                     struct io_uring_sqe *sqe) {
@@ -25,9 +25,9 @@ static void prepare(const struct uring_loop *loop, uint32_t slot, enum stream_op
         break;
     default:
         ASSERT(operation == OPERATION_CLOSE);
-        /* A cancel by descriptor searches all operations of the ring, two for each node. One by
-         * user data is a lookup. Usually only a read is left. */
-        if (stream->under_way == OPERATION_READ) {
+        /* Canceling by descriptor scans all operations in the ring, two per node, whereas canceling
+         * by user data is a lookup. Usually only a read remains. */
+        if (stream->in_flight == OPERATION_READ) {
             io_uring_prep_cancel64(sqe, loop->streams[slot].read_tag, 0);
         } else {
             io_uring_prep_cancel_fd(sqe, stream->descriptor, IORING_ASYNC_CANCEL_ALL);
@@ -61,18 +61,18 @@ int32_t uring_stream_try(struct transport *transport, uint32_t slot,
 
 void uring_stream_completed(struct uring_loop *loop, uint64_t value, int32_t result) {
     struct proactor_stream *stream = proactor_stream_find(&loop->transport, (uint32_t)value);
-    ASSERT(stream != NULL); /* it does not end before its operations */
+    ASSERT(stream != NULL); /* a stream outlives its operations */
     proactor_stream_completed(&loop->transport, stream,
                               (enum stream_operation)(value >> STREAM_OPERATION_SHIFT), result);
 }
 
-/* Descriptors or kernel memory are short: they will not be there at once. */
+/* Out of descriptors or kernel memory, so an immediate retry would fail too. */
 static bool is_shortage(int error) {
     return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM ||
            error == EINVAL || error == EBADF || error == EOPNOTSUPP;
 }
 
-static void accept_again(struct uring_loop *loop, uint32_t id, int32_t result) {
+static void rearm_accept(struct uring_loop *loop, uint32_t id, int32_t result) {
     proactor_endpoint_done(&loop->transport, id);
     if (proactor_endpoint_state(&loop->transport, id) != ENDPOINT_ATTACHED) {
         return;
@@ -87,13 +87,13 @@ static void accept_again(struct uring_loop *loop, uint32_t id, int32_t result) {
 void uring_accepted(struct uring_loop *loop, uint32_t id, const struct io_uring_cqe *cqe) {
     int descriptor = cqe->res;
     if ((cqe->flags & IORING_CQE_F_MORE) == 0) {
-        accept_again(loop, id, cqe->res);
+        rearm_accept(loop, id, cqe->res);
     }
     if (descriptor < 0) {
         return;
     }
-    /* Multishot accept has one place for all addresses, so each is asked for. It fails when the
-     * client is gone already. */
+    /* Multishot accept has a single buffer for all peer addresses, so use getpeername instead. That
+     * fails if the client has already gone. */
     struct sockaddr_storage name = {0};
     socklen_t name_bytes = sizeof(name);
     struct henge_address peer;

@@ -1,9 +1,9 @@
-/* io/uring/uring_transport.c - the ring itself: made by one thread, enabled and then owned by the
- * thread that does the turns.
+/* io/uring/uring_transport.c - the ring itself, which one thread creates and the polling thread
+ * then enables and owns.
  *
- * The completion queue is sized for bursts, not for the worst case: when it overflows, the kernel
- * keeps the surplus (IORING_FEAT_NODROP), ends multishot receives without an error, and hands the
- * surplus over at the next enter; receives are started again because F_MORE is missing. */
+ * The completion queue is sized for bursts, not for the worst case. On overflow, the kernel buffers
+ * the excess (IORING_FEAT_NODROP), ends multishot receives without an error, and delivers the
+ * excess at the next enter. The receives are restarted because F_MORE is missing. */
 #include "io/uring/uring_loop.h"
 #include "base/assert.h"
 #include "base/clock.h"
@@ -16,9 +16,9 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-/* Tests make them tiny, so that both queues are full all the time (test_io_small). */
+/* test_io_small makes these tiny, so that both queues are always full. */
 #ifndef URING_SUBMISSIONS
-#define URING_SUBMISSIONS 512 /* at most: 32 KiB; a fuller turn submits more than once */
+#define URING_SUBMISSIONS 512 /* at most 32 KiB; a busier poll submits more than once */
 #endif
 #ifndef URING_COMPLETIONS_MAX
 #define URING_COMPLETIONS_MAX 8192 /* 128 KiB */
@@ -26,14 +26,14 @@
 #define SENDS_WAIT_NS NS_PER_MS
 
 enum {
-    DESTROY_WAITS = 200, /* of DESTROY_WAIT_MS each, for cancelled operations to end */
+    DESTROY_WAITS = 200, /* of DESTROY_WAIT_MS each, for canceled operations to complete */
     DESTROY_WAIT_MS = 10
 };
 
-/* The result of an enter. Most errors mean "not all now"; any other is a bug of ours. */
+/* Checks the result of io_uring_enter. The listed errors are transient; any other is a bug. */
 static void check_enter(struct uring_loop *loop, int result) {
     switch (result) {
-    case -EBADR: /* the kernel had no memory to keep surplus completions */
+    case -EBADR: /* the kernel had no memory for overflowing completions */
         loop->has_lost = true;
         break;
     case -EAGAIN:
@@ -43,7 +43,7 @@ static void check_enter(struct uring_loop *loop, int result) {
     case -ETIME:
         break;
     default:
-        /* -EEXIST: not the thread that adopted. */
+        /* -EEXIST means that the caller is not the thread that adopted the ring. */
         ASSERT(result >= 0);
     }
 }
@@ -62,8 +62,8 @@ static bool is_callers_wake_missing(const struct uring_loop *loop) {
     return loop->transport.settings.has_wake_descriptor && !loop->is_callers_wake_armed;
 }
 
-/* The caller's eventfd may be non-blocking, and a read would not wait then. So it is polled: each
- * write is a completion. */
+/* The caller's eventfd may be nonblocking, in which case a read would not wait. It is therefore
+ * polled instead, and each write produces a completion. */
 static void arm_wakes(struct uring_loop *loop) {
     struct io_uring_sqe *sqe = loop->is_wake_armed ? NULL : uring_entry(loop);
     if (sqe != NULL) {
@@ -111,23 +111,24 @@ void uring_dispatch(struct uring_loop *loop, const struct io_uring_cqe *cqe) {
     }
 }
 
-/* As many as are there now: what callbacks begin is for the next turn. */
+/* Handles only the completions that are available now. Operations started by callbacks wait for the
+ * next poll. */
 void uring_reap(struct uring_loop *loop) {
     for (uint32_t ready = io_uring_cq_ready(&loop->ring); ready > 0; ready--) {
-        struct io_uring_cqe *there = NULL;
-        if (io_uring_peek_cqe(&loop->ring, &there) != 0) {
+        struct io_uring_cqe *entry = NULL;
+        if (io_uring_peek_cqe(&loop->ring, &entry) != 0) {
             break;
         }
         const struct io_uring_cqe cqe = {
-            .user_data = there->user_data, .res = there->res, .flags = there->flags};
-        io_uring_cqe_seen(&loop->ring, there);
+            .user_data = entry->user_data, .res = entry->res, .flags = entry->flags};
+        io_uring_cqe_seen(&loop->ring, entry);
         loop->reaped++;
         uring_dispatch(loop, &cqe);
     }
 }
 
-/* With IORING_SETUP_TASKRUN_FLAG the kernel shows in shared memory whether an enter would yield
- * anything: a polling thread saves the system call. */
+/* With IORING_SETUP_TASKRUN_FLAG, shared memory shows whether an enter would yield anything, which
+ * saves a polling thread the system call. */
 static bool has_kernel_work(const struct uring_loop *loop) {
     if ((loop->setup_flags & IORING_SETUP_TASKRUN_FLAG) == 0) {
         return true;
@@ -137,19 +138,18 @@ static bool has_kernel_work(const struct uring_loop *loop) {
            io_uring_sq_ready(&loop->ring) > 0;
 }
 
-void uring_enter_at_once(struct uring_loop *loop) {
+void uring_enter_no_wait(struct uring_loop *loop) {
     check_enter(loop, io_uring_submit_and_get_events(&loop->ring));
 }
 
-/* Datagrams are sent while they are submitted, so their completions are there at once and are
- * nothing to be woken for. Should one have to wait for room in its socket, nothing else waits for
- * longer than SENDS_WAIT_NS. */
+/* Datagrams are sent during submission, so their completions arrive immediately and should not end
+ * the wait. In case a send blocks on a full socket, the wait is capped at SENDS_WAIT_NS. */
 static void enter(struct uring_loop *loop, uint64_t timeout_ns) {
     const unsigned sends = loop->sends_prepared;
     loop->sends_prepared = 0;
     if (timeout_ns == 0) {
         if (has_kernel_work(loop)) {
-            uring_enter_at_once(loop);
+            uring_enter_no_wait(loop);
         }
         return;
     }
@@ -177,16 +177,17 @@ static uint64_t shortened(const struct uring_loop *loop, uint64_t timeout_ns) {
     return until_retry < timeout_ns ? until_retry : timeout_ns;
 }
 
-/* Without the flag this is a guess: a turn that brought anything may have left something. */
+/* Without the flag this is a heuristic: a poll that delivered anything may have left more. */
 static bool is_behind(const struct uring_loop *loop) {
-    const bool knows = (loop->setup_flags & IORING_SETUP_TASKRUN_FLAG) != 0;
-    return (knows ? has_kernel_work(loop) : loop->reaped > 0) ||
+    const bool has_taskrun_flag = (loop->setup_flags & IORING_SETUP_TASKRUN_FLAG) != 0;
+    return (has_taskrun_flag ? has_kernel_work(loop) : loop->reaped > 0) ||
            io_uring_cq_ready(&loop->ring) > 0 || !list_is_empty(&loop->endpoints_stalled) ||
            !list_is_empty(&loop->endpoint_work);
 }
 
-/* What the kernel did not take is tried again in the next turn. Rare, so it looks at everything. */
-static void try_again(struct uring_loop *loop) {
+/* Requeues the operations that the kernel did not accept, for the next poll. This is rare, so it
+ * simply scans everything. */
+static void requeue_all(struct uring_loop *loop) {
     struct transport *transport = &loop->transport;
     for (uint32_t i = 0; i < transport->settings.endpoints_max; i++) {
         proactor_endpoint_ready(transport, i);
@@ -199,12 +200,12 @@ static void try_again(struct uring_loop *loop) {
     }
 }
 
-static void uring_turn_wait(struct transport *transport, uint64_t timeout_ns) {
+static void uring_driver_wait(struct transport *transport, uint64_t timeout_ns) {
     struct uring_loop *loop = uring_loop_of(transport);
     loop->reaped = 0;
     uring_endpoints_retry(loop);
     uring_receive_resume(loop);
-    uring_receive_tidy(loop);
+    uring_receive_trim(loop);
     arm_wakes(loop);
     uring_endpoints_flush(loop);
     const bool has_stalled_receive =
@@ -218,20 +219,20 @@ static void uring_turn_wait(struct transport *transport, uint64_t timeout_ns) {
     }
     if (loop->is_full) {
         loop->is_full = false;
-        try_again(loop);
+        requeue_all(loop);
     }
     transport->is_behind = is_behind(loop);
 }
 
 static void uring_wake(struct transport *transport) {
     const uint64_t one = 1;
-    /* Fails only when the counter is full, and then the turn is woken anyhow. */
+    /* Fails only if the counter is full, in which case the poll wakes anyway. */
     (void)!write(uring_loop_of(transport)->wake_descriptor, &one, sizeof(one));
 }
 
-/* With deferred completions the kernel does not wake those who poll the ring's own descriptor, and
- * may write this eventfd late: 20 to 50 ms under Linux 6.18, for data on streams. So what is to be
- * waited for elsewhere uses epoll, unless the configuration names io_uring. */
+/* With deferred completions, the kernel does not wake pollers of the ring's own descriptor, and may
+ * signal this eventfd late: by 20 to 50 ms for stream data on Linux 6.18. External event loops
+ * therefore use epoll, unless the configuration selects io_uring explicitly. */
 static int uring_descriptor(struct transport *transport) {
     struct uring_loop *loop = uring_loop_of(transport);
     if (loop->signal_descriptor >= 0) {
@@ -246,13 +247,13 @@ static int uring_descriptor(struct transport *transport) {
     return loop->signal_descriptor;
 }
 
-/* First takes back the signal, then looks: what completes later signals again. */
+/* Clears the eventfd before checking for work, so that any later completion signals it again. */
 static uint64_t uring_due(struct transport *transport) {
     struct uring_loop *loop = uring_loop_of(transport);
     uint64_t count;
     (void)!read(loop->signal_descriptor, &count, sizeof(count));
     if (has_kernel_work(loop)) {
-        uring_enter_at_once(loop);
+        uring_enter_no_wait(loop);
     }
     const bool has_stalled_receive =
         !list_is_empty(&loop->endpoints_stalled) && loop->provided_free > 0;
@@ -279,7 +280,7 @@ static enum henge_status uring_adopt(struct transport *transport) {
     return HENGE_OK;
 }
 
-/* A power of two from `least` to `most`. */
+/* Rounds up to a power of two between `least` and `most`. */
 static uint32_t entries_for(uint64_t wanted, uint32_t least, uint32_t most) {
     uint32_t entries = least;
     while (entries < wanted && entries < most) {
@@ -297,8 +298,8 @@ static bool set_up_ring(struct uring_loop *loop, char *reason_out, size_t reason
     const struct transport_settings *settings = &loop->transport.settings;
     const uint32_t operations = uring_operations_max(settings);
     const uint32_t submissions = entries_for(operations, 1, URING_SUBMISSIONS);
-    /* One for each operation, and for each datagram that a receive brings; not fewer than
-     * submissions, which the kernel would refuse. */
+    /* One entry per operation, and one per received datagram. The kernel requires at least as many
+     * as there are submission entries. */
     const uint32_t completions = entries_for((uint64_t)operations + settings->receive_buffers,
                                              submissions, URING_COMPLETIONS_MAX);
     struct io_uring_params params = {.flags = features.setup_flags | IORING_SETUP_CQSIZE,
@@ -351,7 +352,7 @@ static enum henge_status uring_create(struct transport *transport, char *reason_
                      transport->settings.receive_buffers, henge_status_text(status));
         return status;
     }
-    /* Blocking on purpose: a read of an empty non-blocking eventfd would complete with EAGAIN
+    /* Deliberately blocking: a read of an empty nonblocking eventfd would complete with EAGAIN
      * instead of waiting in the ring. */
     loop->wake_descriptor = eventfd(0, EFD_CLOEXEC);
     if (loop->wake_descriptor < 0) {
@@ -361,9 +362,9 @@ static enum henge_status uring_create(struct transport *transport, char *reason_
     return HENGE_OK;
 }
 
-/* The owner cancels and waits, so that nothing in the kernel refers to memory that is freed next.
- * Another thread cannot (SINGLE_ISSUER); the owner has ended then, and with it whatever would have
- * carried out an operation: the kernel cancels what is left when the ring is closed. */
+/* The owner cancels all operations and waits, so that the kernel does not reference memory that is
+ * about to be freed. Another thread cannot do that (SINGLE_ISSUER), but in that case the owner has
+ * exited and no operation can run. The kernel cancels the rest when the ring is closed. */
 static void cancel_all(struct uring_loop *loop) {
     if (loop->owner != gettid() || loop->in_flight == 0) {
         return;
@@ -428,7 +429,7 @@ const struct proactor_driver uring_driver = {
     .endpoint_send = uring_endpoint_send,
     .recycle = uring_recycle,
     .stream_try = uring_stream_try,
-    .wait = uring_turn_wait,
+    .wait = uring_driver_wait,
     .wake = uring_wake,
     .descriptor = uring_descriptor,
     .due = uring_due,

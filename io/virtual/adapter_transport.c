@@ -1,10 +1,10 @@
-/* io/virtual/adapter_transport.c - the driver over a program's own network (henge/transport.h).
+/* io/virtual/adapter_transport.c - the driver for an application's own network (henge/transport.h).
  *
- * Its functions do what they can at once. Whatever answered -EAGAIN is tried again after each wait,
- * and so is every endpoint that may have received something: adapters need not say what is ready.
+ * The adapter's functions never block. Adapters need not report readiness, so after each wait the
+ * driver retries every operation that returned -EAGAIN and polls every endpoint for input.
  *
- * Endpoints are opened by any thread, so a lock keeps the adapter's functions apart. It is never
- * held while henge calls back. */
+ * Any thread may open an endpoint, so a lock serializes the calls to the adapter. It is never held
+ * during a callback to the sink. */
 #include "base/assert.h"
 #include "base/caller_struct.h"
 #include "base/clock.h"
@@ -16,22 +16,22 @@
 #include <pthread.h>
 
 enum {
-    DATAGRAMS_AT_ONCE = 64, /* of one endpoint, before others have their turn */
-    STREAMS_AT_ONCE = 16,
-    EVENTS_MAX = 3, /* the adapter's, and two wakes */
+    DATAGRAM_BATCH = 64, /* per endpoint, before moving on to the next */
+    ACCEPT_BATCH = 16,
+    EVENTS_MAX = 3, /* the adapter's, and two wakeups */
     EVENT_ADAPTER = EVENT_SET_WAKE + 1
 };
 _Static_assert((int)HENGE_DATAGRAM_BYTES == (int)PACKET_BYTES_MAX, "what an adapter may be given");
 
 struct adapter_loop {
-    struct transport transport; /* first: a pointer to it is one to this */
+    struct transport transport; /* must be first, for adapter_loop_of */
     struct henge_transport_adapter adapter;
-    pthread_mutex_t lock; /* over calls of the adapter */
+    pthread_mutex_t lock; /* serializes calls to the adapter */
     struct event_set events;
     struct buffer_pool received;
-    bool is_stalled; /* there is no buffer to receive into */
-    int *endpoints;  /* the adapter's numbers, by id */
-    int *streams;    /* by slot; -1: none */
+    bool is_stalled; /* out of receive buffers */
+    int *endpoints;  /* the adapter's handles, by endpoint ID */
+    int *streams;    /* by slot; -1 if there is none */
 };
 
 #define LOCKED(loop, call)                                                                         \
@@ -65,7 +65,7 @@ static enum henge_status adapter_endpoint_open(struct transport *transport, uint
     return HENGE_OK;
 }
 
-/* It is asked for datagrams from the next wait on. */
+/* Nothing to do: the next wait polls the endpoint for datagrams. */
 static void adapter_endpoint_start(struct transport *transport, uint32_t id) {
     (void)transport;
     (void)id;
@@ -99,7 +99,7 @@ static void adapter_recycle(struct transport *transport, struct buffer *buffer) 
     buffer_give(buffer);
 }
 
-/* False: there is nothing more to receive now, or no buffer. */
+/* Returns false if there is no more input, or no buffer. */
 static bool receive_one(struct adapter_loop *loop, uint32_t id) {
     struct transport *transport = &loop->transport;
     struct buffer *buffer = buffer_take(&loop->received);
@@ -152,20 +152,20 @@ static bool is_attached(const struct adapter_loop *loop, uint32_t id) {
 /* A callback may close the endpoint. */
 static void try_endpoint(struct adapter_loop *loop, uint32_t id) {
     int count = 0;
-    while (loop->transport.tcp == NULL && count < DATAGRAMS_AT_ONCE && is_attached(loop, id) &&
+    while (loop->transport.tcp == NULL && count < DATAGRAM_BATCH && is_attached(loop, id) &&
            receive_one(loop, id)) {
         count++;
     }
-    loop->transport.is_behind |= count == DATAGRAMS_AT_ONCE;
+    loop->transport.is_behind |= count == DATAGRAM_BATCH;
     count = 0;
-    while (count < STREAMS_AT_ONCE && is_attached(loop, id) && accept_one(loop, id)) {
+    while (count < ACCEPT_BATCH && is_attached(loop, id) && accept_one(loop, id)) {
         count++;
     }
-    loop->transport.is_behind |= count == STREAMS_AT_ONCE;
+    loop->transport.is_behind |= count == ACCEPT_BATCH;
     proactor_endpoint_ready(&loop->transport, id);
 }
 
-/* True when something has happened that the sink is told of. */
+/* Returns true if there are events for the sink. */
 static bool try_all(struct adapter_loop *loop) {
     struct transport *transport = &loop->transport;
     const uint32_t delivered = transport->delivered;
@@ -185,12 +185,12 @@ static bool try_all(struct adapter_loop *loop) {
     return transport->delivered > delivered || !list_is_empty(&transport->streams_finished);
 }
 
-/* The events are taken before the adapter is tried, so none is missed. What endpoints of the same
- * adapter have just sent to each other may be there without an event: nothing sleeps over it. */
+/* Events are consumed before the adapter is polled, so none is missed. Data between endpoints of
+ * the same adapter may arrive without an event, so it is also polled before sleeping. */
 static void adapter_wait(struct transport *transport, uint64_t timeout_ns) {
     struct adapter_loop *loop = adapter_loop_of(transport);
     struct epoll_event events[EVENTS_MAX];
-    (void)buffer_pool_tidy(&loop->received, transport->now_ns);
+    (void)buffer_pool_trim(&loop->received, transport->now_ns);
     const bool sleeps = timeout_ns > 0 && !try_all(loop);
     (void)event_set_wait(&loop->events, events, EVENTS_MAX, sleeps ? timeout_ns : 0);
     if (sleeps) {
@@ -208,8 +208,8 @@ static int adapter_descriptor(struct transport *transport) {
 }
 
 static uint64_t adapter_due(struct transport *transport) {
-    const bool has_room = adapter_loop_of(transport)->received.free_count > 0;
-    return transport->is_behind && has_room ? 0 : TIME_NEVER;
+    const bool has_buffers = adapter_loop_of(transport)->received.free_count > 0;
+    return transport->is_behind && has_buffers ? 0 : TIME_NEVER;
 }
 
 static int32_t connect_try(struct adapter_loop *loop, uint32_t slot) {
@@ -266,7 +266,7 @@ static void adapter_stream_release(struct transport *transport, uint32_t slot) {
     }
 }
 
-/* The adapter's own descriptors are the program's, also in a forked child. */
+/* The adapter's own descriptors belong to the application, even in a forked child. */
 static void adapter_close_own(struct transport *transport) {
     event_set_close(&adapter_loop_of(transport)->events);
 }
@@ -284,11 +284,11 @@ static void adapter_destroy(struct transport *transport) {
                    HENGE_MEMORY_NET);
 }
 
-/* The first function that is missing; NULL: none is. */
+/* The name of the first missing function, or NULL. */
 static const char *missing_function(const struct henge_transport_adapter *adapter) {
     const struct {
         const char *name;
-        bool is_there;
+        bool is_set;
     } needed[] = {
         {"open", adapter->open != NULL},
         {"close", adapter->close != NULL},
@@ -302,7 +302,7 @@ static const char *missing_function(const struct henge_transport_adapter *adapte
         {"close_stream", adapter->close_stream != NULL},
     };
     for (size_t i = 0; i < sizeof(needed) / sizeof(needed[0]); i++) {
-        if (!needed[i].is_there) {
+        if (!needed[i].is_set) {
             return needed[i].name;
         }
     }

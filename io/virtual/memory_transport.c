@@ -1,8 +1,8 @@
-/* io/virtual/memory_transport.c - the memory driver: all endpoints are in this transport, there is
- * no socket. For tests and examples.
+/* io/virtual/memory_transport.c - the memory driver, for tests and examples. It has no sockets, and
+ * all endpoints are in the same transport.
  *
- * It behaves as loopback does: a datagram to a closed port is lost without an error, one too many
- * is lost as well (here it is counted), streams carry bytes in order and push back when full. */
+ * It behaves like loopback: a datagram to a closed port is dropped without an error, excess
+ * datagrams are dropped too (but counted), and streams deliver bytes in order with backpressure. */
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/hash.h"
@@ -15,36 +15,36 @@
 #include <string.h>
 
 enum {
-    STREAM_RING_BYTES = 64 * 1024,     /* sent and not yet read, each way; power of two */
-    DATAGRAMS_IN_FLIGHT_MAX = 1 << 14, /* as many as sends_max, at most this */
+    STREAM_RING_BYTES = 64 * 1024,     /* unread data per direction; a power of two */
+    DATAGRAMS_IN_FLIGHT_MAX = 1 << 14, /* sends_max is capped at this */
     WAKES_MAX = 2                      /* this transport's own and the caller's */
 };
 
 struct memory_endpoint {
-    struct henge_address address; /* written under opening_lock */
-    struct buffer_queue inbox;    /* arrived, not handed over */
-    struct list_link work;        /* memory_loop.inboxes while the inbox is not empty */
+    struct henge_address address; /* protected by opening_lock */
+    struct buffer_queue inbox;    /* arrived, but not yet delivered */
+    struct list_link work;        /* in memory_loop.inboxes while the inbox is not empty */
 };
 
-/* What was sent to this stream and is not read yet. */
+/* The data that has been sent to a stream but not yet read. */
 struct memory_stream {
-    uint8_t *ring; /* STREAM_RING_BYTES; NULL when the slot is free or its connect failed */
-    uint32_t head; /* of the first byte; grows without bound, masked at use */
+    uint8_t *ring; /* STREAM_RING_BYTES; NULL if the slot is free or its connect failed */
+    uint32_t head; /* the read position; free-running, and masked on use */
     uint32_t tail;
-    uint32_t other; /* id of the other end's stream */
+    uint32_t other; /* the ID of the stream at the other end */
 };
 
 struct memory_loop {
-    struct transport transport; /* first: a pointer to it is one to this */
+    struct transport transport; /* must be first, for memory_loop_of */
     struct memory_endpoint *endpoints;
     struct memory_stream *streams; /* by slot */
-    struct map attached;           /* hash of address -> endpoint id; io thread */
+    struct map attached;           /* address hash -> endpoint ID; I/O thread only */
     struct list_link inboxes;
-    struct buffer_pool pool; /* receive_buffers + those in flight */
-    uint32_t lent;           /* at the receiver: at most receive_buffers */
+    struct buffer_pool pool; /* receive_buffers, plus those in flight */
+    uint32_t lent;           /* held by the receiver; at most receive_buffers */
     bool is_stalled;
     struct event_set events;
-    pthread_mutex_t opening_lock; /* over addresses and ports_given */
+    pthread_mutex_t opening_lock; /* protects the addresses and ports_given */
     uint32_t ports_given;
 };
 
@@ -72,7 +72,7 @@ static bool endpoint_at(const struct memory_loop *loop, const struct henge_addre
     return true;
 }
 
-/* Under opening_lock, where alone addresses are written; a free slot has none. */
+/* Requires opening_lock, which protects all address writes. A free slot has no address. */
 static bool is_taken(const struct memory_loop *loop, uint32_t self,
                      const struct henge_address *address) {
     for (uint32_t i = 0; i < loop->transport.settings.endpoints_max; i++) {
@@ -83,8 +83,8 @@ static bool is_taken(const struct memory_loop *loop, uint32_t self,
     return false;
 }
 
-/* A port that is free at the address, or false. The next one each time: a new endpoint should not
- * get the datagrams that are meant for one that has just ended. */
+/* Chooses a free port at the address, or returns false. Ports are assigned round-robin, so that a
+ * new endpoint does not receive datagrams meant for one that has just closed. */
 static bool choose_port(struct memory_loop *loop, uint32_t self, struct henge_address *address) {
     static const uint32_t ports = FREE_PORT_LAST - FREE_PORT_FIRST + 1;
     for (uint32_t i = 0; i < ports; i++) {
@@ -128,13 +128,13 @@ static enum henge_status memory_endpoint_open(struct transport *transport, uint3
 static void memory_endpoint_start(struct transport *transport, uint32_t id) {
     struct memory_loop *loop = memory_loop_of(transport);
     bool mapped = map_set(&loop->attached, key_of(&loop->endpoints[id].address), id);
-    ASSERT(mapped); /* made with room for all endpoints */
+    ASSERT(mapped); /* the map was sized for all endpoints */
 }
 
 static void memory_endpoint_release(struct transport *transport, uint32_t id) {
     struct memory_loop *loop = memory_loop_of(transport);
     struct memory_endpoint *endpoint = &loop->endpoints[id];
-    /* Any thread may discard an endpoint that is OPEN; it is in no list of the io thread. */
+    /* Any thread may discard an OPEN endpoint, which is in none of the I/O thread's lists. */
     if (proactor_endpoint_state(transport, id) != ENDPOINT_OPEN) {
         (void)map_remove(&loop->attached, key_of(&endpoint->address));
         list_remove(&endpoint->work);
@@ -148,7 +148,7 @@ static void memory_endpoint_release(struct transport *transport, uint32_t id) {
     pthread_mutex_unlock(&loop->opening_lock);
 }
 
-/* 0, or ENOBUFS when the network is full. */
+/* Returns 0, or ENOBUFS if the network is full. */
 static int carry(struct memory_loop *loop, uint32_t from, const struct buffer *datagram) {
     uint32_t to = 0;
     if (!endpoint_at(loop, &datagram->peer, &to) ||
@@ -181,7 +181,8 @@ static bool memory_endpoint_send(struct transport *transport, uint32_t id) {
     return true;
 }
 
-/* What is in the inboxes now; what callbacks cause goes through `unsent` and comes next turn. */
+/* Delivers the current contents of the inboxes. Sends from callbacks go through `unsent`, and
+ * arrive in the next poll. */
 static void deliver(struct memory_loop *loop) {
     const uint32_t lent_max = loop->transport.settings.receive_buffers;
     while (!list_is_empty(&loop->inboxes) && loop->lent < lent_max) {
@@ -189,7 +190,7 @@ static void deliver(struct memory_loop *loop) {
             LIST_ITEM(loop->inboxes.next, struct memory_endpoint, work);
         uint32_t id = (uint32_t)(endpoint - loop->endpoints);
         struct buffer *buffer = buffer_queue_take(&endpoint->inbox);
-        /* To the end of the line: no endpoint has all the buffers while others wait. */
+        /* Round-robin, so that one endpoint cannot take all buffers while others wait. */
         list_remove(&endpoint->work);
         if (endpoint->inbox.first != NULL) {
             list_insert_last(&loop->inboxes, &endpoint->work);
@@ -234,9 +235,9 @@ static void memory_close_own(struct transport *transport) {
     event_set_close(&memory_loop_of(transport)->events);
 }
 
-/* Nothing comes from outside: a sleep ends by a wake or the timeout only, and there is none while a
- * datagram can be handed over. */
-static void memory_turn_wait(struct transport *transport, uint64_t timeout_ns) {
+/* There is no external input, so only a wakeup or the timeout ends a sleep. It does not sleep while
+ * a datagram is deliverable. */
+static void memory_driver_wait(struct transport *transport, uint64_t timeout_ns) {
     struct memory_loop *loop = memory_loop_of(transport);
     struct epoll_event wakes[WAKES_MAX];
     const bool sleeps = timeout_ns > 0 && !is_deliverable(loop);
@@ -257,7 +258,7 @@ static uint32_t smaller(uint32_t one, uint32_t other) {
     return one < other ? one : other;
 }
 
-/* The other end, NULL when it is closed. */
+/* The other end, or NULL if it is closed. */
 static struct proactor_stream *other_end(struct memory_loop *loop, uint32_t slot) {
     struct proactor_stream *other =
         proactor_stream_find(&loop->transport, loop->streams[slot].other);
@@ -284,7 +285,7 @@ static int32_t memory_stream_connect(struct transport *transport, uint32_t slot)
     struct proactor_stream *other =
         proactor_accepted(transport, endpoint, &transport->endpoints[stream->endpoint].address, -1);
     if (other == NULL) {
-        return 0; /* as with TCP: connected, and closed by the other end at once */
+        return 0; /* as with TCP: connected, and immediately closed by the peer */
     }
     if (!make_ring(loop, stream_id_slot(other->id), stream->id)) {
         stream_close(transport, other->id);
@@ -296,16 +297,16 @@ static int32_t memory_stream_connect(struct transport *transport, uint32_t slot)
 
 static void copy_out(const struct memory_stream *from, uint8_t *to, uint32_t bytes) {
     uint32_t start = from->head & (STREAM_RING_BYTES - 1);
-    uint32_t straight = smaller(bytes, STREAM_RING_BYTES - start);
-    memcpy(to, from->ring + start, straight);
-    memcpy(to + straight, from->ring, bytes - straight);
+    uint32_t contiguous = smaller(bytes, STREAM_RING_BYTES - start);
+    memcpy(to, from->ring + start, contiguous);
+    memcpy(to + contiguous, from->ring, bytes - contiguous);
 }
 
 static void copy_in(struct memory_stream *to, const uint8_t *from, uint32_t bytes) {
     uint32_t start = to->tail & (STREAM_RING_BYTES - 1);
-    uint32_t straight = smaller(bytes, STREAM_RING_BYTES - start);
-    memcpy(to->ring + start, from, straight);
-    memcpy(to->ring, from + straight, bytes - straight);
+    uint32_t contiguous = smaller(bytes, STREAM_RING_BYTES - start);
+    memcpy(to->ring + start, from, contiguous);
+    memcpy(to->ring, from + contiguous, bytes - contiguous);
 }
 
 static int32_t memory_stream_read(struct transport *transport, uint32_t slot) {
@@ -428,7 +429,7 @@ const struct proactor_driver memory_driver = {
     .stream_try = memory_stream_try,
     .stream_release = memory_stream_release,
     .stream_queued = memory_stream_queued,
-    .wait = memory_turn_wait,
+    .wait = memory_driver_wait,
     .wake = memory_wake,
     .descriptor = memory_descriptor,
     .due = memory_due,

@@ -122,7 +122,7 @@ static void streams_return(struct henge_messenger *messenger) {
             if (control_is_open(&runtime->controls)) {
                 program_pause(NS_PER_MS);
             } else { /* the runtime has stopped */
-                (void)transport_turn(messenger->transport, clock_monotonic_ns(), NS_PER_MS);
+                (void)transport_poll(messenger->transport, clock_monotonic_ns(), NS_PER_MS);
             }
         }
     }

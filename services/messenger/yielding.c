@@ -21,7 +21,7 @@ static void make_way(struct henge_messenger *messenger, uint64_t now_ns) {
 void yield_and_wait(struct henge_messenger *messenger, uint64_t now_ns, uint64_t timeout_ns) {
     make_way(messenger, now_ns);
     const uint64_t begin_ns = clock_monotonic_ns();
-    (void)transport_turn(messenger->transport, now_ns, timeout_ns);
+    (void)transport_poll(messenger->transport, now_ns, timeout_ns);
     const uint64_t woken_ns = transport_now(messenger->transport);
     /* Blocking has given other threads the CPU, which saves the next check its system call. */
     if (woken_ns != now_ns && woken_ns > begin_ns + HAS_BLOCKED_NS) {

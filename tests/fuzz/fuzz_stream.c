@@ -102,7 +102,7 @@ static void run(struct transport *transport, size_t size) {
          turn++) {
         ASSERT(turn < 1000 + 8 * size);
         now_ns += turn < 100 + 4 * size ? NS_PER_US : NS_PER_S; /* at last the deadlines pass */
-        (void)transport_turn(transport, now_ns, 0);
+        (void)transport_poll(transport, now_ns, 0);
         stream_hub_step(hub, now_ns);
         while (turn % 3 == 0 && kept_count > 0) {
             stream_buffer_give(hub, kept[--kept_count]);

@@ -41,7 +41,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     transport = connection_begin(&plan, &sink, &memory);
     for (size_t turn = 0; connection_is_open() || held_count > 0; turn++) {
         ASSERT(turn < 100 + 8 * size);
-        (void)transport_turn(transport, turn, 0);
+        (void)transport_poll(transport, turn, 0);
         while (turn % 3 == 0 && held_count > 0) {
             transport_recycle(transport, held[--held_count]);
         }

@@ -348,7 +348,7 @@ void stream_world_destroy(struct stream_world *world) {
 
 void stream_world_turn(struct stream_world *world) {
     stream_hub_step(world->hub, world->now_ns);
-    (void)transport_turn(world->transport, world->now_ns, NS_PER_MS);
+    (void)transport_poll(world->transport, world->now_ns, NS_PER_MS);
 }
 
 void stream_world_settle(struct stream_world *world) {

@@ -18,7 +18,7 @@ static void begin(void) {
     memory_init(&memory, NULL);
     cr_assert(buffer_pool_init(&pool, &memory, COUNT, 0));
     out_count = 0;
-    now_ns = BUFFERS_LOOK_NS;
+    now_ns = BUFFERS_TRIM_NS;
 }
 
 static void end(void) {
@@ -43,7 +43,7 @@ static void give(uint32_t count) {
 }
 
 static void look(void) {
-    buffer_pool_tidy(&pool, now_ns += BUFFERS_LOOK_NS);
+    buffer_pool_trim(&pool, now_ns += BUFFERS_TRIM_NS);
 }
 
 static size_t resident_pages(void) {
@@ -113,7 +113,7 @@ Test(buffers, no_buffer_is_lost_or_handed_out_twice) {
             buffer_give(out[at]);
             out[at] = out[--out_count];
         }
-        buffer_pool_tidy(&pool, now_ns += BUFFERS_LOOK_NS / 10);
+        buffer_pool_trim(&pool, now_ns += BUFFERS_TRIM_NS / 10);
     }
     end();
 }

@@ -204,7 +204,7 @@ static void destroy(struct faults_world *world) {
 }
 
 static uint32_t turn(struct faults_world *world) {
-    return transport_turn(world->transport, clock_monotonic_ns(), 5 * NS_PER_MS);
+    return transport_poll(world->transport, clock_monotonic_ns(), 5 * NS_PER_MS);
 }
 
 #define UNTIL(world, condition)                                                                    \
@@ -287,7 +287,7 @@ static void turn_at(struct faults_world *world, uint64_t now_ns, const struct fa
                     unsigned calls) {
     uint64_t deadline_ns = clock_monotonic_ns() + FAULTS_DEADLINE_S * NS_PER_S;
     while (fault->calls < calls && clock_monotonic_ns() < deadline_ns) {
-        (void)transport_turn(world->transport, now_ns, 0);
+        (void)transport_poll(world->transport, now_ns, 0);
     }
     cr_assert_eq(fault->calls, calls);
 }
@@ -297,7 +297,7 @@ static void check_pause(struct faults_world *world, const struct fault *fault) {
     uint64_t now_ns = clock_monotonic_ns();
     turn_at(world, now_ns, fault, 1);
     for (int i = 0; i < 100; i++) {
-        (void)transport_turn(world->transport, now_ns + 99 * NS_PER_MS, 0);
+        (void)transport_poll(world->transport, now_ns + 99 * NS_PER_MS, 0);
     }
     cr_assert_eq(fault->calls, 1, "it was tried again at once");
     turn_at(world, now_ns + 100 * NS_PER_MS, fault, 2);
@@ -375,10 +375,10 @@ Test(epoll_faults, an_old_kernel_waits_in_milliseconds, .timeout = CASE_LIMIT_S)
     send_numbered(world, 1, 5);
     UNTIL(world, world->arrived == 5 && world->sent == 5);
     uint64_t start_ns = clock_monotonic_ns();
-    (void)transport_turn(world->transport, start_ns, 1500 * NS_PER_US);
+    (void)transport_poll(world->transport, start_ns, 1500 * NS_PER_US);
     cr_assert_geq(clock_monotonic_ns() - start_ns, 1500 * NS_PER_US, "it woke too early");
     transport_wake(world->transport);
-    (void)transport_turn(world->transport, start_ns, TIME_NEVER);
+    (void)transport_poll(world->transport, start_ns, TIME_NEVER);
     cr_assert_eq(pwait2_fault.calls, probes, "the call that is missing is not made again");
     destroy(world);
 }

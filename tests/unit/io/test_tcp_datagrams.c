@@ -92,8 +92,8 @@ static void meet(enum henge_transport client_kind, enum henge_transport server_k
     cr_assert_neq(stream_connect(client.transport, client.endpoint, &server.bound),
                   TRANSPORT_NO_STREAM);
     while (ordinary->mismatches == 0 && clock_monotonic_ns() < deadline_ns) {
-        (void)transport_turn(client.transport, clock_monotonic_ns(), NS_PER_MS);
-        (void)transport_turn(server.transport, clock_monotonic_ns(), NS_PER_MS);
+        (void)transport_poll(client.transport, clock_monotonic_ns(), NS_PER_MS);
+        (void)transport_poll(server.transport, clock_monotonic_ns(), NS_PER_MS);
     }
     cr_expect_eq(ordinary->mismatches, 1);
     cr_expect_eq(server.mismatches, 1);

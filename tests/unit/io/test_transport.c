@@ -53,7 +53,7 @@ SOCKET_CASE(a_turn_that_is_not_behind_has_delivered_everything) {
     }
     uint32_t turns = 0;
     do {
-        (void)world_turn(world, 0);
+        (void)world_poll(world, 0);
     } while (transport_is_behind(world->transport) && ++turns < TURNS_MAX);
     cr_assert_lt(turns, TURNS_MAX);
     cr_assert_eq(world->arrivals_count, ENDPOINTS * EACH, "%u", world->arrivals_count);
@@ -95,7 +95,7 @@ SOCKET_CASE(refusals_are_reported_and_lose_no_datagram) {
         cr_expect_eq(world->last_refused_endpoint, a);
         cr_expect_eq(memcmp(&world->last_refused, &nobody, sizeof(nobody)), 0);
         world_settle(world);
-        cr_expect_eq(world_turn(world, 0), 0, "nothing is left to be told");
+        cr_expect_eq(world_poll(world, 0), 0, "nothing is left to be told");
         world_destroy(world);
     }
 }
@@ -118,7 +118,7 @@ SOCKET_CASE(a_storm_of_refusals_does_not_stop_receiving) {
     }
     world_settle(world);
     const uint64_t cpu = (uint64_t)clock();
-    (void)world_turn(world, 300 * NS_PER_MS);
+    (void)world_poll(world, 300 * NS_PER_MS);
     cr_expect_lt((uint64_t)clock() - cpu, CLOCKS_PER_SEC / 10, "it does not spin");
     (void)close(outside);
     world_destroy(world);
@@ -170,7 +170,7 @@ SOCKET_CASE(forged_icmp_errors_do_not_stop_receiving) {
             for (int i = 0; i < 8; i++) {
                 cr_assert(forged_icmp(raw, &bound, codes[round % 3]));
             }
-            (void)world_turn(world, NS_PER_MS);
+            (void)world_poll(world, NS_PER_MS);
         }
         cr_assert_eq(world->arrivals_count, round);
     }

@@ -155,7 +155,7 @@ SOCKET_CASE(accepting_resumes_when_descriptors_are_free_again) {
     const uint64_t end = clock_monotonic_ns() + 300 * NS_PER_MS;
     uint32_t turns = 0;
     while (clock_monotonic_ns() < end) {
-        (void)world_turn(world, 20 * NS_PER_MS);
+        (void)world_poll(world, 20 * NS_PER_MS);
         turns++;
     }
     cr_assert(turns < 100, "%u turns", turns);

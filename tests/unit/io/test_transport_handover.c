@@ -81,7 +81,7 @@ static void *go_on(void *argument) {
     const uint32_t endpoint = open_for_streams(world);
     int descriptor;
     while ((descriptor = atomic_load(&successor->descriptor)) < 0) {
-        (void)world_turn(world, TIME_NEVER);
+        (void)world_poll(world, TIME_NEVER);
     }
     world->reads_streams = true;
     world->writes_bytes = successor->bytes;
@@ -196,16 +196,16 @@ CASE(the_callers_descriptor_ends_a_turn) {
         for (int round = 0; round < 3; round++) {
             pthread_t thread;
             cr_assert_eq(pthread_create(&thread, NULL, wake_later, &descriptor), 0);
-            (void)world_turn(world, TIME_NEVER);
+            (void)world_poll(world, TIME_NEVER);
             cr_assert_eq(pthread_join(thread, NULL), 0);
-            (void)world_turn(world, 0);
+            (void)world_poll(world, 0);
             wake(descriptor);
-            (void)world_turn(world, TIME_NEVER);
+            (void)world_poll(world, TIME_NEVER);
         }
         const uint64_t end = clock_monotonic_ns() + 100 * NS_PER_MS;
         uint32_t turns = 0;
         for (; clock_monotonic_ns() < end; turns++) {
-            (void)world_turn(world, 10 * NS_PER_MS);
+            (void)world_poll(world, 10 * NS_PER_MS);
         }
         cr_expect_leq(turns, 20, "%u turns", turns);
         world_destroy(world);

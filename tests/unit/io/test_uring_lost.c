@@ -110,7 +110,7 @@ Test(uring_lost, every_send_is_reported_and_receiving_goes_on, .timeout = CASE_L
         for (uint32_t i = 0; i < SENDS; i++) {
             sent += world_send(world, endpoints[i % 2], &bound[1 - i % 2], 100 + i, i);
         }
-        (void)world_turn(world, NS_PER_MS);
+        (void)world_poll(world, NS_PER_MS);
         transport_wake(world->transport);
     }
     cr_assert_gt(lost_count, ROUNDS / 10);
@@ -131,7 +131,7 @@ Test(uring_lost, every_stream_ends_and_new_ones_are_accepted, .timeout = CASE_LI
         if (round % 10 == 0) {
             (void)world_connect(world, endpoints[round / 10 % 2], &bound[1 - round / 10 % 2]);
         }
-        (void)world_turn(world, NS_PER_MS);
+        (void)world_poll(world, NS_PER_MS);
         for (uint32_t i = 0; i < WORLD_STREAMS_MAX; i++) {
             if (world->streams[i].is_open && world->streams[i].has_ended) {
                 stream_close(world->transport, world->streams[i].id);
@@ -164,7 +164,7 @@ Test(uring_lost, the_transport_recovers_when_all_completions_were_lost, .timeout
     loses = loses_all = true;
     for (uint32_t round = 0; round < ROUNDS; round++) {
         (void)world_send(world, endpoints[round % 2], &bound[1 - round % 2], 100, round);
-        (void)world_turn(world, NS_PER_MS);
+        (void)world_poll(world, NS_PER_MS);
     }
     loses_all = false;
     check_sound(world, endpoints, bound);
