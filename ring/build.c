@@ -1,16 +1,16 @@
 /* ring/build.c - allocates a ring and builds it from members.
  *
- * A build checks and allocates everything first. Then it fills the tables by slot (owners.c), the
- * sorted points (tokens.c, points.c) and the cells (cells.c). */
+ * A build validates and allocates everything first. It then fills the per-slot tables (owners.c),
+ * the sorted points (tokens.c, points.c) and the cells (cells.c). */
 #include "ring/ring_internal.h"
 #include <string.h>
 
-/* Room for members that come later, so that change.c can add them in place. */
+/* Spare capacity, so that change.c can add members in place. */
 enum { SPARE_PART = 16, SPARE_POINTS = 128, SPARE_SLOTS = 4, NAME_STEP_BYTES = 16 };
 
 _Static_assert(RING_POINTS_MAX < INT32_MAX, "indexes of points are 32 bits wide");
 
-/* The most that a cell has on average; the fewest are half as many, except in tiny rings. */
+/* The maximum mean number of points per cell. The minimum is half of that, except in tiny rings. */
 static size_t cell_points_for(size_t points_count, bool is_compact) {
     if (is_compact) {
         return COMPACT_POINTS_MEAN;
@@ -26,14 +26,16 @@ unsigned cell_bits_for(size_t points_count, bool is_compact) {
     return bits;
 }
 
-/* More points than the cells are meant for are useless: with so many, the ring needs more cells. */
+/* Capacity beyond what the cells are sized for is useless, since that many points need more
+ * cells. */
 static size_t points_capacity_for(size_t points_count, size_t cells_count, bool is_compact) {
     const size_t wanted = points_count + points_count / SPARE_PART + SPARE_POINTS;
     const size_t most = cell_points_for(points_count, is_compact) * cells_count;
     return wanted < most ? wanted : most;
 }
 
-/* Where the arrays begin in the block. Their alignment decreases, so no padding is needed. */
+/* The offsets of the arrays in the block. They are in decreasing order of alignment, so no padding
+ * is needed. */
 struct layout {
     size_t cells, replicas, points, hashes, starts, zones, names, end;
 };
@@ -63,7 +65,7 @@ struct henge_ring *ring_allocate(struct memory *memory, size_t slots_count, size
     if (block == NULL) {
         return NULL;
     }
-    /* In a large ring nearly every lookup would miss the TLB. */
+    /* Otherwise nearly every lookup in a large ring would miss the TLB. */
     memory_prefer_huge_pages(memory, block, at.points + points_count * sizeof(uint64_t));
     struct henge_ring *ring = (struct henge_ring *)(void *)block;
     const bool is_narrow = is_narrow_for(slots_count, points_count);
@@ -84,9 +86,10 @@ struct henge_ring *ring_allocate(struct memory *memory, size_t slots_count, size
                                 .name_bytes = (uint16_t)name_bytes,
                                 .is_compact = is_compact};
     if (is_narrow) {
-        ring->head = (struct henge_inline_ring){.layout = HENGE_INLINE_LAYOUT,
-                                                .shift = 64 - bits - CELL_PART_BITS - PART_KEY_BITS,
-                                                .parts = ring->parts};
+        ring->header =
+            (struct henge_inline_ring){.layout = HENGE_INLINE_LAYOUT,
+                                       .shift = 64 - bits - CELL_PART_BITS - PART_KEY_BITS,
+                                       .parts = ring->parts};
     }
     memset(ring->hashes, 0, slots_capacity * sizeof(*ring->hashes));
     memset(ring->zone_of_slot, 0, slots_capacity * sizeof(*ring->zone_of_slot));
@@ -131,7 +134,7 @@ static enum henge_status fill(struct memory *memory, struct henge_ring *ring,
     }
     fill_points(ring, parameters, members, scratch);
     if (!points_order_ties(ring, ring->points, ring->points_count)) {
-        return HENGE_INVALID; /* two members have one name, so nothing decides their order */
+        return HENGE_INVALID; /* duplicate names leave the order undefined */
     }
     cells_fill(ring);
     ring->up_by_slot = parameters->up_by_slot;

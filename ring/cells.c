@@ -1,14 +1,14 @@
 /* ring/cells.c - fills the cells and replica lines that lookups read, and searches their gaps.
  *
- * Cells are filled from the last to the first, and so are the entries of a cell. The owners at a
- * point follow from the owners at the next point: its own member comes first, and the member with
- * the same zone drops out, or else the last one.
+ * Cells, and the entries within a cell, are filled from last to first. The owners at a point are
+ * derived from those at the next point: the point's own member goes first, and displaces the owner
+ * in the same zone, or else the last one.
  *
  *     point            ...  b (zone 2)   a (zone 1)   c (zone 3)   b (zone 2)
  *     its 3 owners            b a c        a c b        c b ...
  *
- * So a cell depends only on its own points and on the owners at the first point after it. If these
- * owners did not change, no cell before that point changes either. cells_refill rests on this. */
+ * A cell therefore depends only on its own points and on the owners at the first point after it. If
+ * those owners are unchanged, so are all cells before that point. cells_refill relies on this. */
 #include "ring/ring_internal.h"
 #include <string.h>
 
@@ -25,16 +25,15 @@ static void fill_starts(struct henge_ring *ring) {
     }
 }
 
-/* The first three owners while they are worked out: each slot has the number of its zone in the
- * upper 16 bits. With a single zone, owners only have to be different members, so the slot itself
- * stands there. */
+/* The working form of the first three owners, with each slot's zone number in the upper 16 bits.
+ * With a single zone, owners only have to be distinct members, so the slot itself is used there. */
 struct zoned_owners {
     uint32_t first, second, third;
 };
 
 static inline uint32_t with_zone(const struct henge_ring *ring, uint32_t slot) {
-    const bool is_itself = ring->zones_count == 1 || slot == HENGE_NO_SLOT;
-    return slot | (is_itself ? slot : (uint32_t)ring->zone_of_slot[slot]) << 16;
+    const bool uses_slot = ring->zones_count == 1 || slot == HENGE_NO_SLOT;
+    return slot | (uses_slot ? slot : (uint32_t)ring->zone_of_slot[slot]) << 16;
 }
 
 /* Returns a mask: all ones or zero. */
@@ -46,8 +45,8 @@ static uint32_t pick(uint32_t mask, uint32_t one, uint32_t other) {
     return (one & mask) | (other & ~mask);
 }
 
-/* Returns the owners at a point of `own`, from those at the next point. Not for rings of two zones.
- * There is no branch, because the order of zones is random and could not be predicted. */
+/* Derives the owners at a point of `own` from those at the next point. Not for rings with two
+ * zones. Branchless, because the order of zones is random and unpredictable. */
 static inline struct zoned_owners prepend(struct zoned_owners next, uint32_t own) {
     const uint32_t has_first = have_same_zone(next.first, own);
     const uint32_t has_either = has_first | have_same_zone(next.second, own);
@@ -56,7 +55,7 @@ static inline struct zoned_owners prepend(struct zoned_owners next, uint32_t own
                                  .third = pick(has_either, next.third, next.second)};
 }
 
-/* The same for two zones. There the third owner is the next member of either zone. */
+/* Like prepend, for two zones, where the third owner is the next member of either zone. */
 static struct zoned_owners prepend_of_two_zones(const struct henge_ring *ring, size_t index,
                                                 struct zoned_owners next, uint32_t own) {
     if (own == next.first) {
@@ -71,12 +70,12 @@ static struct zoned_owners prepend_of_two_zones(const struct henge_ring *ring, s
     if (have_same_zone(next.third, next.second)) {
         return (struct zoned_owners){own, next.first, next.second};
     }
-    /* Only the points tell which of the two comes first. */
+    /* Only the points can determine which of the two comes first. */
     return (struct zoned_owners){own, next.first,
                                  with_zone(ring, ring_exact_owners(ring, index).slots[2])};
 }
 
-/* Returns the owners at the point `index`, from those at the next point. */
+/* Derives the owners at the point `index` from those at the next point. */
 static inline struct zoned_owners step_back(const struct henge_ring *ring, size_t index,
                                             struct zoned_owners next) {
     const uint32_t own = with_zone(ring, point_slot(ring->points[index]));
@@ -84,20 +83,20 @@ static inline struct zoned_owners step_back(const struct henge_ring *ring, size_
                                   : prepend(next, own);
 }
 
-/* Not memcpy, whose check of the size would cost more than the stores. */
+/* Not memcpy, whose size check would cost more than the stores. */
 typedef uint16_t sixteen_words __attribute__((vector_size(32), aligned(2), may_alias));
 
 static void fill_sixteen(void *to, uint16_t value) {
     *(sixteen_words *)to = value + (sixteen_words){0};
 }
 
-/* The points of a crowded cell that get no threshold, by their position in the cell. */
+/* The points of an overfull cell that get no threshold, by their position in the cell. */
 struct gap {
     size_t first, end;
 };
 
-/* Returns the run of surplus points that takes up the least of the circle, because the keys there
- * have to be searched for. The first point always has a threshold: see first_entry. */
+/* Returns the run of excess points that covers the smallest arc, because keys in it need a search.
+ * The first point always has a threshold (see first_entry). */
 static struct gap gap_find(const struct henge_ring *ring, size_t start, size_t count) {
     if (count <= CELL_THRESHOLDS) {
         return (struct gap){count, count};
@@ -117,8 +116,8 @@ static struct gap gap_find(const struct henge_ring *ring, size_t start, size_t c
     return (struct gap){first, first + surplus};
 }
 
-/* `owners` are those at the first point after the cell. Returns those at the first point in the
- * cell or after it. */
+/* Takes the owners at the first point after the cell, and returns those at the first point in or
+ * after it. */
 static struct zoned_owners wide_fill(struct henge_ring *ring, size_t number,
                                      struct zoned_owners owners) {
     struct ring_cell *cell = &ring->cells[number];
@@ -126,8 +125,8 @@ static struct zoned_owners wide_fill(struct henge_ring *ring, size_t number,
     const size_t start = ring->starts[number];
     const size_t count = ring->starts[number + 1] - start;
     const struct gap gap = gap_find(ring, start, count);
-    /* The entry after the cell's last point has the owners at the next point. The others after it
-     * are never read, but equal rings must be equal bytes. */
+    /* The entry after the cell's last point has the owners at the next point. Later entries are
+     * never read, but equal rings must be byte-identical. */
     fill_sixteen(cell->thresholds, INT16_MAX);
     fill_sixteen(cell->owners, (uint16_t)owners.first);
     fill_sixteen(line->seconds, (uint16_t)owners.second);
@@ -148,15 +147,15 @@ static struct zoned_owners wide_fill(struct henge_ring *ring, size_t number,
     return owners;
 }
 
-/* A cell of a narrow ring while it is filled, from the last part to the first and sixteen parts at
- * once. So there is room for parts before the first one. */
-enum { PARTS_AT_ONCE = 16 };
+/* Scratch space for a cell of a narrow ring. It is filled from the last part to the first, sixteen
+ * parts per store, so it is padded before the first part. */
+enum { PARTS_PER_STORE = 16 };
 struct narrow_cell {
-    struct henge_inline_part parts[PARTS_AT_ONCE + CELL_PARTS];
-    struct part_replicas replicas[PARTS_AT_ONCE + CELL_PARTS];
+    struct henge_inline_part parts[PARTS_PER_STORE + CELL_PARTS];
+    struct part_replicas replicas[PARTS_PER_STORE + CELL_PARTS];
 };
 
-/* Gives the parts from `first` to `last` to these owners, and some before them. */
+/* Assigns the parts from `first` to `last` to these owners. May also overwrite earlier parts. */
 static inline void parts_fill(struct narrow_cell *cell, size_t first, size_t last,
                               struct zoned_owners owners) {
     const struct henge_inline_part whole = {PART_WHOLE, (uint8_t)owners.first};
@@ -164,26 +163,27 @@ static inline void parts_fill(struct narrow_cell *cell, size_t first, size_t las
     uint16_t part, replicas;
     memcpy(&part, &whole, sizeof(part));
     memcpy(&replicas, &others, sizeof(replicas));
-    size_t at = PARTS_AT_ONCE + last + 1;
+    size_t at = PARTS_PER_STORE + last + 1;
     do {
-        at -= PARTS_AT_ONCE;
+        at -= PARTS_PER_STORE;
         fill_sixteen(&cell->parts[at], part);
         fill_sixteen(&cell->replicas[at], replicas);
-    } while (at > PARTS_AT_ONCE + first);
+    } while (at > PARTS_PER_STORE + first);
 }
 
-/* The part of a point in its cell, and below it the 8 bits of the key. */
+/* A point's part within its cell, followed by the 8 bits of its key. */
 static inline uint32_t part_and_key(const struct henge_ring *ring, size_t index) {
-    return (uint32_t)(ring->points[index] >> ring->head.shift) % (CELL_PARTS << PART_KEY_BITS);
+    return (uint32_t)(ring->points[index] >> ring->header.shift) % (CELL_PARTS << PART_KEY_BITS);
 }
 
-/* As wide_fill. */
+/* Like wide_fill, for a narrow ring. */
 static struct zoned_owners narrow_fill(struct henge_ring *ring, size_t number,
                                        struct zoned_owners owners) {
     struct narrow_cell cell;
     const size_t start = ring->starts[number];
     size_t i = ring->starts[number + 1];
-    /* The part of the point after. The ring's last part has no next one to tell who comes then. */
+    /* The part of the following point. The ring's last part has no successor to supply the next
+     * owner. */
     uint32_t above = number + 1 == ring_cells_count(ring) ? CELL_PARTS - 1 : CELL_PARTS;
     uint32_t point = i > start ? part_and_key(ring, i - 1) : 0;
     parts_fill(&cell, point >> PART_KEY_BITS, CELL_PARTS - 1, owners);
@@ -193,19 +193,19 @@ static struct zoned_owners narrow_fill(struct henge_ring *ring, size_t number,
         const uint32_t before = has_more * part_and_key(ring, i - has_more);
         owners = step_back(ring, i, owners);
         parts_fill(&cell, before >> PART_KEY_BITS, part, owners);
-        cell.parts[PARTS_AT_ONCE + part].threshold =
+        cell.parts[PARTS_PER_STORE + part].threshold =
             part == above ? PART_SEARCH_POINTS : (uint8_t)point;
         above = part;
         point = before;
     }
-    memcpy(&ring->parts[number * CELL_PARTS], &cell.parts[PARTS_AT_ONCE], RING_ALIGNMENT);
-    memcpy(&ring->part_replicas[number * CELL_PARTS], &cell.replicas[PARTS_AT_ONCE],
+    memcpy(&ring->parts[number * CELL_PARTS], &cell.parts[PARTS_PER_STORE], RING_ALIGNMENT);
+    memcpy(&ring->part_replicas[number * CELL_PARTS], &cell.replicas[PARTS_PER_STORE],
            RING_ALIGNMENT);
     return owners;
 }
 
 /* Fills one cell and its replica line. On entry `at` has the owners at the first point after the
- * cell, on return those at the first point in the cell or after it. */
+ * cell, and on return those at the first point in or after it. */
 static void cell_fill(struct henge_ring *ring, size_t number, struct first_owners *at) {
     const struct zoned_owners after = {with_zone(ring, at->slots[0]), with_zone(ring, at->slots[1]),
                                        with_zone(ring, at->slots[2])};
@@ -228,7 +228,7 @@ static uint16_t slot_of_byte(uint8_t byte) {
     return byte == NARROW_SLOTS_MAX ? (uint16_t)HENGE_NO_SLOT : byte;
 }
 
-/* The owners at the first point in a cell or after it, as the cell has them. */
+/* The owners at the first point in or after a cell, as stored in the cell. */
 static inline struct first_owners first_entry(const struct henge_ring *ring, size_t cell) {
     if (ring_is_narrow(ring)) {
         const struct part_replicas replicas = ring->part_replicas[cell * CELL_PARTS];
@@ -239,9 +239,9 @@ static inline struct first_owners first_entry(const struct henge_ring *ring, siz
                                   ring->replicas[cell].thirds[0]}};
 }
 
-/* Returns whether the cells before a point can stay as they are: the owners at the point are the
- * same members as before, in the same zones, and the owners before it follow from them. The last is
- * not so with two zones, if the third owner has the first one's zone: see prepend_of_two_zones. */
+/* True if the cells before a point need no update: the owners at the point are the same members in
+ * the same zones, and they determine the owners before it. The latter does not hold with two zones
+ * if the third owner is in the first one's zone (see prepend_of_two_zones). */
 static bool is_unaffected(const struct henge_ring *ring, const uint8_t *change_of_slot,
                           const struct first_owners *old, const struct first_owners *new) {
     for (size_t i = 0; i < TABLE_OWNERS; i++) {
@@ -269,8 +269,8 @@ static size_t last_marked(const uint64_t *marks, size_t end) {
     return end;
 }
 
-/* Goes from the last marked cell to the first. A cell marks the one before it if its first owners
- * change. When a ring gets or loses its second or third zone, that happens in every cell. */
+/* Works from the last marked cell to the first. A cell whose first owners change marks its
+ * predecessor. When a ring gains or loses its second or third zone, this affects every cell. */
 void cells_refill(struct henge_ring *ring, uint64_t *marks, const uint8_t *change_of_slot) {
     const size_t cells = ring_cells_count(ring);
     const struct first_owners after_last = ring_exact_owners(ring, 0);
@@ -295,8 +295,8 @@ void cells_refill(struct henge_ring *ring, uint64_t *marks, const uint8_t *chang
 /* A longer gap, as in a compact ring, gets a binary search. */
 enum { GAP_WALK_MAX = 16 };
 
-/* Finds the points of the gap that are at or after the hash, by their indexes in the ring. False:
- * the key equals the threshold, or the gap is long. */
+/* Finds the ring indexes of the gap's points that are at or after the hash. Returns false if the
+ * key equals the threshold or the gap is long. */
 static inline bool gap_rest(const struct henge_ring *ring, uint64_t hash, size_t entry,
                             struct gap *rest_out) {
     const size_t cell = hash >> ring->shift;
@@ -307,7 +307,7 @@ static inline bool gap_rest(const struct henge_ring *ring, uint64_t hash, size_t
     }
     size_t at = first;
     for (size_t i = first; i < end; i++) {
-        at += ring->points[i] < (hash & POINT_TOKEN_MASK); /* no jump has to wait for the points */
+        at += ring->points[i] < (hash & POINT_TOKEN_MASK); /* no branch depends on the loads */
     }
     *rest_out = (struct gap){at, end};
     return true;
@@ -324,7 +324,7 @@ uint32_t cell_search_owner(const struct henge_ring *ring, uint64_t hash, size_t 
                                               : ring_exact_owner(ring, hash);
 }
 
-/* The entry of a gap has the second and third owner at the point after it. */
+/* A gap's entry has the second and third owners at the point after it. */
 enum henge_status cell_search_route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
                                     struct henge_route *route_out, size_t entry) {
     struct gap rest;

@@ -1,41 +1,41 @@
-/* ring/change.c - changes a ring to have other members, without building it anew.
+/* ring/change.c - updates a ring's members incrementally, without a rebuild.
  *
- * A ring keeps a hash of each owner (owner_hash). So it is compared with the wanted members as they
- * are now, and nobody has to record what happened since it was built:
+ * A ring stores a hash of each owner (owner_hash), so it can be compared directly with the desired
+ * members and needs no change log:
  *
- *     compare       which slots differ
- *     find points   those to remove, by a scan for these slots; those to add, from the tokens
- *     owners.c      names, zones and hashes of these slots
+ *     compare       find the slots that differ
+ *     find points   those to remove, by scanning for these slots; those to add, from the tokens
+ *     owners.c      update the names, zones and hashes of these slots
  *     points.c      remove and insert
- *     cells.c       fill the cells that lost or got a point, and those before them that are
- *                   affected
+ *     cells.c       refill the cells that lost or gained a point, and affected ones before them
  *
- * Invariant: all memory is allocated, and HENGE_FULL is found out, before the first write. */
+ * Invariant: all allocations, and the check for HENGE_FULL, precede the first write. */
 #include "ring/ring_internal.h"
 #include <string.h>
 
-/* 8 slots and an eighth of the members may differ. Beyond that a build is about as fast. */
+/* Up to 8 slots plus an eighth of the members may differ. Beyond that, a rebuild is about as
+ * fast. */
 enum { CHANGED_MIN = 8, CHANGED_PART = 8 };
 
 struct change {
     struct memory *memory;
     struct henge_ring *ring;
-    struct ring_members members; /* that the ring is to have; slots_count covers both rings */
+    struct ring_members members; /* the desired ones; slots_count covers both rings */
     uint64_t hash_sum;           /* of all members, for the fingerprint */
 
-    /* By slot, in one block that begins with members.index_of_slot. */
+    /* Per-slot arrays, in one block that starts with members.index_of_slot. */
     size_t by_slot_bytes;
     uint16_t *changed; /* the slots that differ */
     size_t changed_count;
     uint8_t *change_of_slot; /* enum slot_change */
-    size_t kept_count;       /* points of owners that do not differ */
+    size_t kept_count;       /* points of unchanged owners */
 
-    /* Points, in one block that begins with `added`. */
+    /* Point arrays, in one block that starts with `added`. */
     size_t points_bytes;
     uint64_t *added;
     size_t added_count;
-    uint64_t *scratch; /* as many words as there are added points */
-    uint64_t *marks;   /* one bit for each cell: to be filled again */
+    uint64_t *scratch; /* one word per added point */
+    uint64_t *marks;   /* one bit per cell, set if it must be refilled */
     uint32_t *removed; /* indexes, ascending */
     size_t removed_count;
 };
@@ -74,7 +74,8 @@ static enum henge_status index_by_slot(struct change *change) {
     return members_index(&change->members);
 }
 
-/* Lists the slots that differ. HENGE_FULL: too many, or the ring has no room for a name. */
+/* Lists the slots that differ. Returns HENGE_FULL if there are too many, or if a name does not
+ * fit. */
 static enum henge_status compare(struct change *change) {
     for (size_t slot = 0; slot < change->members.slots_count; slot++) {
         const uint16_t index = change->members.index_of_slot[slot];
@@ -144,8 +145,8 @@ static void find_added(struct change *change, const struct ring_parameters *para
     points_sort(change->added, change->scratch, change->added_count);
 }
 
-/* Drops the points that would be removed and added again: if a member only changes its weight, most
- * of its points stay. Both lists are sorted, so one pass over them is enough. */
+/* Skips the points that would be removed and added again. If a member only changes its weight, most
+ * of its points stay. Both lists are sorted, so one pass is enough. */
 static void keep_common(struct change *change) {
     size_t removed = 0, removed_left = 0;
     size_t added = 0, added_left = 0;
@@ -171,8 +172,7 @@ static void keep_common(struct change *change) {
     change->added_count = added_left;
 }
 
-static enum henge_status carry_out(struct change *change,
-                                   const struct ring_parameters *parameters) {
+static enum henge_status execute(struct change *change, const struct ring_parameters *parameters) {
     struct henge_ring *ring = change->ring;
     find_removed(change);
     find_added(change, parameters);
@@ -191,7 +191,7 @@ static enum henge_status carry_out(struct change *change,
     return HENGE_OK;
 }
 
-/* Everything up to the first write. */
+/* Everything that precedes the first write. */
 static enum henge_status prepare(struct change *change) {
     change->members.slots_count = larger_of(change->members.slots_count, change->ring->slots_count);
     enum henge_status status = index_by_slot(change);
@@ -201,7 +201,7 @@ static enum henge_status prepare(struct change *change) {
     return status == HENGE_OK ? allocate_points(change) : status;
 }
 
-/* Returns whether a ring of these members has as many cells, of the same kind. */
+/* True if a ring of these members would have the same number and kind of cells. */
 static bool has_same_cells(const struct henge_ring *ring, const struct ring_parameters *parameters,
                            const struct ring_members *members) {
     return ring->is_compact == parameters->is_compact &&
@@ -209,8 +209,8 @@ static bool has_same_cells(const struct henge_ring *ring, const struct ring_para
            is_narrow_for(members->slots_count, members->points_count) == ring_is_narrow(ring);
 }
 
-static bool has_room(const struct henge_ring *ring, const struct ring_parameters *parameters,
-                     const struct ring_members *members) {
+static bool has_capacity(const struct henge_ring *ring, const struct ring_parameters *parameters,
+                         const struct ring_members *members) {
     return members->slots_count <= ring->slots_capacity &&
            members->points_count <= ring->points_capacity &&
            has_same_cells(ring, parameters, members);
@@ -223,13 +223,13 @@ enum henge_status ring_apply(struct memory *memory, struct henge_ring *ring,
     if (members_measure(members, count, &change.members) != HENGE_OK) {
         return HENGE_INVALID;
     }
-    if (!has_room(ring, parameters, &change.members)) {
+    if (!has_capacity(ring, parameters, &change.members)) {
         return HENGE_FULL;
     }
     const size_t slots_count = change.members.slots_count;
     enum henge_status status = prepare(&change);
     if (status == HENGE_OK) {
-        status = carry_out(&change, parameters);
+        status = execute(&change, parameters);
     }
     memory_release(memory, change.added, change.points_bytes, HENGE_MEMORY_RING);
     memory_release(memory, change.members.index_of_slot, change.by_slot_bytes, HENGE_MEMORY_RING);
@@ -242,7 +242,7 @@ enum henge_status ring_apply(struct memory *memory, struct henge_ring *ring,
     return status;
 }
 
-/* Copies a ring, with room for `members` as well. */
+/* Copies a ring, with enough capacity for `members` as well. */
 static struct henge_ring *copy(struct memory *memory, const struct henge_ring *old,
                                const struct ring_members *members) {
     const size_t slots = old->slots_count;

@@ -1,16 +1,16 @@
-/* ring/diff.c - finds what moves between two rings: one walk around the circle over both.
+/* ring/diff.c - finds the ranges that move between two rings, in a single walk over both.
  *
  *     old   ----A--------B-----------C---
  *     new   ----A---D----B-------E-------      a step ends at every token of either ring
  *
- * Within a step, all hashes have the same owners in each ring. Steps with the same old and new
- * owners form a group, and a group whose old and new owners differ is a move. The walk starts where
- * a group starts, so that it cuts none in two, and makes one turn. Owners are compared by name,
- * because slots mean something in their own ring only. Nothing is allocated.
+ * Within a step, all hashes have the same owners in each ring. Consecutive steps with the same old
+ * and new owners form a group, and a group whose old and new owners differ is a move. The walk
+ * starts at a group boundary, so that no group is split, and goes around once. Owners are compared
+ * by name, because slots are local to a ring. Nothing is allocated.
  *
- * Cost: the owners are not searched anew at each point. They stay until the walk passes the first
- * of them. So the next member of a rare zone is searched once for each of its points, not once for
- * each point of the ring. */
+ * The owners are maintained incrementally rather than recomputed at each point: they stay valid
+ * until the walk passes the first of them. The search for the next member of a rare zone therefore
+ * runs once per point of that zone, not once per point of the ring. */
 #include "ring/ring_internal.h"
 #include <string.h>
 
@@ -35,8 +35,8 @@ static bool contains(const uint16_t *items, uint32_t count, uint16_t item) {
     return false;
 }
 
-/* Returns the first point from `index` on whose zone is not one of these owners'. There must be
- * one. */
+/* Returns the first point from `index` on whose zone differs from those of these owners. One must
+ * exist. */
 static uint32_t find_other_zone(const struct henge_ring *ring, uint32_t index,
                                 const uint16_t *slots, uint32_t count) {
     uint16_t zones[HENGE_ROUTE_OWNERS_MAX];
@@ -49,7 +49,7 @@ static uint32_t find_other_zone(const struct henge_ring *ring, uint32_t index,
     return index;
 }
 
-/* Makes the member of a point the owner number `at`. */
+/* Sets owner number `at` to the member of a point. */
 static void owner_set(struct henge_ring_diff_side *side, uint32_t at, uint32_t point) {
     side->places[at] = point;
     side->slots[at] = (uint16_t)point_slot(side->ring->points[point]);
@@ -77,13 +77,13 @@ static void owners_begin(struct henge_ring_diff_side *side, uint32_t count) {
     repeats_find(side, side->zones_count, side->index);
 }
 
-/* How many points it is from the walk's point to this one, clockwise. */
+/* The clockwise distance, in points, from the walk's position to this point. */
 static uint32_t distance_to(const struct henge_ring_diff_side *side, uint32_t point) {
     return point >= side->index ? point - side->index
                                 : point + (side->ring->points_count - side->index);
 }
 
-/* Inserts an owner into owners first .. at - 1, which are in the order of the walk. */
+/* Inserts an owner among owners first .. at - 1, which are in walk order. */
 static void owner_insert(struct henge_ring_diff_side *side, uint32_t first, uint32_t at,
                          uint32_t point) {
     for (; at > first && distance_to(side, side->places[at - 1]) > distance_to(side, point); at--) {
@@ -92,9 +92,9 @@ static void owner_insert(struct henge_ring_diff_side *side, uint32_t first, uint
     owner_set(side, at, point);
 }
 
-/* Updates the owners that repeat a zone, after `added` has become the first of its zone in place of
- * `removed`, whose point was passed. Before the last of these owners, only `removed` itself can be
- * new, at its next point. */
+/* Updates the owners that repeat a zone, after the walk has passed the point of `removed` and
+ * `added` has replaced it as the first of its zone. Before the last of these owners, the only
+ * possible new one is `removed` itself, at its next point. */
 static void repeats_next(struct henge_ring_diff_side *side, uint16_t removed, uint16_t added) {
     const uint32_t first = side->zones_count;
     uint32_t found = first;
@@ -115,9 +115,9 @@ static void repeats_next(struct henge_ring_diff_side *side, uint16_t removed, ui
     repeats_find(side, found, last);
 }
 
-/* Goes to the next point. The first owner is the member of the present point, so it drops out. It
- * is replaced by the next member whose zone is not that of an owner that stays; this may be the
- * zone of the member that drops out. */
+/* Advances to the next point. The first owner is the member of the current point, so it drops out.
+ * It is replaced by the next member whose zone differs from those of the remaining owners, which
+ * may be the zone that has just been vacated. */
 static void owners_next(struct henge_ring_diff_side *side) {
     const uint32_t staying = side->zones_count - 1;
     const uint16_t removed = side->slots[0];
@@ -131,7 +131,7 @@ static void owners_next(struct henge_ring_diff_side *side) {
     }
 }
 
-/* Returns how far it is to the next token of a side: the whole circle if the walk is at it now. */
+/* The distance to a side's next token, which is the whole circle if the walk is already there. */
 static uint64_t distance(const struct henge_ring_diff_cursor *cursor, int side) {
     const struct henge_ring *ring = cursor->sides[side].ring;
     if (ring->points_count == 0) {
@@ -141,7 +141,7 @@ static uint64_t distance(const struct henge_ring_diff_cursor *cursor, int side) 
     return steps == 0 ? CIRCLE : steps;
 }
 
-/* Goes to the first point of a side after its present token. */
+/* Advances a side to its first point after the current token. */
 static void pass_token(struct henge_ring_diff_cursor *cursor, int side) {
     struct henge_ring_diff_side *passed = &cursor->sides[side];
     if (passed->ring->points_count == 0) {
@@ -173,12 +173,12 @@ static bool has_owners(const struct henge_ring_diff_cursor *cursor, int side, ui
            memcmp(cursor->sides[side].slots, slots, count * sizeof(*slots)) == 0;
 }
 
-/* Counts empty ranges, too: several points may have the same token. */
+/* Includes empty ranges, since several points may have the same token. */
 static uint32_t ranges_between(const struct henge_ring_diff_side *side, uint32_t last) {
     return side->index >= last ? side->index - last : side->index + side->ring->points_count - last;
 }
 
-/* Walks to the end of the group that begins at the cursor, and describes the group. */
+/* Walks to the end of the group that starts at the cursor, and describes the group. */
 static void take_group(struct henge_ring_diff_cursor *cursor, struct henge_ring_move *group) {
     memset(group, 0, sizeof(*group));
     group->after = last_hash_of(cursor->at);
@@ -200,14 +200,14 @@ static void take_group(struct henge_ring_diff_cursor *cursor, struct henge_ring_
     } while (cursor->left > 0 && has_owners(cursor, OLD, group->old_count, group->old_slots) &&
              has_owners(cursor, NEW, group->new_count, group->new_slots));
     group->until = last_hash_of(cursor->at);
-    /* A group around the whole circle ends in the range where it began. */
+    /* A group that spans the whole circle ends in the range where it started. */
     const uint32_t old_all = cursor->sides[OLD].ring->points_count;
     const uint32_t new_all = cursor->sides[NEW].ring->points_count;
     group->old_ranges = group->old_ranges < old_all ? group->old_ranges : old_all;
     group->new_ranges = group->new_ranges < new_all ? group->new_ranges : new_all;
 }
 
-/* Returns a token of one of the rings, where the walk can begin; 0 if both are empty. */
+/* Returns a token of either ring at which to start the walk, or 0 if both are empty. */
 static uint64_t any_token(const struct henge_ring_diff_cursor *cursor) {
     for (int side = OLD; side < SIDES; side++) {
         const struct henge_ring *ring = cursor->sides[side].ring;
@@ -237,7 +237,7 @@ enum henge_status henge_ring_diff_begin(const struct henge_ring *old_ring,
         }
     }
     struct henge_ring_move group;
-    take_group(&cursor, &group); /* a group begins where this one ends */
+    take_group(&cursor, &group); /* advances to a group boundary */
     cursor.left = CIRCLE;
     *cursor_out = cursor;
     return HENGE_OK;
@@ -303,7 +303,7 @@ static uint64_t tokens_of(const struct henge_ring_move *move) {
 
 enum henge_status henge_ring_diff(const struct henge_ring *old_ring,
                                   const struct henge_ring *new_ring, size_t count,
-                                  struct henge_ring_move *moves_out, size_t room,
+                                  struct henge_ring_move *moves_out, size_t capacity,
                                   struct henge_ring_diff_sum *sum_out) {
     struct henge_ring_diff_cursor cursor;
     if (henge_ring_diff_begin(old_ring, new_ring, count, &cursor) != HENGE_OK) {
@@ -314,7 +314,7 @@ enum henge_status henge_ring_diff(const struct henge_ring *old_ring,
     uint64_t moved = 0;
     uint64_t copied = 0; /* at most 8 * 2^48 */
     for (; henge_ring_diff_next(&cursor, &move) == HENGE_OK; moves++) {
-        if (moves_out != NULL && moves < room) {
+        if (moves_out != NULL && moves < capacity) {
             moves_out[moves] = move;
         }
         moved += tokens_of(&move);
@@ -325,5 +325,5 @@ enum henge_status henge_ring_diff(const struct henge_ring *old_ring,
                                                 .share = (double)moved / (double)CIRCLE,
                                                 .copies = (double)copied / (double)CIRCLE};
     }
-    return moves_out != NULL && moves > room ? HENGE_FULL : HENGE_OK;
+    return moves_out != NULL && moves > capacity ? HENGE_FULL : HENGE_OK;
 }

@@ -41,7 +41,7 @@ static inline uint32_t fault_peer_id(uint64_t name_hash) {
     return (uint32_t)name_hash;
 }
 
-/* Several members do not answer it, and none does. */
+/* True if several members do not answer it, and no other does. */
 static inline bool fault_report_is_isolated(const struct fault_report *report) {
     return report->peers_count > 1 && (report->flags & FAULT_NO_CONTACT) != 0;
 }

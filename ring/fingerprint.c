@@ -1,15 +1,14 @@
-/* ring/fingerprint.c - one hash of everything that decides who owns a key.
+/* ring/fingerprint.c - a hash of everything that determines key ownership.
  *
- * Nodes compare it to find out whether they have the same ring. It contains the sum of the members'
- * hashes, so their order does not matter. Slots and ring versions are not in it, because they
- * differ from node to node. A member's hash chains its fields in a fixed order: if a text moves
- * from one field to the next, the hash changes. */
+ * Nodes compare fingerprints to find out whether they have the same ring. A fingerprint includes
+ * the sum of the members' hashes, so their order does not matter. Slots and ring versions are
+ * excluded, because they differ between nodes. A member's hash chains its fields in a fixed order,
+ * so moving a string from one field to the next changes it. */
 #include "ring/ring_internal.h"
 #include "base/hash.h"
 #include <string.h>
 
-/* Choices of 0 at the end change no token, so a member with them and one without must have the same
- * hash. */
+/* Trailing zero choices change no token, so they must not change the hash either. */
 static uint64_t add_choices(uint64_t hash, const struct ring_member *member) {
     size_t bytes = member->choices_bytes;
     while (bytes > 0 && member->choices[bytes - 1] == 0) {
@@ -47,7 +46,7 @@ uint64_t ring_fingerprint_of_sum(const struct ring_parameters *parameters, uint6
     return hash64_pair(hash64_pair(RING_ALGORITHM, salt_hash), hash64_pair(sum, count));
 }
 
-/* For algorithm 1 this is the hash of the salt alone, as version 0.1.0 sends it. */
+/* For algorithm 1 this is the hash of the salt alone, which is what version 0.1.0 sends. */
 uint64_t ring_rules_hash(const uint8_t salt[16], uint64_t algorithm) {
     const uint64_t salt_hash = hash64(salt, 16);
     return algorithm == 1 ? salt_hash : hash64_pair(algorithm, salt_hash);

@@ -1,10 +1,10 @@
-/* ring/kernel.c - the lookups without vector instructions, and the choice of a kernel.
+/* ring/kernel.c - the scalar lookup kernel, and kernel selection.
  *
- * Each ring that is built gets the fastest kernel of this processor. */
+ * Each new ring gets the fastest kernel that the processor supports. */
 #include "ring/ring_internal.h"
 #include <string.h>
 
-/* Counts without a branch: no predictor can learn which threshold is the first above the key. */
+/* Branchless, because the position of the key among the thresholds is unpredictable. */
 static inline size_t cell_entry(const struct ring_cell *cell, int16_t key) {
     unsigned below = 0;
     for (unsigned i = 0; i < CELL_THRESHOLDS; i++) {
@@ -17,7 +17,7 @@ static inline size_t cell_entry(const struct ring_cell *cell, int16_t key) {
 #define KERNEL_NAME "plain"
 #include "ring/kernel_body.h"
 
-/* The fastest first. The last one runs everywhere. */
+/* Fastest first. The last one runs everywhere. */
 #ifdef __x86_64__
 static const struct ring_kernel *const kernels[] = {&kernel_avx2, &kernel_sse2, &kernel_plain};
 #else

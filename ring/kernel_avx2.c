@@ -1,7 +1,8 @@
-/* ring/kernel_avx2.c - the lookups for AVX2: all sixteen thresholds in one compare.
+/* ring/kernel_avx2.c - the AVX2 lookup kernel, which compares all sixteen thresholds in one
+ * instruction.
  *
- * The compiler may use AVX2 in every function of this file. So nothing in here may run before
- * kernel.c has found that the processor has it. */
+ * The compiler may use AVX2 anywhere in this file, so nothing in it may run until kernel.c has
+ * checked that the processor supports it. */
 #include "ring/ring_internal.h"
 
 #ifdef __x86_64__

@@ -1,11 +1,12 @@
-/* ring/kernel_body.h - the lookups in a cell, written once and compiled for each instruction set.
+/* ring/kernel_body.h - the lookup within a cell, written once and compiled for each instruction
+ * set.
  *
- * kernel_avx2.c, kernel_sse2.c and kernel.c include this file after they have defined cell_entry(),
- * KERNEL and KERNEL_NAME. cell_entry() returns how many thresholds are below the key, times two.
+ * kernel_avx2.c, kernel_sse2.c and kernel.c include this file after defining cell_entry(), KERNEL
+ * and KERNEL_NAME. cell_entry() returns twice the number of thresholds below the key.
  *
- * Any thread may call these functions. They are wait-free: the only branch is for equal tokens and
- * the gaps of crowded cells, at most one lookup in fifty. That search is limited to the points of
- * one cell. */
+ * These functions are wait-free, and any thread may call them. The only branch is for equal tokens
+ * and the gaps of overfull cells, which affect at most one lookup in fifty and lead to a search of
+ * one cell's points. */
 #ifndef RING_KERNEL_BODY_H
 #define RING_KERNEL_BODY_H
 
@@ -17,15 +18,15 @@ extern const struct ring_kernel kernel_plain;
 extern const struct ring_kernel kernel_sse2, kernel_avx2;
 #endif
 
-/* How many lookups ahead are prefetched: enough to cover a miss of the last-level cache, and few
- * enough for the load buffers of any processor. */
+/* The prefetch distance, in lookups: enough to cover a last-level cache miss, and small enough for
+ * the load buffers of any processor. */
 enum { PREFETCH_AHEAD = 12 };
 
 static inline const struct ring_cell *cell_of(const struct henge_ring *ring, uint64_t hash) {
     return &ring->cells[hash >> ring->shift];
 }
 
-/* Reads an array at an entry, which counts in bytes, as the vector compares do. To convert it to an
+/* Reads an array at a byte offset, which is what the vector compares produce. Converting it to an
  * index and back would add two steps to a dependency chain of ten. */
 static inline uint16_t at_entry(const void *array, size_t entry) {
     uint16_t value;
@@ -33,7 +34,8 @@ static inline uint16_t at_entry(const void *array, size_t entry) {
     return value;
 }
 
-/* Returns false if the key equals a threshold or lies in a gap. Then search the points. */
+/* Returns false if the key equals a threshold or lies in a gap, in which case the points must be
+ * searched. */
 static inline bool is_decided(const struct ring_cell *cell, size_t entry, int16_t key) {
     return at_entry(cell->thresholds, entry) != (uint16_t)key &&
            at_entry(cell->owners, entry) != SLOT_SEARCH_POINTS;

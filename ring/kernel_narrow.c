@@ -1,16 +1,17 @@
-/* ring/kernel_narrow.c - the lookups in narrow rings: one load and one comparison.
+/* ring/kernel_narrow.c - the lookup kernel for narrow rings, which takes one load and one
+ * comparison.
  *
- * No vector register is needed, so this is plain C for any processor. The two possible owners lie
- * beside each other. After the ring's last part comes other memory of the ring: it is loaded, but
- * not used, because a point in the last part is searched. */
+ * It needs no vector registers, so it is portable C. The two candidate owners are adjacent in
+ * memory. The ring's last part is followed by other ring data, which is loaded but never used,
+ * because a point in the last part triggers a search. */
 #include "ring/ring_internal.h"
 
 static uint32_t owner(const struct henge_ring *ring, uint64_t hash) {
     uint32_t slot;
-    return henge_inline_find(&ring->head, hash, &slot) ? slot : ring_exact_owner(ring, hash);
+    return henge_inline_find(&ring->header, hash, &slot) ? slot : ring_exact_owner(ring, hash);
 }
 
-/* The owners at a point are those at the beginning of its part, if it is the first point there. */
+/* The owners at the first point of a part are those at the start of the part. */
 __attribute__((noinline)) static enum henge_status search_route(const struct henge_ring *ring,
                                                                 uint64_t hash, uint32_t count,
                                                                 struct henge_route *route_out) {
@@ -25,7 +26,8 @@ __attribute__((noinline)) static enum henge_status search_route(const struct hen
     return ring_put_route(ring, hash, count, owners, route_out);
 }
 
-/* As henge_inline_select, and hides the key: gcc makes a jump of selections by one condition. */
+/* Like henge_inline_select, but also hides the key, since gcc would otherwise merge selections on
+ * the same condition into a branch. */
 static inline uint32_t select_owner(uint32_t threshold, uint32_t key, uint32_t next,
                                     uint32_t here) {
     __asm__("" : "+r"(key), "+r"(next), "+r"(here));
@@ -37,7 +39,7 @@ route(const struct henge_ring *ring, uint64_t hash, uint32_t count, struct henge
     const size_t index = ring_part_index(ring, hash);
     const struct henge_inline_part *part = &ring->parts[index];
     const struct part_replicas *replicas = &ring->part_replicas[index];
-    const uint8_t key = (uint8_t)(hash >> ring->head.shift);
+    const uint8_t key = (uint8_t)(hash >> ring->header.shift);
     if (__builtin_expect(part->threshold == key || part->threshold == PART_SEARCH_POINTS, 0)) {
         return search_route(ring, hash, count, route_out);
     }
@@ -62,12 +64,12 @@ static void owner_many(const struct henge_ring *ring, const uint64_t *hashes, si
 }
 
 static inline bool find_owner(const struct henge_ring *ring, uint64_t hash, uint32_t *slot_out) {
-    return henge_inline_find(&ring->head, hash, slot_out);
+    return henge_inline_find(&ring->header, hash, slot_out);
 }
 
 static inline uint32_t second_owner(const struct henge_ring *ring, uint64_t hash) {
     const size_t index = ring_part_index(ring, hash);
-    const uint8_t key = (uint8_t)(hash >> ring->head.shift);
+    const uint8_t key = (uint8_t)(hash >> ring->header.shift);
     return ring->part_replicas[index + (ring->parts[index].threshold < key)].second;
 }
 

@@ -15,7 +15,8 @@ static inline uint64_t with_fence(const struct primary_lookup *lookup, uint64_t 
     return since_epoch > fence ? since_epoch : fence;
 }
 
-/* Returns the epoch since which the first owner has been up. 0: it is not, or needs a search. */
+/* Returns the epoch since which the first owner has been up, or 0 if it is not up or a search is
+ * needed. */
 static inline uint64_t try_first(const struct primary_lookup *lookup, uint64_t hash,
                                  uint32_t *slot_out) {
     const bool is_found = find_owner(lookup->ring, hash, slot_out);
@@ -23,8 +24,8 @@ static inline uint64_t try_first(const struct primary_lookup *lookup, uint64_t h
 }
 
 /* After try_first has failed: searches for the first owner, or takes the second if that is up. */
-__attribute__((always_inline)) static inline uint64_t try_again(const struct primary_lookup *lookup,
-                                                                uint64_t hash, uint32_t *slot_out) {
+__attribute__((always_inline)) static inline uint64_t
+retry_lookup(const struct primary_lookup *lookup, uint64_t hash, uint32_t *slot_out) {
     if (!find_owner(lookup->ring, hash, slot_out)) {
         *slot_out = owner(lookup->ring, hash);
         return lookup->table.up_since[*slot_out];
@@ -46,10 +47,10 @@ static inline uint32_t answer(uint32_t slot, uint64_t since_epoch, uint64_t *sin
     return slot;
 }
 
-__attribute__((noinline)) static uint32_t primary_again(const struct primary_lookup *lookup,
+__attribute__((noinline)) static uint32_t primary_retry(const struct primary_lookup *lookup,
                                                         uint64_t hash, uint64_t *since_epoch_out) {
     uint32_t slot = 0;
-    const uint64_t since_epoch = try_again(lookup, hash, &slot);
+    const uint64_t since_epoch = retry_lookup(lookup, hash, &slot);
     return since_epoch == 0 ? primary_search(lookup, hash, since_epoch_out)
                             : answer(slot, with_fence(lookup, hash, since_epoch), since_epoch_out);
 }
@@ -59,15 +60,15 @@ static uint32_t primary(const struct primary_lookup *lookup, uint64_t hash,
     uint32_t slot = 0;
     const uint64_t since_epoch = try_first(lookup, hash, &slot);
     if (__builtin_expect(since_epoch == 0, 0)) {
-        return primary_again(lookup, hash, since_epoch_out);
+        return primary_retry(lookup, hash, since_epoch_out);
     }
     return answer(slot, with_fence(lookup, hash, since_epoch), since_epoch_out);
 }
 
 __attribute__((noinline)) static enum henge_status
-admit_again(const struct primary_lookup *lookup, uint64_t hash, uint32_t sender, uint64_t epoch) {
+admit_retry(const struct primary_lookup *lookup, uint64_t hash, uint32_t sender, uint64_t epoch) {
     uint32_t slot = 0;
-    const uint64_t since_epoch = try_again(lookup, hash, &slot);
+    const uint64_t since_epoch = retry_lookup(lookup, hash, &slot);
     return since_epoch == 0 ? primary_search_admit(lookup, hash, sender, epoch)
                             : primary_check(lookup, with_fence(lookup, hash, since_epoch),
                                             sender == slot, epoch);
@@ -78,7 +79,7 @@ static enum henge_status admit(const struct primary_lookup *lookup, uint64_t has
     uint32_t slot = 0;
     const uint64_t since_epoch = try_first(lookup, hash, &slot);
     if (__builtin_expect(since_epoch == 0, 0)) {
-        return admit_again(lookup, hash, sender, epoch);
+        return admit_retry(lookup, hash, sender, epoch);
     }
     return primary_check(lookup, with_fence(lookup, hash, since_epoch), sender == slot, epoch);
 }

@@ -1,10 +1,12 @@
-/* ring/kernel_sse2.c - the lookups for any x86-64 processor: two compares of eight thresholds. */
+/* ring/kernel_sse2.c - the lookup kernel for any x86-64 processor, which uses two compares of eight
+ * thresholds. */
 #include "ring/ring_internal.h"
 
 #ifdef __x86_64__
 #include <emmintrin.h>
 
-/* The thresholds ascend, so those below the key set the lowest bits. The sixteenth never does. */
+/* The thresholds are sorted, so those below the key set the lowest bits. The sixteenth never
+ * does. */
 static inline size_t cell_entry(const struct ring_cell *cell, int16_t key) {
     const __m128i wanted = _mm_set1_epi16(key);
     const __m128i *halves = (const __m128i *)(const void *)cell->thresholds;

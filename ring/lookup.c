@@ -1,7 +1,7 @@
-/* ring/lookup.c - the primary owner of a key, and questions about a ring as a whole.
+/* ring/lookup.c - finds the first owner of a key, and answers queries about a ring as a whole.
  *
  * A lookup hashes the key and calls the ring's kernel, which reads one cell (ring_internal.h). If
- * the cell cannot decide, the kernel calls the exact search in here. */
+ * the cell is not conclusive, the kernel falls back to the exact search in this file. */
 #include "ring/ring_internal.h"
 #include "base/hash.h"
 #include <string.h>
@@ -33,8 +33,8 @@ enum henge_status henge_fence(const struct henge_ring *ring, uint64_t fingerprin
     return fingerprint == ring->fingerprint ? HENGE_OK : HENGE_STALE;
 }
 
-/* A binary search among the points of one cell. Its steps have no branch, because no predictor can
- * learn in which half a hash is. */
+/* A binary search among the points of one cell. It is branchless, because the comparisons are
+ * unpredictable. */
 size_t ring_point_index(const struct henge_ring *ring, uint64_t hash) {
     const uint64_t target = hash & POINT_TOKEN_MASK; /* a point with this token is not below it */
     size_t low = ring->starts[hash >> ring->shift];
@@ -120,11 +120,11 @@ enum henge_status henge_ring_range_at(const struct henge_ring *ring, size_t inde
 }
 
 size_t henge_ring_ranges_of(const struct henge_ring *ring, uint32_t slot, uint32_t *ranges_out,
-                            size_t room) {
+                            size_t capacity) {
     size_t count = 0;
     for (uint32_t i = 0; i < ring->points_count; i++) {
         if (point_slot(ring->points[i]) == slot) {
-            if (count < room) {
+            if (count < capacity) {
                 ranges_out[count] = i;
             }
             count++;

@@ -10,8 +10,8 @@
 enum {
     FORMAT = 1,
     HEADER_BYTES = 1 + 4,
-    NUMBERS_BYTES = 2 + 2 + 1 + 1,           /* vnodes, weight, ring state, bytes of the choices */
-    MEMBER_BYTES_MIN = 2 + 3 + NUMBERS_BYTES /* a name of one byte, three empty labels */
+    NUMBERS_BYTES = 2 + 2 + 1 + 1,           /* vnodes, weight, ring state, length of the choices */
+    MEMBER_BYTES_MIN = 2 + 3 + NUMBERS_BYTES /* a one-byte name and three empty labels */
 };
 
 /* --- Writing --- */
@@ -20,7 +20,7 @@ static const char *text_of(const char *text) {
     return text == NULL ? "" : text;
 }
 
-/* What henge_ring_build allows, and labels as members have them. */
+/* Applies the rules of henge_ring_build, and the label limits of cluster members. */
 static const char *problem_of(const struct henge_ring_member *members, size_t index) {
     const char *problem = ring_caller_member_problem(members, index);
     if (problem != NULL) {
@@ -42,15 +42,15 @@ static int compare_names(const void *left, const void *right) {
     return strcmp(first->name, second->name);
 }
 
-/* Copies the caller's members, in order of name, without choices of 0 at the end: they say nothing.
- */
+/* Copies the caller's members in name order, without trailing zero choices, which have no
+ * effect. */
 static enum henge_status take(const struct henge_ring_member *members, size_t count,
-                              struct henge_ring_member *taken, char *reason, size_t room) {
+                              struct henge_ring_member *taken, char *reason, size_t capacity) {
     uint64_t points = 0;
     for (size_t i = 0; i < count; i++) {
         const char *problem = problem_of(members, i);
         if (problem != NULL) {
-            snprintf(reason, room, "member %zu: %s", i, problem);
+            snprintf(reason, capacity, "member %zu: %s", i, problem);
             return HENGE_INVALID;
         }
         taken[i] = ring_caller_member(members, i);
@@ -60,7 +60,7 @@ static enum henge_status take(const struct henge_ring_member *members, size_t co
         points += (uint64_t)taken[i].vnodes * taken[i].weight;
     }
     if (points > RING_POINTS_MAX) {
-        snprintf(reason, room,
+        snprintf(reason, capacity,
                  "%" PRIu64 " virtual nodes in total (vnodes * weight); the limit is "
                  "%d",
                  points, RING_POINTS_MAX);
@@ -69,7 +69,7 @@ static enum henge_status take(const struct henge_ring_member *members, size_t co
     qsort(taken, count, sizeof(*taken), compare_names);
     for (size_t i = 1; i < count; i++) {
         if (strcmp(taken[i - 1].name, taken[i].name) == 0) {
-            snprintf(reason, room, "two members are named '%s'", taken[i].name);
+            snprintf(reason, capacity, "two members are named '%s'", taken[i].name);
             return HENGE_INVALID;
         }
     }

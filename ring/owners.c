@@ -1,7 +1,7 @@
-/* ring/owners.c - the tables by slot: which member owns points there, and in which zone it is.
+/* ring/owners.c - the per-slot tables: the member that owns a slot's points, and its zone.
  *
- * A ring does not keep the names of zones. It numbers them: a zone's number is the lowest slot in
- * it. Only equality matters, so nothing that other nodes see depends on these numbers. */
+ * A ring does not store zone names. Instead, a zone is numbered by its lowest slot. Only equality
+ * matters, so nothing that other nodes see depends on these numbers. */
 #include "ring/ring_internal.h"
 #include "base/hash.h"
 #include "base/map.h"
@@ -53,11 +53,11 @@ static void owner_set(struct henge_ring *ring, size_t slot, const struct ring_me
     ring->members_count++;
 }
 
-/* Gives a slot the number of its zone. Slots come in ascending order, so the first of a zone is the
- * lowest. `first_slots` maps the hash of a zone's name to that slot. */
+/* Assigns a slot its zone number. Slots are visited in ascending order, so the first in a zone is
+ * the lowest. `first_slots` maps the hash of a zone's name to that slot. */
 static bool zone_set(struct henge_ring *ring, struct map *first_slots,
                      const struct ring_members *members, const struct ring_member *member) {
-    /* If two names have the same hash, the later one takes the next free key. */
+    /* On a hash collision, the later name takes the next free key. */
     for (uint64_t key = hash64_text(member->zone);; key++) {
         const uint32_t *first = map_find(first_slots, key);
         if (first == NULL) {
@@ -105,8 +105,8 @@ static const char *zone_name(const struct henge_ring *ring, const struct ring_me
     return NULL;
 }
 
-/* Returns whether the slot's member keeps its name and its zone. If no unchanged member tells the
- * name of the old zone, it counts as another one; that costs a little time and is never wrong. */
+/* True if the slot's member keeps its name and zone. If no unchanged member supplies the name of
+ * the old zone, the zone counts as changed, which costs a little time but is always safe. */
 static bool keeps_name_and_zone(const struct henge_ring *ring, const struct ring_members *members,
                                 const uint8_t *change_of_slot, uint16_t slot) {
     const struct ring_member *member = owner_of_slot(members, slot);
@@ -117,7 +117,7 @@ static bool keeps_name_and_zone(const struct henge_ring *ring, const struct ring
     return zone != NULL && strcmp(zone, member->zone) == 0;
 }
 
-/* Gives a zone another number. None of its members has a slot below `first`. */
+/* Renumbers a zone, none of whose members has a slot below `first`. */
 static void zone_renumber(struct henge_ring *ring, const struct ring_members *members,
                           uint16_t zone, size_t first, uint16_t number) {
     for (size_t slot = first; slot < members->slots_count; slot++) {
@@ -137,7 +137,7 @@ static void owner_remove(struct henge_ring *ring, const struct ring_members *mem
     if (zone != slot) {
         return;
     }
-    /* It gave the zone its number: the next member does so now. */
+    /* The zone was numbered by this slot, so renumber it by its next member. */
     for (size_t next = (size_t)slot + 1; next < members->slots_count; next++) {
         if (is_in_zone(ring, next, zone)) {
             zone_renumber(ring, members, zone, next, (uint16_t)next);
@@ -167,8 +167,8 @@ static void owner_add(struct henge_ring *ring, const struct ring_members *member
     owner_set(ring, slot, member);
 }
 
-/* All changed owners are removed before any is added. So every owner that is still in the ring is
- * one of `members`, which has the name of its zone. */
+/* All changed owners are removed before any is added, so every owner that remains in the ring is in
+ * `members`, which supplies its zone name. */
 void owners_update(struct henge_ring *ring, const struct ring_members *members,
                    const uint16_t *changed, size_t changed_count, uint8_t *change_of_slot) {
     for (size_t i = 0; i < changed_count; i++) {

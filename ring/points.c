@@ -1,7 +1,7 @@
-/* ring/points.c - the sorted array of points: sort, order equal tokens, find, remove, insert.
+/* ring/points.c - the sorted array of points: sorting, tie-breaking, search, removal and insertion.
  *
- * Points are sorted by token, then by the owner's name. Slots do not decide, because they differ
- * from node to node. Points of one member with equal tokens have no order. */
+ * Points are sorted by token, then by the owner's name. Slots are not used, because they differ
+ * between nodes. Points of the same member with equal tokens are unordered. */
 #include "ring/ring_internal.h"
 #include <string.h>
 
@@ -26,9 +26,9 @@ static void scatter(const uint64_t *from, uint64_t *to, size_t count, unsigned d
     }
 }
 
-/* A radix sort with six passes of one byte, the lowest first. Its time does not depend on the
- * tokens, so nobody can slow down a build by choosing names. The 256 output positions of a pass
- * stay in the first-level cache. */
+/* An LSD radix sort with six one-byte passes. Its running time does not depend on the tokens, so an
+ * attacker cannot slow down a build by choosing names. The 256 output positions of a pass stay in
+ * the L1 cache. */
 void points_sort(uint64_t *points, uint64_t *scratch, size_t count) {
     uint32_t occurrences[DIGITS][DIGIT_VALUES];
     memset(occurrences, 0, sizeof(occurrences));
@@ -52,13 +52,14 @@ static bool is_before(const struct henge_ring *ring, uint64_t one, uint64_t othe
                                                   : one < other;
 }
 
-/* Two members with one name have the same token: nothing decides their order. */
+/* True if two members with the same name have the same token, which leaves their order
+ * undefined. */
 static bool is_conflict(const struct henge_ring *ring, uint64_t one, uint64_t other) {
     return point_token(one) == point_token(other) && one != other &&
            compare_names(ring, one, other) == 0;
 }
 
-/* An insertion sort is enough, as equal tokens are rare and few. */
+/* Insertion sort is enough, because equal tokens are rare. */
 bool points_order_ties(const struct henge_ring *ring, uint64_t *points, size_t count) {
     for (size_t i = 1; i < count; i++) {
         const uint64_t point = points[i];
@@ -80,8 +81,8 @@ bool points_order_ties(const struct henge_ring *ring, uint64_t *points, size_t c
 enum { SCAN_POINTS = 16 };
 
 /* Returns false if none of 16 points has one of these slots. It compares two points at a time in a
- * vector register, which every processor has; one at a time, this search would take longer than the
- * rest of a change. Only a difference of 0 borrows from the highest bit. */
+ * vector register, which every processor has. A scalar search would take longer than the rest of an
+ * update. Only a difference of 0 borrows from the highest bit. */
 static bool may_have_slot(const uint64_t *points, const uint64_t *slots, size_t slots_count) {
     typedef uint64_t pair __attribute__((vector_size(2 * sizeof(uint64_t))));
     pair borrowed = {0, 0};
@@ -119,14 +120,14 @@ static size_t cell_of(const struct henge_ring *ring, uint64_t point) {
     return (size_t)(point >> ring->shift);
 }
 
-/* Adds to the starts of these cells; `by` is modulo 2^32, so it may be negative. */
+/* Adds `by` to the starts of these cells. It is taken modulo 2^32, so it may be negative. */
 static void shift_starts(struct henge_ring *ring, size_t cell, size_t end, uint32_t by) {
     for (; cell < end; cell++) {
         ring->starts[cell] += by;
     }
 }
 
-/* Each stretch between two removed points moves once. */
+/* Each run between two removed points is moved only once. */
 void points_remove(struct henge_ring *ring, const uint32_t *indexes, size_t count,
                    uint64_t *marks) {
     size_t to = count > 0 ? indexes[0] : 0;
@@ -145,7 +146,7 @@ void points_remove(struct henge_ring *ring, const uint32_t *indexes, size_t coun
     ring->points_count -= (uint32_t)count;
 }
 
-/* Finds the index in the present array before which each new point belongs. */
+/* Finds the insertion index of each new point in the current array. */
 static bool find_indexes(const struct henge_ring *ring, const uint64_t *points, size_t count,
                          uint32_t *indexes) {
     uint32_t at = 0;
@@ -165,7 +166,7 @@ static bool find_indexes(const struct henge_ring *ring, const uint64_t *points, 
     return true;
 }
 
-/* Works from the last point to the first, so that each stretch moves once here, too. */
+/* Works from the last point to the first, so that each run is moved only once. */
 bool points_insert(struct henge_ring *ring, const uint64_t *points, size_t count, uint32_t *scratch,
                    uint64_t *marks) {
     uint32_t *indexes = scratch;

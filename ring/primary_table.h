@@ -22,8 +22,8 @@ struct primary_table {
     const struct topology_record *record;
 };
 
-/* `slots` has the slot of each member of the roster. The record must outlive the table. False: no
- * memory. Call primary_table_deinit either way. */
+/* `slots` has the slot of each member of the roster. The record must outlive the table. Returns
+ * false if out of memory. Call primary_table_deinit either way. */
 bool primary_table_init(struct primary_table *table, struct memory *memory,
                         const struct topology_record *record, const uint16_t *slots);
 /* A zeroed table is ignored. */
@@ -33,8 +33,8 @@ static inline uint32_t primary_table_index(const struct primary_table *table, ui
     return slot < table->slots_count ? table->index_by_slot[slot] : (uint32_t)HENGE_NO_SLOT;
 }
 
-/* Returns the epoch of the fence that covers the hash. The first step has no branch, because no
- * predictor can learn on which side of a fence a hash is. */
+/* Returns the epoch of the fence that covers the hash. The first step is branchless, because the
+ * side of a fence on which a hash falls is unpredictable. */
 static inline uint64_t primary_table_fence(const struct primary_table *table, uint64_t hash) {
     size_t index = table->buckets[hash >> table->shift];
     index += table->fences[index].until < hash;

@@ -1,16 +1,16 @@
-/* ring/replicas.c - all owners of a key, in preference order: a clockwise walk over the points.
+/* ring/replicas.c - finds all owners of a key in preference order, by walking the points clockwise.
  *
- * The first owner in each zone comes first. When all zones are used, the members that the walk
- * passed over follow in the order of the walk. With three zones and a count of five:
+ * The first owner in each zone comes first. Once every zone is used, the members that were skipped
+ * follow in walk order. With three zones and a count of five:
  *
  *     walk      a (east)  b (east)  c (west)  d (west)  e (north)
  *     owners    a  c  e   b  d
  *
  * The order depends only on tokens, names and zones, so it is the same on every node.
  *
- * Bound: the walk knows how many zones and members it has to find, and stops at the last. That
- * takes a handful of steps if zones have similar sizes, more to reach a rare zone, and never more
- * than one turn of the circle. */
+ * The walk knows how many zones and members it needs, and stops at the last one. That takes a few
+ * steps if the zones have similar sizes, more to reach a rare zone, and never more than one full
+ * circle. */
 #include "ring/ring_internal.h"
 #include <string.h>
 
@@ -52,8 +52,8 @@ static void visit(struct walk *walk, uint16_t slot) {
     }
 }
 
-/* `firsts` cannot overflow: either all zones of the ring are wanted, or no repeat is wanted and the
- * walk ends with the last first. */
+/* `firsts` cannot overflow: either all zones of the ring are wanted, or no repeats are, and the
+ * walk ends as soon as `firsts` is full. */
 static void walk_clockwise(struct walk *walk, size_t index) {
     const uint64_t *end = walk->ring->points + walk->ring->points_count;
     const uint64_t *point = walk->ring->points + index;
@@ -73,7 +73,7 @@ static uint32_t smaller_of(uint32_t one, uint32_t other) {
     return one < other ? one : other;
 }
 
-/* Writes the first `count` owners from a point on, and returns how many there are. */
+/* Writes up to `count` owners starting at a point, and returns their number. */
 static uint32_t find_owners(const struct henge_ring *ring, size_t index, uint32_t count,
                             uint16_t *slots_out) {
     const uint32_t wanted = smaller_of(count, ring->members_count);

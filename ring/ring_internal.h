@@ -1,7 +1,7 @@
-/* ring/ring_internal.h - how a ring lies in memory, and what the files of this folder share.
+/* ring/ring_internal.h - the memory layout of a ring, and declarations private to this directory.
  *
- * A lookup reads one cache line, a cell. The upper bits of the hash select the cell; the next 16
- * bits, the key, select the owner inside it.
+ * A lookup reads a single cache line, called a *cell*. The upper bits of the hash select the cell,
+ * and the next 16 bits, the *key*, select the owner within it.
  *
  *     hash     |<- cell ->|<- 16 bits: key ->|<------------ the rest ------------>|
  *     point    |<------- 48 bits: token ------------------->|<- 16 bits: slot --->|
@@ -9,34 +9,35 @@
  *     cell             15 thresholds (padded to 16)  |  16 owners       one cache line
  *     replica line     16 second owners              |  16 third ones   one cache line
  *
- * Each point of the cell gives a threshold: the 16 bits of its token after the cell's bits. The
- * owner is at the first threshold that is equal to or above the key. After the last threshold comes
- * the owner of the next cell's first point. The points themselves are searched in two cases: the
- * key equals a threshold, so the remaining bits decide; or the cell has more than 15 points, and
- * the key lies in the gap where the surplus ones are. These are the points that lie closest
- * together, so few keys do: at most one in fifty. The replica line has the second and third owner
- * for each of the 16 entries, so a set of three replicas costs one more cache line and no walk.
+ * Each point in the cell contributes a *threshold*: the 16 bits of its token that follow the cell's
+ * bits. The owner is that of the first threshold at or above the key, and the entry after the last
+ * threshold has the owner of the next cell's first point. The points themselves are searched in two
+ * cases: if the key equals a threshold, so that the remaining bits decide, or if the cell has more
+ * than 15 points and the key falls in the *gap* that holds the excess. The gap is chosen where the
+ * points are closest together, so at most one key in fifty falls in it. The replica line has the
+ * second and third owners of each of the 16 entries, so three replicas cost one more cache line and
+ * no walk.
  *
- * A small ring with all slots below 255 is narrow. Then a cell has 32 parts, and a part has a
- * threshold and an owner of one byte each (struct henge_inline_part). Most parts have at most one
- * point, so one comparison is enough: up to the threshold the part's owner owns the keys, above it
- * the next part's. Lookups of programs that include henge/inline.h read this layout, too: to change
- * it, change HENGE_INLINE_LAYOUT.
+ * A small ring whose slots are all below 255 is *narrow*. Its cells have 32 *parts*, each with a
+ * one-byte threshold and a one-byte owner (struct henge_inline_part). Most parts contain at most
+ * one point, so one comparison is enough: keys up to the threshold belong to the part's owner, and
+ * the rest to the next part's. Applications that include henge/inline.h also read this layout, so
+ * any change to it requires a new HENGE_INLINE_LAYOUT.
  *
  *     hash     |<- cell ->|<- 5 bits: part ->|<- 8 bits: key ->|<------ the rest ------>|
  *     cell             32 times: threshold, owner                       one cache line
  *     replica line     32 times: second owner, third one                one cache line
  *
- * The points are searched if the key equals the threshold, and in a part with more than one point:
- * that is one lookup in 90 to 300.
+ * The points are searched if the key equals the threshold or the part has more than one point,
+ * which happens in one lookup in 90 to 300.
  *
  * Rejected layouts for large rings: 4-byte parts need four times the memory and miss the cache more
  * often; a popcount bitmap or interpolated thresholds halve the throughput of independent lookups;
  * and three 10-bit owners in one line would limit a ring to 1024 slots.
  *
- * A ring is one block of memory: struct henge_ring, then its arrays. Invariant: nothing writes to a
- * ring that another thread can read. Only build.c, owners.c, points.c, cells.c, change.c and save.c
- * write to the arrays, and only while they alone have the ring. */
+ * A ring is a single allocation: struct henge_ring, followed by its arrays. Invariant: a ring that
+ * another thread can read is never modified. Only build.c, owners.c, points.c, cells.c, change.c
+ * and save.c write to the arrays, and only with exclusive access. */
 #ifndef RING_RING_INTERNAL_H
 #define RING_RING_INTERNAL_H
 
@@ -49,36 +50,36 @@
 enum {
     TOKEN_BITS = 48,
     POINT_SLOT_BITS = 16,
-    SLOTS_MAX = 0xfffe,             /* slots are 0..0xfffd; the two numbers above mean no slot */
-    SLOT_SEARCH_POINTS = SLOTS_MAX, /* in place of an owner: the cell is too small, search */
+    SLOTS_MAX = 0xfffe,             /* slots are 0..0xfffd; the two higher values are sentinels */
+    SLOT_SEARCH_POINTS = SLOTS_MAX, /* in place of an owner: the cell is overfull, so search */
     CELL_BITS_MIN = 1,              /* a shift by 64 would be undefined */
     CELL_ENTRIES = 16,
     CELL_THRESHOLDS = CELL_ENTRIES - 1,
-    CELL_POINTS_MEAN = 13, /* at most; then 2 % of the keys lie in the gap of a crowded cell */
-    /* A small ring has half as many points in a cell. Then a search is rare enough in a narrow one,
-     * and the cells still fit into the second-level cache. */
+    CELL_POINTS_MEAN = 13, /* at most; 2% of the keys then fall in the gap of an overfull cell */
+    /* A small ring has half as many points per cell. That keeps searches rare in a narrow ring, and
+     * the cells still fit in the L2 cache. */
     SMALL_POINTS_MAX = 16384,
-    COMPACT_POINTS_MEAN = 1024, /* in a cell of a compact ring, at most: nearly all are searched */
-    TABLE_OWNERS = 3,           /* how many owners a cell and its replica line tell */
+    COMPACT_POINTS_MEAN = 1024, /* the maximum in a compact ring, where most lookups search */
+    TABLE_OWNERS = 3,           /* the owners stored in a cell and its replica line */
     CELL_PART_BITS = 5,
     CELL_PARTS = 1 << CELL_PART_BITS,
-    PART_WHOLE = 0xff,      /* as a threshold: the part has no point, its owner owns all of it */
-    PART_SEARCH_POINTS = 0, /* as a threshold: one comparison is not enough, search */
+    PART_WHOLE = 0xff,      /* as a threshold: the part has no point, so it has a single owner */
+    PART_SEARCH_POINTS = 0, /* as a threshold: one comparison is not enough, so search */
     PART_KEY_BITS = 8,
     NARROW_SLOTS_MAX = 0xff, /* slots are 0..0xfe; 0xff means no slot */
     RING_ALIGNMENT = 64,
     CHOICE_BITS = 4,
     TOKEN_NUMBER_AT = 8, /* see tokens.c */
     NO_MEMBER = 0xffff,  /* in place of an index */
-    OWNER_HASH_BIT = 1   /* set in the hash of every owner, so that none is 0 */
+    OWNER_HASH_BIT = 1   /* set in every owner's hash, so that none is 0 */
 };
 
 _Static_assert(RING_CANDIDATES == 1 << CHOICE_BITS, "a choice has half a byte");
 _Static_assert((int)SLOT_SEARCH_POINTS != (int)HENGE_NO_SLOT, "both stand in place of a slot");
 
 struct ring_cell {
-    /* Ascending; unused ones have the highest value. Stored minus 2^15, because the vector
-     * instructions compare signed numbers. */
+    /* In ascending order, with unused entries at the maximum. Biased by -2^15, because the vector
+     * compares are signed. */
     int16_t thresholds[CELL_ENTRIES];
     uint16_t owners[CELL_ENTRIES];
 };
@@ -88,7 +89,7 @@ struct ring_replica_line {
     uint16_t thirds[CELL_ENTRIES];
 };
 
-/* The replica line of a narrow ring has one for each part. */
+/* The replica line of a narrow ring has one of these per part. */
 struct part_replicas {
     uint8_t second, third;
 };
@@ -97,23 +98,23 @@ _Static_assert(sizeof(struct ring_cell) == RING_ALIGNMENT, "one line");
 _Static_assert(sizeof(struct ring_replica_line) == RING_ALIGNMENT, "one line");
 _Static_assert(CELL_PARTS * sizeof(struct henge_inline_part) == RING_ALIGNMENT, "one line");
 
-/* The first three owners of a hash, in preference order; HENGE_NO_SLOT where there are fewer. */
+/* The first three owners of a hash in preference order, padded with HENGE_NO_SLOT. */
 struct first_owners {
     uint16_t slots[TABLE_OWNERS];
 };
 
 struct primary_lookup;
 
-/* The lookups for one instruction set, or in narrow rings. All give the same answers; kernel.c
- * chooses one. */
+/* The lookup functions for one instruction set, or for narrow rings. All kernels give the same
+ * results, and kernel.c selects one. */
 struct ring_kernel {
     const char *name;
     uint32_t (*owner)(const struct henge_ring *ring, uint64_t hash);
-    /* `count` is 1..TABLE_OWNERS, and the ring has as many members. Returns HENGE_OK, so that the
-     * caller can jump here. */
+    /* `count` is in 1..TABLE_OWNERS, and the ring has at least that many members. Returns HENGE_OK,
+     * so that the caller can make a tail call. */
     enum henge_status (*route)(const struct henge_ring *ring, uint64_t hash, uint32_t count,
                                struct henge_route *route_out);
-    /* The same for the usual count, TABLE_OWNERS, in fewer instructions. */
+    /* A faster `route` for the common count, TABLE_OWNERS. */
     enum henge_status (*route_three)(const struct henge_ring *ring, uint64_t hash,
                                      struct henge_route *route_out);
     void (*owner_many)(const struct henge_ring *ring, const uint64_t *hashes, size_t count,
@@ -126,55 +127,55 @@ struct ring_kernel {
 };
 
 struct henge_ring {
-    struct henge_inline_ring head; /* layout 0: the ring is not narrow */
+    struct henge_inline_ring header; /* its layout is 0 unless the ring is narrow */
     const struct ring_kernel *kernel;
     union {
         struct ring_cell *cells;
-        struct henge_inline_part *parts; /* if the ring is narrow: CELL_PARTS for each cell */
+        struct henge_inline_part *parts; /* in a narrow ring: CELL_PARTS per cell */
     };
     union {
         struct ring_replica_line *replicas;
         struct part_replicas *part_replicas;
     };
-    uint32_t shift; /* hash >> shift is the index of its cell */
+    uint32_t shift; /* hash >> shift is the cell index */
     uint32_t points_count;
     uint64_t *points;       /* clockwise: token << 16 | slot */
-    uint32_t *starts;       /* by cell: index of its first point; and one past the last */
-    uint16_t *zone_of_slot; /* a zone's number is the lowest slot in it */
-    const _Atomic uint8_t *up_by_slot; /* NULL: all are up */
+    uint32_t *starts;       /* the index of each cell's first point, plus an end marker */
+    uint16_t *zone_of_slot; /* a zone is numbered by its lowest slot */
+    const _Atomic uint8_t *up_by_slot; /* NULL if all are up */
     uint32_t members_count;            /* only those that own points */
     uint32_t zones_count;              /* distinct zones among them */
     uint64_t fingerprint;
     uint64_t version;
     size_t block_bytes;
-    char *names;               /* by slot, name_bytes each, padded with NUL; "": no owner */
-    uint64_t *hashes;          /* by slot: owner_hash of its member; 0: no owner */
+    char *names;               /* by slot, NUL-padded to name_bytes; empty if there is no owner */
+    uint64_t *hashes;          /* by slot: its member's owner_hash, or 0 if there is no owner */
     uint32_t slots_count;      /* highest slot + 1 */
-    uint32_t slots_capacity;   /* the block has room for more slots and points, */
-    uint32_t points_capacity;  /* so that change.c can add members in place */
-    uint16_t name_bytes;       /* at most HENGE_NAME_BYTES: the longest name, rounded up */
+    uint32_t slots_capacity;   /* spare slots let change.c add members in place */
+    uint32_t points_capacity;  /* and so do spare points */
+    uint16_t name_bytes;       /* the longest name, rounded up; at most HENGE_NAME_BYTES */
     bool is_compact;           /* see struct ring_parameters */
-    struct memory *own_memory; /* of a ring that the program owns (standalone.c), else NULL */
+    struct memory *own_memory; /* NULL unless the application owns the ring (standalone.c) */
 };
 
-/* --- build.c: memory for a ring --- */
+/* --- build.c: allocation --- */
 
-/* Allocates a ring to be filled, with some room for further members. The tables by slot are zero,
- * and so are members_count and zones_count. NULL: no memory. */
+/* Allocates an unfilled ring, with some spare capacity. The per-slot tables, members_count and
+ * zones_count are zero. Returns NULL if out of memory. */
 struct henge_ring *ring_allocate(struct memory *memory, size_t slots_count, size_t points_count,
                                  size_t name_bytes, bool is_compact);
-/* Returns how many bits of a hash select its cell. This depends on the number of points and the
- * kind of ring alone, so that equal rings are equal bytes, whether they were built or changed. */
+/* The number of hash bits that select a cell. It depends only on the number of points and the kind
+ * of ring, so that equal rings are byte-identical whether they were built or updated. */
 unsigned cell_bits_for(size_t points_count, bool is_compact);
-/* Returns whether a ring with slots below `slots_count` is narrow. An empty one is not, because its
- * lookups return HENGE_NO_SLOT. */
+/* True if a ring with slots below `slots_count` is narrow. An empty ring is not, because its
+ * lookups must return HENGE_NO_SLOT. */
 static inline bool is_narrow_for(size_t slots_count, size_t points_count) {
     return slots_count <= NARROW_SLOTS_MAX && points_count > 0 && points_count <= SMALL_POINTS_MAX;
 }
 
 /* --- owners.c: members by slot --- */
 
-/* The members that a ring is to have. */
+/* The desired members of a ring. */
 struct ring_members {
     const struct ring_member *all;
     size_t count;
@@ -183,7 +184,7 @@ struct ring_members {
     uint16_t *index_of_slot; /* into `all`, or NO_MEMBER */
 };
 
-/* How a slot's member differs from the ring's. */
+/* How a slot's desired member differs from the one in the ring. */
 enum slot_change {
     SLOT_UNCHANGED = 0,
     SLOT_POINTS_CHANGED, /* the name and the zone are the same */
@@ -191,22 +192,23 @@ enum slot_change {
 };
 
 bool member_name_fits(const char *name);
-/* Counts points and slots. HENGE_INVALID: a slot is too high, or there are too many points. */
+/* Counts points and slots. Returns HENGE_INVALID if a slot is out of range or there are too many
+ * points. */
 enum henge_status members_measure(const struct ring_member *all, size_t count,
                                   struct ring_members *members_out);
-/* Fills index_of_slot. HENGE_INVALID: two members have one slot. */
+/* Fills index_of_slot. Returns HENGE_INVALID if two members share a slot. */
 enum henge_status members_index(struct ring_members *members);
-/* Fills the tables by slot of a new ring: hash, name and zone of each owner. */
+/* Fills the per-slot tables of a new ring with the hash, name and zone of each owner. */
 enum henge_status owners_fill(struct memory *memory, struct henge_ring *ring,
                               const struct ring_members *members);
-/* Updates them for the slots in `changed`. On entry each is SLOT_OWNER_CHANGED in change_of_slot;
- * those that keep name and zone become SLOT_POINTS_CHANGED. */
+/* Updates the tables for the slots in `changed`. On entry each is SLOT_OWNER_CHANGED in
+ * change_of_slot, and those that keep their name and zone become SLOT_POINTS_CHANGED. */
 void owners_update(struct henge_ring *ring, const struct ring_members *members,
                    const uint16_t *changed, size_t changed_count, uint8_t *change_of_slot);
 
 /* --- tokens.c: from a member to its points --- */
 
-/* The text that is hashed for the tokens of one member. */
+/* The hash input for one member's tokens. */
 struct token_text {
     uint64_t seed;
     size_t size;
@@ -215,13 +217,13 @@ struct token_text {
 
 struct token_text token_text_of(const uint8_t salt[16], const char *name);
 uint64_t token_of(struct token_text *text, uint32_t vnode, uint32_t choice);
-/* Returns the choice of a virtual node, from `bytes` of choices; 0 after the last. */
+/* Returns a virtual node's choice from an array of `bytes` bytes, or 0 beyond its end. */
 uint32_t choice_at(const uint8_t *choices, size_t bytes, uint32_t vnode);
-/* Writes the member's points in the order of its virtual nodes. member_points says how many. */
+/* Writes the member's points in virtual node order. member_points gives their number. */
 void member_points_fill(const struct ring_parameters *parameters, const struct ring_member *member,
                         uint64_t *points);
 
-/* Replaces the tokens in tests. `fill` writes `count` tokens below 2^48. */
+/* Overrides the tokens in tests. `fill` writes `count` tokens below 2^48. */
 struct token_source {
     const void *context;
     void (*fill)(const void *context, const struct ring_member *member, uint64_t *tokens_out,
@@ -230,43 +232,43 @@ struct token_source {
 
 /* --- points.c: the sorted array of points --- */
 
-/* Sorts by token. Points with equal tokens keep their order. `scratch` has `count` words. */
+/* A stable sort by token. `scratch` has `count` words. */
 void points_sort(uint64_t *points, uint64_t *scratch, size_t count);
-/* Then orders equal tokens by the names of their owners. False: two owners have one name. */
+/* Orders equal tokens by owner name, after points_sort. Returns false if two owners share a
+ * name. */
 bool points_order_ties(const struct henge_ring *ring, uint64_t *points, size_t count);
-/* Finds the `count` points whose slots are not SLOT_UNCHANGED, in ascending order. `slots` lists
- * these slots if there are at most POINTS_FIND_SLOTS; the search is faster then. */
+/* Finds the `count` points whose slots are not SLOT_UNCHANGED, in ascending order. If there are at
+ * most POINTS_FIND_SLOTS such slots, `slots` lists them, which speeds up the search. */
 enum { POINTS_FIND_SLOTS = 4 };
 void points_find(const struct henge_ring *ring, const uint8_t *change_of_slot,
                  const uint64_t *slots, size_t slots_count, uint32_t *indexes_out, size_t count);
 /* Removes the points at these ascending indexes, and marks their cells in `marks`. */
 void points_remove(struct henge_ring *ring, const uint32_t *indexes, size_t count, uint64_t *marks);
-/* Inserts sorted points, for which the ring must have room, and marks their cells. `scratch` has
- * `count` words. False: a point of another member with the same name has the same token; then
- * nothing was changed. */
+/* Inserts sorted points, for which the ring must have capacity, and marks their cells. `scratch`
+ * has `count` words. Returns false, and changes nothing, if another member with the same name has a
+ * point with the same token. */
 bool points_insert(struct henge_ring *ring, const uint64_t *points, size_t count, uint32_t *scratch,
                    uint64_t *marks);
 
-/* --- cells.c: the lines that lookups read --- */
+/* --- cells.c: the cache lines that lookups read --- */
 
-/* `marks` has one bit for each cell. */
+/* `marks` has one bit per cell. */
 static inline void cell_mark(uint64_t *marks, size_t cell) {
     marks[cell / 64] |= UINT64_C(1) << (cell % 64);
 }
 /* Fills all cells and replica lines of a ring whose points and owners are complete. */
 void cells_fill(struct henge_ring *ring);
-/* Fills the marked cells again, and those before them whose owners are affected. */
+/* Refills the marked cells, and any before them whose owners are affected. */
 void cells_refill(struct henge_ring *ring, uint64_t *marks, const uint8_t *change_of_slot);
-/* Answer for a hash whose key is at this entry of a wide cell, but equals the threshold or lies in
- * the gap. `count` is as for a kernel's route. */
+/* The slow paths for a hash whose key selects this entry of a wide cell, but equals the threshold
+ * or falls in the gap. `count` is as for a kernel's `route`. */
 uint32_t cell_search_owner(const struct henge_ring *ring, uint64_t hash, size_t entry);
 enum henge_status cell_search_route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
                                     struct henge_route *route_out, size_t entry);
 
-/* --- lookup.c, replicas.c: searches in the points, without the cells --- */
+/* --- lookup.c, replicas.c: exact searches that bypass the cells --- */
 
-/* Returns the index of the first point at or after the hash; after the last point, or if the ring
- * is empty, 0. */
+/* Returns the index of the first point at or after the hash, or 0 if there is none. */
 size_t ring_point_index(const struct henge_ring *ring, uint64_t hash);
 uint32_t ring_exact_owner(const struct henge_ring *ring, uint64_t hash);
 /* The owners of the hashes at the point `index`. */
@@ -276,25 +278,25 @@ enum henge_status ring_exact_route(const struct henge_ring *ring, uint64_t hash,
 
 /* --- kernel.c --- */
 
-/* Returns the fastest kernel that this processor can run, for rings that are not narrow. */
+/* Returns the fastest kernel that this processor supports, for rings that are not narrow. */
 const struct ring_kernel *ring_kernel_best(void);
 /* For narrow rings. */
 extern const struct ring_kernel kernel_narrow;
-/* "plain", "sse2" or "avx2". NULL: this processor cannot run it. */
+/* Takes "plain", "sse2" or "avx2". Returns NULL if this processor does not support it. */
 const struct ring_kernel *ring_kernel_of_name(const char *name);
 
-/* --- standalone.c: rings that the program owns --- */
+/* --- standalone.c: rings owned by the application --- */
 
-/* Allocates the memory handle that such a ring keeps in own_memory. NULL: no memory. */
+/* Allocates the memory handle that such a ring keeps in own_memory. Returns NULL on failure. */
 struct memory *ring_memory_create(const struct henge_allocator *allocator);
 void ring_memory_destroy(struct memory *memory);
-/* The caller's struct may be smaller or larger than ours. size_bytes of the first member tells its
- * size, which is also the distance between two members. */
+/* The caller's struct may be smaller or larger than the library's. size_bytes of the first member
+ * gives its size, which is also the array stride. */
 struct henge_ring_member ring_caller_member(const struct henge_ring_member *members, size_t index);
-/* What is wrong with the member at `index`; NULL: nothing. */
+/* Returns why the member at `index` is invalid, or NULL. */
 const char *ring_caller_member_problem(const struct henge_ring_member *members, size_t index);
 
-/* --- Small functions for all --- */
+/* --- Inline utilities --- */
 
 static inline uint64_t point_token(uint64_t point) {
     return point >> POINT_SLOT_BITS;
@@ -304,7 +306,8 @@ static inline uint32_t point_slot(uint64_t point) {
     return (uint32_t)(point & ~POINT_TOKEN_MASK);
 }
 
-/* A point owns all 2^16 hashes whose upper 48 bits are its token, so its range ends at the last. */
+/* A point owns all 2^16 hashes whose upper 48 bits are its token, so its range ends at the last of
+ * them. */
 static inline uint64_t last_hash_of(uint64_t token) {
     return token << POINT_SLOT_BITS | ~POINT_TOKEN_MASK;
 }
@@ -318,21 +321,21 @@ static inline size_t ring_cells_count(const struct henge_ring *ring) {
     return (size_t)1 << (64 - ring->shift);
 }
 
-/* The 16 bits after those of the cell, minus 2^15 like the thresholds. */
+/* The 16 bits that follow those of the cell, biased by -2^15 like the thresholds. */
 static inline int16_t ring_key(const struct henge_ring *ring, uint64_t word) {
     return (int16_t)(uint16_t)((word >> (ring->shift - 16)) ^ 0x8000);
 }
 
 static inline bool ring_is_narrow(const struct henge_ring *ring) {
-    return ring->head.layout == HENGE_INLINE_LAYOUT;
+    return ring->header.layout == HENGE_INLINE_LAYOUT;
 }
 
 /* The index of the part of a hash or point. */
 static inline size_t ring_part_index(const struct henge_ring *ring, uint64_t word) {
-    return word >> (ring->head.shift + PART_KEY_BITS);
+    return word >> (ring->header.shift + PART_KEY_BITS);
 }
 
-/* Fills in everything but the owners. The ring has at least `count` members. */
+/* Fills in everything but the owners. The ring must have at least `count` members. */
 static inline void ring_route_begin(const struct henge_ring *ring, uint64_t hash, uint32_t count,
                                     struct henge_route *route_out) {
     route_out->ring_fingerprint = ring->fingerprint;
@@ -343,8 +346,8 @@ static inline void ring_route_begin(const struct henge_ring *ring, uint64_t hash
     route_out->pending_count = 0;
 }
 
-/* Volatile, or the compiler joins the stores of slots and flags, and a slot would have to wait for
- * the flags. */
+/* Volatile, because the compiler would otherwise merge the stores of slot and flags, making the
+ * slot wait for the flags. */
 static inline void ring_put_owner(const _Atomic uint8_t *up_by_slot, uint32_t slot, bool is_repeat,
                                   struct henge_route_owner *owner_out) {
     *(volatile uint16_t *)&owner_out->slot = (uint16_t)slot;
@@ -379,19 +382,19 @@ static inline uint64_t member_hash(const struct ring_member *member) {
     return member->hash != 0 ? member->hash : ring_member_hash(member);
 }
 
-/* What a ring keeps of each owner, to find out later whether the member has changed. */
+/* The hash that a ring stores for each owner, to detect later changes to the member. */
 static inline uint64_t owner_hash(const struct ring_member *member) {
     return member_hash(member) | OWNER_HASH_BIT;
 }
 
-/* How many points the member has in the current ring. */
+/* The number of points that the member has in the current ring. */
 static inline uint32_t member_points(const struct ring_member *member) {
     bool owns =
         member->ring_state == HENGE_RING_ACTIVE || member->ring_state == HENGE_RING_DRAINING;
     return owns ? (uint32_t)member->vnodes * member->weight : 0;
 }
 
-/* Returns the member that is to own points in this slot, or NULL. */
+/* Returns the desired owner of this slot's points, or NULL. */
 static inline const struct ring_member *owner_of_slot(const struct ring_members *members,
                                                       size_t slot) {
     const uint16_t index = members->index_of_slot[slot];

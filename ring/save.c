@@ -1,10 +1,9 @@
-/* ring/save.c - writes a ring as bytes and reads it back. docs/ring.md has the format.
+/* ring/save.c - serializes and loads rings. docs/ring.md describes the format.
  *
- * Slots differ from node to node, so the bytes have each member's rank by name instead. Points with
- * equal tokens are ordered by name, so the saved points (token, rank) ascend as integers.
+ * Slots differ between nodes, so the encoding uses each member's rank in name order instead. Points
+ * with equal tokens are ordered by name, so the saved (token, rank) points are sorted as integers.
  *
- * Invariant: a ring can be written in one way only. Bytes that the loader accepts are the same
- * bytes when the ring is saved again. */
+ * Invariant: the encoding is canonical. Loading and saving again gives the same bytes. */
 #include "ring/ring_internal.h"
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -15,16 +14,16 @@ static const uint8_t MAGIC[] = {'H', 'R', 'N', 'G'};
 enum {
     FORMAT = 1,
     HEADER_BYTES = sizeof(MAGIC) + 4 + 8 + 4 + 4,
-    MEMBER_BYTES_MIN = 1 + 1 + 2, /* length of the name, one byte of name, zone */
+    MEMBER_BYTES_MIN = 1 + 1 + 2, /* name length, a one-byte name, zone */
     POINT_BYTES = 8,
     CHECKSUM_BYTES = 8,
     ZONES_MAX = 1 << 16
 };
 
-/* The members in the order of their names. */
+/* The members in name order. */
 struct order {
     uint32_t count;
-    uint16_t first_rank[ZONES_MAX]; /* by the ring's number of a zone: the lowest rank in it */
+    uint16_t first_rank[ZONES_MAX]; /* the lowest rank in each zone, by zone number */
     uint16_t rank_of_slot[SLOTS_MAX];
     uint16_t slots[SLOTS_MAX]; /* by rank */
     uint16_t scratch[SLOTS_MAX];
@@ -44,7 +43,7 @@ size_t henge_ring_saved_bytes(const struct henge_ring *ring) {
     return bytes;
 }
 
-/* Merges two neighbouring sorted runs of order->slots. */
+/* Merges two adjacent sorted runs of order->slots. */
 static void merge_runs(const struct henge_ring *ring, struct order *order, size_t start,
                        size_t middle, size_t end) {
     size_t low = start;
@@ -76,8 +75,7 @@ static void order_members(const struct henge_ring *ring, struct order *order) {
         }
     }
     sort_by_name(ring, order);
-    for (uint32_t rank = order->count;
-         rank-- > 0;) { /* downwards, so that the lowest rank of a zone stays */
+    for (uint32_t rank = order->count; rank-- > 0;) { /* descending, so the lowest rank wins */
         const uint16_t slot = order->slots[rank];
         order->rank_of_slot[slot] = (uint16_t)rank;
         order->first_rank[ring->zone_of_slot[slot]] = (uint16_t)rank;
@@ -107,8 +105,8 @@ static void write_ring(const struct henge_ring *ring, const struct order *order,
 
 enum henge_status henge_ring_save(const struct henge_ring *ring,
                                   const struct henge_allocator *allocator, void *bytes_out,
-                                  size_t room) {
-    if (room < henge_ring_saved_bytes(ring)) {
+                                  size_t capacity) {
+    if (capacity < henge_ring_saved_bytes(ring)) {
         return HENGE_FULL;
     }
     struct memory memory;
@@ -118,7 +116,7 @@ enum henge_status henge_ring_save(const struct henge_ring *ring,
         return HENGE_NO_MEMORY;
     }
     order_members(ring, order);
-    struct bytes_writer writer = bytes_writer_of(bytes_out, room);
+    struct bytes_writer writer = bytes_writer_of(bytes_out, capacity);
     write_ring(ring, order, &writer);
     memory_release(&memory, order, sizeof(*order), HENGE_MEMORY_RING);
     return HENGE_OK;
@@ -130,8 +128,8 @@ struct header {
     uint32_t points_count;
 };
 
-/* Reads the header and checks the checksum. Afterwards the reader is at the first member, and has
- * at least as many bytes left as the members and points need. */
+/* Reads the header and verifies the checksum. On success the reader is at the first member, with at
+ * least enough bytes left for the members and points. */
 static enum henge_status read_header(struct bytes_reader *reader, size_t size,
                                      struct header *header_out) {
     const uint8_t *start = reader->at;
@@ -160,7 +158,7 @@ static enum henge_status read_header(struct bytes_reader *reader, size_t size,
     return is_valid ? HENGE_OK : HENGE_CORRUPT;
 }
 
-/* Returns false unless names ascend and each zone is the lowest rank in it. */
+/* Returns false unless the names are sorted and each zone is numbered by its lowest rank. */
 static bool read_members(struct bytes_reader *reader, struct henge_ring *ring) {
     for (uint32_t rank = 0; rank < ring->slots_count; rank++) {
         const uint8_t length = bytes_get_u8(reader);
@@ -184,8 +182,8 @@ static bool read_members(struct bytes_reader *reader, struct henge_ring *ring) {
     return true;
 }
 
-/* Returns false unless points ascend, each belongs to a member, and each member has one. `is_owner`
- * has a zero for each member. */
+/* Returns false unless the points are sorted, each belongs to a member, and each member has one.
+ * `is_owner` must have a zeroed entry per member. */
 static bool read_points(struct bytes_reader *reader, struct henge_ring *ring, uint8_t *is_owner) {
     uint64_t *points = ring->points;
     uint32_t owners = 0;

@@ -1,7 +1,6 @@
-/* ring/standalone.c - rings that a program builds and owns itself (henge_ring_build).
+/* ring/standalone.c - rings that an application builds and owns itself (henge_ring_build).
  *
- * There is no runtime that could free such a ring, so the ring keeps its own memory handle
- * (own_memory). */
+ * No runtime is available to free such a ring, so it keeps a private memory handle (own_memory). */
 #include "ring/ring_internal.h"
 #include "base/caller_struct.h"
 #include "base/hash.h"
@@ -53,7 +52,7 @@ void henge_ring_member_of_sized(const struct henge_member *member, size_t size_b
     caller_struct_write(member_out, MEMBER_FIRST_BYTES, &known, sizeof(known));
 }
 
-/* The function that the macro hides: programs that were built with the first release call it. */
+/* The function behind the macro, for applications that were built against the first release. */
 void(henge_ring_member_of)(const struct henge_member *member,
                            struct henge_ring_member *member_out) {
     henge_ring_member_of_sized(member, MEMBER_FIRST_BYTES, member_out);
@@ -101,9 +100,9 @@ static const char *text_or_empty(const char *text) {
     return text == NULL ? "" : text;
 }
 
-/* Copies the members of the current or the next ring to `taken`, and returns how many there are. In
- * the next ring all count as ACTIVE, because they will be when it becomes the current one. So it
- * already has the fingerprint that it will have then. */
+/* Copies the members of the current or next ring to `taken`, and returns their number. In the next
+ * ring all count as ACTIVE, as they will be once it becomes current, so it already has its final
+ * fingerprint. */
 static size_t take_members(enum henge_ring_which which, const struct henge_ring_member *members,
                            size_t count, struct ring_member *taken) {
     size_t taken_count = 0;
@@ -135,7 +134,7 @@ static uint64_t points_of(const struct ring_member *members, size_t count) {
     return points;
 }
 
-/* Returns HENGE_INVALID if two members have one name. ring_build would notice it only if two of
+/* Returns HENGE_INVALID if two members share a name. ring_build would detect that only if two of
  * their points had the same token. */
 static enum henge_status check_names(struct memory *memory, const struct henge_ring_member *members,
                                      size_t count) {
@@ -146,7 +145,7 @@ static enum henge_status check_names(struct memory *memory, const struct henge_r
     enum henge_status status = HENGE_OK;
     for (size_t i = 0; i < count && status == HENGE_OK; i++) {
         const char *name = ring_caller_member(members, i).name;
-        /* If two names have the same hash, the later one takes the next free key. */
+        /* On a hash collision, the later name takes the next free key. */
         uint64_t key = hash64_text(name);
         const uint32_t *other = map_find(&names, key);
         while (other != NULL && strcmp(ring_caller_member(members, *other).name, name) != 0) {
@@ -176,7 +175,7 @@ static enum henge_status build(struct memory *memory,
         return HENGE_NO_MEMORY;
     }
     size_t taken_count = take_members(parameters->which, members, count, taken);
-    if (points_of(taken, taken_count) == 0) { /* only joining members: they must own the keys */
+    if (points_of(taken, taken_count) == 0) { /* all are joining, so they must own the keys */
         taken_count = take_members(HENGE_RING_NEXT, members, count, taken);
     }
     struct ring_parameters inner = {.version = parameters->version};

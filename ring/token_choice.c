@@ -1,38 +1,37 @@
-/* ring/token_choice.c - a member chooses the tokens of its virtual nodes, so that keys are spread
- * evenly.
+/* ring/token_choice.c - chooses the tokens of a member's virtual nodes so as to balance the ring.
  *
- * With random tokens the fullest of 100 members owns a quarter more than the mean. Here each
- * virtual node has up to 16 possible tokens and takes the one that best evens out the ring as it is
- * (after "the power of two choices": Azar et al., STOC 1994).
+ * With random tokens, the most loaded of 100 members owns 25% more than the mean. Here each virtual
+ * node has up to 16 candidate tokens, and takes the one that best balances the current ring ("the
+ * power of two choices": Azar et al., STOC 1994).
  *
- * Each point owns the arc before it. Two circles are evened out at the same time: the circle of all
- * points, whose arcs are primary keys; and the circle of the points in the member's own zone, whose
- * arcs are replicas if each key has one in every zone. Evening out only one of them leaves the
- * other as uneven as random tokens do.
+ * Each point owns the arc before it. Two circles are balanced simultaneously: that of all points,
+ * whose arcs are primary ranges, and that of the points in the member's own zone, whose arcs are
+ * replicas if every key has one in each zone. Balancing only one of them leaves the other as uneven
+ * as with random tokens.
  *
- * Arcs are measured in mean arcs, so each point should own 1. Let a virtual node take an arc a from
- * an owner that has e too much, while the member still needs w from it. That changes the sum of
- * squared errors by
+ * Arcs are measured in units of the mean arc, so each point should own 1. Suppose that a virtual
+ * node takes an arc a from an owner with an excess of e, while the member still needs w from that
+ * virtual node. The sum of squared errors then changes by
  *
  *     (a - w)^2 - w^2 + (e - a)^2 - e^2 = 2 a (a - (w + e))
  *
- * The first pass places the virtual nodes one after the other; w is what the member lacks, divided
- * by the virtual nodes that are still to come. The second pass places each of them again with all
- * others in place. Only the chooser's tokens change, so only keys that it gets change hands.
+ * The first pass places the virtual nodes in order, where w is the member's deficit divided by the
+ * number of virtual nodes still to be placed. The second pass places each one again, with all the
+ * others in place. Only the choosing member's tokens change, so only the keys that it gains move.
  *
- * Limit: members that choose at the same time do not see each other and take the same gaps. That is
- * still better than random tokens while they are less than a third of all members, and worse
- * beyond. The caller must take care of it. */
+ * Members that choose concurrently do not see each other, and pick the same gaps. That is still
+ * better than random tokens while they make up less than a third of all members, but worse beyond
+ * that. The caller must prevent it. */
 #include "ring/ring_internal.h"
 #include <string.h>
 
 enum { PASSES = 2 };
 
 struct circle {
-    uint64_t *points; /* of the other members, and the chooser's own points that are fixed */
+    uint64_t *points; /* those of other members, and the chooser's fixed points */
     size_t count;
-    double *excess;                   /* by slot: what it owns above its due, in mean arcs */
-    double mean_arcs_in_one;          /* the size of one position, of 2^64 */
+    double *excess;                   /* by slot: ownership above its fair share, in mean arcs */
+    double mean_arcs_in_one;          /* the size of one of the 2^64 positions, in mean arcs */
     uint64_t chosen[RING_CHOSEN_MAX]; /* positions chosen so far, ascending */
     size_t chosen_count;
 };
@@ -42,10 +41,10 @@ struct selection {
     const struct ring_choice *choice;
     struct token_text text;
     uint32_t self; /* the chooser's slot */
-    uint32_t kept; /* the tokens of virtual nodes kept .. end - 1 are chosen */
+    uint32_t kept; /* tokens are chosen for virtual nodes kept .. end - 1 */
     uint32_t end;
     size_t slots_count; /* highest slot + 1 */
-    size_t points_max;  /* in one circle */
+    size_t points_max;  /* per circle */
     uint64_t *scratch;
     struct circle all;
     struct circle zone;
@@ -57,7 +56,7 @@ struct arc {
     uint32_t owner;
 };
 
-/* Returns the index of the first point at or after the position, or `count` after the last. */
+/* Returns the index of the first point at or after the position, or `count` if there is none. */
 static size_t index_from(const uint64_t *points, size_t count, uint64_t position) {
     size_t low = 0;
     while (count > 0) {
@@ -69,29 +68,29 @@ static size_t index_from(const uint64_t *points, size_t count, uint64_t position
     return low;
 }
 
-struct neighbours {
-    uint64_t from_previous; /* distance from the point before */
+struct neighbors {
+    uint64_t from_previous; /* distance from the previous point */
     uint64_t to_next;       /* distance to the next point */
     uint64_t next;          /* the next point */
 };
 
-static struct neighbours neighbours_of(const uint64_t *points, size_t count, uint64_t position) {
+static struct neighbors neighbors_of(const uint64_t *points, size_t count, uint64_t position) {
     const size_t index = index_from(points, count, position);
     const uint64_t next = points[index == count ? 0 : index];
     const uint64_t last = points[index == 0 ? count - 1 : index - 1];
-    return (struct neighbours){.from_previous = position - (last & POINT_TOKEN_MASK),
-                               .to_next = (next & POINT_TOKEN_MASK) - position,
-                               .next = next};
+    return (struct neighbors){.from_previous = position - (last & POINT_TOKEN_MASK),
+                              .to_next = (next & POINT_TOKEN_MASK) - position,
+                              .next = next};
 }
 
-/* Returns the arc that a point at this position would take, and its present owner. An arc that the
- * chooser owns already has size 0. */
+/* Returns the arc that a point at this position would take, and its current owner. An arc that the
+ * chooser already owns has size 0. */
 static struct arc arc_at(const struct selection *selection, const struct circle *circle,
                          uint64_t position) {
-    struct neighbours other = neighbours_of(circle->points, circle->count, position);
+    struct neighbors other = neighbors_of(circle->points, circle->count, position);
     struct arc arc = {.owner = point_slot(other.next)};
     if (circle->chosen_count > 0) {
-        struct neighbours own = neighbours_of(circle->chosen, circle->chosen_count, position);
+        struct neighbors own = neighbors_of(circle->chosen, circle->chosen_count, position);
         arc.owner = own.to_next < other.to_next ? selection->self : arc.owner;
         other.from_previous =
             own.from_previous < other.from_previous ? own.from_previous : other.from_previous;
@@ -102,8 +101,8 @@ static struct arc arc_at(const struct selection *selection, const struct circle 
     return arc;
 }
 
-/* Returns how much the position raises the sum of squared errors, divided by 2: see the head of
- * this file. `left` virtual nodes are still to be placed, including this one. */
+/* Returns half of the increase in the sum of squared errors that this position would cause (see the
+ * top of this file). `left` virtual nodes remain to be placed, including this one. */
 static double cost_at(const struct selection *selection, const struct circle *circle,
                       uint64_t position, uint32_t left) {
     if (circle->count == 0) {
@@ -132,7 +131,8 @@ static void add(const struct selection *selection, struct circle *circle, uint64
     circle->chosen_count++;
 }
 
-static void take_out(const struct selection *selection, struct circle *circle, uint64_t position) {
+static void remove_chosen(const struct selection *selection, struct circle *circle,
+                          uint64_t position) {
     const size_t index = index_from(circle->chosen, circle->chosen_count, position);
     circle->chosen_count--;
     memmove(&circle->chosen[index], &circle->chosen[index + 1],
@@ -177,14 +177,14 @@ static void choose_all(struct selection *selection) {
         for (uint32_t vnode = selection->kept; vnode < selection->end; vnode++) {
             const uint64_t position = position_of(
                 selection, vnode, choice_at(selection->choices, sizeof(selection->choices), vnode));
-            take_out(selection, &selection->all, position);
-            take_out(selection, &selection->zone, position);
+            remove_chosen(selection, &selection->all, position);
+            remove_chosen(selection, &selection->zone, position);
             choose_one(selection, vnode, 1);
         }
     }
 }
 
-/* Adds the chooser's points whose tokens are not chosen now. */
+/* Adds those of the chooser's points whose tokens are not being chosen now. */
 static void add_fixed(struct selection *selection, struct circle *circle) {
     const struct ring_member *self = selection->choice->self;
     const uint32_t count = (uint32_t)self->vnodes * self->weight;
@@ -232,14 +232,14 @@ static void collect_all(struct selection *selection) {
 static void collect_zone(struct selection *selection) {
     const struct ring_choice *choice = selection->choice;
     const uint16_t *zone_of_slot = choice->ring->zone_of_slot;
-    const struct ring_member *neighbour = NULL;
-    for (size_t i = 0; i < choice->count && neighbour == NULL; i++) {
-        neighbour = owns_in_zone(selection, &choice->members[i]) ? &choice->members[i] : NULL;
+    const struct ring_member *neighbor = NULL;
+    for (size_t i = 0; i < choice->count && neighbor == NULL; i++) {
+        neighbor = owns_in_zone(selection, &choice->members[i]) ? &choice->members[i] : NULL;
     }
-    if (neighbour == NULL) {
+    if (neighbor == NULL) {
         return;
     }
-    const uint16_t zone = zone_of_slot[neighbour->slot];
+    const uint16_t zone = zone_of_slot[neighbor->slot];
     struct circle *circle = &selection->zone;
     for (size_t i = 0; i < selection->all.count; i++) {
         if (zone_of_slot[point_slot(selection->all.points[i])] == zone) {

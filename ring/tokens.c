@@ -1,14 +1,14 @@
-/* ring/tokens.c - where a member's virtual nodes are on the circle.
+/* ring/tokens.c - computes the positions of a member's virtual nodes.
  *
  *     text  = salt[8..15], number as u32, name        number = vnode | choice << 24
  *     token = XXH3_64(text, seed) >> 16               seed   = salt[0..7]
  *
- * All integers are little-endian. The token depends only on the cluster's salt, the member's name,
- * the number of the virtual node and its choice (token_choice.c). So a member keeps its tokens when
- * it restarts, and every node computes the same ones. A change here needs a new RING_ALGORITHM.
- * A member that replaces another one uses that member's name (token_name).
+ * All integers are little-endian. A token depends only on the cluster's salt, the member's name,
+ * the number of the virtual node and its choice (token_choice.c), so a member keeps its tokens
+ * across restarts and every node computes the same ones. A member that replaces another uses that
+ * member's name (token_name). Any change here requires a new RING_ALGORITHM.
  *
- * Half of the salt is the seed, because as text it would only add one constant to XXH3's
+ * Half of the salt is used as the seed, because as input it would only add a constant to XXH3's
  * accumulator. */
 #include "ring/ring_internal.h"
 #include "base/bytes.h"
@@ -24,7 +24,7 @@ struct token_text token_text_of(const uint8_t salt[16], const char *name) {
     text.seed = bytes_get_u64(&halves);
     struct bytes_writer writer = bytes_writer_of(text.bytes, sizeof(text.bytes));
     bytes_put(&writer, salt + SALT_HALF_BYTES, SALT_HALF_BYTES);
-    bytes_put_u32(&writer, 0); /* the number: token_of fills it in */
+    bytes_put_u32(&writer, 0); /* the number, which token_of fills in */
     bytes_put(&writer, name, strlen(name));
     text.size = bytes_written(&writer);
     return text;

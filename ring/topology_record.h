@@ -55,14 +55,14 @@ struct topology_queued {
 
 struct topology_history {
     uint64_t epoch, time_ms;
-    uint64_t proposal; /* random: tells the proposer whether a swap that timed out has succeeded */
+    uint64_t proposal; /* random; lets the proposer check whether a timed-out swap succeeded */
     const char *proposer, *summary;
 };
 
 struct topology_record {
     uint64_t cluster_id, epoch;
     uint64_t rings_epoch;  /* when either ring last changed */
-    uint64_t change_epoch; /* when the next ring was published; 0: it equals the current ring */
+    uint64_t change_epoch; /* when the next ring was published; 0 if it equals the current ring */
     uint8_t replicas;
     bool is_held;
     uint32_t members_count, fences_count, queue_count, history_count;
@@ -72,7 +72,7 @@ struct topology_record {
     struct topology_history *history; /* oldest first */
 };
 
-/* Set in down_ms if the bits below it are the low bits of an epoch. No time has it. */
+/* Set in down_ms if the bits below it are the low bits of an epoch. No timestamp has this bit. */
 #define TOPOLOGY_SYNCED_FLAG (UINT64_C(1) << 47)
 
 /* Returns an epoch that the member has reported as synced to its disk, or 0. */
@@ -91,17 +91,19 @@ static inline void topology_member_set_synced(struct topology_member *member, ui
 /* Returns why the record is invalid, or NULL. A NULL string counts as empty, and an empty
  * token_name as the name. Decoded strings are never NULL. */
 const char *topology_record_problem(const struct topology_record *record);
-/* The block belongs to the caller (HENGE_MEMORY_RING). HENGE_FULL: it would exceed
- * HENGE_TOPOLOGY_RECORD_BYTES_MAX. HENGE_INVALID: decoding would reject it. HENGE_NO_MEMORY. */
+/* The caller owns the result (HENGE_MEMORY_RING). Returns HENGE_FULL if it would exceed
+ * HENGE_TOPOLOGY_RECORD_BYTES_MAX, HENGE_INVALID if decoding would reject it, or
+ * HENGE_NO_MEMORY. */
 enum henge_status topology_record_encode(struct memory *memory,
                                          const struct topology_record *record, uint8_t **bytes_out,
                                          size_t *size_out);
-/* Reads bytes from any source. The record's strings point into the bytes. HENGE_CORRUPT,
- * HENGE_UNSUPPORTED (a later format), HENGE_NO_MEMORY. */
+/* Decodes untrusted bytes, into which the record's strings then point. Returns HENGE_CORRUPT,
+ * HENGE_UNSUPPORTED for a later format, or HENGE_NO_MEMORY. */
 enum henge_status topology_record_decode(struct memory *memory, const void *bytes, size_t size,
                                          struct topology_record *record_out);
-/* Verifies the checksum and reads the identity of encoded bytes, without decoding or allocating.
- * HENGE_CORRUPT. HENGE_UNSUPPORTED: a later format, for which both outputs are still set. */
+/* Verifies the checksum and reads the identity of an encoded record, without decoding or
+ * allocating. Returns HENGE_CORRUPT, or HENGE_UNSUPPORTED for a later format, in which case both
+ * outputs are still set. */
 enum henge_status topology_record_peek(const void *bytes, size_t size, uint64_t *cluster_id_out,
                                        uint64_t *epoch_out);
 /* Writes the checksum. Tests call it after modifying encoded bytes. */
@@ -109,7 +111,7 @@ void topology_record_seal(uint8_t *bytes, size_t size);
 /* Frees the arrays of a decoded record. */
 void topology_record_release(struct memory *memory, struct topology_record *record);
 
-/* NULL: the roster has no such member. O(log members). */
+/* Returns NULL if the roster has no such member. O(log members). */
 struct topology_member *topology_record_find(const struct topology_record *record,
                                              const char *name);
 /* Whether the history shows that the record does not descend from the one that `proposal` made at
@@ -117,10 +119,11 @@ struct topology_member *topology_record_find(const struct topology_record *recor
 bool topology_record_contradicts(const struct topology_record *record, uint64_t epoch,
                                  uint64_t proposal);
 /* Builds one of the record's rings, in which a member's slot is its index in the roster. Free it
- * with ring_destroy. NULL: no memory, or too many virtual nodes. */
+ * with ring_destroy. Returns NULL if out of memory or if there are too many virtual nodes. */
 struct henge_ring *topology_record_ring(struct memory *memory, const struct topology_record *record,
                                         const uint8_t salt[16], enum henge_ring_which which);
-/* The member as one of the rings has it, with slot 0. Weight 0: it is not in that ring. */
+/* The member as it appears in one of the rings, with slot 0. Its weight is 0 if it is not in that
+ * ring. */
 struct ring_member topology_ring_member(const struct topology_member *member,
                                         enum henge_ring_which which);
 
