@@ -3,8 +3,8 @@ henge_room(base
         memory.c names.c networks.c plain_text.c queue.c random.c status.c
     LINK PkgConfig::CK PkgConfig::XXHASH Threads::Threads)
 
-# Apart, because linking it replaces the program's malloc: only programs ask for it. Sanitizers
-# need their own malloc, so under them it does not exist (if(TARGET henge_jemalloc)).
+# A separate target, because linking it replaces malloc, so only executables use it. Sanitizers
+# need their own malloc, so it does not exist in those builds (if(TARGET henge_jemalloc)).
 if(HENGE_PROGRAMS AND NOT HENGE_SANITIZE)
     henge_room(henge_jemalloc SOURCES memory_jemalloc.c LINK PkgConfig::JEMALLOC)
 endif()

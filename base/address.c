@@ -25,7 +25,7 @@ static bool parse_port(const char *text, uint16_t *port_out) {
     return true;
 }
 
-/* Removes "%eth0" from a host. False: the text after '%' cannot be the name of an interface. */
+/* Strips "%eth0" from a host. Returns false if the text after '%' is not a valid interface name. */
 static bool cut_interface(char *host, char interface_out[IF_NAMESIZE]) {
     char *percent = strchr(host, '%');
     interface_out[0] = '\0';

@@ -1,10 +1,9 @@
-/* base/address.h - kinds of addresses, and the interface of a link-local one.
+/* base/address.h - address classification, and the interface of a link-local address.
  *
- * The interface in "[fe80::1%eth0]:7946" has a meaning on this host only. So struct henge_address
- * does not contain it, and nodes tell each other addresses without it. That works because all
- * link-local addresses of a cluster are on one link: a node that reaches one of them reaches all.
- * Each endpoint of io has one interface, which its sockets use. Any thread may call these
- * functions. */
+ * The interface in "[fe80::1%eth0]:7946" is meaningful only on this host, so struct henge_address
+ * omits it and nodes exchange addresses without it. That works because all link-local addresses in
+ * a cluster are on the same link: a node that can reach one can reach them all. Each I/O endpoint
+ * has one interface, which its sockets use. Any thread. */
 #ifndef BASE_ADDRESS_H
 #define BASE_ADDRESS_H
 
@@ -23,8 +22,8 @@ static inline bool address_is_wildcard(const struct henge_address *address) {
     return memcmp(address->bytes, zeros, sizeof(zeros)) == 0;
 }
 
-/* Returns in link_out the index of the interface that `text` gives by name or number, or 0 if it
- * gives none. False: this host has no such interface. [non-blocking] */
+/* Stores in *link_out the index of the interface that `text` specifies by name or number, or 0 if
+ * it specifies none. Returns false if this host has no such interface. [non-blocking] */
 bool address_link(const char *text, uint32_t *link_out);
 
 #endif

@@ -1,7 +1,7 @@
-/* base/assert.h - checks internal invariants, in release builds too.
+/* base/assert.h - checks internal invariants, including in release builds.
  *
- * A broken invariant prints a line on stderr and aborts the program. Never use ASSERT on input:
- * bytes from the network, files and arguments get an error code instead. */
+ * A failed assertion prints a line to stderr and aborts the process. Never use ASSERT on input: bad
+ * packets, files and arguments must produce an error code instead. */
 #ifndef BASE_ASSERT_H
 #define BASE_ASSERT_H
 

@@ -1,14 +1,14 @@
-/* base/bytes.h - reads and writes messages with bounds checks.
+/* base/bytes.h - bounds-checked readers and writers for messages.
  *
  *     struct bytes_reader reader = bytes_reader_of(packet, size);
  *     message.type = bytes_get_u8(&reader);
  *     message.generation = bytes_get_u64(&reader);
  *     if (reader.failed) { ... the packet was too short ... }
  *
- * All data from the network is read and written in this way. At the end of the bytes, `failed`
- * becomes true and stays true; further reads return zeros and further writes do nothing. So a
- * message is decoded as a whole and checked once. Integers are little-endian. The functions are
- * inline, because every field of every packet passes through them. */
+ * All network data is read and written through these. On overrun, `failed` is set and stays set,
+ * after which reads return zeros and writes do nothing, so a message can be decoded in full and
+ * checked once. Integers are little-endian. The functions are inline because every field of every
+ * packet passes through them. */
 #ifndef BASE_BYTES_H
 #define BASE_BYTES_H
 
@@ -41,9 +41,9 @@ static inline size_t bytes_left(const struct bytes_reader *reader) {
     return reader->at == reader->end ? 0 : (size_t)(reader->end - reader->at);
 }
 
-/* Returns a pointer to the next `size` bytes and moves past them. NULL, and `failed`: fewer are
- * left. With size 0 it returns the present position, which is NULL only if the reader was made from
- * NULL. */
+/* Returns a pointer to the next `size` bytes and advances past them. If fewer remain, sets `failed`
+ * and returns NULL. For size 0 it returns the current position, which is NULL only if the reader
+ * was created from NULL. */
 static inline const uint8_t *bytes_get(struct bytes_reader *reader, size_t size) {
     if (reader->failed || bytes_left(reader) < size) {
         reader->failed = true;
@@ -82,11 +82,12 @@ static inline uint64_t bytes_get_u64(struct bytes_reader *reader) {
     return bytes_get_integer(reader, 8);
 }
 
-/* Reads a NUL-terminated string shorter than `room`. Returns "" and sets `failed` otherwise. */
-static inline const char *bytes_get_text(struct bytes_reader *reader, size_t room) {
+/* Reads a NUL-terminated string shorter than `capacity`. Returns "" and sets `failed` otherwise. */
+static inline const char *bytes_get_text(struct bytes_reader *reader, size_t capacity) {
     const size_t left = bytes_left(reader);
-    const uint8_t *end =
-        reader->failed || left == 0 ? NULL : memchr(reader->at, '\0', left < room ? left : room);
+    const uint8_t *end = reader->failed || left == 0
+                             ? NULL
+                             : memchr(reader->at, '\0', left < capacity ? left : capacity);
     if (end == NULL) {
         reader->failed = true;
         return "";
@@ -105,12 +106,12 @@ static inline size_t bytes_written(const struct bytes_writer *writer) {
     return writer->at == writer->start ? 0 : (size_t)(writer->at - writer->start);
 }
 
-static inline size_t bytes_room(const struct bytes_writer *writer) {
+static inline size_t bytes_available(const struct bytes_writer *writer) {
     return writer->at == writer->end ? 0 : (size_t)(writer->end - writer->at);
 }
 
 static inline void bytes_put(struct bytes_writer *writer, const void *bytes, size_t size) {
-    if (writer->failed || bytes_room(writer) < size) {
+    if (writer->failed || bytes_available(writer) < size) {
         writer->failed = true;
         return;
     }

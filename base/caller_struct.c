@@ -17,7 +17,7 @@ static size_t size_of(const void *caller, size_t first_bytes) {
     return caller_struct_has_size(caller, first_bytes) ? size_given(caller) : first_bytes;
 }
 
-/* Not size_bytes: each side keeps its own. */
+/* Skips size_bytes, since each side keeps its own. */
 static void copy_fields(void *to, const void *from, size_t bytes) {
     memcpy((char *)to + sizeof(size_t), (const char *)from + sizeof(size_t),
            bytes - sizeof(size_t));

@@ -1,7 +1,7 @@
-/* base/clock.h - units of time, and the system's clocks.
+/* base/clock.h - time units and system clocks.
  *
- * Only core/runtime, io and programs read the clocks. Protocol code gets the time as a parameter,
- * now_ns, so that the simulator can run it in virtual time. Any thread may call these functions. */
+ * Only core/runtime, io and the executables read clocks. Protocol code takes the time as a
+ * parameter, now_ns, so that the simulator can run it in virtual time. Any thread. */
 #ifndef BASE_CLOCK_H
 #define BASE_CLOCK_H
 
@@ -23,6 +23,6 @@ static inline uint64_t time_later(uint64_t one, uint64_t other) {
 uint64_t clock_monotonic_ns(void);  /* for all deadlines */
 uint64_t clock_boot_ns(void);       /* also counts while the machine is suspended */
 uint64_t clock_thread_cpu_ns(void); /* costs a system call, unlike the others */
-uint64_t clock_wall_ms(void);       /* only for generations and the times of events */
+uint64_t clock_wall_ms(void);       /* only for generations and event timestamps */
 
 #endif

@@ -1,5 +1,5 @@
-/* base/edit_distance.h - how similar two words are, for "did you mean" suggestions. Header-only,
- * because the programs use it too and cannot link the library's internal functions. */
+/* base/edit_distance.h - the similarity of two words, for "did you mean" suggestions. Header-only,
+ * because the executables also use it and cannot link the library's internal functions. */
 #ifndef BASE_EDIT_DISTANCE_H
 #define BASE_EDIT_DISTANCE_H
 
@@ -12,9 +12,9 @@ static inline unsigned edit_distance_min(unsigned a, unsigned b) {
     return a < b ? a : b;
 }
 
-/* The number of insertions, deletions, substitutions and swaps of adjacent bytes that turn `a` into
- * `b`: the optimal string alignment distance (Damerau, 1964). UINT32_MAX if a word is longer than
- * EDIT_DISTANCE_BYTES_MAX. */
+/* The number of insertions, deletions, substitutions and adjacent transpositions that transform `a`
+ * into `b`: the optimal string alignment distance (Damerau, 1964). Returns UINT32_MAX if a word is
+ * longer than EDIT_DISTANCE_BYTES_MAX. */
 static inline unsigned edit_distance(const char *a, const char *b) {
     /* edits[i][j] is the distance between the first i bytes of `a` and the first j of `b`. */
     unsigned edits[EDIT_DISTANCE_BYTES_MAX + 1][EDIT_DISTANCE_BYTES_MAX + 1];

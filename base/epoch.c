@@ -1,18 +1,18 @@
 /* base/epoch.c - see epoch.h.
  *
- * The domain has a counter, the epoch. A reader announces the epoch in which its section begins.
- * The writer marks a retired object with the present epoch and increments the counter. The object
- * can be released when no reader announces that epoch or an older one.
+ * The domain has a counter, the epoch. A reader announces the epoch in which its section starts.
+ * The writer stamps a retired object with the current epoch and increments the counter. The object
+ * can be released once no reader announces that epoch or an older one.
  *
  *     reader: announced = epoch;  (fence);  load the pointer ...       announced = 0
  *     writer: replace the pointer;  epoch++;  (fence);  read what all readers announce;  release
  *
- * Either the writer sees the section, or the section sees the new pointer. That needs a full fence
- * on both sides. Sections are frequent and retirements are rare, so the writer pays for both if the
- * kernel has membarrier(PRIVATE_EXPEDITED). This call makes all running threads of the process pass
- * a full barrier, and the reader's fence then only stops the compiler (asymmetric fences: Dice,
- * Huang and Yang, 2001; liburcu's "memb" flavour). Without membarrier, each reader has a fence of
- * its own. One barrier serves all objects that were retired before it. */
+ * Either the writer sees the section, or the section sees the new pointer. That requires a full
+ * fence on both sides. Sections are frequent and retirements are rare, so the writer pays for both
+ * if the kernel has membarrier(PRIVATE_EXPEDITED). That call makes every running thread of the
+ * process execute a full barrier, so readers need only a compiler barrier (asymmetric fences: Dice,
+ * Huang and Yang, 2001; liburcu's "memb" flavor). Without membarrier, each reader executes a full
+ * fence itself. One barrier covers all objects that were retired before it. */
 #include "base/epoch.h"
 #include "base/assert.h"
 #include "base/clock.h"
@@ -30,14 +30,13 @@ enum { LINE_BYTES = EPOCH_LINE_BYTES, OUTSIDE = EPOCH_OUTSIDE };
 enum slot_state { SLOT_FREE = 0, SLOT_USED };
 
 struct epoch_domain {
-    _Atomic uint64_t
-        epoch; /* only the writer changes it; readers load it, so it has its own line */
+    _Atomic uint64_t epoch; /* read by all readers, so it has a dedicated cache line */
     alignas(LINE_BYTES) struct memory *memory;
     uint32_t readers_max;
     uint32_t pending;
     struct epoch_entry *oldest, *newest; /* retired, in order */
     bool is_asymmetric;
-    bool is_barrier_due;            /* an object was retired since the last barrier */
+    bool is_barrier_due;            /* an object has been retired since the last barrier */
     _Atomic uint32_t readers_count; /* records in use or being claimed; at most readers_max */
     alignas(LINE_BYTES) struct epoch_reader readers[];
 };
@@ -92,7 +91,7 @@ bool epoch_reader_disable(struct epoch_reader *reader) {
 }
 
 /* No reader is inside a section, so a poll releases everything. It is repeated because a release
- * may retire further objects. */
+ * callback may retire more objects. */
 void epoch_domain_destroy(struct epoch_domain *domain) {
     if (domain == NULL) {
         return;
@@ -100,15 +99,15 @@ void epoch_domain_destroy(struct epoch_domain *domain) {
     for (uint32_t i = 0; i < domain->readers_max; i++) {
         ASSERT(!epoch_reader_is_inside(&domain->readers[i]));
     }
-    domain->is_asymmetric = false; /* no reader is left to be fenced */
+    domain->is_asymmetric = false; /* there are no readers left to fence */
     while (domain->pending > 0) {
         epoch_poll(domain);
     }
     memory_release(domain->memory, domain, domain_bytes(domain->readers_max), HENGE_MEMORY_CORE);
 }
 
-/* Acquire, partner of the release in epoch_reader_destroy: the new owner sees the record as the
- * last one left it. */
+/* The acquire pairs with the release in epoch_reader_destroy, so the new owner sees the record as
+ * the previous one left it. */
 static bool claim(struct epoch_reader *reader) {
     uint32_t wanted = SLOT_FREE;
     return atomic_load_explicit(&reader->state, memory_order_relaxed) == wanted &&
@@ -125,12 +124,12 @@ static struct epoch_reader *claim_any(struct epoch_domain *domain) {
     return NULL;
 }
 
-/* First reserves one of readers_max in the count, then claims a free record. Lock-free: a record is
- * freed before its reservation is, so there is always a free one. The scan misses it only if
- * another thread claims one at the same time.
+/* Takes a reservation in readers_count, and then claims a free record. This is lock-free: a record
+ * is freed before its reservation is, so a free one always exists, and the scan misses it only if
+ * another thread claims one concurrently.
  *
- * Acquire, partner of the release on readers_count in epoch_reader_destroy: a thread that sees the
- * reservation given back also sees the record free. */
+ * The acquire pairs with the release on readers_count in epoch_reader_destroy, so a thread that
+ * sees the returned reservation also sees the free record. */
 struct epoch_reader *epoch_reader_create(struct epoch_domain *domain) {
     uint32_t readers = atomic_load_explicit(&domain->readers_count, memory_order_relaxed);
     do {
@@ -170,12 +169,12 @@ void epoch_retire(struct epoch_domain *domain, struct epoch_entry *entry,
     domain->newest = entry;
     domain->pending++;
     domain->is_barrier_due = true;
-    /* Release, partner of the acquire in epoch_begin (epoch.h). */
+    /* The release pairs with the acquire in epoch_begin (epoch.h). */
     atomic_store_explicit(&domain->epoch, epoch + 1, memory_order_release);
 }
 
-/* Returns the oldest epoch that a reader announces, or TIME_NEVER if none is inside a section.
- * Acquire, partner of the releases in epoch_begin and epoch_end. */
+/* Returns the oldest announced epoch, or TIME_NEVER if no reader is inside a section. The acquire
+ * pairs with the releases in epoch_begin and epoch_end. */
 static uint64_t oldest_announced(const struct epoch_domain *domain) {
     uint64_t oldest = TIME_NEVER;
     for (uint32_t i = 0; i < domain->readers_max; i++) {
@@ -187,7 +186,7 @@ static uint64_t oldest_announced(const struct epoch_domain *domain) {
 }
 
 /* The writer's full fence, which also replaces the readers' fences if the kernel has membarrier.
- * False: the kernel has no memory for it now. */
+ * Returns false if the kernel is temporarily out of memory. */
 static bool barrier(struct epoch_domain *domain) {
     if (!domain->is_barrier_due) {
         return true;
@@ -208,7 +207,7 @@ uint32_t epoch_poll(struct epoch_domain *domain) {
     uint64_t oldest = oldest_announced(domain);
     uint64_t last = atomic_load_explicit(&domain->epoch, memory_order_relaxed);
     while (domain->oldest != NULL && domain->oldest->epoch < oldest &&
-           domain->oldest->epoch < last) { /* not objects that a release retires during this loop */
+           domain->oldest->epoch < last) { /* skip objects retired during this loop */
         struct epoch_entry *entry = domain->oldest;
         domain->oldest = entry->next;
         domain->newest = domain->oldest != NULL ? domain->newest : NULL;

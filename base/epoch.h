@@ -1,13 +1,14 @@
-/* base/epoch.h - frees objects that readers may still be using, once no reader can.
+/* base/epoch.h - defers freeing an object until no reader can still be using it.
  *
- * Epoch-based reclamation (Fraser, Practical lock-freedom, 2004):
+ * This is epoch-based reclamation (Fraser, Practical lock-freedom, 2004). A reader accesses objects
+ * only within a read-side critical section, or "section" for short:
  *
  *     reader: epoch_begin(); load the pointer; use the object; epoch_end();
- *     writer: replace the pointer; epoch_retire(old object); now and then epoch_poll();
+ *     writer: replace the pointer; epoch_retire(old object); periodically epoch_poll();
  *
- * Invariant: an object is released when every section that was open at its retirement has ended.
- * Readers are wait-free, and the writer never waits for a reader. Each reader thread has a record
- * of its own. One thread is the writer; a runtime has one domain. */
+ * Invariant: an object is released only after every section that was open when it was retired has
+ * ended. Readers are wait-free, and the writer never waits for a reader. Each reader thread has a
+ * dedicated record. There is a single writer thread, and one domain per runtime. */
 #ifndef BASE_EPOCH_H
 #define BASE_EPOCH_H
 
@@ -23,22 +24,22 @@ struct epoch_domain;
 
 enum {
     EPOCH_LINE_BYTES = 128,
-    EPOCH_OUTSIDE = 0 /* announced outside sections; epochs begin with 1 */
+    EPOCH_OUTSIDE = 0 /* announced outside sections; epochs start at 1 */
 };
-/* Announced by a reader that must not begin a section any more. */
+/* Announced by a reader that must not enter any more sections. */
 #define EPOCH_DISABLED UINT64_MAX
 
-/* Defined here for the two inline functions below. Only epoch.c uses it otherwise. */
+/* Exposed only for the two inline functions below. Otherwise private to epoch.c. */
 struct epoch_reader {
     /* EPOCH_OUTSIDE, or the epoch of the open section. Written by the owner, read by the writer. */
     alignas(EPOCH_LINE_BYTES) _Atomic uint64_t announced;
     const _Atomic uint64_t *epoch; /* the domain's */
-    bool needs_fence;              /* the kernel has no membarrier, so epoch_begin has a fence */
+    bool needs_fence;              /* membarrier is unavailable, so epoch_begin needs a fence */
     struct epoch_domain *domain;
     _Atomic uint32_t state; /* enum slot_state */
 };
 
-/* Part of every object that is retired. */
+/* Embedded in every object that can be retired. */
 struct epoch_entry {
     struct epoch_entry *next;
     uint64_t epoch; /* when it was retired */
@@ -46,30 +47,29 @@ struct epoch_entry {
 };
 
 struct epoch_domain *epoch_domain_create(struct memory *memory, uint32_t readers_max);
-/* Releases everything that was retired. No reader may be inside a section. */
+/* Releases all retired objects. No reader may be inside a section. */
 void epoch_domain_destroy(struct epoch_domain *domain);
 
-/* For tests, before the first section: behaves as if the kernel had no membarrier. */
+/* For tests: behave as if membarrier were unavailable. Call before the first section. */
 void epoch_domain_fence(struct epoch_domain *domain);
 
-/* Any thread; not wait-free. NULL: readers_max readers exist. */
+/* Returns NULL if readers_max readers exist. Any thread; not wait-free. */
 struct epoch_reader *epoch_reader_create(struct epoch_domain *domain);
 void epoch_reader_destroy(struct epoch_reader *reader);
-/* Any thread. Makes the program abort if the reader begins another section, because the objects are
- * about to be freed. False: the reader is inside a section now, and was not disabled. */
+/* Makes the process abort if the reader enters another section, because the objects are about to be
+ * freed. Returns false, without disabling it, if the reader is inside a section. Any thread. */
 bool epoch_reader_disable(struct epoch_reader *reader);
-/* Any thread. Acquire, partner of the release in epoch_end: after false, everything that the last
- * section did has happened. */
+/* Any thread. The acquire pairs with the release in epoch_end, so if this returns false, all
+ * effects of the last section are visible. */
 bool epoch_reader_is_inside(const struct epoch_reader *reader);
 
-/* Begins a section. Only the reader's owner calls it; sections of one reader do not nest.
- * Wait-free.
+/* Enters a section. Only the reader's owner may call it, and sections do not nest. Wait-free.
  *
- * Load with acquire, partner of the release in epoch_retire: a reader that announces an epoch also
- * sees every pointer that was replaced before that epoch began. The epoch may be old by the time it
- * is announced. That only keeps objects longer.
+ * The acquire load pairs with the release in epoch_retire, so a reader that announces an epoch also
+ * sees every pointer that was replaced before that epoch started. The epoch may be stale by the
+ * time it is announced, which only delays reclamation.
  *
- * Store with release, partner of the acquire in oldest_announced: a writer that reads this value
+ * The release store pairs with the acquire in oldest_announced, so a writer that reads this value
  * also sees that the previous section has ended. */
 static inline void epoch_begin(struct epoch_reader *reader) {
     ASSERT(atomic_load_explicit(&reader->announced, memory_order_relaxed) == EPOCH_OUTSIDE &&
@@ -83,22 +83,23 @@ static inline void epoch_begin(struct epoch_reader *reader) {
     }
 }
 
-/* Ends the section. Only the reader's owner calls it. Wait-free. Release, partner of the acquire in
- * oldest_announced: all loads of the section are done before the writer sees its end. */
+/* Leaves the section. Only the reader's owner may call it. Wait-free. The release pairs with the
+ * acquire in oldest_announced, so all loads in the section complete before the writer sees its
+ * end. */
 static inline void epoch_end(struct epoch_reader *reader) {
     ASSERT(atomic_load_explicit(&reader->announced, memory_order_relaxed) != EPOCH_OUTSIDE &&
            "henge_reader_end: called without henge_reader_begin");
     atomic_store_explicit(&reader->announced, EPOCH_OUTSIDE, memory_order_release);
 }
 
-/* Writer only. The object must already be unreachable for new sections. `release` is called by a
- * later epoch_poll. Wait-free. */
+/* Writer only. The object must already be unreachable from new sections. A later epoch_poll calls
+ * `release`. Wait-free. */
 void epoch_retire(struct epoch_domain *domain, struct epoch_entry *entry,
                   void (*release)(struct epoch_entry *entry));
-/* Writer only. Releases the objects that no reader can use any more, and returns how many are left.
- * It makes one pass over the readers and never waits. */
+/* Writer only. Releases the objects that no reader can still use, and returns the number that
+ * remain. It makes one pass over the readers and never waits. */
 uint32_t epoch_poll(struct epoch_domain *domain);
-/* Writer only: how many objects are retired and not released. */
+/* Writer only. The number of objects that are retired but not yet released. */
 uint32_t epoch_pending(const struct epoch_domain *domain);
 
 #endif

@@ -1,6 +1,6 @@
 /* base/file_replace.h - replaces a file atomically and durably: readers, and a restart after a
- * crash, find either the old content or the new. Header-only, because the programs use it too and
- * cannot link the library's internal functions. Any thread. On failure, errno has the cause. */
+ * crash, find either the old content or the new. Header-only, because the executables also use it
+ * and cannot link the library's internal functions. Any thread. On failure, errno has the cause. */
 #ifndef BASE_FILE_REPLACE_H
 #define BASE_FILE_REPLACE_H
 

@@ -2,7 +2,7 @@
 #include "base/hash.h"
 #include <endian.h>
 #include <string.h>
-/* Compiled into this file: a call into a shared library costs as much as hashing 16 bytes. */
+/* Inlined, because a call into a shared library costs as much as hashing 16 bytes. */
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -18,8 +18,8 @@ uint64_t hash64_text(const char *text) {
     return XXH3_64bits(text, strlen(text));
 }
 
-/* Hashes the little-endian bytes, so that machines of either byte order agree. Flattened, since the
- * size is known: only XXH3's few instructions for 16 bytes remain. */
+/* Hashes the little-endian bytes, so that the result is independent of byte order. The size is
+ * constant, so flattening leaves only XXH3's few instructions for 16 bytes. */
 __attribute__((flatten)) uint64_t hash64_pair(uint64_t first, uint64_t second) {
     const uint64_t words[2] = {htole64(first), htole64(second)};
     return XXH3_64bits(words, sizeof(words));

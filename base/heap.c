@@ -27,7 +27,7 @@ static void place(struct heap *heap, uint32_t index, struct heap_entry entry) {
     heap->positions[entry.id] = index + 1;
 }
 
-/* Puts `entry` at the free index or above it, and moves later deadlines down. */
+/* Places `entry` at or above the hole at `index`, moving later deadlines down. */
 static void sift_up(struct heap *heap, uint32_t index, struct heap_entry entry) {
     while (index > 0) {
         uint32_t parent = (index - 1) / 2;
@@ -40,7 +40,7 @@ static void sift_up(struct heap *heap, uint32_t index, struct heap_entry entry) 
     place(heap, index, entry);
 }
 
-/* Puts `entry` at the free index or below it, and moves earlier deadlines up. */
+/* Places `entry` at or below the hole at `index`, moving earlier deadlines up. */
 static void sift_down(struct heap *heap, uint32_t index, struct heap_entry entry) {
     for (;;) {
         uint64_t child = (uint64_t)index * 2 + 1;

@@ -1,7 +1,7 @@
-/* base/heap.h - timers: a binary min-heap of deadlines.
+/* base/heap.h - timers, as a binary min-heap of deadlines.
  *
- * Each timer has an id, 0..capacity-1, and at most one deadline. The heap knows the position of
- * each id, so a deadline can be changed or removed in O(log n). One thread owns a heap. */
+ * Each timer has an ID in 0..capacity-1, and at most one deadline. The heap tracks the position of
+ * each ID, so a deadline can be changed or removed in O(log n). A heap belongs to one thread. */
 #ifndef BASE_HEAP_H
 #define BASE_HEAP_H
 
@@ -11,7 +11,7 @@
 
 struct heap {
     struct heap_entry *entries;
-    uint32_t *positions; /* by id: index into entries + 1; 0 = no deadline */
+    uint32_t *positions; /* by ID: the index in `entries` + 1, or 0 without a deadline */
     uint32_t count;
     uint32_t capacity;
 };
@@ -28,7 +28,7 @@ void heap_set(struct heap *heap, uint32_t id, uint64_t deadline);
 void heap_remove(struct heap *heap, uint32_t id);
 /* Returns the earliest deadline, or TIME_NEVER if the heap is empty. */
 uint64_t heap_deadline(const struct heap *heap);
-/* Returns the id with the earliest deadline. The heap must not be empty. */
+/* Returns the ID with the earliest deadline. The heap must not be empty. */
 uint32_t heap_top(const struct heap *heap);
 
 #endif

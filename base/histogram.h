@@ -1,7 +1,7 @@
-/* base/histogram.h - counts values to find quantiles, without storing the values.
+/* base/histogram.h - estimates quantiles without storing the samples.
  *
- * Each power of two has 16 buckets, as in HdrHistogram. So a quantile is at most 6.25 % too high. A
- * histogram has a fixed size and allocates nothing. One thread owns it. */
+ * Each power of two has 16 buckets, as in HdrHistogram, so a quantile is at most 6.25% too high. A
+ * histogram has a fixed size, never allocates, and belongs to one thread. */
 #ifndef BASE_HISTOGRAM_H
 #define BASE_HISTOGRAM_H
 
@@ -17,7 +17,7 @@ struct histogram {
 
 void histogram_init(struct histogram *histogram);
 void histogram_add(struct histogram *histogram, uint64_t value);
-/* Returns the value that `share` (0..1) of all values do not exceed; 0 if there are no values. */
+/* Returns the quantile `share`, in 0..1, or 0 if the histogram is empty. */
 uint64_t histogram_quantile(const struct histogram *histogram, double share);
 
 #endif

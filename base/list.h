@@ -1,10 +1,10 @@
-/* base/list.h - a doubly linked list whose links are inside the items.
+/* base/list.h - an intrusive doubly linked list.
  *
  *     struct timer { struct list_link link; ... };
  *     struct timer *first = LIST_ITEM(head.next, struct timer, link);
  *
- * The list is circular. Its head is a link that is no item; it points to itself when the list is
- * empty. All operations are O(1). One thread owns a list. */
+ * The list is circular. Its head is a sentinel link, which points to itself when the list is empty.
+ * All operations are O(1). A list belongs to one thread. */
 #ifndef BASE_LIST_H
 #define BASE_LIST_H
 
@@ -38,7 +38,7 @@ static inline void list_insert_last(struct list_link *head, struct list_link *li
     list_insert_after(head->previous, link);
 }
 
-/* Afterwards the link points to itself, so removing it again does nothing. */
+/* The link then points to itself, so removing it again is a no-op. */
 static inline void list_remove(struct list_link *link) {
     link->previous->next = link->next;
     link->next->previous = link->previous;

@@ -20,7 +20,7 @@ void log_write(const struct henge_log *log, enum henge_log_level level, const ch
     }
     for (char *at = line; *at != '\0'; at++) {
         if (*at == '\n' || *at == '\r') {
-            *at = ' '; /* struct henge_log promises one line */
+            *at = ' '; /* struct henge_log guarantees a single line */
         }
     }
     log->write(log->context, level, line);

@@ -1,13 +1,13 @@
-/* base/log.h - writes a line to the program's log function (struct henge_log).
+/* base/log.h - writes a line to the application's log function (struct henge_log).
  *
- * Any thread may call it. It allocates nothing. */
+ * Any thread. Does not allocate. */
 #ifndef BASE_LOG_H
 #define BASE_LOG_H
 
 #include "henge/runtime.h"
 
-/* Formats like printf. Lines are cut at 511 bytes, and line breaks become blanks. Does nothing if
- * the program does not want this level or `log` is NULL. */
+/* Formats like printf. Lines are truncated to 511 bytes, and line breaks become spaces. Does
+ * nothing if this level is disabled or `log` is NULL. */
 void log_write(const struct henge_log *log, enum henge_log_level level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

@@ -1,8 +1,8 @@
-/* base/log_pace.h - keeps a lasting problem from filling the log.
+/* base/log_pace.h - rate-limits the log messages about a persistent problem.
  *
- * A problem is logged at once when it begins and when its text changes. While it lasts, it is
- * logged again after 1 minute, then 2, 4, 8 and so on up to 6 hours. Use one struct for each
- * problem, zeroed at the start. One thread owns it. */
+ * A problem is logged immediately when it starts and when its text changes. While it persists, it
+ * is logged again after 1 minute, then 2, 4, 8 and so on, up to 6 hours. Use one zero-initialized
+ * struct per problem. It belongs to one thread. */
 #ifndef BASE_LOG_PACE_H
 #define BASE_LOG_PACE_H
 
@@ -10,16 +10,16 @@
 #include <stdint.h>
 
 struct log_pace {
-    uint64_t text_hash; /* of the last text; 0 = none */
+    uint64_t text_hash; /* of the last text, or 0 */
     uint64_t wait_ns, due_ns;
     uint32_t withheld;
 };
 
-/* Returns true if the text should be logged now. withheld_out then says how often this function has
- * returned false since the last time. */
+/* Returns true if the text should be logged now. *withheld_out is then the number of messages
+ * suppressed since the last one. */
 bool log_pace_is_due(struct log_pace *pace, const char *text, uint64_t now_ns,
                      uint32_t *withheld_out);
-/* Call this when the problem is over. The next one is logged at once. */
+/* Call when the problem is resolved, so that the next one is logged immediately. */
 void log_pace_end(struct log_pace *pace);
 
 #endif

@@ -1,5 +1,5 @@
-/* base/logarithm.c - see logarithm.h. The reduction is that of fdlibm's e_log.c (Sun, 1993);
- * the series is the plain one of the inverse hyperbolic tangent. */
+/* base/logarithm.c - see logarithm.h. The range reduction is that of fdlibm's e_log.c (Sun, 1993),
+ * and the series is the Taylor series of the inverse hyperbolic tangent. */
 #include "base/logarithm.h"
 #include "base/assert.h"
 #include <stdint.h>
@@ -7,7 +7,7 @@
 
 enum { MANTISSA_BITS = 52, EXPONENT_BIAS = 1023 };
 
-/* ln 2 in two parts: a product of the first and an exponent is exact. */
+/* ln 2 in two parts, such that the product of the first and an exponent is exact. */
 static const double LN_2_HIGH = 0x1.62e42fefa38p-1;
 static const double LN_2_LOW = 0x1.ef35793c7673p-45;
 static const double SQUARE_ROOT_OF_2 = 1.4142135623730951;

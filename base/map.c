@@ -4,9 +4,9 @@
 enum { CAPACITY_MIN = 8 };
 #define CAPACITY_MAX (UINT32_C(1) << 31)
 
-/* Returns the first cell for a key. The bits are mixed as in splitmix64 (Stafford's variant), so
- * that small numbers and keys with equal low bits spread as well as hashes. The address of the
- * cells goes in, so that a sender cannot choose keys that collide. */
+/* Returns a key's home cell. The bits are mixed as in splitmix64 (Stafford's variant), so that
+ * small integers and keys with equal low bits spread as well as hashes do. The address of the cells
+ * acts as a seed, so that a sender cannot choose keys that collide. */
 static uint32_t home_of(const struct map *map, uint64_t key) {
     key ^= (uintptr_t)map->cells;
     key = (key ^ (key >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
@@ -18,8 +18,8 @@ static uint32_t next_cell(const struct map *map, uint32_t index) {
     return (index + 1) & (map->capacity - 1);
 }
 
-/* Returns the cell of the key, or the free cell where it belongs. The loop ends, because a quarter
- * of the cells is free. */
+/* Returns the key's cell, or the free cell where it would go. The loop terminates because at least
+ * a quarter of the cells are free. */
 static struct map_cell *cell_of(const struct map *map, uint64_t key) {
     uint32_t index = home_of(map, key);
     while (map->cells[index].used && map->cells[index].key != key) {
@@ -60,7 +60,7 @@ void map_deinit(struct map *map) {
 
 uint32_t *map_find(const struct map *map, uint64_t key) {
     if (map->count == 0) {
-        return NULL; /* most nodes have no tombstones, and ask for one with each new member */
+        return NULL; /* most nodes have no tombstones, but look one up for each new member */
     }
     struct map_cell *cell = cell_of(map, key);
     return cell->used ? &cell->value : NULL;
@@ -105,8 +105,8 @@ bool map_remove(struct map *map, uint64_t key) {
     if (cell == NULL || !cell->used) {
         return false;
     }
-    /* Closes the gap. A later cell moves into it, unless the cell's home is between the gap and the
-     * cell: a search starts at the home and would not see the gap. */
+    /* Closes the gap. A later cell moves into it unless the cell's home lies between the gap and
+     * the cell, in which case a search from there would never reach the gap. */
     uint32_t gap = (uint32_t)(cell - map->cells);
     uint32_t mask = map->capacity - 1;
     for (uint32_t at = next_cell(map, gap); map->cells[at].used; at = next_cell(map, at)) {

@@ -60,7 +60,7 @@ void memory_fail_after(struct memory *memory, int64_t allocations) {
     atomic_store_explicit(&memory->fail_after, allocations, memory_order_relaxed);
 }
 
-/* Relaxed: these are only counters, no other data is published through them. */
+/* Relaxed, because these counters publish no other data. */
 static bool must_fail(struct memory *memory) {
     int64_t left = atomic_load_explicit(&memory->fail_after, memory_order_relaxed);
     while (left >= 0 &&
@@ -70,7 +70,7 @@ static bool must_fail(struct memory *memory) {
     return left == 0;
 }
 
-/* So the program's allocator never gets a request for 0 bytes. */
+/* Ensures that the application's allocator never sees a request for 0 bytes. */
 static size_t at_least_one(size_t bytes) {
     return bytes == 0 ? 1 : bytes;
 }
@@ -100,7 +100,7 @@ void *memory_alloc(struct memory *memory, size_t bytes, enum henge_memory_tag ta
     return memory_alloc_aligned(memory, bytes, DEFAULT_ALIGNMENT, tag);
 }
 
-/* calloc takes large blocks from the kernel, which gives them no page before it is written. */
+/* calloc maps large blocks directly, so their pages stay unallocated until they are written. */
 static void *zeroed(struct memory *memory, size_t bytes, enum henge_memory_tag tag) {
     const struct henge_allocator *allocator = &memory->allocator;
     if (allocator->alloc == malloc_alloc) {
@@ -196,8 +196,8 @@ void memory_release(struct memory *memory, void *block, size_t bytes, enum henge
     memory->allocator.release(memory->allocator.context, block, bytes, tag);
 }
 
-/* Advises on the whole pages of this size inside the bytes. madvise may fail, for example on locked
- * pages. Then the memory simply stays as it is. */
+/* Calls madvise on the whole pages of this size within the range. A failure, for example on locked
+ * pages, just leaves the memory as it is. */
 static void advise(void *start, size_t bytes, uintptr_t page, int advice) {
     const uintptr_t first = ((uintptr_t)start + page - 1) / page * page;
     const uintptr_t end = ((uintptr_t)start + bytes) / page * page;

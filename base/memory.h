@@ -1,8 +1,8 @@
-/* base/memory.h - allocates memory through the program's allocator, and counts it.
+/* base/memory.h - allocates memory through the application's allocator, and accounts for it.
  *
- * A runtime has one struct memory. Any thread may use it. Callers pass the size and the tag of a
- * block when they allocate and when they release it, so the counts need no header in the blocks. A
- * request for 0 bytes gets a block of one byte. */
+ * A runtime has one struct memory, which any thread may use. Callers pass a block's size and tag
+ * both to allocate and to release it, so the accounting needs no block headers. A request for 0
+ * bytes allocates one byte. */
 #ifndef BASE_MEMORY_H
 #define BASE_MEMORY_H
 
@@ -15,46 +15,46 @@
 struct memory {
     struct henge_allocator allocator;
     _Atomic uint64_t held_bytes[HENGE_MEMORY_TAG_COUNT]; /* relaxed: any thread may read them */
-    _Atomic int64_t fail_after;                          /* see memory_fail_after; -1 = never */
+    _Atomic int64_t fail_after;                          /* see memory_fail_after; -1 disables it */
 };
 
-/* A NULL allocator means malloc. */
+/* A NULL allocator selects malloc. */
 void memory_init(struct memory *memory, const struct henge_allocator *allocator);
 /* For tests: the next `allocations` calls that allocate or resize succeed, and the one after them
- * fails. With 0 the next call fails. */
+ * fails. */
 void memory_fail_after(struct memory *memory, int64_t allocations);
 
 void *memory_alloc(struct memory *memory, size_t bytes, enum henge_memory_tag tag);
 void *memory_alloc_zeroed(struct memory *memory, size_t bytes, enum henge_memory_tag tag);
 void *memory_alloc_aligned(struct memory *memory, size_t bytes, size_t alignment,
                            enum henge_memory_tag tag);
-/* NULL: no memory, and the old block is unchanged. New bytes are not zeroed. */
+/* Returns NULL, leaving the old block unchanged, if out of memory. New bytes are not zeroed. */
 void *memory_resize(struct memory *memory, void *block, size_t old_bytes, size_t new_bytes,
                     enum henge_memory_tag tag);
-/* Makes room for one more element behind the first `count` of an array with room for *capacity.
- * `array` is the address of the owner's pointer to it. If the array is full it grows by half and
- * two, up to `max` elements, and may move. New elements are zeroed. False: `max` are there, or no
- * memory; nothing was changed.
+/* Ensures that an array with `count` elements and the given *capacity can hold one more. `array` is
+ * the address of the caller's pointer to it. A full array grows by half plus two, up to `max`
+ * elements, and may move. New elements are zeroed. Returns false, and changes nothing, if the array
+ * is at `max` or allocation fails.
  *
- * For tables that are rarely needed: they start as NULL with capacity 0 and cost nothing until
- * then. */
+ * Intended for rarely used tables, which start as NULL with capacity 0 and cost nothing until they
+ * are needed. */
 bool memory_make_room(struct memory *memory, void *array, uint32_t *capacity, uint32_t count,
                       uint32_t max, size_t size, enum henge_memory_tag tag);
-/* Returns the new capacity for a node's array that must hold `slot`, which is below `max`.
+/* Returns the new capacity for a per-node array that must hold `slot`, which is below `max`.
  *
- * Arrays grow by an eighth, because unused elements cost memory in every node. If the owner knows
- * how many members to expect (else 0), the array gets its final size as soon as a sixteenth of them
- * has come: every step copies the array and leaves a hole in memory. */
+ * Arrays grow by only an eighth, because unused elements cost memory in every node. Each step
+ * copies the array and fragments the heap, however, so if the `expected` number of members is known
+ * (nonzero), the array jumps to that size once a sixteenth of them have arrived. */
 uint32_t slots_capacity(uint32_t before, uint32_t slot, uint32_t max, uint32_t expected);
 /* `bytes` is the size that was requested. A NULL block is ignored. */
 void memory_release(struct memory *memory, void *block, size_t bytes, enum henge_memory_tag tag);
-/* Gives the kernel back the whole pages inside these bytes of a block. The block stays allocated;
- * the bytes may be written again, and have any value until then. */
+/* Returns the whole pages within this part of a block to the kernel. The block stays allocated, and
+ * the bytes are undefined until they are written again. */
 void memory_discard(void *start, size_t bytes);
-/* Asks the kernel for huge pages inside a block that will be filled and then read at random. Call
- * it before the first write. Memory of the program's own allocator is left as it is. */
+/* Requests huge pages for a block that will be filled and then read at random. Call it before the
+ * first write. Has no effect with the application's own allocator. */
 void memory_prefer_huge_pages(const struct memory *memory, void *block, size_t bytes);
-/* Allocates count * size zeroed bytes. NULL also if the product overflows. */
+/* Allocates count * size zeroed bytes. Also returns NULL if the product overflows. */
 void *memory_alloc_array(struct memory *memory, size_t count, size_t size,
                          enum henge_memory_tag tag);
 

@@ -1,7 +1,7 @@
 /* base/memory_jemalloc.c - see henge/jemalloc.h. Only this file includes jemalloc.
  *
- * The allocator's context is the number of the arena. No call uses a thread cache, because a cached
- * block would stay behind when its arena is destroyed. */
+ * The allocator's context is the arena index. The thread cache is bypassed, because a cached block
+ * would outlive its arena. */
 #include "henge/jemalloc.h"
 #include <jemalloc/jemalloc.h>
 #include <stdbool.h>
@@ -34,7 +34,7 @@ static void *arena_resize(void *context, void *block, size_t old_bytes, size_t n
 
 static void arena_release(void *context, void *block, size_t bytes, enum henge_memory_tag tag) {
     (void)context;
-    (void)bytes; /* sdallocx could use it, but it needs the alignment, too */
+    (void)bytes; /* sdallocx could use it, but also needs the alignment */
     (void)tag;
     dallocx(block, MALLOCX_TCACHE_NONE);
 }
@@ -45,9 +45,9 @@ static bool decay_set(unsigned arena, const char *what, ssize_t ms) {
     return mallctl(name, NULL, NULL, &ms, sizeof(ms)) == 0;
 }
 
-/* jemalloc returns free pages to the system only while the program allocates or frees, and an idle
- * node does neither. So a background thread returns them; it sleeps when there is nothing to do. If
- * it cannot be started, free pages stay with the process. */
+/* jemalloc returns free pages to the system only during allocations and frees, and an idle node
+ * makes none. A background thread therefore purges them, and sleeps when it has nothing to do. If
+ * it cannot be started, the process keeps its free pages. */
 static void purger_start(void) {
     size_t threads = 1;
     bool is_wanted = true;
@@ -61,8 +61,8 @@ enum henge_status henge_jemalloc_create(struct henge_allocator *allocator_out) {
     if (mallctl("arenas.create", &arena, &arena_bytes, NULL, 0) != 0) {
         return HENGE_SYSTEM;
     }
-    /* Returns all free pages after a second, so that the memory of a burst of changes does not
-     * stay. "muzzy" pages (MADV_FREE) would still count as used by this process. */
+    /* Purge all free pages after a second, so that a burst of changes does not keep memory
+     * resident. "Muzzy" pages (MADV_FREE) would still be charged to this process. */
     if (!decay_set(arena, "dirty", FREE_KEPT_MS) || !decay_set(arena, "muzzy", 0)) {
         return HENGE_SYSTEM;
     }
@@ -92,7 +92,7 @@ static int read_size(unsigned arena, const char *what, size_t *value_out) {
 enum henge_status henge_jemalloc_stats(const struct henge_allocator *allocator,
                                        size_t *allocated_bytes_out, size_t *mapped_bytes_out) {
     unsigned arena = arena_of(allocator->context);
-    uint64_t refresh = 1; /* jemalloc's numbers are a snapshot; writing here renews it */
+    uint64_t refresh = 1; /* jemalloc's statistics are a snapshot, which this refreshes */
     size_t small = 0, large = 0, mapped = 0;
     if (mallctl("epoch", NULL, NULL, &refresh, sizeof(refresh)) != 0 ||
         read_size(arena, "small.allocated", &small) != 0 ||

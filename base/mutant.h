@@ -8,19 +8,19 @@
 #ifndef BASE_MUTANT_H
 #define BASE_MUTANT_H
 
-/* The names say what goes wrong. tests/sim/mutants.c says what each one breaks and which check
- * finds it. */
+/* Each name describes the bug. tests/sim/mutants.c lists what each one breaks and which check
+ * detects it. */
 enum mutant {
     MUTANT_NONE = 0,
     MUTANT_LAST_PAYLOAD_WINS,
     MUTANT_LAST_HEARD_WINS,
     MUTANT_TOMBSTONE_IGNORED,
     MUTANT_TOMBSTONE_OUTLIVES_REFUTATION,
-    MUTANT_ACCUSES_AHEAD,
+    MUTANT_SUSPECTS_AHEAD,
     MUTANT_RING_OF_SLOTS,
     MUTANT_RING_KEEPS_THE_LEFT,
-    MUTANT_RECOVERY_UNTOLD,
-    MUTANT_DEATH_UNTOLD,
+    MUTANT_RECOVERY_UNREPORTED,
+    MUTANT_DEATH_UNREPORTED,
     MUTANT_MISSED_PING_KILLS,
     MUTANT_WAKES_BLIND,
     MUTANT_BUCKET_WITHOUT_BOTTOM,

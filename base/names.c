@@ -21,8 +21,8 @@ static void chain(struct names *names, uint32_t number) {
     *bucket = number;
 }
 
-/* No number is free. On failure nothing has changed. The multiplier is made of an address, so that
- * a sender cannot choose names that collide. */
+/* Requires that no number is free. Changes nothing on failure. The multiplier is derived from an
+ * address, so that a sender cannot choose names that collide. */
 static bool buckets_replace(struct names *names, uint32_t bits) {
     uint32_t *buckets = memory_alloc(names->memory, buckets_bytes(bits), names->tag);
     if (buckets == NULL) {
@@ -38,7 +38,7 @@ static bool buckets_replace(struct names *names, uint32_t bits) {
     return true;
 }
 
-/* Returns the link that holds the number of this name, or NAME_NONE if there is no such name. */
+/* Returns the link that holds this name's number. It holds NAME_NONE if there is no such name. */
 static uint32_t *link_of(const struct names *names, uint64_t hash) {
     uint32_t *link = bucket_of(names, hash);
     while (*link != NAME_NONE && names->all[*link].hash != hash) {
@@ -67,8 +67,8 @@ uint32_t names_next(const struct names *names) {
     return is_held(names, next) ? next : NAME_NONE;
 }
 
-/* A guess that has been right may be wrong once. Frames of many snapshots alternate, and the first
- * name of a frame says nothing about the order. */
+/* A correct prediction survives one miss, because frames of many snapshots are interleaved, and the
+ * first name in a frame says nothing about the order. */
 static void follow(struct name *last, uint32_t number) {
     const bool was_right = last->next == number;
     if (!last->was_right) {
@@ -92,7 +92,7 @@ uint32_t names_find(struct names *names, uint64_t hash) {
     return number;
 }
 
-/* Takes the number that was given back last, or else one that never was given. */
+/* Reuses the most recently freed number, or else allocates a new one. */
 static uint32_t add(struct names *names, uint64_t hash) {
     const bool is_reused = names->first_free != NAME_NONE;
     const uint32_t number = is_reused ? names->first_free : names->count;

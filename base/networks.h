@@ -8,15 +8,15 @@
 enum { NETWORKS_MAX = 8 };
 
 struct networks {
-    uint32_t count; /* 0: everywhere */
+    uint32_t count; /* 0 matches every address */
     struct network {
         uint8_t bytes[16];
         uint8_t family, bits;
     } list[NETWORKS_MAX];
 };
 
-/* Commas or blanks separate the networks. An address without bits is one host. Returns NULL, or
- * where in the text the first one begins that is malformed or too many. */
+/* Networks are separated by commas or spaces, and an address without a prefix length is a single
+ * host. Returns NULL, or a pointer to the first network that is malformed or exceeds the limit. */
 const char *networks_parse(const char *text, struct networks *networks_out);
 bool networks_contain(const struct networks *networks, const struct henge_address *address);
 

@@ -1,14 +1,15 @@
-/* base/plain_text.h - accepts text files as editors on any system save them.
+/* base/plain_text.h - normalizes text files saved by editors on any system.
  *
- * Use it for every file that people write and henge reads. Any thread may call these functions. */
+ * Use it for every hand-edited file that henge reads. Any thread. */
 #ifndef BASE_PLAIN_TEXT_H
 #define BASE_PLAIN_TEXT_H
 
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Removes a byte-order mark, converts ASCII text from UTF-16, and converts line ends (CR LF and CR)
- * to '\n', in place. Updates *size and sets bytes[*size] to NUL, so there must be room for it.
+/* Removes a byte-order mark, converts ASCII text from UTF-16, and converts line endings (CR LF and
+ * CR) to '\n', in place. Updates *size and sets bytes[*size] to NUL, so the buffer needs one spare
+ * byte.
  *
  * Returns NULL, or an error that completes a sentence: "is UTF-16: save it as UTF-8". */
 const char *plain_text_make(char *bytes, size_t *size);

@@ -1,7 +1,7 @@
 /* base/queue.c - see queue.h.
  *
- * A ck_ring and its slots in one block. Consumer and producer write to different cache lines:
- * ck_ring separates their words, and the slots begin on a further line. */
+ * A ck_ring and its slots share one allocation. The consumer and producer write to different cache
+ * lines: ck_ring separates their indexes, and the slots start on a new line. */
 #include "base/queue.h"
 #include "base/assert.h"
 #include "base/sanitizer.h"
@@ -9,22 +9,22 @@
 #include <stdalign.h>
 #include <string.h>
 
-/* ck 0.7 has a store fence between the copy out of a slot and the store that frees the slot. On
- * ARM64 that orders stores only (dmb ishst), so the producer could overwrite what is still being
- * loaded. A release fence orders loads too. On x86 neither is an instruction. */
+/* ck 0.7 uses a store fence between the copy out of a slot and the store that frees the slot. On
+ * ARM64 that orders only stores (dmb ishst), so the producer could overwrite data that is still
+ * being loaded. A release fence orders loads too. On x86 neither emits an instruction. */
 #define ck_pr_fence_store ck_pr_fence_release
 #include <ck_ring.h>
 
 enum { LINE_BYTES = CK_MD_CACHELINE, CAPACITY_MIN = 4 };
-/* Less is not worth a system call. */
-enum { TIDY_BYTES_MIN = 8192 };
+/* Smaller amounts are not worth a system call. */
+enum { TRIM_BYTES_MIN = 8192 };
 
 struct queue {
     alignas(LINE_BYTES) struct ck_ring ring;
     struct memory *memory;
     size_t allocated_bytes;
     uint32_t element_bytes;
-    uint32_t tidied_tail; /* the producer's */
+    uint32_t trimmed_tail; /* owned by the producer */
     alignas(LINE_BYTES) uint8_t slots[];
 };
 
@@ -44,7 +44,7 @@ struct queue *queue_create(struct memory *memory, uint32_t capacity, uint32_t el
     queue->memory = memory;
     queue->allocated_bytes = bytes;
     queue->element_bytes = element_bytes;
-    queue->tidied_tail = 0;
+    queue->trimmed_tail = 0;
     return queue;
 }
 
@@ -54,15 +54,15 @@ void queue_destroy(struct queue *queue) {
     }
 }
 
-/* For these two sizes the compiler copies without a call. They are on hot paths: pointers to
- * buffers, and messages between the threads of a runtime. */
+/* The compiler inlines the copy for these two sizes, which are on hot paths: buffer pointers, and
+ * messages between the threads of a runtime. */
 enum { POINTER_BYTES = sizeof(void *), MESSAGE_BYTES = 64 };
 
 /* Producer only. Wait-free: one load, one copy, one store.
  *
- * Ordering: ck's enqueue has a fence between writing the element and the new tail. Its
- * partner is the load fence in dequeue, between reading the tail and copying the element. Without
- * the pair, the consumer could copy a slot that is not written yet. */
+ * Ordering: ck's enqueue has a fence between writing the element and the new tail. It pairs with
+ * the load fence in dequeue, between reading the tail and copying the element. Without the pair,
+ * the consumer could copy a slot that has not been written yet. */
 SANITIZER_BLIND bool queue_push(struct queue *queue, const void *element) {
     SANITIZER_RELEASE(&queue->ring.p_tail);
     SANITIZER_QUIET_BEGIN();
@@ -84,10 +84,10 @@ SANITIZER_BLIND bool queue_push(struct queue *queue, const void *element) {
 
 /* Consumer only. Wait-free.
  *
- * Ordering: the load fence is the partner of the one above. In addition, a release fence between
- * the copy and the new head makes sure that the slot is free only after the copy. Its partner is
- * the producer's control dependency: it writes to a slot only after it has read a head that frees
- * the slot. */
+ * Ordering: the load fence pairs with the one above. In addition, a release fence between the copy
+ * and the new head ensures that the slot is freed only after the copy. It pairs with the producer's
+ * control dependency: the producer writes to a slot only after it has read a head that frees the
+ * slot. */
 SANITIZER_BLIND bool queue_pop(struct queue *queue, void *element_out) {
     SANITIZER_QUIET_BEGIN();
     struct ck_ring *ring = &queue->ring;
@@ -124,22 +124,22 @@ SANITIZER_BLIND bool queue_peek(struct queue *queue, uint32_t index, void *eleme
     return true;
 }
 
-/* Producer only. Wait-free. The head that it reads may be old; then there is more room than it
- * says. */
-SANITIZER_BLIND uint32_t queue_room(const struct queue *queue) {
+/* Producer only. Wait-free. The head that it reads may be stale, which only underestimates the free
+ * space. */
+SANITIZER_BLIND uint32_t queue_free_slots(const struct queue *queue) {
     return ck_ring_capacity(&queue->ring) - 1 - ck_ring_size(&queue->ring);
 }
 
-/* Producer or consumer. Wait-free. A third thread could read a head and a tail of different times.
+/* Producer or consumer. Wait-free. A third thread could read an inconsistent head and tail.
  *
  * Ordering, when the consumer checks the queue before it sleeps:
  *
  *     consumer: store SLEEPING (seq_cst);  load the tail (here)
  *     producer: push;  fence (seq_cst);    load SLEEPING, and wake the consumer if it is set
  *
- * Either this load sees the push, or the producer sees SLEEPING. If both could miss each other, a
- * wake-up would be lost. On x86 a seq_cst store is a full barrier. Elsewhere a later plain load may
- * overtake it, so there is a fence here. */
+ * Either this load sees the push, or the producer sees SLEEPING. If both could miss, a wakeup would
+ * be lost. On x86 a seq_cst store is a full barrier. Elsewhere a later plain load may be reordered
+ * before it, hence the fence. */
 SANITIZER_BLIND uint32_t queue_count(const struct queue *queue) {
 #if !defined(CK_MD_TSO)
     ck_pr_fence_memory();
@@ -147,13 +147,13 @@ SANITIZER_BLIND uint32_t queue_count(const struct queue *queue) {
     return ck_ring_size(&queue->ring);
 }
 
-/* To discard a slot is to write to it, and it is safe for the same reason as a push: the producer
- * has read a head that frees the slot. The consumer reads no slot before the next push. */
-SANITIZER_BLIND void queue_tidy(struct queue *queue) {
+/* Discarding a slot counts as a write, and is safe for the same reason as a push: the producer has
+ * read a head that frees the slot, and the consumer reads no slot until the next push. */
+SANITIZER_BLIND void queue_trim(struct queue *queue) {
     const uint32_t tail = queue->ring.p_tail;
-    const uint64_t used_bytes = (uint64_t)(tail - queue->tidied_tail) * queue->element_bytes;
-    if (used_bytes >= TIDY_BYTES_MIN && ck_ring_size(&queue->ring) == 0) {
+    const uint64_t used_bytes = (uint64_t)(tail - queue->trimmed_tail) * queue->element_bytes;
+    if (used_bytes >= TRIM_BYTES_MIN && ck_ring_size(&queue->ring) == 0) {
         memory_discard(queue->slots, queue->allocated_bytes - sizeof(*queue));
-        queue->tidied_tail = tail;
+        queue->trimmed_tail = tail;
     }
 }

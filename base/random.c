@@ -8,7 +8,7 @@ static uint64_t rotate_left(uint64_t word, unsigned bits) {
     return (word << bits) | (word >> (64 - bits));
 }
 
-/* splitmix64 (Steele, Lea, Flood 2014). It spreads any seed, also 0, over the whole state. */
+/* splitmix64 (Steele, Lea, Flood 2014), which expands any seed, including 0, into a full state. */
 static uint64_t splitmix64(uint64_t *state) {
     *state += UINT64_C(0x9e3779b97f4a7c15);
     uint64_t word = *state;
@@ -38,9 +38,9 @@ uint64_t random_u64(struct random *random) {
     return result;
 }
 
-/* Lemire, Fast random integer generation in an interval, 2019. The upper word of random * limit is
- * the result. It has no bias if products are rejected whose lower word is below 2^64 mod limit. The
- * slow division for that bound is rarely needed. */
+/* Lemire, Fast random integer generation in an interval, 2019. The result is the upper word of
+ * random * limit. Rejecting the products whose lower word is below 2^64 mod limit removes the bias.
+ * The slow division for that bound is rarely needed. */
 uint64_t random_below(struct random *random, uint64_t limit) {
     ASSERT(limit > 0);
     __extension__ unsigned __int128 product = random_u64(random);

@@ -1,7 +1,7 @@
-/* base/random.h - random numbers from a seed (xoshiro256**, Blackman and Vigna 2018).
+/* base/random.h - a seeded pseudorandom number generator (xoshiro256**, Blackman and Vigna 2018).
  *
- * There is no global generator: each module that needs random numbers has its own, so one seed
- * repeats a whole simulation. One thread owns a generator. Do not use it for keys or nonces. */
+ * There is no global generator. Each module has its own, so that one seed reproduces a whole
+ * simulation. A generator belongs to one thread. Do not use it for encryption keys or nonces. */
 #ifndef BASE_RANDOM_H
 #define BASE_RANDOM_H
 
@@ -12,13 +12,13 @@ struct random {
     uint64_t state[4];
 };
 
-struct random random_of_seed(uint64_t seed); /* any seed, also 0 */
+struct random random_of_seed(uint64_t seed); /* any seed, including 0 */
 uint64_t random_u64(struct random *random);
-/* Returns 0..limit-1, each with the same probability. The limit must not be 0. */
+/* Returns a uniform value in 0..limit-1. The limit must not be 0. */
 uint64_t random_below(struct random *random, uint64_t limit);
-/* Shuffles the items (Fisher and Yates). */
+/* A Fisher-Yates shuffle. */
 void random_shuffle_u32(struct random *random, uint32_t *items, size_t count);
-/* Gets random bytes from the operating system, for seeds and ids. Returns 0 if that fails. */
+/* Gets random bytes from the operating system, for seeds and IDs. Returns 0 on failure. */
 int random_from_system(void *bytes_out, size_t size);
 
 #endif

@@ -1,9 +1,9 @@
-/* base/sanitizer.h - tells ThreadSanitizer about memory ordering that it cannot see.
+/* base/sanitizer.h - annotates memory ordering that ThreadSanitizer cannot see.
  *
- * TSan does not understand the inline assembly of ck, and it ignores fences that stand alone. So
- * queue.c hides ck's accesses from TSan (SANITIZER_BLIND, SANITIZER_QUIET_*), and states the
- * ordering that queue.h promises: SANITIZER_RELEASE and SANITIZER_ACQUIRE of the same address. TSan
- * then checks all code around the queue. Without TSan these macros do nothing, except
+ * TSan does not understand ck's inline assembly, and ignores standalone fences. queue.c therefore
+ * hides ck's accesses from TSan (SANITIZER_BLIND, SANITIZER_QUIET_*), and declares the ordering
+ * that queue.h guarantees with SANITIZER_RELEASE and SANITIZER_ACQUIRE on the same address. TSan
+ * can then check all code around the queue. Without TSan these macros do nothing, except for
  * SANITIZER_FENCE, which is a full fence in every build. */
 #ifndef BASE_SANITIZER_H
 #define BASE_SANITIZER_H
@@ -33,7 +33,7 @@ void AnnotateIgnoreWritesEnd(const char *file, int line);
 #define SANITIZER_BLIND __attribute__((noinline, no_sanitize("thread")))
 #define SANITIZER_RELEASE(address) __tsan_release((void *)(uintptr_t)(address))
 #define SANITIZER_ACQUIRE(address) __tsan_acquire((void *)(uintptr_t)(address))
-/* A full fence. gcc refuses atomic_thread_fence under TSan. */
+/* A full fence. gcc rejects atomic_thread_fence under TSan. */
 #define SANITIZER_FENCE() __asm__ volatile("lock; addl $0, 0(%%rsp)" ::: "memory", "cc")
 /* SANITIZER_BLIND does not cover library calls that TSan intercepts, such as memcpy; these do. */
 #define SANITIZER_QUIET_BEGIN()                                                                    \

@@ -58,7 +58,7 @@ static void send_departures(struct node_state *state, const struct incoming_mess
     struct bytes_writer count_at = writer;
     uint16_t sent = 0;
     bytes_put_u16(&writer, 0);
-    for (; sent < count && wire_update_bytes(&updates[sent]) <= bytes_room(&writer); sent++) {
+    for (; sent < count && wire_update_bytes(&updates[sent]) <= bytes_available(&writer); sent++) {
         wire_update_put(&writer, &updates[sent]);
     }
     bytes_put_u16(&count_at, sent);

@@ -58,7 +58,7 @@ static void send_reply(struct node_state *state, const struct gossip_reply *repl
     for (uint32_t i = 0; i < reply->count; i++) {
         const struct update held =
             merge_held_update(state, reply->name_hashes[i], reply->are_full[i]);
-        if (held.liveness.generation != 0 && wire_update_bytes(&held) <= bytes_room(&writer)) {
+        if (held.liveness.generation != 0 && wire_update_bytes(&held) <= bytes_available(&writer)) {
             wire_update_put(&writer, &held);
             count++;
         }

@@ -34,7 +34,7 @@ static void suspect(struct membership *membership, const struct member *member, 
         return;
     }
     struct merge_result result =
-        merge_status(membership, member, member->version + MUTANT(ACCUSES_AHEAD),
+        merge_status(membership, member, member->version + MUTANT(SUSPECTS_AHEAD),
                      MUTANT(MISSED_PING_KILLS) ? HENGE_DEAD : HENGE_SUSPECT, MERGE_DETECTED);
     state->counters.accusations += starts && result.outcome == MERGE_CHANGED;
 }

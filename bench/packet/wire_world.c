@@ -120,7 +120,7 @@ void wire_gossip_put(struct wire_world *world, struct packet *packet, bool is_fu
     packet->updates = 0;
     for (;;) {
         struct update update = merge_update_of(&world->quiet->state, world->slots[*next], is_full);
-        if (wire_update_bytes(&update) > bytes_room(&writer)) {
+        if (wire_update_bytes(&update) > bytes_available(&writer)) {
             break;
         }
         update.liveness.version += is_news ? ++world->version : 0;

@@ -1,6 +1,6 @@
 /* core/api/members.c - the public functions that look at members in a view. */
 #include "core/api/members.h"
-#include "base/program_clock.h"
+#include "base/runtime_clock.h"
 #include "core/node/view.h"
 #include "core/runtime/versions.h"
 #include "henge/members.h"
@@ -22,7 +22,7 @@ size_t henge_members_count(const struct henge_view *view) {
 }
 
 static uint64_t now_of(const struct live_status *live_status) {
-    return live_status->clock != NULL ? program_clock_now(live_status->clock)
+    return live_status->clock != NULL ? runtime_clock_now(live_status->clock)
                                       : clock_monotonic_ns();
 }
 

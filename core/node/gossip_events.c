@@ -137,7 +137,7 @@ void gossip_node_event_change(struct gossip_node *node, const struct member_chan
     uint32_t slot = change->slot;
     bool was_in = !change->is_new && is_in(change->before_status);
     if (!is_in(change->status)) {
-        if (was_in && !MUTANT(DEATH_UNTOLD)) {
+        if (was_in && !MUTANT(DEATH_UNREPORTED)) {
             event_end(node, change);
         }
         return;
@@ -154,7 +154,7 @@ void gossip_node_event_change(struct gossip_node *node, const struct member_chan
     if (before == HENGE_ALIVE && change->status == HENGE_SUSPECT) {
         event_because(node, HENGE_MEMBER_SUSPECTED, change, HENGE_CAUSE_SILENT);
     } else if (before == HENGE_SUSPECT && change->status == HENGE_ALIVE &&
-               !MUTANT(RECOVERY_UNTOLD)) {
+               !MUTANT(RECOVERY_UNREPORTED)) {
         event_member(node, HENGE_MEMBER_RECOVERED, slot);
     }
 }

@@ -16,7 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct program_clock;
+struct runtime_clock;
 
 enum { LIVE_STATUS_PART_SLOTS = 256 };
 
@@ -30,7 +30,7 @@ struct live_status {
     _Atomic uint8_t *up; /* a bit each (ring/ring.h): ALIVE, at the newest view's address */
     _Atomic(struct live_status_part *) *parts;
     uint32_t slots;                    /* that there may be */
-    const struct program_clock *clock; /* of last_seen_ns; NULL: the system's monotonic one */
+    const struct runtime_clock *clock; /* of last_seen_ns; NULL: the system's monotonic one */
 
     /* Managed topology. The topology service writes these, which are 0 without one. */
     _Atomic uint64_t ready_epoch; /* synced to disk, names this disk, and no older view is held */

@@ -57,7 +57,7 @@ static bool stream_push(struct role_loop *loop, const struct role_message *messa
     const uint32_t rounds =
         loop->holder == BUFFER_HOLDER_DETECTOR ? 2 * loop->runtime->sizes.nodes : 0;
     loop->wakes |= 1u << ROLE_IO;
-    return queue_room(loop->to_io) > loop->sends.count + rounds + 1 &&
+    return queue_free_slots(loop->to_io) > loop->sends.count + rounds + 1 &&
            queue_push(loop->to_io, message);
 }
 

@@ -14,7 +14,7 @@ enum { TICK_SHIFT = 26, TICK_BITS = 24, TICK_MASK = (1 << TICK_BITS) - 1 };
 
 _Static_assert(sizeof(struct henge_watchdog) <= EVIDENCE_LINE_BYTES, "one block per watchdog");
 
-void evidence_init(struct evidence *evidence, const struct program_clock *clock,
+void evidence_init(struct evidence *evidence, const struct runtime_clock *clock,
                    uint32_t stall_ms) {
     evidence->own.evidence = evidence;
     evidence->clock = clock;
@@ -81,7 +81,7 @@ void henge_watchdog_idle(struct henge_watchdog *watchdog) {
 
 void henge_watchdog_sync_begin(struct henge_watchdog *watchdog) {
     if (watchdog != NULL && counter_get(&watchdog->sync_ns) == 0) {
-        counter_set(&watchdog->sync_ns, program_clock_now(watchdog->evidence->clock) | 1);
+        counter_set(&watchdog->sync_ns, runtime_clock_now(watchdog->evidence->clock) | 1);
     }
 }
 
@@ -90,7 +90,7 @@ void henge_watchdog_sync_end(struct henge_watchdog *watchdog) {
     if (began_ns == 0) {
         return;
     }
-    const uint64_t now_ns = program_clock_now(watchdog->evidence->clock);
+    const uint64_t now_ns = runtime_clock_now(watchdog->evidence->clock);
     counter_set(&watchdog->sync_ns, 0);
     if (now_ns < began_ns + watchdog->evidence->stall_ns / SLOW_SYNCS_PER_STALL) {
         watchdog->slow_syncs = 0;
@@ -102,7 +102,7 @@ void henge_watchdog_sync_end(struct henge_watchdog *watchdog) {
 /* --- Links --- */
 
 static uint64_t tick_of(const struct evidence *evidence) {
-    return program_clock_now(evidence->clock) >> TICK_SHIFT & TICK_MASK;
+    return runtime_clock_now(evidence->clock) >> TICK_SHIFT & TICK_MASK;
 }
 
 static uint64_t ns_between(uint64_t first_tick, uint64_t last_tick) {

@@ -10,7 +10,7 @@
 #include "core/node/counters.h"
 #include "henge/watchdog.h"
 
-struct program_clock;
+struct runtime_clock;
 
 enum { EVIDENCE_LINKS = 64, EVIDENCE_LINE_BYTES = 128 };
 
@@ -34,7 +34,7 @@ struct evidence {
     struct henge_watchdog own;
     char padding[EVIDENCE_LINE_BYTES]; /* all threads read what follows */
 
-    const struct program_clock *clock;
+    const struct runtime_clock *clock;
     uint64_t stall_ns;                          /* topology.stall_ms */
     _Atomic(struct henge_watchdog *) watchdogs; /* freed with the node */
     _Atomic bool is_watched;
@@ -59,7 +59,7 @@ static inline bool evidence_is_watched(const struct evidence *evidence) {
     return atomic_load_explicit(&evidence->is_watched, memory_order_relaxed);
 }
 
-void evidence_init(struct evidence *evidence, const struct program_clock *clock, uint32_t stall_ms);
+void evidence_init(struct evidence *evidence, const struct runtime_clock *clock, uint32_t stall_ms);
 void evidence_deinit(struct evidence *evidence, struct memory *memory);
 /* NULL: no memory. */
 struct henge_watchdog *evidence_add_watchdog(struct evidence *evidence, struct memory *memory);

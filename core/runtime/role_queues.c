@@ -121,17 +121,17 @@ void role_queues_destroy(struct role_queues *queues) {
 
 void role_queues_tidy(const struct role_queues *queues, enum buffer_holder producer) {
     if (producer == BUFFER_HOLDER_GOSSIP) {
-        queue_tidy(queues->gossip_to_io);
-        queue_tidy(queues->gossip_to_detector);
-        queue_tidy(queues->gossip_returns);
+        queue_trim(queues->gossip_to_io);
+        queue_trim(queues->gossip_to_detector);
+        queue_trim(queues->gossip_returns);
     } else if (producer == BUFFER_HOLDER_DETECTOR) {
-        queue_tidy(queues->detector_to_io);
-        queue_tidy(queues->detector_to_gossip);
-        queue_tidy(queues->detector_returns);
+        queue_trim(queues->detector_to_io);
+        queue_trim(queues->detector_to_gossip);
+        queue_trim(queues->detector_returns);
     } else {
-        queue_tidy(queues->io_to_gossip);
-        queue_tidy(queues->io_to_detector);
-        queue_tidy(queues->gossip_sent);
-        queue_tidy(queues->detector_sent);
+        queue_trim(queues->io_to_gossip);
+        queue_trim(queues->io_to_detector);
+        queue_trim(queues->gossip_sent);
+        queue_trim(queues->detector_sent);
     }
 }

@@ -50,7 +50,7 @@ struct role_queues {
 bool role_queues_create(struct role_queues *queues, const struct pool_sizes *sizes,
                         struct memory *memory);
 void role_queues_destroy(struct role_queues *queues);
-/* Calls queue_tidy for the queues that this role pushes to, on that role's thread. */
+/* Calls queue_trim for the queues that this role pushes to, on that role's thread. */
 void role_queues_tidy(const struct role_queues *queues, enum buffer_holder producer);
 
 #endif

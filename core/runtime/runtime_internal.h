@@ -116,7 +116,7 @@ static inline bool runtime_has_loop(const struct henge_runtime *runtime) {
 
 /* The time by which all deadlines are kept. Any thread. */
 static inline uint64_t runtime_now_ns(const struct henge_runtime *runtime) {
-    return program_clock_now(&runtime->loop.clock);
+    return runtime_clock_now(&runtime->loop.clock);
 }
 
 /* The program's clock of the runtime options, else the system's. Any thread. */

@@ -84,7 +84,7 @@ void subscriptions_publish_firm_suspicion(struct subscriptions *subscriptions) {
 
 void subscriptions_tidy(struct subscriptions *subscriptions) {
     for (uint32_t index = 0; index < subscriptions->count; index++) {
-        queue_tidy(subscriptions->all[index]->queue);
+        queue_trim(subscriptions->all[index]->queue);
     }
 }
 

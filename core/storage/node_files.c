@@ -167,7 +167,7 @@ static enum henge_status round_end(struct node_files *files, const struct failur
     char cause[CAUSE_BYTES];
     char text[DATA_PATH_BYTES + CAUSE_BYTES + 32];
     uint32_t withheld;
-    files->write_after_ns = program_clock_now(files->clock) + WRITE_PAUSE_NS;
+    files->write_after_ns = runtime_clock_now(files->clock) + WRITE_PAUSE_NS;
     if (failure->suffix == NULL) {
         if (files->is_failing) {
             log_write(files->log, HENGE_LOG_INFO, "%s: '%s' is writable again", name,
@@ -180,7 +180,7 @@ static enum henge_status round_end(struct node_files *files, const struct failur
     const struct data_file file = file_of(files, failure->suffix);
     snprintf(text, sizeof(text), "cannot write '%s': %s", data_file_path(&file, path),
              cause_text(failure->reason, cause));
-    if (log_pace_is_due(&files->failures, text, program_clock_now(files->clock), &withheld)) {
+    if (log_pace_is_due(&files->failures, text, runtime_clock_now(files->clock), &withheld)) {
         log_write(files->log, HENGE_LOG_WARN,
                   "%s: %s. The node keeps running and will retry. Until then, %s", name, text,
                   risk_of(failure->suffix));
@@ -333,7 +333,7 @@ enum henge_status node_files_write(struct node_files *files, struct node_facts *
                                    bool is_last) {
     struct failure failure = {.suffix = NULL};
     keys_put(files, &failure); /* at once: another member waits for it */
-    const bool is_early = program_clock_now(files->clock) < files->write_after_ns && !is_last;
+    const bool is_early = runtime_clock_now(files->clock) < files->write_after_ns && !is_last;
     /* What determines ownership does not wait either, unless the disk is failing. */
     if (!is_early || !files->is_failing) {
         tokens_put(files, &facts->tokens, &failure);

@@ -11,7 +11,7 @@
 #define CORE_STORAGE_NODE_FILES_H
 
 #include "base/log_pace.h"
-#include "base/program_clock.h"
+#include "base/runtime_clock.h"
 #include "core/storage/data_file.h"
 #include "core/storage/key_set.h"
 #include "membership/state/installed_ring.h"
@@ -21,7 +21,7 @@
 struct node_files {
     /* Set before node_files_open. */
     const struct henge_config *config;
-    const struct program_clock *clock;
+    const struct runtime_clock *clock;
     const struct henge_log *log;
     struct memory *memory;
     struct shared_keys *keys; /* NULL: there are none to keep */

@@ -72,7 +72,7 @@ static void round_at(struct program_loop *loop, uint64_t now_ns) {
 /* Time does not go back: a program that reads its clock once per turn may have waited since. */
 uint64_t program_loop_poll(struct program_loop *loop, uint64_t now_ns) {
     now_ns = now_ns > loop->latest_ns ? now_ns : loop->latest_ns;
-    program_clock_set(&loop->clock, now_ns);
+    runtime_clock_set(&loop->clock, now_ns);
     round_at(loop, now_ns);
     const uint64_t next_ns = loop->has_messenger_work ? now_ns : loop->next_ns;
     loop->has_messenger_work = false;
@@ -81,7 +81,7 @@ uint64_t program_loop_poll(struct program_loop *loop, uint64_t now_ns) {
 
 /* How long until the loop is due, by its own clock. */
 static uint64_t time_left(const struct program_loop *loop) {
-    const uint64_t now_ns = program_clock_now(&loop->clock);
+    const uint64_t now_ns = runtime_clock_now(&loop->clock);
     if (loop->next_ns == TIME_NEVER) {
         return TIME_NEVER;
     }
@@ -91,7 +91,7 @@ static uint64_t time_left(const struct program_loop *loop) {
 static void simulated_time_pass(uint64_t passed_ns) {
     for (struct program_loop *loop = mine; loop != NULL; loop = loop->next) {
         if (loop->clock.is_simulated) {
-            program_clock_set(&loop->clock, program_clock_now(&loop->clock) + passed_ns);
+            runtime_clock_set(&loop->clock, runtime_clock_now(&loop->clock) + passed_ns);
         }
     }
 }
@@ -128,7 +128,7 @@ static void work(uint64_t timeout_ns) {
     sleep_for_work(timeout_ns);
     for (struct program_loop *loop = mine; loop != NULL; loop = loop->next) {
         if (is_running(loop)) {
-            round_at(loop, program_clock_now(&loop->clock));
+            round_at(loop, runtime_clock_now(&loop->clock));
         }
     }
 }

@@ -10,14 +10,14 @@
 #ifndef CORE_THREADS_PROGRAM_LOOP_H
 #define CORE_THREADS_PROGRAM_LOOP_H
 
-#include "base/program_clock.h"
+#include "base/runtime_clock.h"
 #include "core/threads/thread.h"
 
 struct program_loop {
     /* Set before the start. NULL: the runtime has threads of its own. */
     struct runtime_thread *thread;
     struct transport *transport;
-    struct program_clock clock; /* set by the owner */
+    struct runtime_clock clock; /* set by the owner */
 
     /* Owner. */
     struct program_loop *next; /* of the same thread */

@@ -281,7 +281,8 @@ static void fill(const struct broadcasts *broadcasts, const struct node_state *s
          link = link->next) {
         struct broadcast *broadcast = broadcast_of(link);
         if (broadcast->due_ns <= state->now_ns && broadcast->copies == first->copies &&
-            WIRE_BROADCAST_BYTES + (size_t)broadcast->wire.payload_bytes <= bytes_room(&writer)) {
+            WIRE_BROADCAST_BYTES + (size_t)broadcast->wire.payload_bytes <=
+                bytes_available(&writer)) {
             wire_broadcast_put(&writer, &broadcast->wire);
             packet->broadcasts[packet->count++] = broadcast;
         }

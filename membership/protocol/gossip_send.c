@@ -75,7 +75,7 @@ static void collect(struct gossip *gossip, struct node_state *state, struct pack
         if (gossip->entries[id].round == gossip->round) {
             continue;
         }
-        if (bytes_room(writer) < UPDATE_BYTES_MIN + reserved) {
+        if (bytes_available(writer) < UPDATE_BYTES_MIN + reserved) {
             return;
         }
         struct update update = gossip_entry_update(gossip, state, id);
@@ -83,7 +83,7 @@ static void collect(struct gossip *gossip, struct node_state *state, struct pack
         if (wire_update_bytes(&update) > largest_update(state)) {
             update.encoded = NULL;
         }
-        if (wire_update_bytes(&update) + reserved > bytes_room(writer)) {
+        if (wire_update_bytes(&update) + reserved > bytes_available(writer)) {
             too_large++; /* a smaller update may fit */
             continue;
         }

@@ -340,7 +340,7 @@ static void put_others(struct node_state *state, struct wire_join_reply *reply,
     const uint32_t count = table_pick(&state->table, &state->random, slots, BUSY_NAMES);
     for (uint32_t i = 0; i < count; i++) {
         const struct update other = merge_update_of(state, slots[i], true);
-        if (other.encoded != NULL && wire_update_bytes(&other) <= bytes_room(writer)) {
+        if (other.encoded != NULL && wire_update_bytes(&other) <= bytes_available(writer)) {
             wire_update_put(writer, &other);
             reply->count++;
         }
@@ -374,7 +374,8 @@ void join_request_answer(struct node_state *state, const struct incoming_message
      * space. */
     const struct update own = merge_update_of(state, 0, true);
     const size_t needed = WIRE_JOIN_REPLY_BYTES + wire_update_bytes(&own) + 1;
-    reply->has_tokens = reply->has_tokens && needed + reply->choices_bytes <= bytes_room(&writer);
+    reply->has_tokens =
+        reply->has_tokens && needed + reply->choices_bytes <= bytes_available(&writer);
     reply->members_total = table_size(&state->table);
     struct bytes_writer body = writer; /* rewritten below, once the updates are known */
     wire_join_reply_put(&writer, reply);

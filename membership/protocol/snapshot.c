@@ -174,7 +174,7 @@ bool snapshot_next_fits(struct snapshot *snapshot, uint16_t count, size_t availa
 
 uint16_t snapshot_put(struct snapshot *snapshot, struct bytes_writer *writer) {
     uint16_t count = 0;
-    for (; snapshot_next_fits(snapshot, count, bytes_room(writer)); count++) {
+    for (; snapshot_next_fits(snapshot, count, bytes_available(writer)); count++) {
         if (snapshot->next_id != MEMBER_ID_NONE) {
             snapshot->next =
                 snapshot_alive_update(member_of_id(snapshot->state->store, snapshot->next_id));

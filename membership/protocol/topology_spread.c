@@ -104,8 +104,8 @@ static void send_deltas(struct topology_spread *spread, const struct node_state 
                         uint32_t first, uint8_t flags) {
     uint8_t deltas[MESSAGE_BYTES_MAX];
     const size_t size = topology_log_bytes(&spread->log, first);
-    const bool fits =
-        size > 0 && size <= sizeof(deltas) && WIRE_TOPOLOGY_BYTES + size <= bytes_room(&writer);
+    const bool fits = size > 0 && size <= sizeof(deltas) &&
+                      WIRE_TOPOLOGY_BYTES + size <= bytes_available(&writer);
     struct wire_ring body = own_body(spread, flags | (fits ? TOPOLOGY_DELTAS : TOPOLOGY_FETCH));
     if (fits) {
         struct bytes_writer content = bytes_writer_of(deltas, size);

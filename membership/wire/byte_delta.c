@@ -136,5 +136,5 @@ bool byte_delta_apply(struct bytes_reader delta, const uint8_t *base, size_t bas
         bytes_put(&target, literal, literal_size);
         bytes_put(&target, base + from, length);
     }
-    return !target.failed && bytes_room(&target) == 0;
+    return !target.failed && bytes_available(&target) == 0;
 }

@@ -185,10 +185,10 @@ FOR_EACH_MESSAGE enum henge_status henge_send(struct henge_messenger *messenger,
 /* A long timeout is counted from the kernel's last tick, 10 ms ago at most: reading the exact time
  * takes 25 ns, eight times as long. */
 static uint64_t deadline_after(const struct henge_messenger *messenger, uint64_t timeout_ms) {
-    const struct program_clock *clock = &messenger->node->runtime->loop.clock;
+    const struct runtime_clock *clock = &messenger->node->runtime->loop.clock;
     struct timespec tick;
     if (clock->is_simulated || timeout_ms < LONG_TIMEOUT_MS) {
-        return program_clock_now(clock) + timeout_ms * NS_PER_MS;
+        return runtime_clock_now(clock) + timeout_ms * NS_PER_MS;
     }
     clock_gettime(CLOCK_MONOTONIC_COARSE, &tick);
     return (uint64_t)tick.tv_sec * NS_PER_S + (uint64_t)tick.tv_nsec +

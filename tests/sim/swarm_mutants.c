@@ -19,7 +19,7 @@ static const struct bug {
     enum mutant mutant;
     const char *name;
 } bugs[] = {
-    {MUTANT_DEATH_UNTOLD, "DEATH_UNTOLD"},
+    {MUTANT_DEATH_UNREPORTED, "DEATH_UNREPORTED"},
     {MUTANT_MISSED_PING_KILLS, "MISSED_PING_KILLS"},
     {MUTANT_CRASH_UNSEEN, "CRASH_UNSEEN"},
     {MUTANT_REPAIR_NEVER, "REPAIR_NEVER"},

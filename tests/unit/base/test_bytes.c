@@ -19,7 +19,7 @@ Test(bytes, integers_are_little_endian_on_the_wire) {
     put_message(&writer);
     cr_assert(!writer.failed);
     cr_assert_eq(bytes_written(&writer), MESSAGE_BYTES);
-    cr_assert_eq(bytes_room(&writer), 0);
+    cr_assert_eq(bytes_available(&writer), 0);
     for (uint8_t i = 0; i < MESSAGE_BYTES; i++) {
         cr_assert_eq(buffer[i], i + 1, "byte %u", i);
     }

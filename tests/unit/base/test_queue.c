@@ -24,7 +24,7 @@ static void check_queue(uint32_t capacity, uint32_t element_bytes) {
     for (int step = 0; step < 5000; step++) {
         uint64_t waiting = pushed - popped;
         cr_assert_eq(queue_count(queue), waiting);
-        cr_assert_eq(queue_room(queue), capacity - 1 - waiting);
+        cr_assert_eq(queue_free_slots(queue), capacity - 1 - waiting);
         const uint32_t index = (uint32_t)random_below(&random, waiting + 1);
         cr_assert_eq(queue_peek(queue, index, element), index < waiting);
         fill_element(expected, element_bytes, popped + index);
@@ -95,12 +95,12 @@ Test(queue, tidy_returns_the_pages_of_an_empty_queue_only) {
         uint64_t intact = 0;
         for (uint64_t number = 1; number < LARGE_CAPACITY; number++) {
             uint64_t element = 0;
-            queue_tidy(queue);
+            queue_trim(queue);
             intact += queue_pop(queue, &element) && element == number;
         }
         cr_assert_eq(intact, LARGE_CAPACITY - 1);
         cr_assert_gt(resident_pages(queue), 0);
-        queue_tidy(queue);
+        queue_trim(queue);
         cr_assert_eq(resident_pages(queue), 0);
     }
     queue_destroy(queue);
