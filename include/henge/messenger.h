@@ -67,7 +67,7 @@ extern "C" {
 
 struct henge_messenger; /* opaque */
 
-enum { HENGE_MESSENGERS_MAX = 192 }; /* per node */
+enum { HENGE_MESSENGERS_MAX = 64 }; /* per node, in every release; this one allows 192 */
 
 enum { HENGE_SERVICE_DAEMON = 65535 }; /* the service used by `henge --on` */
 
@@ -105,8 +105,8 @@ struct henge_messenger_options {
  * uses libgcrypt itself should initialize it before this call.
  *
  *   HENGE_INVALID      An option is out of range or unknown to this library.
- *   HENGE_FULL         The node already has HENGE_MESSENGERS_MAX messengers, or the runtime has
- *                      readers_max readers.
+ *   HENGE_FULL         The node already has 192 messengers, or the runtime has readers_max
+ *                      readers.
  *   HENGE_UNSUPPORTED  The `memory` transport is in use without `threads = 0`.
  *   HENGE_SYSTEM       A system call failed; the log names it.
  *

@@ -78,7 +78,8 @@ class Site:
         first.ask.write(self.values)
         last.stop()
         changes = {f"key{number}": "changed" for number in range(0, 1000, 3)}
-        first.ask.write(changes)
+        sets = [("set", key, value) for key, value in changes.items()]
+        until(lambda: set(first.ask.pipeline(sets)) != {"OK"} and "the crash is unnoticed")
         deleted = [f"key{number}" for number in range(1, 1000, 7)]
         assert set(first.ask.pipeline([("del", key) for key in deleted])) == {1}
         self.values |= changes | dict.fromkeys(deleted)
