@@ -5,6 +5,7 @@ Blocks of `sh` run one after the other in one shell, `c` and `ini` are saved und
 is what the commands before it print. Numbers, and names that end in one, stand for any others; a line
 "..." stands for any lines. A block that builds henge has been run by whoever runs this. A command that
 fails, fails the test. Blocks that name a host, such as `sh host1`, are run by readme.sh instead.
+Other kinds of block, such as `mermaid` and `console`, and code without a file name, are ignored.
 
 Exit codes: 0 passed, 1 failed, 77 namespaces are not allowed here.
 """
@@ -42,7 +43,7 @@ def main():
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     with open(ROOT + "/" + PAGE) as page:
         text = page.read()
-    blocks = re.findall(r"^```(\w+)\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
+    blocks = re.findall(r"^```(sh|text|c|ini)\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
     builds = "cmake --build" in blocks[0][1]
     blocks = blocks[builds:]
     path = os.environ["PATH"] if builds else os.environ.get("HENGE_INSTALLED_BIN", os.environ["HENGE_BIN"]) + ":" + os.environ["PATH"]
@@ -55,8 +56,9 @@ def main():
         shell.stdin.write(f"trap 'echo {FAILED}' ERR\n")
         for kind, content in blocks:
             if kind in ("c", "ini"):
-                with open(home + "/" + re.search(r"as `([\w.]+)`:\s+```" + kind, text)[1], "w") as out:
-                    out.write(content)
+                if name := re.search(r"as `([\w.]+)`:\s+```" + kind, text):
+                    with open(home + "/" + name[1], "w") as out:
+                        out.write(content)
             elif kind == "text":
                 if not compare(content, printed):
                     sys.exit(f"{PAGE}: this is printed:\n{printed}\nand not this:\n{content}")
