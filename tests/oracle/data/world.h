@@ -178,6 +178,11 @@ bool draw_chance(enum dice dice, uint32_t percent);
 uint64_t world_now_ns(void); /* henge's clock */
 uint64_t world_wall_ms(void);
 void world_run(uint64_t ms);
+
+static inline void world_run_ticks(uint64_t count) {
+    world_run(count * TICK_MS);
+}
+
 /* The storage members that have been started and have not been drained. */
 member_set world_roster(void);
 

@@ -45,7 +45,7 @@ void mistakes_swap_disks(struct member *member) {
         crash(member, world.now_ms + roll(1500));
         disks_swap(member);
         await_open(member);
-        world_run(roll(4) * TICK_MS);
+        world_run_ticks(roll(4));
         member->stalled_until_ms = roll(3) == 0 ? world.now_ms + roll(2000) : 0;
         world_run(roll(3500));
     }
@@ -134,10 +134,10 @@ static bool survives_rollback(struct member *member) {
         for (uint32_t i = 0; i < world.stores_used && is_cold; i++) {
             crash(&world.members[i], world.now_ms + roll(3000));
         }
-        crash(member, world.now_ms + roll(2) * roll(3000));
+        crash(member, world.now_ms + (uint64_t)roll(2) * roll(3000));
         disks_roll_back(member);
         await_open(member);
-        world_run(roll(4) * TICK_MS);
+        world_run_ticks(roll(4));
         member->stalled_until_ms = roll(2) == 0 ? world.now_ms + roll(2000) : 0;
         world_run(2000 + roll(3000));
     } else {

@@ -74,7 +74,7 @@ static void slow_handover(void) {
     for (uint32_t ms = 0; ms < 600 && stage_primary(stage.second) == stage.first; ms += TICK_MS) {
         world_run(TICK_MS);
     }
-    world_run(3 * TICK_MS);
+    world_run_ticks(3);
 }
 
 /* --- A deposed primary --- */
@@ -82,7 +82,7 @@ static void slow_handover(void) {
 static void await_successor(void) {
     STAGE_AWAIT(stage_primary(stage.second) == stage.second &&
                 stage_primary(stage.third) == stage.second);
-    world_run(2 * TICK_MS); /* until both are ready in that epoch */
+    world_run_ticks(2); /* until both are ready in that epoch */
 }
 
 static void deposed_primary(void) {
@@ -124,7 +124,7 @@ static void late_barrier(void) {
          ms += TICK_MS) {
         if (ms % 800 == 0) { /* a barrier expires after 2 s */
             stage_release_streams();
-            world_run(2 * TICK_MS);
+            world_run_ticks(2);
             stage_hold_streams(stage.second, stage.first);
             stage_hold_streams(stage.third, stage.first);
             stage_execute(stage.first, ACTION_GET, 2 * TICK_MS);
@@ -165,7 +165,7 @@ static void away_and_back(void) {
     stage_execute(stage.second, ACTION_APPEND, 0);
     stage_restore();
     STAGE_AWAIT(stage_primary(stage.first) != stage.first);
-    slow->paused_until_ms = world.now_ms + draw(DICE_SCHEDULE, 2) * 2500;
+    slow->paused_until_ms = world.now_ms + draw(DICE_SCHEDULE, 2) * UINT64_C(2500);
     STAGE_AWAIT(stage_primary(stage.first) == stage.first);
     world_run(draw(DICE_SCHEDULE, 2000));
 }
@@ -212,9 +212,9 @@ static void forked_writes(void) {
     stage_execute(stage.first, ACTION_APPEND, SHORT_TIMEOUT_MS);
     stage_execute(stage.first, ACTION_APPEND, SHORT_TIMEOUT_MS);
     pause_owners(stage_pause_completions, CALL_MERGE);
-    world_run(2 * TICK_MS);
+    world_run_ticks(2);
     stage_begin(stage.first, ACTION_GET, 0);
-    world_run(4 * TICK_MS);
+    world_run_ticks(4);
 }
 
 /* The primary restarts with a write that reached no other owner, at first without the store. */
@@ -248,7 +248,7 @@ static void slow_copy(void) {
     stage_pause_completions(stage.first, CALL_GET);
     stage_repair(stage.third);
     STAGE_AWAIT(storage_postpone(stage.first, CALL_GET, 0) > 0);
-    world_run(2 * TICK_MS);
+    world_run_ticks(2);
     (void)storage_postpone(stage.first, CALL_GET, 2400);
     stage_resume(stage.first);
     stage_execute(stage.first, ACTION_DELETE, 0);
@@ -260,7 +260,7 @@ static void slow_copy(void) {
 /* The same for a new primary that has missed the delete, and is loading its own copy. */
 static void slow_load(void) {
     stage_execute(stage.first, ACTION_DELETE, 0);
-    const uint64_t expiry_ms = world.now_ms + replica_settings.tombstone_age_s * 1000;
+    const uint64_t expiry_ms = world.now_ms + replica_settings.tombstone_age_s * UINT64_C(1000);
     stage_reboot(stage.first);
     STAGE_AWAIT(model_status(stage.first).is_settled && model_status(stage.first).is_ready);
     stage_plant(stage.first, stage.original);
@@ -274,7 +274,7 @@ static void slow_load(void) {
 /* Only the first owner has the tombstone when the second one refills. */
 static void refilled_tombstone(void) {
     stage_execute(stage.first, ACTION_DELETE, 0);
-    world_run(4 * TICK_MS);
+    world_run_ticks(4);
     stage_plant(stage.third, stage.original);
     member_stop(stage.second, STOP_CRASH, NEVER);
     disks_wipe(stage.second, true);
@@ -341,7 +341,7 @@ static void write_before_drop(void) {
     stage_resume(stage.outsider);
     STAGE_AWAIT(!is_fetching(stage.outsider));
     resume_owners();
-    world_run(4 * TICK_MS);
+    world_run_ticks(4);
     stage_pause_effects(stage.third, CALL_MERGE);
     stage_pause_effects(stage.outsider, CALL_MERGE);
     world_run(AUDIT_MS + 500);
@@ -386,7 +386,7 @@ static void rolled_back_drop(void) {
     STAGE_AWAIT(storage_postpone(stage.outsider, CALL_REMOVE, 0) > 0);
     stage_pause_effects(stage.outsider, CALL_SYNC);
     STAGE_AWAIT(storage_is_dirty(stage.outsider, STAGE_KEY));
-    world_run(4 * TICK_MS);
+    world_run_ticks(4);
     storage_fail_syncs(stage.outsider);
     world_run(1000);
     storage_discard(stage.outsider);
@@ -466,7 +466,7 @@ static void rolled_back_refill(void) {
     world_run(500);
     storage_discard(stage.second);
     stage_resume(stage.second);
-    world_run(2 * TICK_MS);
+    world_run_ticks(2);
     stage_resume(stage.first);
     STAGE_AWAIT(!is_fetching(stage.second));
     stage_pause_effects(stage.second, CALL_MERGE); /* a repair would hide the loss */

@@ -134,7 +134,9 @@ static void do_planned_work(struct member *member) {
     const uint32_t kind = roll(6), staying = set_count(operator_staying());
     const bool is_staying = !host_of(member)->is_leaving;
     if (kind < 3 && may_restart(member)) {
-        process_stop(member, roll(2) * roll(3000));
+        const bool is_delayed = roll(2) != 0;
+        const uint32_t delay_ms = roll(3000);
+        process_stop(member, is_delayed ? delay_ms : 0);
     } else if (kind == 3 && is_staying && staying > 3 && staying > world.parameters.replicas) {
         trace(member, "FAULT drain");
         member->should_drain = host_of(member)->is_leaving = true;
@@ -215,7 +217,7 @@ static bool has_no_tombstones(void) {
 static void check_quiescence(void) {
     world.takes_writes = false;
     (void)await(is_idle, PATIENCE_MS);
-    world_run(4 * TICK_MS); /* for the owners outside the last quorums */
+    world_run_ticks(4); /* for the owners outside the last quorums */
     repair_all();
     for (uint32_t key = 0; key < MANAGED_KEYS && failures == 0; key++) {
         check_identical(key);

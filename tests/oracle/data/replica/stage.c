@@ -21,7 +21,7 @@ static const struct client_operation *submit(struct member *member, enum action 
 
 void stage_begin(struct member *member, enum action action, uint32_t timeout_ms) {
     (void)submit(member, action, timeout_ms);
-    world_run(4 * TICK_MS);
+    world_run_ticks(4);
 }
 
 void stage_execute(struct member *member, enum action action, uint32_t timeout_ms) {

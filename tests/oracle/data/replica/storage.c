@@ -81,7 +81,7 @@ uint32_t key_decode(const void *bytes, size_t size) {
         memcpy(&key, bytes, size);
     }
     require(key.seed == world.seed && key.key < MANAGED_KEYS ? HENGE_OK : HENGE_INVALID, "a key");
-    return (uint32_t)key.key;
+    return (uint32_t)(key.key % MANAGED_KEYS);
 }
 
 static uint32_t key_of(const struct engine *engine, const struct henge_record *record) {
@@ -260,7 +260,7 @@ static uint64_t delay_ms(void) {
     const uint64_t bits = draw_u64(DICE_APPLICATION);
     const uint32_t percentile = (uint32_t)bits % 100;
     return percentile < storage_slow_percent ? (bits >> 32) % (bits >> 61 == 0 ? 4000 : 600)
-                                             : (percentile >= 90) * TICK_MS;
+                                             : (percentile >= 90) * (uint64_t)TICK_MS;
 }
 
 static void begin(struct pending pending) {
