@@ -29,7 +29,7 @@ struct queue {
 };
 
 _Static_assert(offsetof(struct ck_ring, p_tail) - offsetof(struct ck_ring, c_head) >= LINE_BYTES,
-               "producer and consumer do not share a line");
+               "producer and consumer use separate cache lines");
 
 struct queue *queue_create(struct memory *memory, uint32_t capacity, uint32_t element_bytes) {
     ASSERT(capacity >= CAPACITY_MIN && (capacity & (capacity - 1)) == 0);

@@ -17,7 +17,7 @@ enum {
     STREAM_BUFFER_BYTES = 4 * 1024 /* per stream and direction; at least two full frames */
 };
 _Static_assert(STREAM_BUFFER_BYTES >= 2 * (FRAME_HEADER_BYTES + PACKET_BYTES_MAX),
-               "a frame fits whatever is left of the one before");
+               "a frame fits after the remainder of the previous one");
 
 enum hub_state { HUB_FREE = 0, HUB_CONNECTING, HUB_OPEN, HUB_CLOSING };
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 _Static_assert(CMSG_SPACE(sizeof(struct in6_pktinfo)) <= REPLY_CONTROL_BYTES,
-               "buffer->control has room");
+               "buffer->control is large enough");
 
 void reply_source_enable(int descriptor, uint8_t family) {
     const int one = 1;

@@ -53,7 +53,7 @@ struct peer {
     uint32_t identity; /* see peers_known; IDENTITY_NONE if the slot is unused */
 };
 
-_Static_assert(sizeof(struct peer) == 4, "the memory of a simulation hangs on it");
+_Static_assert(sizeof(struct peer) == 4, "this size dominates the simulator's memory use");
 
 enum { RTT_GROUP_SLOTS = 8 };
 

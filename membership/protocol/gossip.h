@@ -58,7 +58,8 @@ struct gossip_entry {
 };
 
 enum { GOSSIP_NONE = TABLE_NONE, GOSSIP_ENTRIES_KEPT = 48 };
-_Static_assert(sizeof(struct gossip_entry) == 10, "one per member and node while all join");
+_Static_assert(sizeof(struct gossip_entry) == 10,
+               "when all nodes join together, each queues one per member");
 
 struct gossip {
     struct memory *memory;

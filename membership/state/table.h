@@ -30,7 +30,7 @@ struct slot {
     };
 };
 
-_Static_assert(sizeof(struct slot) == 8, "the memory of a simulation hangs on it");
+_Static_assert(sizeof(struct slot) == 8, "this size dominates the simulator's memory use");
 
 struct table {
     struct memory *memory;
