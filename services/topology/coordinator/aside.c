@@ -94,7 +94,8 @@ static const char *fault_reason(const struct draft *draft, const struct topology
                                 const struct peer *peer, const struct watch *watch) {
     /* A coordinator that ignores fault reports would bring the member back immediately. */
     if (draft->situation->survey->has_older_coordinator || draft->record.replicas < REPLICAS_MIN ||
-        !member_is_in_a_ring(member) || MUTANT(FAULTS_IGNORED)) {
+        (!member_is_in_a_ring(member) && member->status != TOPOLOGY_DOWN) ||
+        MUTANT(FAULTS_IGNORED)) {
         return NULL;
     }
     if (peer->blame == BLAME_NONE) {

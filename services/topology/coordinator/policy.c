@@ -159,7 +159,8 @@ static enum wish wish_of(const struct topology_record *record, const struct peer
         return request == 0 ? WISH_DRAIN : WISH_WEIGHT;
     }
     /* A JOINING member is still choosing its tokens, or is being damped. */
-    return request != 0 && peer->gossip.ring_state == HENGE_RING_ACTIVE && !peer->gossip.is_failing
+    return request != 0 && peer->gossip.ring_state == HENGE_RING_ACTIVE &&
+                   !peer->gossip.is_failing && peer->blame == BLAME_NONE
                ? WISH_JOIN
                : WISH_NONE;
 }

@@ -38,6 +38,9 @@ henge_register_test(data_oracle_managed_seed_7731 sim 600)
 # The store is restored while one of the two members that are up is partitioned.
 add_test(NAME data_oracle_managed_seed_860 COMMAND data_oracle --managed --seed 860)
 henge_register_test(data_oracle_managed_seed_860 sim 600)
+# A joiner that has crashed is reported as unreachable before gossip suspects it.
+add_test(NAME data_oracle_managed_seed_382 COMMAND data_oracle --managed --seed 382)
+henge_register_test(data_oracle_managed_seed_382 sim 600)
 
 henge_seeds(seeds 30)
 add_test(NAME data_oracle_replica COMMAND data_oracle --replica --seeds ${seeds})

@@ -58,6 +58,12 @@ static void reset_counts(void) {
     }
 }
 
+/* A member that has just been removed may still be deleting its former ranges. */
+static bool is_owner(const struct member *member) {
+    const struct member *informant = operator_informant();
+    return informant == NULL || model_roster_entry(informant, member).weight != 0;
+}
+
 /* A restarted member gets DELETE for the ranges that it does not own, where it has no keys. */
 static bool has_moved_only_to(const struct member *receiver, const struct member *restarted,
                               const char *cause) {
@@ -66,7 +72,7 @@ static bool has_moved_only_to(const struct member *receiver, const struct member
         if (member != receiver && model.hosts[i].full_fetches > 0) {
             fail(FAILURE_MOVED, "%s causes a full fetch on %s", cause, member->name);
         } else if (member != receiver && member != restarted && restarted != NULL &&
-                   model.hosts[i].deletes > 0) {
+                   model.hosts[i].deletes > 0 && is_owner(member)) {
             fail(FAILURE_MOVED, "%s causes a DELETE on %s", cause, member->name);
         }
     }
