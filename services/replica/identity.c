@@ -65,6 +65,8 @@ enum henge_status identity_check(struct henge_replica *replica,
     }
     options->disk_id = MUTANT(DISK_ID_IGNORED) ? 0 : saved->disk_id;
     options->is_empty |= saved->disk_id == 0 && !MUTANT(EMPTY_STORAGE_TRUSTED);
+    /* A first save by an earlier process may not have been synced everywhere, so it is repeated. */
+    saved->disk_id = proof != shards ? saved->disk_id : 0;
     options->confirms_refill = !MUTANT(REFILL_UNCONFIRMED);
     return check_epochs(replica, reason);
 }

@@ -45,6 +45,9 @@ henge_register_test(data_oracle_managed_seed_382 sim 600)
 henge_seeds(seeds 30)
 add_test(NAME data_oracle_replica COMMAND data_oracle --replica --seeds ${seeds})
 henge_register_test(data_oracle_replica sim 600)
+# A new member with two shards fails twice to sync its identity.
+add_test(NAME data_oracle_replica_seed_114 COMMAND data_oracle --replica --seed 114)
+henge_register_test(data_oracle_replica_seed_114 sim 600)
 # Without a mutant, every directed scenario must pass.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS replica/directed.c)
 file(READ replica/directed.c scenarios)
