@@ -61,7 +61,10 @@ static bool leaves_primaries(const struct draft *draft, const struct topology_me
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *other = &record->members[i];
         if (other != member && other->weight != 0) {
-            const bool votes = can_vote(other, survey_find(draft->situation->survey, other->name));
+            const struct peer *peer = survey_find(draft->situation->survey, other->name);
+            /* A storage error may concern a single key. */
+            const bool votes =
+                can_vote(other, peer) || (peer != NULL && peer->blame == BLAME_STORAGE);
             down += !votes || other->status == TOPOLOGY_DOWN;
             voters += votes && other->status == TOPOLOGY_DOWN;
         }
@@ -73,7 +76,14 @@ static bool leaves_primaries(const struct draft *draft, const struct topology_me
 }
 
 static bool is_harmless(const struct draft *draft, const struct topology_member *member,
-                        enum blame blame) {
+                        const struct peer *peer) {
+    const enum blame blame = peer->blame;
+    /* Unlike a stall, an error is no sign of overload, so other faults do not bring it back. */
+    if (blame == BLAME_STORAGE) {
+        const bool stays =
+            member->status == TOPOLOGY_DOWN && (peer->faults.flags & FAULT_STORAGE_ERROR) != 0;
+        return (stays || can_others_serve(draft)) && leaves_primaries(draft, member);
+    }
     if (blame >= BLAME_ISOLATED) {
         return can_others_serve(draft);
     }
@@ -100,14 +110,14 @@ static const char *fault_reason(const struct draft *draft, const struct topology
     }
     if (peer->blame == BLAME_NONE) {
         return member->status == TOPOLOGY_DOWN && !draft_is_due(draft, watch_backoff_ns(watch)) &&
-                       is_harmless(draft, member, BLAME_NONE)
+                       is_harmless(draft, member, peer)
                    ? "backoff"
                    : NULL;
     }
     const uint64_t wait_ns = peer->blame == BLAME_ONE_LINK ? ONE_LINK_NS : BLAMED_NS;
     if ((member->status != TOPOLOGY_DOWN && (!draft_is_due(draft, watch->blamed_ns + wait_ns) ||
                                              !may_reverse_return(draft, peer, watch))) ||
-        !is_harmless(draft, member, peer->blame)) {
+        !is_harmless(draft, member, peer)) {
         return NULL;
     }
     if (peer->blame == BLAME_HUNG) {

@@ -279,6 +279,11 @@ Test(requests, a_member_that_cannot_read_stays_aside_until_it_can) {
         cr_assert(can_read_all() && !replicas_are_settled(), "after %u s", i);
         replicas_run(1000);
     }
+    replicas.members[2].tables[0].is_full = true; /* briefly, which must not bring it back */
+    (void)execute(0, on(&(uint32_t){KEYS}, HENGE_OP_PUT, NULL, 0));
+    replicas.members[2].tables[0].is_full = false;
+    replicas_run(5000);
+    cr_expect(can_read_all());
     replicas.members[1].tables[0].fails_gets = false;
     REPLICAS_AWAIT(replicas_are_settled());
 }
@@ -291,4 +296,10 @@ Test(requests, two_failing_disks_are_both_set_aside) {
     replicas_run(5000);
     henge_topology_status(henge_replica_topology(replicas.members[0].replica), &status);
     cr_expect_eq(status.down, 2);
+    /* With a third member down, some range would have no primary. */
+    replicas_close(&replicas.members[3]);
+    replicas_run(5000);
+    const uint64_t epoch = status.epoch;
+    henge_topology_status(henge_replica_topology(replicas.members[0].replica), &status);
+    cr_expect(status.epoch > epoch && status.down == 2, "%u are down", (unsigned)status.down);
 }
