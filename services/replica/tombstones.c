@@ -22,9 +22,11 @@ static uint64_t age_ns(const struct henge_shard *shard) {
 static void schedule_next(struct henge_shard *shard) {
     struct sweep *sweep = &shard->sweep;
     if (list_is_empty(&sweep->expiries)) {
-        task_schedule(shard, &sweep->task,
-                      sweep->is_running ? pacer_charge(shard, &shard->receiving, 0)
-                                        : shard->now_ns + age_ns(shard) / SWEEPS_PER_AGE);
+        /* Even a new sweep waits for the budget, or frequent ones would starve the fetches. */
+        const uint64_t pause_ns = sweep->is_running ? 0 : age_ns(shard) / SWEEPS_PER_AGE;
+        task_schedule(
+            shard, &sweep->task,
+            time_later(pacer_charge(shard, &shard->receiving, 0), shard->now_ns + pause_ns));
     }
 }
 

@@ -48,6 +48,9 @@ henge_register_test(data_oracle_replica sim 600)
 # A new member with two shards fails twice to sync its identity.
 add_test(NAME data_oracle_replica_seed_114 COMMAND data_oracle --replica --seed 114)
 henge_register_test(data_oracle_replica_seed_114 sim 600)
+# Frequent tombstone sweeps compete with a refill for a small budget.
+add_test(NAME data_oracle_replica_seed_1273 COMMAND data_oracle --replica --seed 1273)
+henge_register_test(data_oracle_replica_seed_1273 sim 600)
 # Without a mutant, every directed scenario must pass.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS replica/directed.c)
 file(READ replica/directed.c scenarios)

@@ -68,6 +68,17 @@ static struct member *next_gateway(const struct trial *trial) {
     return member;
 }
 
+/* A direction of a link that carries no requests is never found to fail, so use that direction. */
+static void use_cut_link(const struct trial *trial, uint32_t key) {
+    struct member *ends[] = {trial->victim, trial->other};
+    for (uint32_t i = 0; i < 2; i++) {
+        if (is_healthy(trial, ends[i]) && model_primary(ends[i], key) == ends[1 - i] &&
+            !gray_connects(ends[i], ends[1 - i])) {
+            model.gateway = ends[i];
+        }
+    }
+}
+
 static void await_service(const struct trial *trial, uint64_t limit_ms) {
     const uint64_t start_ms = world.now_ms;
     model.gateway = next_gateway(trial);
@@ -79,6 +90,9 @@ static void await_service(const struct trial *trial, uint64_t limit_ms) {
                 continue;
             }
             waiting++;
+            if (world.now_ms - start_ms > PERSISTS_MS) {
+                use_cut_link(trial, key);
+            }
             model.workload->submit(key, true);
             if (world.now_ms - start_ms > limit_ms) {
                 fail(FAILURE_UNAVAILABLE, "key %u stays unavailable because of %s (%s)", key,
