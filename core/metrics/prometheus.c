@@ -96,7 +96,7 @@ static bool newer_conditions_insert(struct text *text, size_t offset, const stru
         if (is_original_condition(condition.name) || !(is_active || with_inactive)) {
             continue;
         }
-        char line[256];
+        char line[256] = "";
         struct text sample = {.start = line, .room = sizeof(line)};
         condition_add(&sample, node, &condition, is_active);
         if (sample.used >= text->room - text->used) {

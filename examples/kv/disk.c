@@ -177,7 +177,11 @@ static bool await_checkpoint(struct disk *disk) {
 static void apply(struct store *store, uint64_t hash, const struct record *old,
                   const struct record *record) {
     if (record_is_control(record, IDENTITY)) {
-        memcpy(&store->state.identity, record_value(record).bytes, sizeof(store->state.identity));
+        const struct slice value = record_value(record);
+        if (value.size != sizeof(store->state.identity)) {
+            files_reject("kv.log has an identity record of the wrong size");
+        }
+        memcpy(&store->state.identity, value.bytes, value.size);
         return;
     }
     store_count(&store->state, old, -1);

@@ -76,10 +76,12 @@ static void write_end(struct storage *storage, struct henge_storage_call *call, 
 
 static bool merge_record(struct storage *storage, const struct henge_record *record) {
     struct buffer *scratch = &storage->scratch;
-    const char *value = record->value != NULL ? record->value : "";
-    record_append(scratch, record->version.high, record->version.low, key_of(record),
-                  record->is_deleted ? (struct slice){0}
-                                     : (struct slice){value, record->value_bytes});
+    struct slice value = {0}; /* a tombstone */
+    if (!record->is_deleted) {
+        value.bytes = record->value != NULL ? record->value : "";
+        value.size = record->value_bytes;
+    }
+    record_append(scratch, record->version.high, record->version.low, key_of(record), value);
     const bool is_ok = store_put(storage->store, record->hash, record_in_buffer(scratch));
     buffer_take(scratch, buffer_size(scratch));
     return is_ok;

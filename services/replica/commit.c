@@ -58,6 +58,7 @@ static struct batch *batch_create(struct henge_shard *shard) {
 
 struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint64_t epoch) {
     struct list_link *queued = &shard->commit.queued;
+    ASSERT(queued->previous != NULL);
     struct batch *batch =
         list_is_empty(queued) ? NULL : LIST_ITEM(queued->previous, struct batch, link);
     const bool fits =

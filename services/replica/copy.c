@@ -142,9 +142,11 @@ static void account(struct henge_shard *shard, struct copy *copy, const struct a
         const bool has_timed_out = 2 * elapsed_ns >= copy->timeout_ms * NS_PER_MS;
         copy->timeout_ms <<= has_timed_out && copy->timeout_ms < TIMEOUT_MS_MAX;
     } else if (elapsed_ns > SLOW_ANSWER_NS) {
-        shard->page_bytes = (uint32_t)time_later(shard->page_bytes / 4 * 3, PAGE_BYTES_MIN);
+        shard->page_bytes =
+            (uint32_t)time_later((uint64_t)shard->page_bytes / 4 * 3, PAGE_BYTES_MIN);
     } else if (elapsed_ns < SLOW_ANSWER_NS / 2) {
-        shard->page_bytes = (uint32_t)time_earlier(shard->page_bytes / 4 * 5, PAGE_BYTES_MAX);
+        shard->page_bytes =
+            (uint32_t)time_earlier((uint64_t)shard->page_bytes / 4 * 5, PAGE_BYTES_MAX);
     }
 }
 

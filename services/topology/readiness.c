@@ -94,7 +94,7 @@ static enum henge_status match_data(struct henge_topology *topology,
 /* `content` is all zero if there is no file. */
 static enum henge_status resume(struct henge_topology *topology, const struct member_file *content,
                                 const char *path, char *reason) {
-    struct topology_record record;
+    struct topology_record record = {0};
     const struct topology_record *saved = content->record_bytes > 0 ? &record : NULL;
     enum henge_status status = saved == NULL
                                    ? HENGE_OK

@@ -12,10 +12,13 @@ static uint32_t first_slot, in_flight;
 static struct bytes_reader answers[ANSWERS_MAX];
 static uint32_t answers_count, answers_taken;
 
+/* The linker's --wrap option dictates these names. NOLINTBEGIN(cert-dcl51-cpp) */
 enum henge_status __real_henge_reply_with_header(struct henge_messenger *, uint64_t, const void *,
                                                  size_t, const void *, size_t);
 enum henge_status __wrap_henge_reply_with_header(struct henge_messenger *, uint64_t, const void *,
                                                  size_t, const void *, size_t);
+/* NOLINTEND(cert-dcl51-cpp) */
+
 /* An empty replacement lets the real answer pass. A short one replaces only its header. */
 enum henge_status __wrap_henge_reply_with_header(struct henge_messenger *messenger, uint64_t id,
                                                  const void *header, size_t header_bytes,
@@ -69,7 +72,8 @@ static void sender_end(void) {
 }
 
 static void submit_all(uint8_t kinds) {
-    for (uint8_t key = 0; key < KEYS; key++) {
+    for (uint32_t i = 0; i < KEYS; i++) {
+        const uint8_t key = (uint8_t)i;
         const struct henge_operation operation = {.size_bytes = sizeof(operation),
                                                   .kind = (kinds + key) % (HENGE_OP_UPDATE + 1),
                                                   .key = &key,

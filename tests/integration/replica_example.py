@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Runs examples/replica.c as its comment describes: three processes, a crash, a restart and a graceful stop.
+"""Runs examples/replica.c as its comment describes: three processes, a crash, a restart and a
+graceful stop.
 
 Usage: replica_example.py EXAMPLE"""
 import os
@@ -21,11 +22,12 @@ def free_port():
 
 def start(root, ports, name):
     (root / name).mkdir(exist_ok=True)
-    settings = dict(NAME=name, BIND=f"127.0.0.1:{ports[name]}", DATA_DIR=root / name, INSECURE="yes",
-                    JOIN=",".join(f"127.0.0.1:{port}" for port in ports.values()),
+    settings = dict(NAME=name, BIND=f"127.0.0.1:{ports[name]}", DATA_DIR=root / name,
+                    INSECURE="yes", JOIN=",".join(f"127.0.0.1:{port}" for port in ports.values()),
                     TOPOLOGY_STORE=f"file://{root}/topology", TOPOLOGY_INIT_MEMBERS=3)
     environment = os.environ | {f"HENGE_{key}": str(value) for key, value in settings.items()}
-    return subprocess.Popen([EXAMPLE], env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    return subprocess.Popen([EXAMPLE], env=environment, stdin=subprocess.PIPE,
+                            stdout=subprocess.PIPE, text=True)
 
 
 def ask_once(process, command):

@@ -1,5 +1,6 @@
 /* services/replica/check/expect.c - see expect.h. */
 #include "services/replica/check/expect.h"
+#include "base/assert.h"
 #include "base/hash.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -76,6 +77,7 @@ bool record_matches(const struct henge_record *found, const struct henge_record 
 
 static void expect_get(struct driver *driver, const char *when, const struct henge_record *key,
                        const struct henge_record *expected) {
+    ASSERT(key != NULL);
     const struct henge_record *found = driver_get(driver, key);
     if (expected != NULL ? !record_matches(found, expected) : found != NULL) {
         const struct record_text seen = record_text(found), wanted = record_text(expected);

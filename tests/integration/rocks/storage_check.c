@@ -9,6 +9,7 @@
 static char path[PATH_MAX];
 
 static void shell(const char *command) {
+    /* The commands are constants. NOLINTNEXTLINE(cert-env33-c) */
     if (setenv("SHARD", path, 1) != 0 || system(command) != 0) {
         abort();
     }

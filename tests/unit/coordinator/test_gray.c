@@ -49,9 +49,9 @@ Test(gray, a_report_survives_its_encoding_and_bad_text_is_ignored) {
 
 Test(gray, others_take_over_from_coordinators_that_hang) {
     world_begin_managed(7, 1);
-    for (char letter = 'a'; letter <= 'c'; letter++) {
-        node_of(letter)->is_stalled = true;
-        report(letter, FAULT_STALLED, "");
+    for (const char *letter = "abc"; *letter != '\0'; letter++) {
+        node_of(*letter)->is_stalled = true;
+        report(*letter, FAULT_STALLED, "");
     }
     expect_down("abc");
 }
@@ -94,8 +94,8 @@ Test(gray, no_range_is_left_without_a_primary) {
 
 Test(gray, nothing_fails_over_while_most_members_stall) {
     world_begin_managed(7, 1);
-    for (char letter = 'd'; letter <= 'g'; letter++) {
-        report(letter, FAULT_STALLED, "");
+    for (const char *letter = "defg"; *letter != '\0'; letter++) {
+        report(*letter, FAULT_STALLED, "");
     }
     expect_down("");
 }

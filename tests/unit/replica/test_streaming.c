@@ -9,9 +9,12 @@ TestSuite(streaming, .init = replicas_begin, .fini = replicas_end);
 
 static uint32_t keys_per_hash = 1;
 
-/* A key is a number of four bytes. */
+/* The linker's --wrap option dictates these names. NOLINTBEGIN(cert-dcl51-cpp) */
 uint64_t __real_henge_ring_hash(const void *key, size_t key_bytes);
 uint64_t __wrap_henge_ring_hash(const void *key, size_t key_bytes);
+/* NOLINTEND(cert-dcl51-cpp) */
+
+/* A key is a number of four bytes. */
 uint64_t __wrap_henge_ring_hash(const void *key, size_t key_bytes) {
     uint32_t number;
     if (key_bytes != sizeof(number)) {
@@ -79,7 +82,7 @@ Test(streaming, repair_sends_bytes_in_proportion_to_the_difference) {
         printf("repair of %u lost keys out of %d (%d bytes): %" PRIu64 " bytes sent\n", losses[i],
                KEYS, DATA_BYTES, sent[i]);
         /* A lost key costs its value, its neighbors' versions and at most its page's digests. */
-        cr_expect(sent[i] <= sent[0] + losses[i] * (losses[i] < 100 ? 2500 : 1000));
+        cr_expect(sent[i] <= sent[0] + (uint64_t)losses[i] * (losses[i] < 100 ? 2500 : 1000));
     }
     expect_identical(KEYS);
     cr_expect(sent[0] < DATA_BYTES / 200 && sent[0] < sent[1] && 10 * sent[1] < sent[2]);
@@ -117,7 +120,7 @@ static void move_colliding_keys(uint32_t count) {
     cr_assert_eq(replicas_open(replicas_add(3, 1), 1), HENGE_OK);
     REPLICAS_AWAIT(replicas_are_settled());
     replicas_run(3000);
-    cr_expect(replicas_count(3) > 0 && count_all() == 3 * KEYS, "%" PRIu64, count_all());
+    cr_expect(replicas_count(3) > 0 && count_all() == UINT64_C(3) * KEYS, "%" PRIu64, count_all());
 }
 
 Test(streaming, keys_with_one_hash_stay_together) {
@@ -136,7 +139,7 @@ static uint64_t measure_rate(uint64_t budget) {
     henge_replica_set_stream_rate(replicas.members[3].replica, budget);
     replicas_run(1000);
     const uint64_t before = replicas_stats(3).stream_bytes_received;
-    replicas_run(SECONDS * 1000);
+    replicas_run(SECONDS * UINT64_C(1000));
     cr_assert(!replicas_are_settled());
     return (replicas_stats(3).stream_bytes_received - before) / SECONDS;
 }
@@ -148,13 +151,13 @@ Test(streaming, a_join_follows_the_budget) {
     replicas.options.stream_bytes_per_s = BUDGET;
     cr_assert_eq(replicas_open(replicas_add(3, 2), 2), HENGE_OK);
     REPLICAS_AWAIT(replicas_stats(3).records_fetched > 0);
-    for (uint64_t budget = BUDGET; budget <= 2 * BUDGET; budget *= 2) {
+    for (uint64_t budget = BUDGET; budget <= UINT64_C(2) * BUDGET; budget *= 2) {
         const uint64_t rate = measure_rate(budget);
         cr_expect(rate >= budget / 10 * 9 && rate <= budget / 10 * 11, "%" PRIu64 " of %" PRIu64,
                   rate, budget);
     }
     henge_replica_set_stream_rate(replicas.members[3].replica, 0);
-    REPLICAS_AWAIT(replicas_are_settled() && count_all() == 3 * KEYS);
+    REPLICAS_AWAIT(replicas_are_settled() && count_all() == UINT64_C(3) * KEYS);
 }
 
 Test(streaming, a_source_follows_its_budget) {
@@ -169,7 +172,7 @@ Test(streaming, a_source_follows_its_budget) {
     henge_replica_repair(replicas.members[0].replica);
     REPLICAS_AWAIT(replicas_stats(0).repairs_pending == 0);
     const uint64_t rate = replicas_stats(1).stream_bytes_sent * 1000 / (replicas.now_ms - begun_ms);
-    cr_expect(rate <= BUDGET / 10 * 11, "%" PRIu64, rate);
+    cr_expect(rate <= (uint64_t)BUDGET / 10 * 11, "%" PRIu64, rate);
     expect_identical(KEYS);
 }
 

@@ -2,11 +2,13 @@
 henge_unit_test(test_storage_check SOURCES engine.c test_rules.c test_simulation.c LINK replica)
 
 if(TARGET PkgConfig::LMDB)
+    # The example is included as a copy, because clang-tidy rejects including a .c file.
+    configure_file(${PROJECT_SOURCE_DIR}/examples/replica.c replica.inc COPYONLY)
     add_executable(example_replica_check example.c)
     target_link_libraries(example_replica_check PRIVATE henge_stores_shared PkgConfig::LMDB)
     target_compile_options(example_replica_check PRIVATE -Wno-unused-parameter
         -Wno-missing-prototypes -Dmain=example_main
-        "SHELL:-include ${PROJECT_SOURCE_DIR}/examples/replica.c")
+        "SHELL:-include ${CMAKE_CURRENT_BINARY_DIR}/replica.inc")
     add_dependencies(unit_tests example_replica_check)
     add_test(NAME example_replica_check COMMAND example_replica_check)
     henge_register_test(example_replica_check unit 300)
