@@ -8,6 +8,7 @@ import http.client
 import json
 import os
 import re
+import select
 import signal
 import socket
 import subprocess
@@ -122,9 +123,31 @@ class Application(Case):
         self.assertIn("not polling its topology", self.henge("topology", "hold"))
         self.assertFalse(json.loads(self.henge("status", "--json"))["topology"]["is_settled"])
         self.assertIn("ALIVE", self.henge("members"))
+        expect("^503 application_not_ready: .*not polling its topology", get, self.port, "/readyz")
+        expect(r"henge_application_ready\S+ 0", get, self.port, "/metrics")
+        expect("^200", get, self.port, "/healthz")
         self.remove("loop.hang")
+        expect("^200 ready", get, self.port, "/readyz")
         expect("; settled", self.henge, "status")
         self.assertNotIn("hold", self.henge("topology", "history"))
+
+    def test_liveness_overtakes_pending_scrapes(self):
+        self.start_managed()
+        self.touch("metrics.slow", "ready.slow")
+        scrapes = [socket.create_connection(("127.0.0.1", self.port), PATIENCE_S)
+                   for _ in range(40)]
+        for scrape in scrapes:
+            self.addCleanup(scrape.close)
+            scrape.sendall(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        expect("^200", get, self.port, "/healthz")
+        self.assertLess(len(select.select(scrapes, [], [], 0)[0]), len(scrapes) / 2)
+        self.remove("metrics.slow", "ready.slow")
+        for scrape in scrapes:
+            self.assertRegex(scrape.recv(100), b"^HTTP/1.1 ")
+
+    def test_closed_standard_input(self):
+        self.touch("stdin.closed")
+        self.start_managed()
 
     def test_access_from_other_members(self):
         self.start_managed()
@@ -187,6 +210,17 @@ class Kv(Case):
             self.assertIn("kv-0 has left", self.henge("leave"))
             self.assertEqual(first.process.wait(PATIENCE_S), 0)
             cluster.members[1].ask.check({"a": "1", "kv-0": "2"})
+
+    def test_the_manifests_probe_fails_only_in_a_minority(self):
+        manifest = Path(__file__).parents[2] / "examples/kv/deploy/kubernetes.yaml"
+        probe = re.search(r'readinessProbe:\s+httpGet: {path: "(.*?)"', manifest.read_text())[1]
+        with Cluster(KV, str(self.directory), CONTROL=self.directory / "a.sock", HTTP=0, THREADS=1,
+                     PRESET="local", TOPOLOGY_REPLICAS=1) as cluster:
+            port = int(cluster.members[0].process.stdout.readline().split(":")[2].strip("/\n"))
+            cluster.members[2].stop()
+            expect("^200 ready\nkeys_unavailable", get, port, probe)
+            cluster.members[1].stop()
+            expect("^503 no_majority", get, port, probe)
 
     def test_drain(self):
         for mode in ({}, {"TOPOLOGY_STORE": "", "TOPOLOGY_INIT_MEMBERS": 0}):

@@ -1,7 +1,8 @@
 /* tests/integration/admin_application.c - for admin.py: an application that polls its own topology,
  * and whose behavior depends on files in its working directory:
  *
- *     NAME.fail  the callback NAME fails     NAME.hang  it, or the event loop ("loop"), hangs */
+ *     NAME.fail  the callback NAME fails     NAME.hang  it, or the event loop ("loop"), hangs
+ *     NAME.slow  it takes 300 ms             stdin.closed  standard input is closed */
 #include <henge/admin.h>
 #include <henge/henge.h>
 #include <poll.h>
@@ -21,6 +22,9 @@ static bool exists(const char *name, const char *suffix) {
 static enum henge_status behave(const char *name, char *reason_out, size_t reason_bytes) {
     while (exists(name, "hang")) {
         usleep(20000);
+    }
+    if (exists(name, "slow")) {
+        usleep(300000);
     }
     snprintf(reason_out, reason_bytes, "%s is\nout of order", name);
     return exists(name, "fail") ? HENGE_SYSTEM : HENGE_OK;
@@ -105,6 +109,7 @@ int main(void) {
         (!has_topology ||
          (henge_topology_configure(&config, &settings, &store, reason, bytes) == HENGE_OK &&
           henge_topology_create(node, &settings, &options.topology, reason, bytes) == HENGE_OK)) &&
+        (!exists("stdin", "closed") || close(STDIN_FILENO) == 0) &&
         henge_admin_open(node, &config, &options, &admin, reason, bytes) == HENGE_OK;
     if (is_ok) {
         fprintf(stderr, "open [%s]\n", henge_admin_url(admin));

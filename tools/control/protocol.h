@@ -13,7 +13,7 @@
  * Verbs, with their arguments ([] = optional):
  *
  *     members                                 what `henge members --json` prints
- *     info
+ *     info        [brief true]                brief: without the topology and the application
  *     lookup      key, [count 1..8], [explain true]
  *                 [all_replicas true]         a managed topology's replicas take the place of count
  *     ring        [ranges true], [saved true] saved: the bytes of henge_ring_save in hexadecimal;

@@ -1,7 +1,6 @@
 /* clients.c - see clients.h. */
 #include "tools/http/clients.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -17,6 +16,7 @@ struct client {
     int fd;
     uint64_t turn; /* value of `turns` at its last activity */
     size_t unsent_bytes;
+    struct MHD_Connection *suspended; /* NULL unless its request is queued */
 };
 
 static struct client clients[HTTP_CLIENTS_MAX + CLOSING_MAX];
@@ -117,6 +117,55 @@ void http_clients_on_completed(void *unused, struct MHD_Connection *connection, 
 
 void http_clients_on_response(struct MHD_Connection *connection, size_t bytes) {
     activity_note(client_of(connection), bytes);
+}
+
+bool http_clients_suspend(struct MHD_Connection *connection) {
+    struct client *client = client_of(connection);
+    if (client == NULL) {
+        return false;
+    }
+    activity_note(client, 0);
+    client->suspended = connection;
+    MHD_suspend_connection(connection);
+    return true;
+}
+
+static struct client *oldest_suspended(void) {
+    struct client *oldest = NULL;
+    for (size_t i = 0; i < sizeof(clients) / sizeof(clients[0]); i++) {
+        if (clients[i].suspended != NULL && (oldest == NULL || clients[i].turn < oldest->turn)) {
+            oldest = &clients[i];
+        }
+    }
+    return oldest;
+}
+
+static void resume(struct client *client) {
+    if (client != NULL && client->suspended != NULL) {
+        MHD_resume_connection(client->suspended);
+        client->suspended = NULL;
+    }
+}
+
+bool http_clients_has_suspended(void) {
+    return oldest_suspended() != NULL;
+}
+
+void http_clients_resume_next(void) {
+    resume(oldest_suspended());
+}
+
+void http_clients_resume_closing(void) {
+    for (size_t i = 0; i < sizeof(clients) / sizeof(clients[0]); i++) {
+        if (clients[i].is_closing) {
+            resume(&clients[i]);
+        }
+    }
+}
+
+bool http_clients_is_closing(struct MHD_Connection *connection) {
+    const struct client *client = client_of(connection);
+    return client != NULL && client->is_closing;
 }
 
 unsigned long http_clients_closed(void) {

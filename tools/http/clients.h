@@ -9,6 +9,7 @@
 #define TOOLS_HTTP_CLIENTS_H
 
 #include <microhttpd.h>
+#include <stdbool.h>
 #include <stddef.h>
 
 enum {
@@ -29,6 +30,16 @@ void http_clients_on_completed(void *unused, struct MHD_Connection *connection, 
 
 /* Records that a response of this size was queued. */
 void http_clients_on_response(struct MHD_Connection *connection, size_t bytes);
+
+/* Suspends the connection until http_clients_resume_next selects it. Its request handler is then
+ * called again. Returns false if it cannot be suspended. */
+bool http_clients_suspend(struct MHD_Connection *connection);
+bool http_clients_has_suspended(void);
+/* Resumes the connection that has been suspended longest, if there is one. */
+void http_clients_resume_next(void);
+/* Resumes those that were disconnected meanwhile, so that libmicrohttpd can release them. */
+void http_clients_resume_closing(void);
+bool http_clients_is_closing(struct MHD_Connection *connection);
 
 /* Counts the connections closed so far. */
 unsigned long http_clients_closed(void);

@@ -2,7 +2,9 @@
  * neither the cluster's key nor a way to change anything, and what it does costs the node nothing
  * but answers over the control socket. `henged --http` starts it, and so does `henge http`.
  *
- * One thread runs libmicrohttpd and takes a sample for the history every few seconds. */
+ * One thread runs libmicrohttpd and takes a sample for the history every few seconds. It blocks
+ * while it waits for the daemon, so all requests except /healthz are queued and served one at a
+ * time, with the sockets read in between. A liveness probe thus overtakes pending scrapes. */
 #include "tools/common/clock.h"
 #include "tools/common/json_tools.h"
 #include "tools/control/client.h"
@@ -24,6 +26,7 @@
 #include <unistd.h>
 
 enum { IDLE_S = 10, CONNECTION_BYTES = 16 * 1024, SAMPLE_ASK_MS = 1000 };
+enum { BUSY_RUNS_MAX = 16 }; /* constant socket activity must not starve the queue */
 
 struct options {
     const char *address;
@@ -87,7 +90,7 @@ static struct answer refusal(unsigned status, const char *text) {
 static enum MHD_Result request_answer(void *context, struct MHD_Connection *connection,
                                       const char *path, const char *method, const char *version,
                                       const char *upload, size_t *upload_bytes, void **state) {
-    static int has_headers;
+    static int has_headers, was_queued;
     struct answer answer;
     (void)version;
     (void)upload;
@@ -97,6 +100,14 @@ static enum MHD_Result request_answer(void *context, struct MHD_Connection *conn
     }
     if (*upload_bytes > 0) { /* a body that nobody reads */
         *upload_bytes = 0;
+        return MHD_YES;
+    }
+    if (http_clients_is_closing(connection)) {
+        return MHD_NO;
+    }
+    if (*state != &was_queued && strcmp(path, "/healthz") != 0 &&
+        http_clients_suspend(connection)) {
+        *state = &was_queued;
         return MHD_YES;
     }
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
@@ -128,27 +139,34 @@ static void sample_take(const struct site *site) {
     json_decref(request);
 }
 
+/* Starts one piece of work that may wait for the daemon. */
+static void queue_advance(const struct site *site, uint64_t *sample_due_ms) {
+    if (clock_ms() >= *sample_due_ms) {
+        sample_take(site);
+        *sample_due_ms = clock_ms() + HISTORY_PERIOD_MS;
+    } else {
+        http_clients_resume_next();
+    }
+}
+
 /* Until standard input ends, if `is_child`: then henged has ended too. */
 static int serve(struct MHD_Daemon *http, const struct site *site, bool is_child) {
     const union MHD_DaemonInfo *info = MHD_get_daemon_info(http, MHD_DAEMON_INFO_EPOLL_FD);
     uint64_t sample_due_ms = 0;
     bool has_closed = false;
+    unsigned busy_runs = 0;
     if (info == NULL) {
         return EXIT_FAILURE;
     }
     for (;;) {
-        uint64_t now_ms = clock_ms();
-        if (now_ms >= sample_due_ms) {
-            sample_take(site);
-            now_ms = clock_ms();
-            sample_due_ms = now_ms + HISTORY_PERIOD_MS;
-        }
+        const uint64_t now_ms = clock_ms();
+        const bool has_work = now_ms >= sample_due_ms || http_clients_has_suspended();
         struct pollfd fds[] = {{.fd = info->epoll_fd, .events = POLLIN},
                                {.fd = is_child ? STDIN_FILENO : -1, .events = POLLIN}};
-        MHD_UNSIGNED_LONG_LONG http_ms;
+        MHD_UNSIGNED_LONG_LONG http_ms = UINT64_MAX;
         /* At its connection limit libmicrohttpd stops watching the listener, and resumes only in
          * the run after the one that closed a connection. */
-        uint64_t wait_ms = has_closed ? 0 : sample_due_ms - now_ms;
+        uint64_t wait_ms = has_closed || has_work ? 0 : sample_due_ms - now_ms;
         if (MHD_get_timeout(http, &http_ms) == MHD_YES && http_ms < wait_ms) {
             wait_ms = http_ms;
         }
@@ -159,9 +177,15 @@ static int serve(struct MHD_Daemon *http, const struct site *site, bool is_child
         if (fds[1].revents != 0) {
             return EXIT_SUCCESS;
         }
+        const bool is_idle = fds[0].revents == 0 && http_ms != 0 && !has_closed;
+        if (has_work && (is_idle || ++busy_runs == BUSY_RUNS_MAX)) {
+            busy_runs = 0;
+            queue_advance(site, &sample_due_ms);
+        }
         const unsigned long closed = http_clients_closed();
         (void)MHD_run(http);
         has_closed = http_clients_closed() != closed;
+        http_clients_resume_closing();
     }
 }
 
@@ -228,11 +252,12 @@ int main(int argc, char **argv) {
     is_local = http_is_local(fd);
     const struct site site = {.control = options.control, .history = &history};
     struct MHD_Daemon *http = MHD_start_daemon(
-        MHD_USE_EPOLL, 0, NULL, NULL, request_answer, (void *)(uintptr_t)&site,
-        MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT, http_clients_init(),
-        MHD_OPTION_NOTIFY_CONNECTION, http_clients_on_connection, NULL, MHD_OPTION_NOTIFY_COMPLETED,
-        http_clients_on_completed, NULL, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_S,
-        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES, MHD_OPTION_END);
+        MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL, request_answer,
+        (void *)(uintptr_t)&site, MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
+        http_clients_init(), MHD_OPTION_NOTIFY_CONNECTION, http_clients_on_connection, NULL,
+        MHD_OPTION_NOTIFY_COMPLETED, http_clients_on_completed, NULL, MHD_OPTION_CONNECTION_TIMEOUT,
+        (unsigned)IDLE_S, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES,
+        MHD_OPTION_END);
     if (http == NULL) {
         fputs("henge-http: cannot start libmicrohttpd\n", stderr);
         return EXIT_FAILURE;
@@ -242,6 +267,9 @@ int main(int argc, char **argv) {
         (void)fflush(stdout);
     }
     const int code = serve(http, &site, is_child);
+    while (http_clients_has_suspended()) { /* libmicrohttpd cannot stop otherwise */
+        http_clients_resume_next();
+    }
     MHD_stop_daemon(http);
     return code;
 }

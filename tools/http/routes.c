@@ -192,8 +192,10 @@ static struct answer metrics_answer(const struct site *site, const struct query 
 
 static struct answer health_answer(const struct site *site, const struct query *query) {
     struct reason reason = {""};
+    json_t *request = request_of("info");
     (void)query;
-    json_t *reply = ask(site, request_of("info"), &reason);
+    json_put_bool(request, "brief", true);
+    json_t *reply = ask(site, request, &reason);
     struct answer answer = reply != NULL ? text_answer(HTTP_OK, "the daemon answers\n")
                                          : text_answer(HTTP_UNAVAILABLE, reason.text);
     json_decref(reply);

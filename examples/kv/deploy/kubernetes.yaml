@@ -88,7 +88,11 @@ spec:
             - {name: HENGE_TOPOLOGY_INIT_MEMBERS, value: "5"}
           ports: [{name: redis, containerPort: 6379}, {name: http, containerPort: 7980}]
           # A member is ready once it has caught up, so the next one can then be stopped.
-          readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 2, timeoutSeconds: 3}
+          # It must also reach a majority, so that clients avoid a member that is partitioned.
+          readinessProbe:
+            httpGet: {path: "/readyz?include=no_majority", port: http}
+            periodSeconds: 2
+            timeoutSeconds: 3
           # Allows ten minutes to replay the log.
           startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 2, failureThreshold: 300}
           livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 3, failureThreshold: 6}

@@ -54,10 +54,13 @@ void application_destroy(struct application *application) {
 
 /* ---- readiness and metrics ---- */
 
-static bool is_ready(struct application *application, char reason_out[HENGE_REASON_BYTES]) {
+static bool is_ready(struct application *application, const char *problem,
+                     char reason_out[HENGE_REASON_BYTES]) {
     const bool was_ready = application->unready_since_ms == 0;
-    if (application->ready.function == NULL ||
-        callback_run(&application->ready, QUERY_MS, reason_out) == HENGE_OK) {
+    if (problem != NULL) {
+        snprintf(reason_out, HENGE_REASON_BYTES, "%s", problem);
+    } else if (application->ready.function == NULL ||
+               callback_run(&application->ready, QUERY_MS, reason_out) == HENGE_OK) {
         if (!was_ready) {
             admin_log(HENGE_LOG_INFO, "the application is ready");
         }
@@ -71,10 +74,10 @@ static bool is_ready(struct application *application, char reason_out[HENGE_REAS
     return false;
 }
 
-void application_put_condition(struct application *application, json_t *info) {
+void application_put_condition(struct application *application, const char *problem, json_t *info) {
     char reason[HENGE_REASON_BYTES];
     char cause[HENGE_REASON_BYTES + 64];
-    if (is_ready(application, reason)) {
+    if (is_ready(application, problem, reason)) {
         return;
     }
     json_t *condition = json_object();
@@ -96,10 +99,11 @@ static void flag_print(const struct application *application, FILE *out, const c
             application->node_name, value);
 }
 
-void application_print_metrics(struct application *application, FILE *out) {
+void application_print_metrics(struct application *application, const char *problem, FILE *out) {
     char reason[HENGE_REASON_BYTES];
     flag_print(application, out, "henge_application_ready",
-               "1 if the application reports that it is ready.", is_ready(application, reason));
+               "1 if the application reports that it is ready.",
+               is_ready(application, problem, reason));
     if (application->options.metrics == NULL) {
         return;
     }

@@ -30,9 +30,10 @@ struct application *application_create(const struct henge_admin_options *options
 /* Waits for callbacks that are still running. Accepts NULL. */
 void application_destroy(struct application *application);
 
-/* Adds the condition application_not_ready to the reply to `info`, if it applies. */
-void application_put_condition(struct application *application, json_t *info);
-void application_print_metrics(struct application *application, FILE *out);
+/* Adds the condition application_not_ready to the reply to `info`, if it applies. Unless
+ * `problem` is NULL, the application is unready for that reason, and its callback is not asked. */
+void application_put_condition(struct application *application, const char *problem, json_t *info);
+void application_print_metrics(struct application *application, const char *problem, FILE *out);
 
 /* The requests `leave`, `drain` and `activate`. */
 worker_function application_command;

@@ -134,6 +134,18 @@ void own_topology_learn_replicas(struct own_topology *own) {
     }
 }
 
+const char *own_topology_problem(const struct own_topology *own) {
+    return own->is_stalled
+               ? "it is not polling its topology; it has stalled, or its replica has stopped"
+               : NULL;
+}
+
+void own_topology_recheck(struct own_topology *own) {
+    if (own->is_stalled) {
+        json_decref(own_topology_run(own, replicas_read, CONTROL_NOBODY, NULL));
+    }
+}
+
 static json_t *summary_read(struct own_topology *own, uint64_t client, const json_t *request) {
     (void)client;
     (void)request;

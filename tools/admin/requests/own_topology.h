@@ -48,6 +48,10 @@ json_t *own_topology_run(struct own_topology *own, topology_function *function, 
 
 /* The "topology" of the reply to `info`, or NULL if there is none. Outside any section. */
 json_t *own_topology_summary(struct own_topology *own, bool is_managed);
+/* Returns an explanation if the application did not run the last function, otherwise NULL. */
+const char *own_topology_problem(const struct own_topology *own);
+/* If there is such a problem, checks briefly whether it persists. Outside any section. */
+void own_topology_recheck(struct own_topology *own);
 /* Sets own->replicas, once the topology has an epoch. Outside any section. */
 void own_topology_learn_replicas(struct own_topology *own);
 

@@ -260,14 +260,17 @@ static json_t *read_info(struct henge_admin *admin, const struct henge_view *vie
 
 /* In gossip mode there is no "topology", unless the node has topology.store. */
 static void info_amend(struct henge_admin *admin, const json_t *request, json_t *reply) {
+    if (json_flag(request, "brief")) { /* a liveness probe must not wait for the application */
+        return;
+    }
     const bool has_epoch = is_managed(admin);
-    (void)request;
     if (has_epoch || admin->options->config.topology_store[0] != '\0') {
         json_put(reply, "topology", own_topology_summary(&admin->topology, has_epoch));
     }
     if (admin->application != NULL) {
         json_put_text(reply, "application", program_invocation_short_name);
-        application_put_condition(admin->application, reply);
+        application_put_condition(admin->application, own_topology_problem(&admin->topology),
+                                  reply);
     }
 }
 
@@ -453,7 +456,8 @@ static void metrics_amend(struct henge_admin *admin, const json_t *request, json
     handlers_print_metrics(&admin->handlers, henge_node_name(admin->node), out);
     certificate_metric_print(&admin->certificates, &admin->options->config, out);
     if (admin->application != NULL) {
-        application_print_metrics(admin->application, out);
+        own_topology_recheck(&admin->topology);
+        application_print_metrics(admin->application, own_topology_problem(&admin->topology), out);
     }
     if (fclose(out) == 0 && all != NULL) {
         json_put_text(reply, "text", all);

@@ -123,7 +123,12 @@ bool web_page_start(struct web_page *page, const char *control) {
         admin_log(HENGE_LOG_ERROR, "http: %s", strerror(errno));
         return false;
     }
-    const int error = child_start(&page->pid, life[0], page->listen_fd, control);
+    /* If standard input was closed, the socket may be descriptor 0, which the child replaces. */
+    const int listen_fd = fcntl(page->listen_fd, F_DUPFD_CLOEXEC, CHILD_LISTEN_FD);
+    const int error = listen_fd >= 0 ? child_start(&page->pid, life[0], listen_fd, control) : errno;
+    if (listen_fd >= 0) {
+        close(listen_fd);
+    }
     close(life[0]);
     if (error != 0) {
         close(life[1]);
