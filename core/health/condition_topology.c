@@ -87,7 +87,8 @@ void foreign_topology_describe(const struct henge_node *node, struct henge_condi
     CONDITION_CAUSE(out, "%s holds the topology of a different cluster than its peers do",
                     node->config.name);
     CONDITION_REMEDY(out,
-                     "check its data_dir, seeds and topology.store; to add it to this cluster, "
+                     "check its data_dir, seeds and topology.store; in a restore, stop it and run "
+                     "'henge topology import' for it; otherwise, to add it to this cluster, "
                      "restart it with an empty data_dir");
 }
 

@@ -219,7 +219,7 @@
       counter_get(&replica->stream_bytes_sent), "Bytes sent for fetches and repair.") \
     X(COUNTER_NO_JSON, replica_stream_bytes_received, \
       counter_get(&replica->stream_bytes_received), "Bytes received for fetches and repair.") \
-    X(GAUGE_NO_JSON, replica_stream_bytes_per_s, \
+    X(STREAM_BUDGET, replica_stream_bytes_per_s, \
       counter_get(&replica->stream_bytes_per_s), "The streaming budget.") \
     X(COUNTER_NO_JSON, replica_repair_passes, \
       counter_get(&replica->repair_passes), "Completed repair passes over all ranges.") \

@@ -32,6 +32,9 @@ enum henge_import_flag {
  * `data_dir` and `ring_salt`. `flags` combines values of enum henge_import_flag. Import the same
  * record for all members; doing so twice is harmless.
  *
+ * The new cluster's ID is derived from `restore_id`, which can be any text, such as a UUID. Use the
+ * same one for all members, and a new one for every restore. A dry run accepts NULL.
+ *
  * It replaces NAME.topology, keeps the old one as NAME.topology.before-import, and removes the
  * addresses of former members. It touches neither the application's data nor any topology store.
  *
@@ -40,14 +43,15 @@ enum henge_import_flag {
  *   HENGE_NOT_FOUND    data_dir has no topology of this member.
  *   HENGE_BUSY         A process is using data_dir.
  *   HENGE_CONFLICT     The ring salt, the cluster, the member or its disk is not the record's.
- *   HENGE_STALE        The backup is older than the record, or lacks ranges that it assigns to the
- *                      member.
+ *   HENGE_STALE        The backup may be older than the record, or lacks ranges that it assigns to
+ *                      the member.
  *
  * May also return HENGE_INVALID, HENGE_FULL, HENGE_SYSTEM or HENGE_NO_MEMORY. After any failure,
  * NAME.topology is unchanged. reason_out may be NULL. Any thread. [may block, for the disk] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_topology_import(const struct henge_config *config, const void *record, size_t record_bytes,
-                      unsigned flags, char *reason_out, size_t reason_bytes);
+                      const char *restore_id, unsigned flags, char *reason_out,
+                      size_t reason_bytes);
 
 #ifdef __cplusplus
 }

@@ -145,6 +145,31 @@ static void say_add(struct writer *writer, int64_t count) {
 
 /* --- Nothing can be recorded --- */
 
+/* An empty store together with such members suggests a restore whose import was skipped. */
+static bool advise_import(struct writer *writer) {
+    const struct group rolled_back = {.all = MEMBER_ROLLED_BACK};
+    if (writer->facts->store != HENGE_STORE_BEHIND) {
+        return false;
+    }
+    if (writer->facts->foreign != NULL) {
+        say(writer,
+            "stop %s, which holds the topology of another cluster; in a restore, repeat the import "
+            "for it as for the others (docs/backup.md), and otherwise correct its data_dir",
+            writer->facts->foreign);
+        return true;
+    }
+    if (count_of(writer, rolled_back) == 0) {
+        return false;
+    }
+    say(writer, "to restore the whole cluster, stop all members and import the topology into each "
+                "(docs/backup.md); only to discard ");
+    say_names(writer, by_number(writer, rolled_back, "the backup on", "the backups on"),
+              rolled_back);
+    say(writer, ", restart %s with an empty data_dir",
+        by_number(writer, rolled_back, "it", "them"));
+    return true;
+}
+
 static bool advise_store(struct writer *writer) {
     const enum henge_store_health store = writer->facts->store;
     const bool are_any_gone = count_of(writer, gone) > 0;
@@ -416,10 +441,10 @@ static void advise_leftovers(struct writer *writer) {
 
 static bool advise(struct writer *writer) {
     writer->text[0] = '\0';
-    if (advise_store(writer) || advise_majority(writer) || advise_data(writer) ||
-        advise_abort(writer) || advise_links(writer) || advise_joiners(writer) ||
-        advise_down_owners(writer) || advise_lost_owners(writer) || advise_impaired(writer) ||
-        advise_queue(writer) || advise_waiting(writer)) {
+    if (advise_import(writer) || advise_store(writer) || advise_majority(writer) ||
+        advise_data(writer) || advise_abort(writer) || advise_links(writer) ||
+        advise_joiners(writer) || advise_down_owners(writer) || advise_lost_owners(writer) ||
+        advise_impaired(writer) || advise_queue(writer) || advise_waiting(writer)) {
         return true;
     }
     advise_leftovers(writer);

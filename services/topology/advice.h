@@ -14,7 +14,7 @@
 
 enum { ADVICE_BYTES = 2048 };
 
-/* What is known about a member of the roster. All but the last apply to members of a ring. */
+/* What is known about a member of the roster. All but MEMBER_REMOVED apply to ring members. */
 enum member_mark {
     MEMBER_GONE = 1 << 0,        /* unreachable, and not declared lost */
     MEMBER_SUSPECT = 1 << 1,     /* suspected, and not marked down yet */
@@ -30,7 +30,8 @@ enum member_mark {
     MEMBER_MISPLACED = 1 << 11,  /* advertises another zone than the recorded one */
     MEMBER_UNRECORDED = 1 << 12, /* has restarted, and no epoch says so */
     MEMBER_UNANSWERED = 1 << 13, /* reports a failing link */
-    MEMBER_REMOVED = 1 << 14     /* runs, but was drained or taken out on request */
+    MEMBER_REMOVED = 1 << 14,    /* runs, but was drained or taken out on request */
+    MEMBER_ROLLED_BACK = 1 << 15 /* runs on a backup of its disk, and no epoch says so */
 };
 
 /* What declaring members lost would put at risk, as fractions of all keys. */
@@ -44,6 +45,7 @@ struct advice_facts {
     const uint16_t *marks; /* enum member_mark, by roster index */
     enum henge_store_health store;
     struct store_access access;
+    const char *foreign; /* a member that holds another cluster's record, or NULL */
     bool lacks_quorum, next_lacks_quorum;      /* some range of the current ring, and of the next */
     bool is_change_stalled;                    /* the condition change_stalled */
     const struct topology_queued *replacement; /* queued, and its new member is not running */

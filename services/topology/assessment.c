@@ -1,6 +1,7 @@
 /* services/topology/assessment.c - gathers the facts from which advice.c chooses the next step, and
  * measures what declaring members lost would discard. */
 #include "services/topology/affected_ranges.h"
+#include "services/topology/coordinator/restore.h"
 #include "services/topology/topology_internal.h"
 
 enum { MISSING = MEMBER_GONE | MEMBER_LOST | MEMBER_EMPTY };
@@ -15,6 +16,7 @@ static uint32_t marks_of_running(const struct topology_member *member,
                              (member->status == TOPOLOGY_DOWN && !is_unrecorded);
     return (presence->kind == HENGE_PRESENCE_SUSPECT ? MEMBER_SUSPECT : 0) |
            (is_unrecorded ? MEMBER_UNRECORDED : 0) | (is_impaired ? MEMBER_IMPAIRED : 0) |
+           (disk_is_rolled_back(presence->report.disk_id, member) ? MEMBER_ROLLED_BACK : 0) |
            (presence->is_in_other_zone ? MEMBER_MISPLACED : 0) |
            (presence->faults.peers_count > 0 ? MEMBER_UNANSWERED : 0) |
            (member->is_empty && member->former_disk_id != 0 ? MEMBER_UNMOUNTED : 0) |
@@ -74,6 +76,21 @@ find_unstarted_replacement(const struct henge_topology *topology) {
             (henge_members_find(topology->view, change->new_name, &peer) != HENGE_OK ||
              peer.status > HENGE_SUSPECT)) {
             return change;
+        }
+    }
+    return NULL;
+}
+
+static const char *find_foreign(const struct henge_topology *topology) {
+    const struct topology_record *record = topology->record;
+    if (topology->readiness.is_foreign) {
+        return topology->node->config.name;
+    }
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const uint64_t cluster_id = presence_of(topology, i).report.cluster_id;
+        if (record->members[i].weight != 0 && !record->members[i].is_lost && cluster_id != 0 &&
+            cluster_id != record->cluster_id) {
+            return record->members[i].name;
         }
     }
     return NULL;
@@ -164,10 +181,12 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
         tally_ring(topology, &next);
     }
     const struct coordinator_cluster cluster = steering_cluster(topology);
+    const char *foreign = store == HENGE_STORE_BEHIND ? find_foreign(topology) : NULL;
     const struct advice_facts facts = {.record = record,
                                        .marks = marks,
                                        .store = store,
                                        .access = coordinator_store_access(&cluster),
+                                       .foreign = foreign,
                                        .lacks_quorum = current.lacks_quorum,
                                        .next_lacks_quorum = next.lacks_quorum,
                                        .is_change_stalled = topology->advice.is_change_stalled,

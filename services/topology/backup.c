@@ -5,11 +5,13 @@
  * same disk and has not given up the range. The import checks exactly that, so the record's quorums
  * remain valid, whichever epochs the backups have reached.
  *
- * The restored record depends only on the export and the salt, so all members derive the same one.
- * Its new cluster ID keeps it apart from survivors of the old cluster and from their store. No
- * write is made in its epoch, because a restarted primary waits for a later one. */
+ * The restored record depends only on the export, the restore ID and the salt, so all members
+ * derive the same one. Its new cluster ID keeps it apart from the old cluster, from other restores
+ * and from their stores. No write is made in its epoch, because a restarted primary waits for a
+ * later one. */
 #include "henge/backup.h"
 #include "base/hash.h"
+#include "services/topology/coordinator/restore.h"
 #include "services/topology/coordinator/salt_tag.h"
 #include "services/topology/topology_internal.h"
 #include <errno.h>
@@ -35,7 +37,7 @@ struct import {
     char path[DATA_PATH_BYTES];
     struct member_file content;
     struct topology_record exported, saved;
-    uint64_t export_hash;
+    uint64_t restore_hash; /* of the export and the restore ID */
     char reason[HENGE_REASON_BYTES];
 };
 
@@ -85,7 +87,7 @@ static enum henge_status explain_input(struct import *import, enum henge_status 
 
 static uint64_t restored_cluster_id(const struct import *import) {
     const uint64_t old_id = import->exported.cluster_id;
-    const uint64_t change = import->export_hash & RANDOM_ID_MASK;
+    const uint64_t change = import->restore_hash & RANDOM_ID_MASK;
     const uint64_t id = old_id ^ (change != 0 ? change : RANDOM_ID_MASK);
     return salt_tag_exists(old_id) ? salt_tag_apply(id, import->config->ring_salt) : id;
 }
@@ -101,7 +103,7 @@ static enum henge_status restored_encode(struct import *import, uint8_t **bytes_
     record.fences_count = 1;
 
     char summary[64];
-    (void)snprintf(summary, sizeof(summary), "import of epoch %" PRIu64, exported->epoch);
+    (void)snprintf(summary, sizeof(summary), IMPORT_SUMMARY "%" PRIu64, exported->epoch);
     struct topology_history history[TOPOLOGY_HISTORY_MAX];
     const uint32_t dropped = record.history_count == TOPOLOGY_HISTORY_MAX;
     const uint32_t kept = record.history_count - dropped;
@@ -110,7 +112,7 @@ static enum henge_status restored_encode(struct import *import, uint8_t **bytes_
     }
     history[kept] = (struct topology_history){.epoch = record.epoch,
                                               .time_ms = kept > 0 ? history[kept - 1].time_ms : 0,
-                                              .proposal = import->export_hash,
+                                              .proposal = import->restore_hash,
                                               .proposer = "import",
                                               .summary = summary};
     record.history = history;
@@ -166,6 +168,12 @@ static enum henge_status check_identity(struct import *import, const struct topo
                     "backups again",
                     name);
     }
+    if (saved->cluster_id != exported->cluster_id && record_is_import(saved)) {
+        return fail(import, HENGE_CONFLICT,
+                    "%s was imported with another restore ID or export; use the same ones, or "
+                    "copy its backup again",
+                    name);
+    }
     if (saved->cluster_id != exported->cluster_id) {
         return fail(import, HENGE_CONFLICT,
                     "the backup of %s belongs to cluster %016" PRIx64
@@ -173,7 +181,8 @@ static enum henge_status check_identity(struct import *import, const struct topo
                     "; use the export that was taken with it, on a fresh copy",
                     name, saved->cluster_id, exported->cluster_id);
     }
-    if (self == NULL || self->disk_id != import->content.identity.disk_id) {
+    const uint64_t disk_id = import->content.identity.disk_id;
+    if (self == NULL || (self->disk_id != disk_id && !disk_is_rolled_back(disk_id, self))) {
         return fail(import, HENGE_CONFLICT, "the export %s %s. " START_EMPTY,
                     self == NULL ? "has no member" : "names another disk for", name);
     }
@@ -187,6 +196,13 @@ static enum henge_status check_identity(struct import *import, const struct topo
 }
 
 static enum henge_status check_age(struct import *import, const struct topology_member *self) {
+    if (self->disk_id != import->content.identity.disk_id) {
+        return fail(import, HENGE_STALE,
+                    "%s was started from a backup without an import, so the age of that backup "
+                    "can no longer be checked. If it predates the export, it may lack "
+                    "acknowledged writes",
+                    self->name);
+    }
     if (identity_knows_run(&import->content.identity, self->run) &&
         topology_member_synced(&import->exported, self) <= import->saved.epoch) {
         return HENGE_OK;
@@ -217,7 +233,8 @@ static enum henge_status save(struct import *import, const uint8_t *bytes, size_
     if (!member_file_save(&import->memory, &import->file, &import->content.identity, bytes, size)) {
         return fail_system(import, "write", import->path);
     }
-    /* For an import by root. Any other user has created the file as its owner. */
+    /* For an import by root. Any other user has created the files as their owner. */
+    (void)!chown(data_file_path(&file, other), before.st_uid, before.st_gid);
     (void)!chown(import->path, before.st_uid, before.st_gid);
     return HENGE_OK;
 }
@@ -231,12 +248,13 @@ static enum henge_status apply(struct import *import, const uint8_t *bytes, size
         topology_record_find(&import->exported, import->config->name);
     enum henge_status status = check_identity(import, self);
     if (status == HENGE_OK && (flags & HENGE_IMPORT_FORCE) == 0) {
-        status = check_age(import, self);
-        status = status == HENGE_OK ? check_ranges(import) : status;
+        status = check_ranges(import);
+        status = status == HENGE_OK ? check_age(import, self) : status;
     }
     if (status != HENGE_OK || (flags & HENGE_IMPORT_DRY_RUN) != 0) {
         return status;
     }
+    import->content.identity.disk_id = self->disk_id;
     import->content.identity.recorded_run = self->run;
     return save(import, bytes, size);
 }
@@ -287,22 +305,25 @@ static enum henge_status import_decoded(struct import *import, unsigned flags) {
 }
 
 enum henge_status henge_topology_import(const struct henge_config *config, const void *record,
-                                        size_t record_bytes, unsigned flags, char *reason_out,
-                                        size_t reason_bytes) {
+                                        size_t record_bytes, const char *restore_id, unsigned flags,
+                                        char *reason_out, size_t reason_bytes) {
     struct import import = {.config = config, .file = member_file_of(config)};
     enum henge_status status;
+    restore_id = restore_id != NULL ? restore_id : "";
     memory_init(&import.memory, NULL);
     (void)data_file_path(&import.file, import.path);
     if (config->name[0] == '\0' || config->data_dir[0] == '\0' || record == NULL ||
         (flags & ~(unsigned)(HENGE_IMPORT_DRY_RUN | HENGE_IMPORT_FORCE)) != 0) {
         status = fail(&import, HENGE_INVALID,
                       "an import needs a name, a data_dir, a record and known flags");
+    } else if (restore_id[0] == '\0' && (flags & HENGE_IMPORT_DRY_RUN) == 0) {
+        status = fail(&import, HENGE_INVALID, "an import needs a restore ID");
     } else {
         status = topology_record_decode(&import.memory, record, record_bytes, &import.exported);
         (void)explain_input(&import, status, "the export");
     }
     if (status == HENGE_OK) {
-        import.export_hash = hash64(record, record_bytes);
+        import.restore_hash = hash64_pair(hash64(record, record_bytes), hash64_text(restore_id));
         status = import_decoded(&import, flags);
         topology_record_release(&import.memory, &import.exported);
     }

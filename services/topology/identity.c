@@ -4,6 +4,7 @@
  * The record says two things that were on the disk before any coordinator heard of them: the
  * member's run, and an epoch that it had synced. A disk that lacks either has lost writes, so it
  * takes a new ID, with which it is recorded as empty. */
+#include "services/topology/coordinator/restore.h"
 #include "services/topology/topology_internal.h"
 #include <inttypes.h>
 
@@ -88,7 +89,9 @@ void identity_vet(struct henge_topology *topology) {
                   "probably restored from a backup or a snapshot. It counts as empty until its "
                   "ranges have been fetched again",
                   self->name, missing, topology->record->epoch);
+        const uint64_t origin = readiness->identity.disk_id & DISK_ORIGIN_MASK;
         identity_renew_disk(topology);
+        readiness->identity.disk_id = origin | (readiness->identity.disk_id & ~DISK_ORIGIN_MASK);
         identity_begin_run(topology);
         readiness->is_identity_unsaved = true;
     }

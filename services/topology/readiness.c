@@ -8,6 +8,7 @@
  *    after the new one has read the key.
  * 3. It names this disk. Otherwise the member would vote without its acknowledged writes. If it
  *    records the disk as empty, the application must also have set its old records aside. */
+#include "services/topology/coordinator/restore.h"
 #include "services/topology/topology_internal.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -57,7 +58,8 @@ static enum henge_status adopt_saved(struct henge_topology *topology,
     if (status == HENGE_CONFLICT && held_id != cluster_id) {
         (void)snprintf(reason, HENGE_REASON_BYTES,
                        "%s belongs to cluster %016" PRIx64 ", but this node has joined cluster "
-                       "%016" PRIx64 ". Check data_dir and the seeds; nothing was changed",
+                       "%016" PRIx64 ". Check data_dir and the seeds; nothing was changed. "
+                       "In a restore, every member needs the same import (docs/backup.md)",
                        path, cluster_id, held_id);
         return status;
     }
@@ -78,7 +80,10 @@ static enum henge_status match_data(struct henge_topology *topology,
     const uint64_t disk_id = topology->options.disk_id;
     const struct topology_member *self =
         saved != NULL ? topology_record_find(saved, topology->node->config.name) : NULL;
-    if (disk_id == 0 || disk_id == identity->disk_id ||
+    /* An import has reinstated the ID of a backup that was started too early. */
+    const bool is_reinstated =
+        self != NULL && record_is_import(saved) && disk_is_rolled_back(disk_id, self);
+    if (disk_id == 0 || disk_id == identity->disk_id || is_reinstated ||
         identity_reclaim_disk(self, disk_id, identity)) {
         return HENGE_OK;
     }

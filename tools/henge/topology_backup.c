@@ -83,7 +83,7 @@ int verb_topology_export(int argc, char **argv) {
 /* ---- import ---- */
 
 struct import {
-    const char *path, *key_file;
+    const char *path, *key_file, *restore_id;
     char **directories;
     int directories_count;
     unsigned flags;
@@ -97,6 +97,9 @@ static error_t import_parse(int key, char *argument, struct argp_state *state) {
     switch (key) {
     case 'k':
         import->key_file = argument;
+        return 0;
+    case 'r':
+        import->restore_id = argument;
         return 0;
     case 'n':
         import->flags |= HENGE_IMPORT_DRY_RUN;
@@ -115,6 +118,11 @@ static error_t import_parse(int key, char *argument, struct argp_state *state) {
             argp_error(state, "missing argument: henge topology import FILE DIR...");
         } else if (common_options.member != NULL) {
             argp_error(state, "an import works on local files, so it cannot be used with --on");
+        } else if ((import->flags & HENGE_IMPORT_DRY_RUN) == 0 &&
+                   (import->restore_id == NULL || import->restore_id[0] == '\0')) {
+            argp_error(state,
+                       "missing --restore-id: choose a new one for this restore, for example "
+                       "with uuidgen, and use it for all members");
         }
         return 0;
     default:
@@ -149,14 +157,15 @@ static bool import_member(struct import *import, const char *directory, const ch
         status = henge_config_set(config, "data_dir", directory, reason, sizeof(reason));
     }
     if (status == HENGE_OK) {
-        status = henge_topology_import(config, record, import->record_bytes, flags, reason,
-                                       sizeof(reason));
+        status = henge_topology_import(config, record, import->record_bytes, import->restore_id,
+                                       flags, reason, sizeof(reason));
     }
     if (status != HENGE_OK) {
-        (void)command_fail("%s: %s%s", directory, reason,
-                           status == HENGE_STALE ? ". Use another backup, start this member with "
-                                                   "an empty data_dir, or accept that with --force"
-                                                 : "");
+        (void)command_fail(
+            "%s: %s%s", directory, reason,
+            status == HENGE_STALE
+                ? ". Use a fresh copy or another backup, accept that with --force, or start this member with an empty data_dir"
+                : "");
     }
     return status == HENGE_OK;
 }
@@ -206,7 +215,11 @@ static void import_show(const json_t *document, FILE *out) {
                 is_dry_run ? "the export can be imported into" : "imported into",
                 json_text(member, "data_dir", "?"));
     }
-    if (!is_dry_run) {
+    if (is_dry_run) {
+        fputs("Only these members' topology files were checked. Make sure that no member of 'henge "
+              "topology show' is missing, and that each backup includes the application's data.\n",
+              out);
+    } else {
         fputs("Once all members are imported, start them with an empty topology store, and run "
               "'henge topology recover'.\n",
               out);
@@ -216,6 +229,9 @@ static void import_show(const json_t *document, FILE *out) {
 int verb_topology_import(int argc, char **argv) {
     static const struct argp_option options[] = {
         {"key-file", 'k', "FILE", 0, "The cluster's key file (default: $HENGE_KEY_FILE)", 0},
+        {"restore-id", 'r', "TEXT", 0,
+         "Identifies this restore: the same for all members, and never reused. Required except in a dry run",
+         0},
         {"dry-run", 'n', NULL, 0, "Only check that the backups fit the export", 0},
         {"force", 'f', NULL, 0, "Accept backups that may lack keys", 0},
         {0}};
@@ -225,7 +241,7 @@ int verb_topology_import(int argc, char **argv) {
         .args_doc = "FILE DIR...",
         .doc = "Prepares data directories that were restored from backups, after a whole cluster "
                "was lost. FILE is from 'henge topology export'. Import it for every member before "
-               "starting any. They then form a new cluster, which cannot use the old one's record "
+               "starting any. They then form a new cluster, which cannot use another one's record "
                "in the topology store. This needs no daemon.",
         .children = common_options_child};
     static struct import import;

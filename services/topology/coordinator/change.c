@@ -131,10 +131,19 @@ static const char *find_store_user(const struct change *change, const struct rou
 static enum verdict check_recovery(struct coordinator *coordinator, const struct round *round) {
     struct change *change = &coordinator->change;
     if (round->awaited != NULL) {
-        explain(change,
-                "%s did not answer, and may hold a later epoch; start it, or declare it lost",
-                round->awaited);
-        return peer_is_live(survey_find(round->situation.survey, round->awaited)) ? WAIT : REFUSE;
+        const struct peer *peer = survey_find(round->situation.survey, round->awaited);
+        if (peer_is_live(peer) && peer_is_foreign(peer, round->record)) {
+            explain(change,
+                    "%s and %s hold the topologies of different clusters; correct the data_dir of "
+                    "the one that reports foreign_topology. In a restore, stop it and run `henge "
+                    "topology import` for it, with the same restore ID as for the others",
+                    round->awaited, round->situation.self);
+        } else {
+            explain(change,
+                    "%s did not answer, and may hold a later epoch; start it, or declare it lost",
+                    round->awaited);
+        }
+        return peer_is_live(peer) ? WAIT : REFUSE;
     }
     /* Recovering a second store would leave the other coordinators with one that is behind. If it
      * is the same store, they notice the damage while the request waits. */

@@ -86,6 +86,12 @@ static void take_outcome(struct coordinator *coordinator, struct round *round) {
     struct store_session *session = &coordinator->session;
     const struct topology_record *held = round->situation.survey->cluster->record;
     if (round->outcome == OUTCOME_READ || round->outcome == OUTCOME_FULL_READ) {
+        /* A recovery may have landed although its swap timed out. */
+        if (coordinator->change.is_recovery && session->content == CONTENT_RECORD) {
+            const uint64_t epoch =
+                record_epoch_of_proposal(&session->record, coordinator->change.proposal);
+            session->floor = time_later(session->floor, epoch);
+        }
         store_session_judge(session, round->situation.survey);
     }
     const struct topology_record *stored = store_session_record(session);

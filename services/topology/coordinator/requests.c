@@ -112,6 +112,11 @@ enum henge_status requests_check_base(const struct draft *draft, struct batch ba
         return draft_refuse(draft, HENGE_REFUSED,
                             "the topology is already initialized, and is at epoch %" PRIu64, epoch);
     }
+    if (epoch == 0 && batch_has(batch, HENGE_CHANGE_RECOVER, NULL)) {
+        return draft_refuse(draft, HENGE_REFUSED,
+                            "this member has no managed topology to recover; run the command on "
+                            "one that has. Only a new cluster needs `henge topology init`");
+    }
     if (!is_init && epoch == 0) {
         return draft_refuse(draft, HENGE_REFUSED,
                             "the cluster has no managed topology; run `henge topology init` first");
@@ -315,8 +320,9 @@ enum henge_status requests_apply(struct draft *draft, struct batch batch,
         }
         has_moves |= moves;
     }
-    if (!has_moves) {
-        return HENGE_OK;
+    const enum henge_status checked = draft->is_recovery ? restore_check_recovery(draft) : HENGE_OK;
+    if (checked != HENGE_OK || !has_moves) {
+        return checked;
     }
     if (!watches_find_gainers(draft->situation->watches, draft->situation->survey, draft->base)) {
         return HENGE_NO_MEMORY;

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/mutant.h"
+#include "services/topology/coordinator/restore.h"
 #include "services/topology/coordinator/salt_tag.h"
 #include <inttypes.h>
 #include <stdarg.h>
@@ -270,6 +271,15 @@ static bool is_ours(const struct store_session *session, const struct survey *su
            (session->label_tag == 0 || stored->cluster_id >> LABEL_SHIFT == session->label_tag);
 }
 
+/* Two restores share a cluster ID if they were given the same restore ID. The first epoch after an
+ * import therefore counts only if this coordinator has written it, or a member has received it. */
+static bool is_of_another_restore(const struct store_session *session,
+                                  const struct survey *survey) {
+    const struct topology_record *held = survey->cluster->record;
+    return held != NULL && record_is_import(held) && session->record.epoch > held->epoch &&
+           session->floor <= held->epoch;
+}
+
 void store_session_judge(struct store_session *session, const struct survey *survey) {
     const struct topology_record *stored = &session->record;
     if (session->content == CONTENT_LATER_FORMAT) {
@@ -289,6 +299,10 @@ void store_session_judge(struct store_session *session, const struct survey *sur
                  "the stored record belongs to another cluster (ID %016" PRIx64
                  "); give each cluster its own key in topology.store, and check data_dir",
                  stored->cluster_id);
+    } else if (session->content == CONTENT_RECORD && is_of_another_restore(session, survey)) {
+        distrust(session, HENGE_STORE_FOREIGN,
+                 "the stored record belongs to another cluster that was restored with the same "
+                 "restore ID; give each cluster its own key in topology.store");
     } else if (session->content == CONTENT_RECORD &&
                salt_tag_contradicts(stored->cluster_id, survey->cluster->salt) &&
                !MUTANT(SALT_UNCHECKED)) {

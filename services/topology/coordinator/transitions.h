@@ -36,6 +36,11 @@ void liveness_update(struct draft *draft);
 /* HENGE_CHANGE_LOST. */
 enum henge_status liveness_declare_lost(struct draft *draft, const char *name);
 
+/* --- restore.c --- */
+
+/* Refuses a recovery while most owners of some range run on disks that were rolled back. */
+enum henge_status restore_check_recovery(const struct draft *draft);
+
 /* --- moves.c: edits of the next ring --- */
 
 bool change_moves_data(unsigned kind);

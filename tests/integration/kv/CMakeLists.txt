@@ -37,7 +37,7 @@ henge_kv_test(gossip_durability kv_adverse)
 henge_kv_test(leftovers kv_adverse)
 henge_kv_test(full_log kv_adverse)
 henge_kv_test(tombstones kv_hurried)
-foreach(scenario failures ring_changes)
+foreach(scenario failures ring_changes mistakes)
     henge_integration_test(kv_backup_${scenario} SCRIPT backup.py
         ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
     henge_waits(15 kv_backup_${scenario})

@@ -53,6 +53,20 @@ def snapshot(member, target):
     member.process.send_signal(signal.SIGCONT)
 
 
+def spawn(members, **environment):
+    for member in members:
+        member.spawn(**environment)
+        member.read_address()
+
+
+def await_output(cluster, text, *arguments):
+    def problem():
+        done = cluster.henge(*arguments)
+        output = " ".join((done.stdout + done.stderr).split())
+        return text not in output and f"no '{text}' in {done}"
+    until(problem)
+
+
 class Site:
     """The original cluster with its data, and its backup in `vault`."""
 
@@ -91,18 +105,17 @@ class Site:
         self.floors = dict(self.writer.acknowledged)
         cluster.change("export", self.export)
 
-    def import_into(self, *arguments):
-        return henge("topology", "import", "--key-file", self.key, self.export, *arguments)
+    def import_into(self, *arguments, restore_id="first"):
+        return henge("topology", "import", "--restore-id", restore_id, "--key-file", self.key,
+                     self.export, *arguments)
 
-    def restore(self, cluster, names):
+    def restore(self, cluster, names, restore_id="first"):
         """Members that are not named start empty."""
         for member in cluster.members:
             if member.name in names:
                 member.restore(f"{self.vault}/{member.name}")
-                expect(self.import_into(member.directory))
-        for member in cluster.members:
-            member.spawn()
-            member.read_address()
+                expect(self.import_into(member.directory, restore_id=restore_id))
+        spawn(cluster.members)
 
     def recover_and_check(self, cluster):
         cluster.change("recover")
@@ -167,6 +180,59 @@ def failures(site):
         expect(site.import_into(new.members[0].directory), "already run")
     finally:
         new.__exit__()
+    check_rehearsals(site, store)
+
+
+def check_rehearsals(site, store):
+    """Further restores of the export leave the first one's store alone, whatever their ID."""
+    record = store.read_bytes()
+    for restore_id, complaint in (("second", "another cluster (ID"), ("first", "same restore ID")):
+        cluster = site.cluster(restore_id)
+        cluster.settings["TOPOLOGY_STORE"] = f"file://{store}"
+        try:
+            site.restore(cluster, [member.name for member in cluster.members], restore_id)
+            await_output(cluster, complaint, "topology", "recover")
+        finally:
+            cluster.__exit__()
+        assert store.read_bytes() == record
+
+
+def mistakes(site):
+    """The import is skipped for all members, then for one. The backups are not copied again."""
+    with site.cluster("old") as old:
+        site.begin_backup(old)
+        site.writer.finish()
+        *older, last = old.members
+        for member in older:
+            snapshot(member, site.vault)
+        old.crash_and_restart()
+        snapshot(last, site.vault)
+    new = site.cluster("new")
+    try:
+        for member in new.members:
+            member.restore(f"{site.vault}/{member.name}")
+        for _ in range(2):  # a restart must not hide the rollback
+            spawn(new.members)
+            await_output(new, "the backups on kv-0, kv-1, kv-2, kv-3,", "status")
+            await_output(new, "henge topology import", "topology", "recover")
+            assert not Path(new.directory, "topology").exists()
+            for member in new.members:
+                member.stop()
+        *older, last = new.members
+        expect(site.import_into(older[0].directory), "without an import")
+        expect(site.import_into("--force", *(member.directory for member in older)))
+        expect(site.import_into(older[0].directory, restore_id="typo"), "another restore ID")
+        # Join only now: a member that receives another cluster's record while starting exits.
+        spawn(new.members, HENGE_JOIN="")
+        until(lambda: new.henge("join", *(member.address for member in new.members[1:])).returncode
+              and "not joined")
+        await_output(new, "stop kv-4, which holds the topology of another cluster", "status")
+        last.stop()
+        expect(site.import_into(last.directory))
+        spawn([last])
+        site.recover_and_check(new)
+    finally:
+        new.__exit__()
 
 
 def ring_changes(site):
@@ -208,11 +274,12 @@ def check_rejections(site, old, early):
     expect(site.import_into(good, joiner), "has no member kv-5")
     expect(site.import_into(good, site.directory), "not a member's data_dir")
     expect(site.import_into(good, f"{site.directory}/none"), "cannot read")
-    expect(henge("topology", "import", site.export, good), "another ring_salt")
+    expect(henge("topology", "import", "-n", site.export, good), "another ring_salt")
+    assert henge("topology", "import", "-k", site.key, site.export, good).returncode == 2
     record, damaged = Path(site.export).read_bytes(), Path(site.directory, "damaged")
     for content in (b"", record[:-1], record[:40] + bytes([record[40] ^ 1]) + record[41:]):
         damaged.write_bytes(content)
-        expect(henge("topology", "import", "-k", site.key, damaged, good), "the export is damaged")
+        expect(henge("topology", "import", "-n", damaged, good), "the export is damaged")
     assert files(good) == before
     before = files(late)
     for _ in range(2):
@@ -223,5 +290,5 @@ def check_rejections(site, old, early):
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
-        {"failures": failures, "ring_changes": ring_changes}[sys.argv[2]](
+        {"failures": failures, "ring_changes": ring_changes, "mistakes": mistakes}[sys.argv[2]](
             Site(os.path.abspath(sys.argv[1]), scratch))

@@ -103,7 +103,8 @@ static json_t *remote_refusal(const struct henge_admin *admin, const struct verb
         return control_error(
             refused, "%s does not allow this from other members; set 'remote = %s' there and %s",
             own, is_change ? "change" : "read",
-            admin->options->is_embedded ? "restart it" : "reload");
+            admin->options->is_embedded ? "restart it (an application reads HENGE_REMOTE)"
+                                        : "reload");
     }
     return NULL;
 }

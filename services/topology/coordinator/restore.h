@@ -1,0 +1,28 @@
+/* services/topology/coordinator/restore.h - recognizes members that were restored from backups,
+ * with or without an import. Any thread. */
+#ifndef SERVICES_TOPOLOGY_COORDINATOR_RESTORE_H
+#define SERVICES_TOPOLOGY_COORDINATOR_RESTORE_H
+
+#include "ring/topology_record.h"
+#include <string.h>
+
+#define IMPORT_SUMMARY "import of epoch "
+
+/* A disk that finds itself rolled back takes a new ID, but keeps these bits of the old one. That
+ * distinguishes it from an empty disk, even after a restart. */
+#define DISK_ORIGIN_MASK (UINT64_C(0xffffffff) << 32)
+
+/* The record was made by an import, and has not been recovered yet. */
+static inline bool record_is_import(const struct topology_record *record) {
+    return record->history_count > 0 && strncmp(record->history[record->history_count - 1].summary,
+                                                IMPORT_SUMMARY, strlen(IMPORT_SUMMARY)) == 0;
+}
+
+/* The disk is a copy of the member's recorded one, and no longer counts. */
+static inline bool disk_is_rolled_back(uint64_t disk_id, const struct topology_member *member) {
+    return disk_id != member->disk_id && disk_id != member->former_disk_id &&
+           (disk_id & DISK_ORIGIN_MASK) != 0 &&
+           ((disk_id ^ member->disk_id) & DISK_ORIGIN_MASK) == 0;
+}
+
+#endif
