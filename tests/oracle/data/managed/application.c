@@ -91,14 +91,15 @@ static void on_delete(const struct member *member, const struct henge_topology_e
     }
 }
 
-void managed_on_drained(struct member *member) {
+void managed_on_drained(struct member *member, bool is_late) {
     trace(member, "DRAINED");
     tally("events", "drained");
     if (!host_of(member)->is_leaving) {
         fail(FAILURE_API, "%s got DRAINED, but is not draining", member->name);
     }
     for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
-        if (view_is_replica(member, key)) {
+        if (is_late ? set_has(view_owners(member, key).current, member->index)
+                    : view_is_replica(member, key)) {
             fail(FAILURE_API, "%s got DRAINED, but owns key %u", member->name, key);
         }
     }
@@ -137,7 +138,7 @@ static void handle_events(struct member *member) {
         } else if (event.type == HENGE_TOPOLOGY_DELETE) {
             on_delete(member, &event);
         } else if (event.type == HENGE_TOPOLOGY_DRAINED) {
-            managed_on_drained(member);
+            managed_on_drained(member, false);
         } else if (event.type == HENGE_TOPOLOGY_CHANGE_ENDED) {
             operator_on_ended(member, &event);
         } else {

@@ -139,7 +139,7 @@ static void exit_with(struct member *member, enum henge_status status) {
     }
     process->has_stopped = true;
     if (status == HENGE_STOPPED && process->restart_delay_ms == NEVER) {
-        managed_on_drained(member);
+        managed_on_drained(member, true);
     } else if (status == HENGE_STOPPED) {
         member_stop(member, draw_chance(DICE_APPLICATION, 50) ? STOP_CLOSE : STOP_LEAVE,
                     world.now_ms + process->restart_delay_ms);
