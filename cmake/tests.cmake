@@ -36,7 +36,18 @@ function(henge_seeds variable count)
     set(${variable} ${count} PARENT_SCOPE)
 endfunction()
 
+# Long scenarios whose code other tests also run. With a sanitizer they get the label "slow", so
+# CI's sanitizer step skips them, while `tools/test --preset asan` still runs everything.
+set(HENGE_SLOW_WHEN_SANITIZED
+    durability_cold_start durability_kv_partition_4_3 durability_partition_3_2
+    durability_partition_4_3 kv_backup_ring_changes kv_deployment kv_gossip_durability
+    restart_members rocks_shutdown rolling_restart runbook sim_command test_kv_chaos
+    test_stall_epoll web_page_storage)
+
 function(henge_register_test name label timeout)
+    if(NOT HENGE_SANITIZE STREQUAL "" AND name IN_LIST HENGE_SLOW_WHEN_SANITIZED)
+        set(label slow)
+    endif()
     if(CMAKE_CROSSCOMPILING) # under an emulator
         math(EXPR timeout "5 * ${timeout}")
     endif()
