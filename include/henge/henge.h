@@ -1,18 +1,18 @@
 /* henge/henge.h - umbrella header, and the conventions that apply to the whole API.
  *
- * henge gives an application SWIM cluster membership, a consistent hash ring over the members, and
- * messaging between them. Membership and the ring are eventually consistent: nodes can disagree
- * while an update propagates or the network is partitioned. Start with config.h, node.h and
- * reader.h; examples/embed.c is a complete application.
+ * Most applications take one of three paths, which docs/embedding.md describes. Each starts a node
+ * with henge_open (config.h, node.h), and everything that is not listed here is advanced.
  *
- *     #include <henge/henge.h>
+ *   Membership only      The live members, their metadata, and events when they change.
+ *                        members.h, events.h; examples/watch.c
+ *   A cache or router    Also the owners of each key, from henge_view_route. The ring is eventually
+ *                        consistent, so nodes disagree during a change or a partition.
+ *                        reader.h, ring.h; examples/embed.c
+ *   A replicated store   Linearizable operations on your storage engine, with etcd or Kubernetes.
+ *                        replica.h, storage.h; examples/replica.c
  *
- *     struct henge_config config;                          config.h   settings
- *     struct henge_node *node;                             node.h     join and leave a cluster
- *     struct henge_reader *reader;                         reader.h   read members and ring
- *     uint32_t slot = henge_ring_owner(ring, key, bytes);  ring.h     find the owner of a key
- *
- * inline.h, jemalloc.h, transport_check.h and henge.hpp must be included separately.
+ * Headers that are not listed at the end of this file, such as replica.h, admin.h and inline.h,
+ * must be included separately.
  *
  * Threads. Each header states which threads may call it. A "henge thread" is one that the library
  * started; application code runs on such a thread only in callbacks. The tag at the end of a
