@@ -281,6 +281,7 @@ def check_rejections(site, old, early):
         damaged.write_bytes(content)
         expect(henge("topology", "import", "-n", damaged, good), "the export is damaged")
     assert files(good) == before
+    Path(late, "kv-2.peers").touch()  # it is only written periodically
     before = files(late)
     for _ in range(2):
         expect(site.import_into("--force", late, early))
