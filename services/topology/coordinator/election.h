@@ -27,6 +27,7 @@ bool election_may_propose(const struct survey *survey, const struct topology_rec
 /* The counts behind that rule. */
 struct reach {
     uint32_t electors, reached, up, up_reached;
+    uint32_t owners, owners_reached; /* including those that are lost */
 };
 
 void reach_add(struct reach *reach, const struct topology_member *member, bool is_reached);

@@ -314,3 +314,32 @@ Test(managed_failures, the_data_dir_of_another_cluster_is_rejected) {
     cr_expect(fleet_write(fleet, 1) == FLEET_KEYS);
     fleet_destroy(fleet);
 }
+
+Test(managed_failures, owners_return_after_all_were_declared_lost) {
+    struct fleet *fleet = fleet_settled(3);
+    struct fleet_member *observer = &fleet->members[3];
+    struct henge_change changes[4] = {
+        {.size_bytes = sizeof(changes[0]), .kind = HENGE_CHANGE_RECOVER}};
+    uint64_t id;
+    fleet->config.weight = 0;
+    fleet_start(fleet, 3);
+    fleet->config.weight = 1;
+    FLEET_AWAIT(fleet, fleet_status(fleet, 3).epoch != 0);
+    for (uint32_t i = 0; i < 3; i++) {
+        fleet_kill(fleet, i);
+        fleet_wipe(fleet, i);
+        changes[i + 1] = (struct henge_change){.size_bytes = sizeof(changes[0]),
+                                               .kind = HENGE_CHANGE_LOST,
+                                               .name = fleet->members[i].name};
+    }
+    FLEET_AWAIT(fleet, fleet_status(fleet, 3).unrecorded == 3);
+    cr_assert_eq(henge_topology_change(observer->topology, 0, changes, 4, 0, &id, NULL, 0),
+                 HENGE_OK);
+    FLEET_AWAIT(fleet, observer->change_ended.id == id);
+    cr_assert_eq(observer->change_ended.status, HENGE_OK, "%s", fleet_log_tail(fleet));
+    for (uint32_t i = 0; i < 3; i++) {
+        fleet_start(fleet, i);
+    }
+    FLEET_AWAIT(fleet, fleet_status(fleet, 0).is_settled && fleet_status(fleet, 0).members == 3);
+    fleet_destroy(fleet);
+}
