@@ -94,6 +94,7 @@ void operator_on_ended(const struct member *member, const struct henge_topology_
     const enum henge_change_kind kind = requested[member->index];
     trace(member, "OPERATOR %s: %s %s", kind_names[kind], henge_status_text(event->status),
           event->reason != NULL ? event->reason : "");
+    note_overruled(kind, NULL); /* an abort may have hit a member that was added meanwhile */
     if (event->status == HENGE_OK) {
         tally("changes accepted", kind_names[kind]);
         accepted |= 1u << kind;
