@@ -1,7 +1,7 @@
 /* drain.h - watches a drain that SIGTERM has begun under a managed topology, for kv and
  * examples/rocks. Use it on the thread that polls shard 0.
  *
- * A topology never goes below its replica count. When several members drain at once, as in a
+ * A topology never goes below its replica count. When several members drain together, as in a
  * shutdown of the whole cluster, the last ones are refused, and have to stop with their keys. */
 #ifndef EXAMPLES_KV_DRAIN_H
 #define EXAMPLES_KV_DRAIN_H
