@@ -119,7 +119,7 @@ void messages_take(struct cluster *cluster, const struct henge_message_event *ev
         const bool has_answer = is_ok && event->payload_bytes >= sizeof(struct answer);
         call->ended(call, has_answer ? event->payload : NULL, event->payload_bytes,
                     is_ok || event->in_doubt);
-    } else if (event->type == HENGE_MESSAGE_ROOM) {
+    } else if (event->type == HENGE_MESSAGE_WRITABLE) {
         release(cluster, detach(&cluster->unsent), true);
     } else if (event->type != HENGE_REQUEST_RECEIVED) {
         return;

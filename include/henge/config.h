@@ -195,7 +195,7 @@ struct henge_config {
      * Higher values build fewer rings; lower values publish changes sooner. */
     uint32_t publish_window_ms;
     uint32_t publish_window_max_ms;
-    uint32_t unused; /* 0: the end of the struct in early 0.1.0 builds */
+    uint32_t unused; /* 0; tail padding in the smallest supported struct */
     /* ring.await_data: yes | no (no). The node starts as JOINING and owns no keys until the
      * application has fetched their data: see henge/transfers.h. */
     uint32_t ring_await_data;

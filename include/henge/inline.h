@@ -25,7 +25,7 @@
 extern "C" {
 #endif
 
-/* Must be odd: early 0.1.0 builds stored an aligned pointer at this offset. */
+/* Must be odd: a libhenge without layout numbers has an aligned pointer at this offset. */
 enum { HENGE_INLINE_LAYOUT = 1 };
 
 /* One segment of the hash space. Hashes up to the threshold belong to this segment's owner, and

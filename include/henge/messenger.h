@@ -31,7 +31,7 @@
  *   Ordering      Messages from one messenger to one member arrive in the order sent, even across
  *                 reconnects, except for those that are redirected to another owner.
  *   Backpressure  All buffers are bounded. A full queue returns HENGE_FULL immediately, and
- *                 HENGE_MESSAGE_ROOM fires when it has drained.
+ *                 HENGE_MESSAGE_WRITABLE fires when it has drained.
  *   Failures      When a member dies, leaves or restarts, all requests to it fail as soon as this
  *                 node's view shows the change.
  *   Routing       A message addressed to a key's owner is delivered only on a member that owns the
@@ -170,7 +170,7 @@ struct henge_message {
  * new owner is unreachable or does not own the key either.
  *
  *   HENGE_FULL       Backpressure: queue_bytes_max has been reached for this member, or for a
- *                    member to which its returned messages were redirected. HENGE_MESSAGE_ROOM
+ *                    member to which its returned messages were redirected. HENGE_MESSAGE_WRITABLE
  *                    follows. Also returned, with no later event, if connections_max has been
  *                    reached.
  *   HENGE_GONE       The member is DEAD or LEFT, or its address is outside the `networks` setting.
@@ -188,7 +188,7 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_send(struct henge_messenge
                                                            const struct henge_message *message);
 
 /* Sends a request. The status codes are those of henge_send, plus HENGE_FULL if requests_max
- * requests are in flight. No HENGE_MESSAGE_ROOM follows in that case: retry after the next
+ * requests are in flight. No HENGE_MESSAGE_WRITABLE follows in that case: retry after the next
  * HENGE_REQUEST_ENDED.
  *
  * After HENGE_OK, exactly one HENGE_REQUEST_ENDED with this ID follows, unless the request is
@@ -265,10 +265,11 @@ enum henge_message_event_type {
     /* A full queue for `slot` has drained: retry the calls that returned HENGE_FULL. Replies have a
      * separate queue from messages and requests, and the event does not say which one it is. If a
      * retry finds its queue full, another event follows. */
-    HENGE_MESSAGE_ROOM,
+    HENGE_MESSAGE_WRITABLE,
     /* The following require a nonzero broadcasts_max. */
     HENGE_BROADCAST_RECEIVED, /* the member in `slot` called henge_broadcast */
-    HENGE_BROADCASTS_MISSED   /* the receive queue overflowed, and `missed` were dropped */
+    HENGE_BROADCASTS_MISSED,  /* the receive queue overflowed, and `missed` were dropped */
+    HENGE_MESSAGE_ROOM = HENGE_MESSAGE_WRITABLE /* an alias */
 };
 
 struct henge_message_event {

@@ -211,7 +211,7 @@ HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_node_evict(struct henge_no
  *
  * The runtime saves tokens, installed rings and cluster keys as soon as they change, in a
  * short-lived thread. With `threads = 0`, this function saves them instead, without the two-second
- * limit, so also call it after each HENGE_TOPOLOGY_CHANGED and HENGE_KEYS_CHANGED.
+ * limit, so also call it after each HENGE_RING_CHANGED and HENGE_KEYS_CHANGED.
  *
  *   HENGE_SYSTEM  data_dir is not writable. The log gives the reason, and the next call retries.
  *   HENGE_BUSY    Another application thread is already in this function.

@@ -123,20 +123,28 @@ HENGE_PUBLIC size_t henge_ring_walk(const struct henge_ring *ring, uint64_t hash
 HENGE_PUBLIC uint32_t henge_ring_pick(const struct henge_ring *ring, uint64_t hash, size_t count,
                                       const uint32_t *load_by_slot, uint32_t load_max);
 
+/* The exported name of henge_ring_check_fingerprint, for bindings. Despite its name, it does not
+ * fence anything. [wait-free] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_fence(const struct henge_ring *ring,
+                                                            uint64_t fingerprint, uint64_t hash,
+                                                            uint32_t *owner_out);
+
 /* Detects stale routing by comparing the sender's ring fingerprint with this ring's. Returns
  * HENGE_OK if they match and HENGE_STALE if they differ, without indicating which ring is newer.
  *
  * In both cases, *owner_out is set to the primary owner of the hash in this ring, or HENGE_NO_SLOT.
  * Serve the request if that is the local slot, and redirect the sender otherwise.
  *
- * Despite its name, this is not a lock, a lease or a fencing token, and it does not provide mutual
- * exclusion. HENGE_OK means only that the sender and the receiver have the same ring. During a
- * partition, or while a change propagates, other nodes can agree on a different ring, so two
- * members can both pass this check as the owner of one key. For exclusive ownership, use a
- * managed topology (henge/primary.h). [wait-free] */
-HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status henge_fence(const struct henge_ring *ring,
-                                                            uint64_t fingerprint, uint64_t hash,
-                                                            uint32_t *owner_out);
+ * This is not a lock, a lease or a fencing token, and it does not provide mutual exclusion.
+ * HENGE_OK means only that the sender and the receiver have the same ring. During a partition, or
+ * while a change propagates, other nodes can agree on a different ring, so two members can both
+ * pass this check as the owner of one key. For exclusive ownership, use a managed topology
+ * (henge/primary.h). [wait-free] */
+static inline HENGE_MUST_CHECK enum henge_status
+henge_ring_check_fingerprint(const struct henge_ring *ring, uint64_t fingerprint, uint64_t hash,
+                             uint32_t *owner_out) {
+    return henge_fence(ring, fingerprint, hash, owner_out);
+}
 
 /* Returns true if `slot` is the primary owner of the hash in this ring. [wait-free] */
 HENGE_PUBLIC bool henge_ring_is_mine(const struct henge_ring *ring, uint64_t hash, uint32_t slot);
@@ -145,8 +153,8 @@ HENGE_PUBLIC bool henge_ring_is_mine(const struct henge_ring *ring, uint64_t has
 
 /* Returns a hash of all inputs that determine ownership: the salt, and each member's name, vnodes,
  * weight, token choices, zone, region, role and ring state. Nodes with the same ring have the same
- * fingerprint, so it can be sent with requests and checked with henge_fence. It changes when a
- * member starts to drain, even though no keys move yet. [wait-free] */
+ * fingerprint, so it can be sent with requests and checked with henge_ring_check_fingerprint. It
+ * changes when a member starts to drain, even though no keys move yet. [wait-free] */
 HENGE_PUBLIC uint64_t henge_ring_fingerprint(const struct henge_ring *ring);
 /* Returns this ring's position in the sequence of rings published by the local node. Versions are
  * not comparable between nodes. [wait-free] */

@@ -90,7 +90,7 @@ struct henge_stats {
     uint64_t turns_io, turns_gossip, turns_detector; /* event loop iterations */
     uint64_t wakes;                                  /* system calls that woke a sleeping thread */
 
-    /* Node: fields that early 0.1.0 builds lack. */
+    /* Node, continued. A library that predates a field reports it as 0. */
     uint32_t is_ring_pending;        /* 1: the ring lags a membership change; see henge/reader.h */
     uint32_t is_evicted;             /* 1: evicted by an operator and not yet told to rejoin */
     uint64_t ring_installed_version; /* version of the installed ring, or 0 if there is none */

@@ -67,7 +67,7 @@ struct henge_topology_options {
      * itself if there is no data_dir, or if data_dir is new. */
     bool is_empty;
     bool has_no_data;     /* the application stores nothing, so it gets no FETCH or DELETE */
-    bool wants_primaries; /* deliver GAINED and LOST */
+    bool wants_primaries; /* deliver PRIMARY_GAINED and PRIMARY_LOST */
     /* Only read the status and make plans. The member never joins the roster, uses neither data_dir
      * nor a metadata pair, gets no events and cannot have a store. */
     bool is_observer;
@@ -161,9 +161,12 @@ enum henge_topology_event_type {
     /* This member has become the primary of the range, or has stopped being it. If the range's
      * fencing token changes, there is a LOST and then a GAINED. Use them to warm or drop caches;
      * they lag behind the view, so they are not a fence. */
-    HENGE_TOPOLOGY_GAINED,
-    HENGE_TOPOLOGY_LOST,
-    HENGE_TOPOLOGY_CHANGE_ENDED /* the result of henge_topology_change */
+    HENGE_TOPOLOGY_PRIMARY_GAINED,
+    HENGE_TOPOLOGY_PRIMARY_LOST,
+    HENGE_TOPOLOGY_CHANGE_ENDED, /* the result of henge_topology_change */
+    /* Aliases. Neither concerns the topology as a whole, or a loss of data. */
+    HENGE_TOPOLOGY_GAINED = HENGE_TOPOLOGY_PRIMARY_GAINED,
+    HENGE_TOPOLOGY_LOST = HENGE_TOPOLOGY_PRIMARY_LOST
 };
 
 struct henge_topology_event {

@@ -7,8 +7,8 @@
  *         ... a broadcast reaches every member ...
  *     }
  *
- * Early 0.1.0 builds advertise neither a version nor features, and are treated as supporting none.
- * Because they may in fact support some, henge never rejects a call on their account.
+ * A member that is too old to advertise a version is treated as supporting no features. Because it
+ * may in fact support some, henge never rejects a call on its account.
  *
  * Functions that take a view or a member follow the threading rules of henge/members.h. */
 #ifndef HENGE_VERSIONS_H
