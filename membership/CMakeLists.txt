@@ -1,29 +1,36 @@
 # The protocol, without I/O.
 henge_room(membership
     SOURCES
-        membership.c messages.c own_record.c reactions.c reports.c returns.c step.c
-        departures.c rules/profile.c
-        state/precedence.c state/change.c state/dissemination_bound.c state/forgetting.c
-        state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
-        state/merge.c state/node_state.c state/record.c
-        state/record_store.c state/suspicion.c state/table.c state/targets.c
-        state/tombstones.c wire/probe_wire.c wire/ring_wire.c wire/wire.c protocol/anti_entropy.c
-        protocol/broadcast.c protocol/flap_damping.c protocol/gossip.c protocol/gossip_send.c
-        protocol/identity_query.c protocol/join.c protocol/lazy_push.c protocol/leave.c
-        protocol/member_check.c protocol/message_io.c protocol/packed_snapshot.c
-        protocol/name_conflict.c protocol/partition_healing.c protocol/pull.c
-        protocol/refutation.c protocol/ring_spread.c protocol/seeds.c protocol/snapshot.c
-        protocol/stale_peer_check.c protocol/stream_payload.c protocol/suspicion_check.c
-        protocol/load_shedding.c protocol/slow_reports.c state/record_marks.c
-        protocol/absence.c protocol/death_times.c protocol/resumption.c protocol/return_notice.c
-        diagnosis.c protocol/comparison.c protocol/join_progress.c protocol/seed_locator.c
-        state/cluster_merge.c
-        topology.c protocol/bulk_transfer.c protocol/census.c protocol/cluster_vote.c
-        protocol/topology_spread.c state/topology_blob.c protocol/topology_log.c wire/byte_delta.c
+        departures.c diagnosis.c membership.c messages.c own_record.c reactions.c reports.c
+        returns.c step.c topology.c
         detector/datagram_path.c detector/detector.c detector/notify.c detector/own_liveness.c
         detector/peer_interning.c detector/peers.c detector/probe.c detector/reachability.c
-        detector/receive.c detector/relay.c detector/schedule.c detector/send.c
-        detector/timeouts.c
+        detector/receive.c detector/relay.c detector/schedule.c detector/send.c detector/timeouts.c
+        protocol/dissemination/anti_entropy.c protocol/dissemination/broadcast.c
+        protocol/dissemination/comparison.c protocol/dissemination/death_times.c
+        protocol/dissemination/gossip.c protocol/dissemination/gossip_send.c
+        protocol/dissemination/lazy_push.c
+        protocol/exchange/bulk_transfer.c protocol/exchange/identity_query.c
+        protocol/exchange/message_io.c protocol/exchange/packed_snapshot.c protocol/exchange/pull.c
+        protocol/exchange/snapshot.c protocol/exchange/stream_payload.c
+        protocol/lifecycle/join.c protocol/lifecycle/join_progress.c protocol/lifecycle/leave.c
+        protocol/lifecycle/name_conflict.c protocol/lifecycle/partition_healing.c
+        protocol/lifecycle/resumption.c protocol/lifecycle/seed_locator.c protocol/lifecycle/seeds.c
+        protocol/liveness/absence.c protocol/liveness/flap_damping.c
+        protocol/liveness/load_shedding.c protocol/liveness/member_check.c
+        protocol/liveness/refutation.c protocol/liveness/return_notice.c
+        protocol/liveness/slow_reports.c protocol/liveness/stale_peer_check.c
+        protocol/liveness/suspicion_check.c
+        protocol/placement/census.c protocol/placement/cluster_vote.c
+        protocol/placement/ring_spread.c protocol/placement/topology_log.c
+        protocol/placement/topology_spread.c
+        rules/profile.c
+        state/change.c state/cluster_merge.c state/dissemination_bound.c state/forgetting.c
+        state/installed_ring.c state/isolation.c state/leave_proof.c state/member_interning.c
+        state/merge.c state/node_state.c state/precedence.c state/record.c state/record_marks.c
+        state/record_store.c state/suspicion.c state/table.c state/targets.c state/tombstones.c
+        state/topology_blob.c
+        wire/byte_delta.c wire/probe_wire.c wire/ring_wire.c wire/wire.c
     LINK base
     # No fused multiply-add, so that simulations are reproducible across compilers and machines.
     OPTIONS -ffp-contract=off)

@@ -56,7 +56,7 @@ uint64_t membership_deadline(const struct membership *membership);
  * deferred meanwhile. */
 void membership_backlog(struct membership *membership, bool has_backlog);
 /* Set while this process is under sustained overload. A join burst is then disseminated in fewer,
- * larger rounds (protocol/lazy_push.h). */
+ * larger rounds (lazy_push.h). */
 void membership_overloaded(struct membership *membership, bool is_overloaded);
 bool membership_is_overloaded(const struct membership *membership);
 /* Set while this process has too many offer pulls in flight for this node to start another. */
@@ -86,7 +86,7 @@ void membership_prefetch(const struct membership *membership, const struct detec
 bool membership_is_self_reachable(const struct membership *membership);
 
 /* Counts how often this node has learned that it may have missed writes, because another member
- * declared it dead while it was not with a strict majority (protocol/absence.h). Independent of the
+ * declared it dead while it was not with a strict majority (absence.h). Independent of the
  * ring state. */
 uint32_t membership_absences(const struct membership *membership);
 
@@ -139,7 +139,7 @@ enum henge_status membership_evict(struct membership *membership, uint32_t slot,
 bool membership_is_evicted(const struct membership *membership, uint32_t slot);
 
 /* Sends up to BROADCAST_BYTES_MAX bytes to the applications of all live members, including this one
- * (protocol/broadcast.h). The next step sends the first copies. Returns false if out of memory. */
+ * (broadcast.h). The next step sends the first copies. Returns false if out of memory. */
 bool membership_broadcast(struct membership *membership, const void *payload, size_t payload_bytes,
                           uint64_t now_ns);
 
@@ -153,7 +153,7 @@ enum henge_status membership_set_payload(struct membership *membership,
 /* Returns the fields of this node's record as a starting point for membership_set_payload. The
  * weight and vnodes are those that the owner set, before any load shedding. */
 void membership_own_fields(const struct membership *membership, struct record_fields *fields_out);
-/* Sets the health that the application reports (protocol/load_shedding.h). */
+/* Sets the health that the application reports (load_shedding.h). */
 enum henge_status membership_set_health(struct membership *membership, enum henge_health health,
                                         uint64_t now_ns);
 /* Returns the last generation whose eviction this node has undone (rejoins_after_eviction), or 0.
@@ -178,14 +178,14 @@ void membership_ring_changed(struct membership *membership, uint64_t fingerprint
 uint64_t membership_shared_settings(const struct membership *membership);
 
 /* Installs a ring on all members, under a version chosen by the application. The bytes are copied.
- * See protocol/ring_spread.h for the return values. */
+ * See ring_spread.h for the return values. */
 enum henge_status membership_install_ring(struct membership *membership, uint64_t version,
                                           const void *bytes, size_t size, uint64_t now_ns);
 /* The newest installed ring, or NULL if there is none. */
 const struct installed_ring *membership_installed_ring(const struct membership *membership);
 
 /* Adopts a committed topology record, which the next step pushes to the other members
- * (protocol/topology_spread.h). The bytes are copied. From then on, installed rings are refused.
+ * (topology_spread.h). The bytes are copied. From then on, installed rings are refused.
  *
  *   HENGE_OK        It was adopted, or was held already.
  *   HENGE_STALE     A later epoch is held.
@@ -206,7 +206,7 @@ const struct topology_blob *membership_topology(const struct membership *members
 const struct topology_diagnosis *membership_topology_diagnosis(const struct membership *membership);
 
 /* From the next step until membership_census_end, asks the listed members which record they hold
- * (protocol/census.h). on_answer is called at most once for each index. HENGE_BUSY: an earlier
+ * (census.h). on_answer is called at most once for each index. HENGE_BUSY: an earlier
  * census has not been ended. HENGE_NO_MEMORY. */
 enum henge_status membership_census_begin(struct membership *membership,
                                           const uint64_t *name_hashes, uint32_t count,

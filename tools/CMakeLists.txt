@@ -18,13 +18,16 @@ henge_tool_parts(tools_common
     common/utf8.c control/path.c control/protocol.c)
 henge_tool_parts(control_client control/client.c)
 henge_tool_parts(henge_command
-    henge/cluster/commands.c henge/cluster/directory.c henge/cluster/options.c
-    henge/cluster/processes.c henge/cluster/status.c henge/cluster/up.c henge/labeled.c
-    henge/changes.c henge/check.c henge/config.c henge/command.c henge/completion.c henge/events.c henge/explain.c
-    henge/explain_member.c
-    henge/evict.c henge/find_daemon.c henge/info.c henge/keygen.c henge/keys.c henge/lookup.c henge/members.c henge/programs.c henge/request.c
-    henge/ring.c henge/ring_diff.c henge/ring_plan.c henge/status.c henge/table.c henge/top.c
-    henge/top_screen.c henge/topology.c henge/topology_backup.c henge/topology_show.c henge/verbs.c henge/wait.c)
+    henge/cli/command.c henge/cli/completion.c henge/cli/find_daemon.c henge/cli/labeled.c
+    henge/cli/request.c henge/cli/table.c henge/cli/verbs.c henge/cluster/commands.c
+    henge/cluster/directory.c henge/cluster/options.c henge/cluster/processes.c
+    henge/cluster/status.c henge/cluster/up.c henge/inspect/check.c henge/inspect/events.c
+    henge/inspect/explain.c henge/inspect/explain_member.c henge/inspect/info.c
+    henge/inspect/lookup.c henge/inspect/members.c henge/inspect/status.c henge/inspect/top.c
+    henge/inspect/top_screen.c henge/inspect/wait.c henge/keys/keygen.c henge/keys/keys.c
+    henge/manage/changes.c henge/manage/config.c henge/manage/evict.c henge/programs.c
+    henge/ring/ring.c henge/ring/ring_diff.c henge/ring/ring_plan.c henge/topology/topology.c
+    henge/topology/topology_backup.c henge/topology/topology_show.c)
 henge_tool_parts(henged_settings henged/flags.c henged/options.c)
 include(admin/library.cmake)
 

@@ -1,4 +1,4 @@
-/* core/runtime/node_census.h - runs a census (membership/protocol/census.h) for an application
+/* core/runtime/node_census.h - runs a census (census.h) for an application
  * thread. The gossip thread appends answers to an array, and one application thread,
  * which has entered the node, reads them. A node has at most one census at a time. */
 #ifndef CORE_RUNTIME_NODE_CENSUS_H

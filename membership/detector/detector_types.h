@@ -56,7 +56,7 @@ enum report_kind {
     REPORT_DECLARED_DEAD,
     /* The round-trip time to this peer, `number` ms, is steady but too long for the settings. */
     REPORT_PEER_FAR,
-    REPORT_PEER_SLOW, /* the peer replied late (protocol/slow_reports.h) */
+    REPORT_PEER_SLOW, /* the peer replied late (slow_reports.h) */
     /* The fingerprint of the peer's member table. time_ns is its age, and `number` has enum
      * peer_mismatch flags. */
     REPORT_PEER_FINGERPRINT

@@ -93,7 +93,7 @@ struct node_state {
     uint64_t name_hash;     /* of this node */
     bool has_yielded;       /* this node has lost its name to another process, and stays silent */
     bool is_overloaded;     /* membership_overloaded */
-    bool withholds_ages;    /* its times of death are unconfirmed: protocol/death_times.h */
+    bool withholds_ages;    /* its times of death are unconfirmed: death_times.h */
     bool is_udp_blocked;    /* REPORT_UDP_BLOCKED */
     struct proof own_proof; /* the proof of this node's LEFT */
     struct table table;

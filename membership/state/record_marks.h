@@ -22,7 +22,7 @@
 enum health_mark {
     MARK_HEALTH = 0x3,     /* enum henge_health; 3 counts as FAILING */
     MARK_REDUCED = 0x4,    /* weight or vnodes are lowered because of it */
-    MARK_FOUND_SLOW = 0x8, /* protocol/slow_reports.h */
+    MARK_FOUND_SLOW = 0x8, /* slow_reports.h */
     MARKS_ALL = 0xf
 };
 

@@ -60,14 +60,14 @@ struct membership_settings {
     uint32_t publish_delay_ms;        /* how long the owner may delay a new ring */
     bool rejoins_after_eviction;
     bool verifies_verdicts;
-    bool verifies_members; /* protocol/member_check.h; requires the previous two */
+    bool verifies_members; /* member_check.h; requires the previous two */
     /* The peers from before the last restart, which the node keeps contacting for as long as it
      * runs. Read only by membership_create. */
     const struct henge_address *former;
     uint32_t former_count;
     /* The node is JOINING until its owner has chosen its tokens (membership_is_choosing_tokens). */
     bool chooses_tokens_first;
-    /* The node uses token choices, and takes over its predecessor's (protocol/resumption.h). */
+    /* The node uses token choices, and takes over its predecessor's (resumption.h). */
     bool has_token_choices;
     uint64_t random_seed;
     uint64_t wall_ms; /* the wall clock at creation; membership_wall_set changes it */
@@ -77,7 +77,7 @@ struct membership_settings {
     uint8_t leave_secret[RECORD_PROOF_BYTES];
 };
 
-/* An application broadcast (protocol/broadcast.h). */
+/* An application broadcast (broadcast.h). */
 struct broadcast_message {
     uint32_t slot;   /* of its origin */
     uint64_t origin; /* name hash */

@@ -74,7 +74,7 @@ bool suspicion_add_reporters(struct node_state *state, uint32_t slot, const stru
  * listening process. */
 void suspicion_probed(struct node_state *state, uint32_t slot, bool is_unreachable,
                       bool is_port_closed);
-/* Records the result of an identity query to the suspect (protocol/member_check.h). */
+/* Records the result of an identity query to the suspect (member_check.h). */
 void suspicion_asked(struct node_state *state, uint32_t slot, bool is_answered);
 /* True if other members are also declaring this suspect dead at about this time. */
 bool suspicion_expiry_is_shared(const struct node_state *state, uint32_t slot);

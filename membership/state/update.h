@@ -30,10 +30,10 @@ struct proof {
 /* An update with a notice is addressed to one node, and is neither merged nor relayed. */
 enum notice_kind {
     NOTICE_NONE = 0,
-    NOTICE_RETURNED, /* the sender considered this generation dead: protocol/return_notice.h */
+    NOTICE_RETURNED, /* the sender considered this generation dead: return_notice.h */
     NOTICE_FOUND,    /* it considered an earlier generation dead, or had forgotten the member */
     NOTICE_ACK,      /* acknowledges either of them */
-    NOTICE_RESUME    /* the record is that of the receiver's predecessor: protocol/resumption.h */
+    NOTICE_RESUME    /* the record is that of the receiver's predecessor: resumption.h */
 };
 
 struct notice {

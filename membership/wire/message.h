@@ -32,9 +32,9 @@ enum message_type {
     MESSAGE_RING = 13, /* body in ring_wire.h */
     MESSAGE_KEYS,      /* handled by the runtime: core/roles/key_spread.h */
     MESSAGE_OFFER,
-    MESSAGE_SLOW = 16,            /* without a body: protocol/slow_reports.h */
-    MESSAGE_COMPARE,              /* protocol/comparison.h */
-    MESSAGE_LOCATE,               /* on streams only: protocol/seed_locator.h */
+    MESSAGE_SLOW = 16,            /* without a body: slow_reports.h */
+    MESSAGE_COMPARE,              /* comparison.h */
+    MESSAGE_LOCATE,               /* on streams only: seed_locator.h */
     MESSAGE_TOPOLOGY,             /* body in ring_wire.h */
     MESSAGE_DEPARTURE_QUERY = 23, /* body in membership/departures.h */
     MESSAGE_STORE = 24,           /* between two struct henge_transfers: core/roles/store_link.h */

@@ -72,7 +72,7 @@ struct outbox {
                            uint64_t stream_payload_token, uint64_t request_token);
     /* Sends the payload on the stream of a request, and then closes the stream. */
     stream_answer_function *stream_answer;
-    /* Like stream_answer, for a packed snapshot (protocol/packed_snapshot.h). Only an outbox that
+    /* Like stream_answer, for a packed snapshot (packed_snapshot.h). Only an outbox that
      * sends on the protocol's thread can provide this; in others it is NULL. */
     stream_answer_function *stream_answer_packed;
 };

@@ -95,7 +95,7 @@ struct wire_join_reply {
     uint8_t result;      /* enum join_result; unknown values are rejections */
     uint8_t held_kind;   /* enum held_kind: what the seed knew under this name before */
     uint8_t is_complete; /* otherwise the joiner pulls the table over a stream */
-    bool has_join_burst; /* the seed is batching new members: protocol/lazy_push.h */
+    bool has_join_burst; /* the seed is batching new members: lazy_push.h */
     uint32_t request_id;
     struct liveness held;
     struct henge_address held_address; /* family 0 if unknown */
@@ -137,7 +137,7 @@ bool wire_sync_get(struct bytes_reader *reader, struct wire_sync *sync_out);
  *     16   if bit 0 is set: for each bucket asked for, one byte per sub-bucket */
 enum { SUB_BUCKETS = 16 };
 
-/* The digests of the sub-buckets: protocol/snapshot.h. */
+/* The digests of the sub-buckets: snapshot.h. */
 struct sub_bucket_sums {
     uint8_t of_bucket[SYNC_BUCKETS][SUB_BUCKETS];
 };
@@ -177,7 +177,7 @@ enum { WIRE_RECORDS_BYTES = 4 + 1 + 2 + 2 };
 void wire_records_put(struct bytes_writer *writer, const struct wire_records *records);
 bool wire_records_get(struct bytes_reader *reader, struct wire_records *records_out);
 
-/* OFFER: the sender holds new members that it does not gossip (protocol/lazy_push.h).
+/* OFFER: the sender holds new members that it does not gossip (lazy_push.h).
  *
  *     u64  hash of the ring parameters
  *     u32  a lower bound on the sender's live members, at most 65535 */
@@ -188,7 +188,7 @@ struct wire_offer {
 void wire_offer_put(struct bytes_writer *writer, const struct wire_offer *offer);
 bool wire_offer_get(struct bytes_reader *reader, struct wire_offer *offer_out);
 
-/* A process's claim to its name (protocol/name_conflict.h), in the two messages below.
+/* A process's claim to its name (name_conflict.h), in the two messages below.
  *
  *     u8   bit 0: it has been a member of a cluster; bit 1: it has given up the name
  *     u64  seniority: its first generation, or the wall clock in ms after a pause or a leave
@@ -226,7 +226,7 @@ struct wire_identity_reply {
 void wire_identity_reply_put(struct bytes_writer *writer, const struct wire_identity_reply *reply);
 bool wire_identity_reply_get(struct bytes_reader *reader, struct wire_identity_reply *reply_out);
 
-/* BROADCAST: short application messages for all members (protocol/broadcast.h).
+/* BROADCAST: short application messages for all members (broadcast.h).
  *
  *     u16  count
  *     ...  broadcasts, each:

@@ -5,8 +5,8 @@
 #include "tests/fuzz/fuzz.h"
 #include "tools/common/json_tools.h"
 #include "tools/control/client.h"
-#include "tools/henge/command.h"
-#include "tools/henge/verbs.h"
+#include "tools/henge/cli/command.h"
+#include "tools/henge/cli/verbs.h"
 
 enum { VALUES_MAX = 2048 };
 

@@ -1,6 +1,6 @@
 /* henge.c - the table of all commands, and what stands before the command on the command line. */
-#include "tools/henge/command.h"
-#include "tools/henge/verbs.h"
+#include "tools/henge/cli/command.h"
+#include "tools/henge/cli/verbs.h"
 
 #include <stdint.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
  * records that it brings. */
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
-#include "membership/protocol/snapshot.h"
+#include "membership/protocol/exchange/snapshot.h"
 #include "membership/wire/message.h"
 #include "tests/support/cluster.h"
 #include "tests/support/reports.h"

@@ -1,6 +1,6 @@
 /* Members that the nodes of one store share, and the packed snapshots that hold them. */
 #include "membership/membership_internal.h"
-#include "membership/protocol/packed_snapshot.h"
+#include "membership/protocol/exchange/packed_snapshot.h"
 #include "tests/support/cluster.h"
 #include <criterion/criterion.h>
 

@@ -3,7 +3,7 @@
 #include "base/hash.h"
 #include "membership/membership.h"
 #include "membership/membership_internal.h"
-#include "membership/protocol/stream_payload.h"
+#include "membership/protocol/exchange/stream_payload.h"
 #include "membership/rules/token_bucket.h"
 #include "membership/rules/slot_search.h"
 #include "membership/state/table.h"

@@ -1,8 +1,8 @@
 /* What the replies of a daemon say about its cluster, and how `henge` tells it. */
 #include "tools/common/health.h"
 #include "tools/common/json_tools.h"
-#include "tools/henge/show.h"
-#include "tools/henge/verbs.h"
+#include "tools/henge/cli/show.h"
+#include "tools/henge/cli/verbs.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

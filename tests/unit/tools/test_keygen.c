@@ -1,5 +1,5 @@
 /* Key files: their form and their mode. */
-#include "tools/henge/keygen.h"
+#include "tools/henge/keys/keygen.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* What moves between two rings in files, and files that hold no ring. */
 #include "tools/common/json_tools.h"
-#include "tools/henge/ring_diff.h"
+#include "tools/henge/ring/ring_diff.h"
 
 #include <criterion/criterion.h>
 #include <henge/ring.h>

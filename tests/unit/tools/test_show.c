@@ -1,5 +1,5 @@
 /* The daemon's replies as text for people. */
-#include "tools/henge/show.h"
+#include "tools/henge/cli/show.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

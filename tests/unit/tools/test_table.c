@@ -1,5 +1,5 @@
 /* Text tables: columns, colours and escaping. */
-#include "tools/henge/table.h"
+#include "tools/henge/cli/table.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

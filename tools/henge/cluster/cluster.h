@@ -17,7 +17,7 @@
 
 #include "tools/common/reason.h"
 #include "tools/control/path.h"
-#include "tools/henge/verbs.h"
+#include "tools/henge/cli/verbs.h"
 
 #include <argp.h>
 #include <henge/address.h>

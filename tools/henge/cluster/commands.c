@@ -2,8 +2,8 @@
 #include "tools/henge/cluster/cluster.h"
 #include "tools/common/clock.h"
 #include "tools/common/json_tools.h"
-#include "tools/henge/command.h"
-#include "tools/henge/verbs.h"
+#include "tools/henge/cli/command.h"
+#include "tools/henge/cli/verbs.h"
 
 #include <errno.h>
 #include <string.h>

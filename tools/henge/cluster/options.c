@@ -1,6 +1,6 @@
 /* options.c - the --dir option, which all `henge cluster` commands accept; see cluster.h. */
 #include "tools/henge/cluster/cluster.h"
-#include "tools/henge/command.h"
+#include "tools/henge/cli/command.h"
 
 void cluster_dir_parse(char dir_out[CONTROL_PATH_BYTES], const char *argument,
                        struct argp_state *state) {

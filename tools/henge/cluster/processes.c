@@ -1,6 +1,6 @@
 /* processes.c - starts, finds and stops the daemons of a local cluster; see cluster.h. */
 #include "tools/henge/cluster/cluster.h"
-#include "tools/henge/command.h"
+#include "tools/henge/cli/command.h"
 #include "tools/common/clock.h"
 #include "tools/common/json_tools.h"
 #include "tools/common/sibling.h"

@@ -3,7 +3,7 @@
 #include "tools/common/clock.h"
 #include "tools/control/client.h"
 #include "tools/common/json_tools.h"
-#include "tools/henge/table.h"
+#include "tools/henge/cli/table.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

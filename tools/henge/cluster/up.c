@@ -2,8 +2,8 @@
 #include "tools/henge/cluster/cluster.h"
 #include "tools/common/clock.h"
 #include "tools/common/json_tools.h"
-#include "tools/henge/command.h"
-#include "tools/henge/keygen.h"
+#include "tools/henge/cli/command.h"
+#include "tools/henge/keys/keygen.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -9,7 +9,7 @@
  * down, the other side hears of the end one delay later. The rules of io/stream/stream.h hold. */
 #include "base/assert.h"
 #include "base/hash.h"
-#include "membership/protocol/packed_snapshot.h"
+#include "membership/protocol/exchange/packed_snapshot.h"
 #include "tools/sim/engine/engine.h"
 #include "tools/sim/engine/sim_memory.h"
 #include <string.h>

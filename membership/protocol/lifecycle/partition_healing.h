@@ -1,0 +1,56 @@
+/* partition_healing.h - contacts seeds, dead members and former members, so
+ * that the sides of a partition find each other again.
+ *
+ * A contact is a SYNC, which every node answers. A dead member is first sent its DEAD, so that it
+ * can refute it. The cluster as a whole makes about one attempt per second, indefinitely: each of N
+ * nodes waits for an exponentially distributed time with a mean of N seconds. The candidates are
+ * seeds, DEAD members, tombstones with an address, and former peers.
+ *
+ * A restarted node may be the only one that still knows a member's address. At startup it therefore
+ * contacts all former peers that are not alive in its table, in two rounds and at two per probe
+ * period. After that it chooses at random like every other node. */
+#ifndef MEMBERSHIP_PROTOCOL_LIFECYCLE_PARTITION_HEALING_H
+#define MEMBERSHIP_PROTOCOL_LIFECYCLE_PARTITION_HEALING_H
+
+#include "membership/protocol/lifecycle/seeds.h"
+#include "membership/state/update.h"
+
+struct node_state;
+
+struct healing_contact {
+    struct henge_address address;
+    /* The member's DEAD, for it to refute. The generation is 0 if there is none. */
+    struct update death;
+};
+
+struct partition_healing {
+    struct memory *memory;
+    struct henge_address *former;
+    uint32_t former_count, former_capacity; /* up to FORMER_ADDRESSES_MAX */
+    uint64_t due_ns;       /* of the next random contact; TIME_NEVER if there is no candidate */
+    uint32_t size_drawn;   /* the cluster size for which due_ns was drawn */
+    uint32_t startup_left; /* startup contacts with former peers that remain */
+    uint64_t startup_ns;   /* when the next of them is due, or TIME_NEVER */
+};
+
+void partition_healing_init(struct partition_healing *healing, struct memory *memory);
+void partition_healing_deinit(struct partition_healing *healing);
+bool partition_healing_is_former(const struct partition_healing *healing,
+                                 const struct henge_address *address);
+/* Adds the address of a former peer. An address of family 0 is ignored. */
+void partition_healing_former_add(struct partition_healing *healing, struct node_state *state,
+                                  const struct henge_address *address);
+/* Adds the peers from before the last restart, except this node's own address. */
+void partition_healing_remember(struct partition_healing *healing, struct node_state *state,
+                                const struct henge_address *addresses, uint32_t count);
+/* See membership_former_addresses. */
+uint32_t partition_healing_known_addresses(const struct partition_healing *healing,
+                                           const struct node_state *state,
+                                           struct henge_address *addresses_out, uint32_t max);
+/* Returns the next member to contact, or false if none is due. The caller sends it the DEAD, if
+ * there is one, and then a SYNC. */
+bool partition_healing_next(struct partition_healing *healing, struct node_state *state,
+                            const struct seeds *seeds, struct healing_contact *out);
+uint64_t partition_healing_deadline(const struct partition_healing *healing);
+
+#endif

@@ -1,0 +1,227 @@
+/* flap_damping.c - see flap_damping.h. */
+#include "membership/protocol/liveness/flap_damping.h"
+#include "base/hash.h"
+#include "membership/state/isolation.h"
+#include "membership/state/node_state.h"
+
+void flap_damping_init(struct flap_damping *damping, uint8_t wanted) {
+    const bool awaits_data = wanted == HENGE_RING_JOINING;
+    *damping = (struct flap_damping){.wanted = awaits_data ? HENGE_RING_ACTIVE : wanted,
+                                     .awaits_data = awaits_data,
+                                     .active_ns = TIME_NEVER};
+}
+
+void flap_damping_await_data(struct flap_damping *damping, bool awaits_data) {
+    /* The caller may have seen the provisional JOINING record of a node that has since resumed. */
+    if (awaits_data && damping->has_resumed &&
+        flap_damping_ring_state(damping) != HENGE_RING_JOINING) {
+        return;
+    }
+    damping->awaits_data = awaits_data;
+    damping->is_dirty = true;
+}
+
+/* How long an unhealthy or isolated node stays out of the ring. */
+static uint64_t quarantine_ns(const struct node_state *state) {
+    return QUARANTINE_PERIODS * state->settings.probe_period_ns;
+}
+
+static bool is_held(const struct flap_damping *damping) {
+    return damping->active_ns != TIME_NEVER;
+}
+
+uint8_t flap_damping_ring_state(const struct flap_damping *damping) {
+    bool is_joining = is_held(damping) || damping->is_unreachable || damping->is_choosing_tokens ||
+                      damping->awaits_data;
+    return is_joining && damping->wanted == HENGE_RING_ACTIVE ? HENGE_RING_JOINING
+                                                              : damping->wanted;
+}
+
+static void forget_old_flaps(struct flap_damping *damping, uint64_t now_ns) {
+    uint64_t forgotten = (now_ns - damping->flapped_ns) / FLAP_FORGOTTEN_NS;
+    damping->flaps -= forgotten < damping->flaps ? (uint32_t)forgotten : damping->flaps;
+}
+
+static void start_hold(struct flap_damping *damping, struct node_state *state, uint64_t least_ns) {
+    forget_old_flaps(damping, state->now_ns);
+    uint64_t hold_ns = state->settings.rejoin_hold_ns;
+    for (uint32_t i = 0; i < damping->flaps && hold_ns < REJOIN_HOLD_MAX_NS; i++) {
+        hold_ns *= 2;
+    }
+    hold_ns = hold_ns < REJOIN_HOLD_MAX_NS ? hold_ns : REJOIN_HOLD_MAX_NS;
+    damping->hold_ns = hold_ns > least_ns ? hold_ns : least_ns;
+    damping->has_resumed = false;
+    damping->flaps++;
+    damping->flapped_ns = state->now_ns;
+    damping->active_ns = state->now_ns + damping->hold_ns;
+    damping->is_dirty = true;
+}
+
+void flap_damping_removed(struct flap_damping *damping, struct node_state *state,
+                          bool is_new_death) {
+    /* An unreachable node is already out of the ring. */
+    if (state->settings.rejoin_hold_ns == 0 || damping->is_unreachable) {
+        return;
+    }
+    /* Each death doubles the hold only once. */
+    if (is_held(damping) && !is_new_death) {
+        flap_damping_restart_hold(damping, state);
+        return;
+    }
+    uint64_t most_ns = quarantine_ns(state);
+    uint64_t away_ns = 2 * isolation_recent_ns(state);
+    start_hold(damping, state, away_ns < most_ns ? away_ns : most_ns);
+}
+
+static void quarantine_self(struct flap_damping *damping, struct node_state *state) {
+    uint64_t least_ns = quarantine_ns(state);
+    bool is_known = is_held(damping) && damping->hold_ns >= least_ns;
+    if (state->settings.rejoin_hold_ns > 0 && !is_known && node_state_is_active(state)) {
+        start_hold(damping, state, least_ns);
+    }
+}
+
+/* True if the recorded suspicions come from enough distinct reporters and addresses. */
+static bool has_enough_reporters(const struct quarantine *quarantine) {
+    uint32_t reporters = 0, senders = 0;
+    for (uint32_t i = 0; i < QUARANTINE_SUSPICIONS; i++) {
+        bool is_new_reporter = true, is_new_sender = true;
+        for (uint32_t j = 0; j < i; j++) {
+            is_new_reporter &= quarantine->last[j].reporter != quarantine->last[i].reporter;
+            is_new_sender &= quarantine->last[j].sender != quarantine->last[i].sender;
+        }
+        reporters += is_new_reporter;
+        senders += is_new_sender;
+    }
+    return reporters >= QUARANTINE_REPORTERS && senders >= QUARANTINE_REPORTERS;
+}
+
+static bool is_countable(const struct quarantine *quarantine, const struct node_state *state,
+                         const struct update *update) {
+    const uint32_t latest = (quarantine->next + QUARANTINE_SUSPICIONS - 1) % QUARANTINE_SUSPICIONS;
+    const uint64_t latest_ns = quarantine->last[latest].at_ns;
+    if (!state->settings.profile->has_self_quarantine || update->reporters_count == 0 ||
+        update->liveness.version < quarantine->version ||
+        (latest_ns != 0 && state->now_ns - latest_ns < state->settings.probe_period_ns)) {
+        return false;
+    }
+    const uint32_t slot = table_find(&state->table, update->reporters[0]);
+    return slot != NO_SLOT && member_at(state, slot)->status == HENGE_ALIVE;
+}
+
+/* Records a suspicion of this node. Returns true if they are frequent enough to count as
+ * unhealthy. */
+static bool is_unhealthy(struct quarantine *quarantine, const struct node_state *state,
+                         const struct update *update, const struct henge_address *sender) {
+    if (!is_countable(quarantine, state, update)) {
+        return false;
+    }
+    quarantine->version = update->liveness.version + 1;
+    quarantine->last[quarantine->next] =
+        (struct suspicion_report){.at_ns = state->now_ns,
+                                  .reporter = update->reporters[0],
+                                  .sender = hash64(sender, sizeof(*sender)),
+                                  .suspicions = state->suspicions.begun};
+    quarantine->next = (quarantine->next + 1) % QUARANTINE_SUSPICIONS;
+    const struct suspicion_report *oldest = &quarantine->last[quarantine->next];
+    if (oldest->at_ns == 0 || state->now_ns - oldest->at_ns > quarantine_ns(state) ||
+        !has_enough_reporters(quarantine)) {
+        return false;
+    }
+    uint64_t of_others = state->suspicions.begun - oldest->suspicions;
+    uint64_t others = table_size(&state->table) - 1;
+    return QUARANTINE_OUTLIER * of_others <= QUARANTINE_SUSPICIONS * others;
+}
+
+void flap_damping_suspected(struct flap_damping *damping, struct node_state *state,
+                            const struct update *update, const struct incoming_message *incoming,
+                            bool is_refuted) {
+    if (update->liveness.status != HENGE_DEAD &&
+        is_unhealthy(&damping->quarantine, state, update, &incoming->source->address)) {
+        quarantine_self(damping, state);
+    }
+    if (!is_refuted) {
+        flap_damping_restart_hold(damping, state);
+    }
+}
+
+void flap_damping_reachable(struct flap_damping *damping, struct node_state *state,
+                            bool is_reachable) {
+    if (state->settings.rejoin_hold_ns == 0 || damping->is_unreachable == !is_reachable) {
+        return;
+    }
+    damping->is_unreachable = !is_reachable;
+    damping->is_dirty = true;
+    if (is_reachable) {
+        damping->flaps = 0; /* they were all caused by being unreachable */
+        start_hold(damping, state, 0);
+    }
+}
+
+void flap_damping_restart_hold(struct flap_damping *damping, struct node_state *state) {
+    if (is_held(damping)) {
+        damping->active_ns = state->now_ns + damping->hold_ns;
+    }
+}
+
+void flap_damping_new_generation(struct flap_damping *damping, bool has_left) {
+    if (has_left) {
+        damping->active_ns = TIME_NEVER;
+    }
+    damping->quarantine = (struct quarantine){.next = 0};
+}
+
+/* A node that knows other members has been in the cluster before, and has its tokens. */
+bool flap_damping_must_choose_tokens(struct flap_damping *damping, struct node_state *state) {
+    if (!state->settings.chooses_tokens_first || damping->has_chosen_tokens ||
+        state->table.live_count > 0 || damping->wanted != HENGE_RING_ACTIVE) {
+        return false;
+    }
+    damping->has_chosen_tokens = true;
+    damping->is_choosing_tokens = true;
+    return true;
+}
+
+void flap_damping_tokens_chosen(struct flap_damping *damping) {
+    damping->has_chosen_tokens = true;
+    damping->is_choosing_tokens = false;
+}
+
+void flap_damping_resume(struct flap_damping *damping) {
+    damping->awaits_data = false;
+    damping->has_resumed = true;
+}
+
+void flap_damping_want(struct flap_damping *damping, uint8_t wanted) {
+    damping->is_choosing_tokens = false;
+    damping->wanted = wanted;
+    damping->active_ns = TIME_NEVER; /* an operator command ends the hold */
+}
+
+void flap_damping_end(struct flap_damping *damping) {
+    damping->is_unreachable = false;
+    damping->active_ns = TIME_NEVER;
+    damping->is_dirty = true;
+}
+
+bool flap_damping_step(struct flap_damping *damping, struct node_state *state) {
+    /* An isolated node would not receive a suspicion, so its hold restarts. */
+    if (is_held(damping) && state->isolation.is_isolated && state->table.live_count > 0) {
+        damping->active_ns = state->now_ns + damping->hold_ns;
+    }
+    if (damping->active_ns <= state->now_ns) {
+        damping->active_ns = TIME_NEVER;
+        damping->is_dirty = true;
+    }
+    if (!damping->is_dirty || !node_state_is_active(state)) {
+        return false;
+    }
+    const struct record *own = member_own(state)->record;
+    damping->is_dirty = own->ring_state != flap_damping_ring_state(damping);
+    return damping->is_dirty;
+}
+
+uint64_t flap_damping_deadline(const struct flap_damping *damping, const struct node_state *state) {
+    return damping->is_dirty && node_state_is_active(state) ? state->now_ns + RETRY_NS
+                                                            : damping->active_ns;
+}

@@ -1,0 +1,48 @@
+/* suspicion_check.h - probes a suspect as soon as this node learns of the
+ * suspicion.
+ *
+ *     reporter --SUSPECT--> VERIFIERS members --probe--> suspect
+ *                           timeout: one more reporter   reply: its refutation
+ *
+ * In SWIM, other members probe a suspect in their regular rounds, at least a period later. Here the
+ * suspect's VERIFIERS predecessors in name hash order probe it immediately. Each node can determine
+ * locally whether it is one of them, at any cluster size. If the suspect is silent, each verifier
+ * becomes an independent reporter, so confirmations arrive within one probe. If it replies, it has
+ * learned of the suspicion and the reply carries its refutation. A node that is isolated or was
+ * recently suspected itself does not participate. */
+#ifndef MEMBERSHIP_PROTOCOL_LIVENESS_SUSPICION_CHECK_H
+#define MEMBERSHIP_PROTOCOL_LIVENESS_SUSPICION_CHECK_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct node_state;
+
+/* VERIFIERS allows for three confirmations even if a few verifiers have failed. */
+enum { VERIFIERS = 6, VERIFY_PENDING_MAX = 16, SUSPECTED_PERIODS = 3 };
+
+struct suspicion_check {
+    struct suspicion_check_request {
+        uint32_t slot;
+        uint32_t version;
+        bool reports_failure;
+        uint64_t generation;
+    } * requests;                /* not yet passed to the detector */
+    uint32_t count, capacity;    /* up to VERIFY_PENDING_MAX */
+    uint64_t suspected_until_ns; /* a suspected node does not verify others until then */
+};
+
+void suspicion_check_deinit(struct suspicion_check *check, struct node_state *state);
+/* Another node suspects this member. */
+void suspicion_check_reported(struct suspicion_check *check, struct node_state *state,
+                              uint32_t slot);
+/* A suspicion has too few reporters. A verifier probes the suspect again, and any other node sends
+ * a single ping in case it has missed a refutation. More than one ping from each of a thousand
+ * nodes would overload the suspect. */
+void suspicion_check_repeat(struct suspicion_check *check, struct node_state *state, uint32_t slot);
+void suspicion_check_self_suspected(struct suspicion_check *check, struct node_state *state);
+void suspicion_check_step(struct suspicion_check *check, struct node_state *state);
+uint64_t suspicion_check_deadline(const struct suspicion_check *check,
+                                  const struct node_state *state);
+
+#endif

@@ -1,0 +1,174 @@
+/* census.c - see census.h. */
+#include "membership/protocol/placement/census.h"
+#include "membership/state/node_state.h"
+
+enum {
+    NONCE_BYTES = 8,
+    BATCH_QUERIES = 32, /* the replies fit in the receive buffer; 5,000 members take 160 ms */
+    DATAGRAM_ROUNDS = 2,
+    STREAMS_MAX = 4
+};
+#define BATCH_NS NS_PER_MS
+#define TOKEN_CENSUS (UINT64_C(1) << 34)
+
+struct census_entry {
+    uint64_t name_hash;
+    bool has_answered;
+};
+
+struct census {
+    census_answer_function *on_answer;
+    void *context;
+    uint8_t nonce[NONCE_BYTES];
+    uint64_t token;  /* of its stream requests */
+    uint64_t due_ns; /* of the next batch */
+    uint64_t backoff_ns;
+    uint32_t count, missing;
+    uint32_t rounds;      /* completed passes over the entries */
+    uint32_t first, done; /* where this round began, and how many entries it has covered */
+    uint32_t streams;     /* in flight */
+    struct census_entry entries[];
+};
+
+static size_t census_bytes(uint32_t count) {
+    return sizeof(struct census) + count * sizeof(struct census_entry);
+}
+
+struct census *census_create(struct node_state *state, const uint64_t *name_hashes, uint32_t count,
+                             census_answer_function *on_answer, void *context) {
+    struct census *census =
+        memory_alloc_zeroed(state->memory, census_bytes(count), HENGE_MEMORY_MEMBER);
+    if (census == NULL) {
+        return NULL;
+    }
+    const uint64_t nonce = random_u64(&state->random);
+    struct bytes_writer writer = bytes_writer_of(census->nonce, NONCE_BYTES);
+    bytes_put_u64(&writer, nonce);
+    census->token = TOKEN_CENSUS | (uint32_t)nonce;
+    census->on_answer = on_answer;
+    census->context = context;
+    census->due_ns = state->now_ns;
+    census->backoff_ns = state->settings.probe_period_ns / HOPS_PER_PERIOD;
+    census->count = census->missing = count;
+    for (uint32_t i = 0; i < count; i++) {
+        census->entries[i].name_hash = name_hashes[i];
+    }
+    return census;
+}
+
+void census_destroy(struct census *census, const struct node_state *state) {
+    if (census != NULL) {
+        memory_release(state->memory, census, census_bytes(census->count), HENGE_MEMORY_MEMBER);
+    }
+}
+
+static void deliver(struct census *census, uint32_t index, const struct topology_id *id) {
+    if (!census->entries[index].has_answered) {
+        census->entries[index].has_answered = true;
+        census->missing--;
+        census->on_answer(census->context, index, id);
+    }
+}
+
+static void answer(struct node_state *state, struct stream_payloads *payloads,
+                   const struct topology_id *held, const struct incoming_message *incoming,
+                   const struct wire_ring *query) {
+    struct wire_ring body = wire_topology_of(held, TOPOLOGY_CENSUS | TOPOLOGY_ANSWER);
+    body.offset = query->offset;
+    body.part = query->part;
+    body.part_bytes = NONCE_BYTES;
+    if (incoming->source->stream != 0) {
+        bulk_answer(
+            payloads, state, incoming->source->stream,
+            bulk_payload_create(payloads, state, MESSAGE_TOPOLOGY, &body, body.part, NONCE_BYTES),
+            NULL);
+        return;
+    }
+    struct bytes_writer writer = message_begin_answer(state, MESSAGE_TOPOLOGY);
+    if (writer.start != NULL) {
+        wire_topology_put(&writer, &body);
+        message_answer(state, incoming, &writer);
+    }
+}
+
+void census_receive(struct census *census, struct node_state *state,
+                    struct stream_payloads *payloads, const struct topology_id *held,
+                    const struct incoming_message *incoming, const struct wire_ring *body) {
+    if (body->part_bytes != NONCE_BYTES) {
+        state->counters.malformed++;
+    } else if ((body->flags & TOPOLOGY_ANSWER) == 0) {
+        answer(state, payloads, held, incoming, body);
+    } else if (census != NULL && memcmp(body->part, census->nonce, NONCE_BYTES) == 0 &&
+               body->offset < census->count &&
+               census->entries[body->offset].name_hash == incoming->header.source_name_hash) {
+        const struct topology_id id = wire_topology_id(body);
+        deliver(census, body->offset, &id);
+    }
+}
+
+void census_stream_ended(struct census *census, uint64_t request_token) {
+    if (census != NULL && request_token == census->token && census->streams > 0) {
+        census->streams--;
+    }
+}
+
+/* Returns false if the outbox is full. */
+static bool ask(struct census *census, const struct node_state *state,
+                struct stream_payloads *payloads, uint32_t index, const struct member *member) {
+    const struct wire_ring query = {.flags = TOPOLOGY_CENSUS,
+                                    .offset = index,
+                                    .part_bytes = NONCE_BYTES,
+                                    .part = census->nonce};
+    const bool is_alive = member->status == HENGE_ALIVE;
+    /* A member that has failed may have restarted since, with a generation that is unknown here. */
+    const struct packet_target target = {.address = member->record->address,
+                                         .generation = is_alive ? member_generation(member) : 0,
+                                         .channel = CHANNEL_GOSSIP};
+    struct bytes_writer writer = message_begin(state, MESSAGE_TOPOLOGY);
+    if (writer.start == NULL) {
+        return false;
+    }
+    wire_topology_put(&writer, &query);
+    (void)message_commit(state, &writer, &target.address, target.generation);
+    if (is_alive && census->streams < STREAMS_MAX &&
+        (census->rounds >= DATAGRAM_ROUNDS || state->is_udp_blocked)) {
+        census->streams +=
+            bulk_request(payloads, state, &target, MESSAGE_TOPOLOGY, &query, census->token);
+    }
+    return true;
+}
+
+static void end_round(struct census *census, struct node_state *state) {
+    census->rounds++;
+    census->done = 0;
+    /* A random start keeps the same silent members from getting all the streams in every round. */
+    census->first = (uint32_t)random_below(&state->random, census->count);
+    census->due_ns = state->now_ns + census->backoff_ns;
+    census->backoff_ns = time_earlier(2 * census->backoff_ns, state->settings.probe_period_ns / 2);
+}
+
+void census_step(struct census *census, struct node_state *state, struct stream_payloads *payloads,
+                 const struct topology_id *held) {
+    if (state->now_ns < census_deadline(census)) {
+        return;
+    }
+    census->due_ns = state->now_ns + BATCH_NS;
+    for (uint32_t asked = 0; census->done < census->count; census->done++) {
+        const uint32_t index = (census->first + census->done) % census->count;
+        const struct census_entry *entry = &census->entries[index];
+        const uint32_t slot =
+            entry->has_answered ? NO_SLOT : table_find(&state->table, entry->name_hash);
+        if (entry->name_hash == state->name_hash) {
+            deliver(census, index, held);
+        } else if (slot != NO_SLOT &&
+                   (asked++ == BATCH_QUERIES ||
+                    !ask(census, state, payloads, index, member_at(state, slot)))) {
+            return;
+        }
+    }
+    end_round(census, state);
+}
+
+uint64_t census_deadline(const struct census *census) {
+    return census != NULL && census->missing > 0 ? census->due_ns : TIME_NEVER;
+}

@@ -1,0 +1,115 @@
+/* request.c - sends a command's request to the daemon and checks the reply; see command.h. */
+#include "tools/common/json_tools.h"
+#include "tools/common/utf8.h"
+#include "tools/control/client.h"
+#include "tools/henge/cli/command.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+/* A join may take 60 s, and requests of others may be before it in the daemon's queue. */
+enum { CHANGE_TIMEOUT_MS = 90000 };
+
+json_t *command_request(const char *verb) {
+    json_t *request = json_object();
+    json_put_text(request, "verb", verb);
+    return request;
+}
+
+json_t *command_addressed(json_t *request, unsigned timeout_ms) {
+    if (common_options.member == NULL) {
+        return request;
+    }
+    const unsigned all_ms = timeout_ms < CHANGE_TIMEOUT_MS ? timeout_ms : CHANGE_TIMEOUT_MS;
+    json_t *outer = command_request("on");
+    json_put_text(outer, "member", common_options.member);
+    json_put(outer, "request", request);
+    json_put_u64(outer, "timeout_ms", all_ms - all_ms / 10); /* the daemon can say who is silent */
+    return outer;
+}
+
+/* The daemon's error message, and a line for each detail. */
+static void refusal_print(const json_t *reply) {
+    size_t index;
+    json_t *detail;
+    (void)command_fail(
+        "%s", json_text(reply, "error", "the daemon rejected the request without giving a reason"));
+    json_array_foreach(json_object_get(reply, "details"), index, detail) {
+        fprintf(stderr, "  %s\n", json_is_string(detail) ? json_string_value(detail) : "");
+    }
+}
+
+json_t *command_ask(json_t *request, unsigned timeout_ms) {
+    struct reason reason;
+    if (!command_find_daemon()) {
+        json_decref(request);
+        return NULL;
+    }
+    request = command_addressed(request, timeout_ms);
+    json_t *reply = control_client_ask(common_options.control, request, timeout_ms, &reason);
+    json_decref(request);
+    if (reply == NULL) {
+        (void)command_fail("%s", reason.text);
+        return NULL;
+    }
+    if (!common_options.as_json) {
+        utf8_make_printable(reply);
+    }
+    if (!json_flag(reply, "ok")) {
+        refusal_print(reply);
+        json_decref(reply);
+        return NULL;
+    }
+    (void)json_object_del(reply, "ok");
+    return reply;
+}
+
+int command_ask_and_show(json_t *request, unsigned timeout_ms,
+                         void (*show)(const json_t *document, FILE *out)) {
+    json_t *reply = command_ask(request, timeout_ms);
+    int code = reply != NULL ? command_show(reply, show) : COMMAND_FAILURE;
+    json_decref(reply);
+    return code;
+}
+
+/* What a command means under a managed topology, where that differs from gossip mode; or NULL. */
+static const char *managed_remark(const char *verb) {
+    static const char *const remarks[][2] = {
+        {"leave", "it keeps any ranges, marked down; 'henge topology out NAME' re-replicates them"},
+        {"evict",
+         "an eviction moves no ranges; if the member owns any, run 'henge topology out NAME'"},
+        {"drain",
+         "its ranges move if enough members remain; 'henge wait --settled' blocks until they have"},
+        {"activate",
+         "it gets ranges again, unless it was taken out on request; see 'henge topology show'"},
+        {"set-weight",
+         "'henge topology show' has the weights in effect, and any change in progress"},
+        {"set-health", "health moves no ranges; 'henge topology drain NAME' does"}};
+    for (size_t i = 0; i < sizeof(remarks) / sizeof(remarks[0]); i++) {
+        if (strcmp(remarks[i][0], verb) == 0) {
+            return remarks[i][1];
+        }
+    }
+    return NULL;
+}
+
+int command_ask_for_change(json_t *request, const char *done) {
+    const char *remark = managed_remark(json_text(request, "verb", ""));
+    json_t *reply = command_ask(request, CHANGE_TIMEOUT_MS);
+    if (reply == NULL) {
+        return COMMAND_FAILURE;
+    }
+    int code = COMMAND_OK;
+    if (common_options.as_json) {
+        code = command_print_json(reply);
+    } else {
+        printf("%s %s; %" PRId64 " alive\n", json_text(reply, "name", "?"), done,
+               json_number(reply, "members_alive", 0));
+        if (remark != NULL && json_number(reply, "epoch", 0) != 0) {
+            printf("managed topology: %s\n", remark);
+        }
+        command_print_remarks(reply);
+    }
+    json_decref(reply);
+    return code;
+}

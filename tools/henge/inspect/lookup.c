@@ -1,0 +1,128 @@
+/* lookup.c - `henge lookup`: the owners of a key. */
+#include "tools/common/json_tools.h"
+#include "tools/henge/cli/command.h"
+#include "tools/henge/cli/show.h"
+#include "tools/henge/cli/table.h"
+#include "tools/henge/cli/verbs.h"
+
+#include <henge/ring.h>
+
+#include <errno.h>
+#include <inttypes.h>
+
+struct lookup_options {
+    const char *key;
+    long count;
+    bool with_explanation;
+};
+
+static error_t lookup_parse(int key, char *argument, struct argp_state *state) {
+    struct lookup_options *options = state->input;
+    switch (key) {
+    case 'n':
+        options->count = command_parse_number(state, "-n", argument, 1, HENGE_ROUTE_OWNERS_MAX);
+        return 0;
+    case 'e':
+        options->with_explanation = true;
+        return 0;
+    case ARGP_KEY_ARG:
+        if (options->key != NULL) {
+            argp_error(state,
+                       "unexpected argument \"%s\": look up one key at a time, and quote it if it "
+                       "contains spaces",
+                       argument);
+        }
+        options->key = argument;
+        return 0;
+    case ARGP_KEY_NO_ARGS:
+        argp_error(state, "missing key: henge lookup KEY");
+        return EINVAL;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+static void explanation_print(const json_t *explain, FILE *out) {
+    static const char *const headings[] = {">RANGE", "UNTIL", "OWNER", "ZONE", "VERDICT", NULL};
+    fprintf(out, "range %" PRId64 " of %" PRId64 ": hashes after %s, up to %s\n",
+            json_number(explain, "range", 0), json_number(explain, "ranges_count", 0),
+            json_text(explain, "after", "?"), json_text(explain, "until", "?"));
+    struct table *table = table_create(headings);
+    size_t index;
+    json_t *step;
+    json_array_foreach(json_object_get(explain, "walk"), index, step) {
+        table_cell(table, "%" PRId64, json_number(step, "range", 0));
+        table_cell(table, "%s", json_text(step, "until", "?"));
+        table_cell(table, "%s", json_text(step, "name", "?"));
+        table_cell(table, "%s", json_text(step, "zone", ""));
+        table_cell(table, "%s", json_text(step, "verdict", "?"));
+    }
+    table_finish(table, out);
+    if (json_flag(explain, "is_cut")) {
+        fputs("... (walk truncated)\n", out);
+    }
+}
+
+void show_lookup(const json_t *document, FILE *out) {
+    static const char *const headings[] = {">#", "OWNER", "ADDRESS", "ZONE", "UP", NULL};
+    const json_t *owners = json_object_get(document, "owners");
+    fprintf(out, "key %s  hash %s  ring version %" PRId64 "  fingerprint %s\n",
+            json_text(document, "key", "?"), json_text(document, "hash", "?"),
+            json_number(document, "ring_version", 0), json_text(document, "ring_fingerprint", "?"));
+    if (json_array_size(owners) == 0) {
+        fputs("no owner: the ring is empty\n", out);
+        return;
+    }
+    struct table *table = table_create(headings);
+    size_t index;
+    json_t *owner;
+    json_array_foreach(owners, index, owner) {
+        table_cell(table, "%zu", index + 1);
+        table_cell(table, "%s", json_text(owner, "name", "?"));
+        table_cell(table, "%s", json_text(owner, "address", "?"));
+        table_cell(table, "%s", json_text(owner, "zone", ""));
+        table_cell(table, "%s%s", json_flag(owner, "up") ? "up" : "down",
+                   json_flag(owner, "leaving") ? ", leaving" : "");
+    }
+    table_finish(table, out);
+    json_array_foreach(json_object_get(document, "pending"), index, owner) {
+        const char *replaced = json_text(owner, "replaces", "");
+        const char *address = json_text(owner, "address", "");
+        fprintf(out, "pending: %s at %s, %s%s\n", json_text(owner, "name", "?"),
+                *address != '\0' ? address : "an unknown address",
+                *replaced != '\0' ? "replaces " : "an additional owner", replaced);
+    }
+    show_primary(document, out);
+    const json_t *explain = json_object_get(document, "explain");
+    if (explain != NULL) {
+        explanation_print(explain, out);
+    }
+    show_ring_pending(document, out);
+}
+
+int verb_lookup(int argc, char **argv) {
+    static const struct argp_option list[] = {
+        {"count", 'n', "R", 0, "Show R owners (1 to 8), in order of preference", 0},
+        {"explain", 'e', NULL, 0, "Show the ring walk that selects the owners", 0},
+        {0}};
+    static const struct argp argp = {
+        .options = list,
+        .parser = lookup_parse,
+        .args_doc = "KEY",
+        .doc =
+            "Shows the members that own KEY, which must be UTF-8 text. Owners are placed in "
+            "distinct zones if there are enough zones. Under a managed topology, also shows the key's primary.",
+        .children = common_options_child};
+    struct lookup_options options = {.count = 1};
+    command_parse(&argp, argc, argv, &options);
+    json_t *key = json_string(options.key);
+    if (key == NULL) {
+        (void)command_fail("the key is not valid UTF-8");
+        return COMMAND_USAGE;
+    }
+    json_t *request = command_request("lookup");
+    json_put(request, "key", key);
+    json_put_u64(request, "count", (uint64_t)options.count);
+    json_put_bool(request, "explain", options.with_explanation);
+    return command_ask_and_show(request, COMMAND_ASK_MS, show_lookup);
+}

@@ -1,0 +1,227 @@
+/* wait.c - `henge wait`: blocks until the cluster reaches the state that a script needs. */
+#include "tools/common/clock.h"
+#include "tools/common/health.h"
+#include "tools/common/json_tools.h"
+#include "tools/henge/cli/command.h"
+#include "tools/henge/cli/verbs.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+enum {
+    MEMBERS_MAX = 100000,
+    TIMEOUT_S = 60,
+    TIMEOUT_MAX_S = 3600,
+    POLL_MS = 100,
+    STABLE_MS = 2000,
+    OPTION_RING_READY = 256, /* no short forms */
+    OPTION_STABLE,
+    OPTION_SETTLED
+};
+
+struct wait_options {
+    long alive; /* 0: not asked for */
+    long timeout_s;
+    bool ring_ready, stable, settled;
+};
+
+static error_t wait_parse(int key, char *argument, struct argp_state *state) {
+    struct wait_options *options = state->input;
+    switch (key) {
+    case 'a':
+        options->alive = command_parse_number(state, "--alive", argument, 1, MEMBERS_MAX);
+        return 0;
+    case 't':
+        options->timeout_s = command_parse_seconds(state, "--timeout", argument, TIMEOUT_MAX_S);
+        return 0;
+    case OPTION_RING_READY:
+        options->ring_ready = true;
+        return 0;
+    case OPTION_STABLE:
+        options->stable = true;
+        return 0;
+    case OPTION_SETTLED:
+        options->settled = true;
+        return 0;
+    case ARGP_KEY_END:
+        if (options->alive == 0 && !options->ring_ready && !options->stable && !options->settled) {
+            argp_error(state, "missing condition: --alive N, --ring-ready, --stable or --settled");
+            return EINVAL;
+        }
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+/* What a managed topology is still doing, or NULL. */
+static const char *topology_activity(const json_t *info) {
+    const json_t *topology = json_object_get(info, "topology");
+    if (json_is_object(json_object_get(topology, "change")) ||
+        json_number(topology, "queued", 0) > 0) {
+        return "a topology change is in progress";
+    }
+    return json_number(topology, "catching_up", 0) > 0 ? "members are catching up" : NULL;
+}
+
+/* Why the topology is not settled, or NULL if it is. */
+static const char *topology_unsettled(const json_t *info) {
+    const json_t *topology = json_object_get(info, "topology");
+    if (!json_flag(topology, "is_managed")) {
+        return "the cluster has no managed topology; see 'henge topology init'";
+    }
+    if (json_number(topology, "down", 0) > 0) {
+        return "members are down";
+    }
+    if (topology_activity(info) != NULL) {
+        return topology_activity(info);
+    }
+    if (json_number(topology, "unrecorded", 0) > 0) {
+        return "members have failed or restarted, and no epoch records it";
+    }
+    if (strcmp(json_text(topology, "store", "ok"), "ok") != 0) {
+        return "the topology store is unavailable, so the topology is frozen";
+    }
+    if (!json_flag(topology, "is_settled")) {
+        return "members are suspected, are not serving or cannot use the topology store";
+    }
+    const bool is_draining = strcmp(json_text(info, "ring_state", ""), "draining") == 0;
+    return is_draining && json_number(json_object_get(topology, "self"), "weight", 0) > 0
+               ? "this node's drain has not started; a coordinator's log says why"
+               : NULL;
+}
+
+/* The cluster as it was when it last changed. */
+struct calm {
+    char fingerprints[80]; /* of members and ring, and the epoch */
+    uint64_t since_ms;     /* 0: it is changing, or the members do not agree */
+    char blocker[512];     /* the worst condition that rules out stability, or "" */
+};
+
+static void blocker_find(struct calm *calm, const json_t *info) {
+    json_t *conditions = health_conditions(info, NULL);
+    size_t index;
+    const json_t *condition;
+    calm->blocker[0] = '\0';
+    json_array_foreach(conditions, index, condition) {
+        if (json_flag(condition, "blocks_stability")) {
+            snprintf(calm->blocker, sizeof(calm->blocker), "%s [%s]",
+                     json_text(condition, "cause", "?"), json_text(condition, "name", "?"));
+            break;
+        }
+    }
+    json_decref(conditions);
+}
+
+static void calm_update(struct calm *calm, const json_t *info, uint64_t now_ms) {
+    char fingerprints[sizeof(calm->fingerprints)];
+    blocker_find(calm, info);
+    const bool is_settled = calm->blocker[0] == '\0' &&
+                            json_number(info, "members_suspect", 0) == 0 &&
+                            json_number(info, "agreement_permille", 0) == 1000 &&
+                            !json_flag(info, "ring_pending") && topology_activity(info) == NULL;
+    snprintf(fingerprints, sizeof(fingerprints), "%s %s %" PRId64,
+             json_text(info, "view_fingerprint", ""), json_text(info, "ring_fingerprint", ""),
+             json_number(info, "topology_epoch", 0));
+    if (!is_settled) {
+        calm->since_ms = 0;
+    } else if (calm->since_ms == 0 || strcmp(fingerprints, calm->fingerprints) != 0) {
+        calm->since_ms = now_ms;
+    }
+    memcpy(calm->fingerprints, fingerprints, sizeof(fingerprints));
+}
+
+/* What is missing yet; "" if nothing is. */
+static const char *missing(const struct wait_options *options, const json_t *info,
+                           const struct calm *calm, uint64_t now_ms) {
+    static char text[96];
+    const int64_t alive = json_number(info, "members_alive", 0);
+    if (alive < options->alive) {
+        snprintf(text, sizeof(text), "%" PRId64 " of %ld members are alive", alive, options->alive);
+        return text;
+    }
+    if (options->ring_ready && json_flag(info, "ring_pending")) {
+        return "the ring has not caught up with the membership";
+    }
+    if (options->settled && topology_unsettled(info) != NULL) {
+        return topology_unsettled(info);
+    }
+    if ((options->ring_ready || options->stable) && topology_activity(info) != NULL) {
+        return topology_activity(info);
+    }
+    /* The coordinator batches requests briefly, so a settled topology may be about to change. */
+    if ((options->stable || options->settled) &&
+        (calm->since_ms == 0 || now_ms - calm->since_ms < STABLE_MS)) {
+        return calm->blocker[0] != '\0'
+                   ? calm->blocker
+                   : "the cluster is still changing, or its members disagree about the membership or the ring";
+    }
+    return "";
+}
+
+static void show_waited(const json_t *document, FILE *out) {
+    const int64_t alive = json_number(document, "alive", 0);
+    fprintf(out, "%" PRId64 " %s alive after %.1f s\n", alive,
+            alive == 1 ? "member is" : "members are",
+            (double)json_number(document, "waited_ms", 0) / 1000);
+}
+
+static int waited(const json_t *info, uint64_t ms) {
+    json_t *document = json_object();
+    json_put(document, "alive", json_integer(json_number(info, "members_alive", 0)));
+    json_put_text(document, "ring_fingerprint", json_text(info, "ring_fingerprint", ""));
+    json_put_u64(document, "waited_ms", ms);
+    const int code = command_show(document, show_waited);
+    json_decref(document);
+    return code;
+}
+
+static int timed_out(const json_t *info, long timeout_s, const char *what) {
+    const json_t *topology = json_object_get(info, "topology");
+    const char *advice = json_flag(topology, "is_settled") ? "" : json_text(topology, "advice", "");
+    return command_fail("timed out after %ld s: %s%s%s", timeout_s, what,
+                        advice[0] != '\0' ? "; next step: " : "", advice);
+}
+
+int verb_wait(int argc, char **argv) {
+    static const struct argp_option list[] = {
+        {"alive", 'a', "N", 0, "At least N members are alive", 0},
+        {"ring-ready", OPTION_RING_READY, NULL, 0, "All live members own their keys", 0},
+        {"stable", OPTION_STABLE, NULL, 0,
+         "This node is in the majority, no member is suspected, views and rings agree, no topology change or catch-up is in progress, and nothing has changed for 2 s",
+         0},
+        {"s", OPTION_STABLE, NULL, OPTION_HIDDEN, NULL, 0}, /* a released abbreviation */
+        {"settled", OPTION_SETTLED, NULL, 0,
+         "Like --stable, and all members of the managed topology are up and its store is available",
+         0},
+        {"timeout", 't', "SECONDS", 0, "Exit with 1 after this long (default 60)", 0},
+        {0}};
+    static const struct argp argp = {
+        .options = list,
+        .parser = wait_parse,
+        .doc = "Blocks until the given conditions all hold at the same time.",
+        .children = common_options_child};
+    struct wait_options options = {.timeout_s = TIMEOUT_S};
+    struct calm calm = {.since_ms = 0};
+    command_parse(&argp, argc, argv, &options);
+    const uint64_t begin_ms = clock_ms();
+    for (;;) {
+        json_t *info = command_ask(command_request("info"), COMMAND_ASK_MS);
+        if (info == NULL) {
+            return COMMAND_FAILURE;
+        }
+        const uint64_t now_ms = clock_ms();
+        calm_update(&calm, info, now_ms);
+        const char *what = missing(&options, info, &calm, now_ms);
+        const bool is_late = now_ms - begin_ms >= (uint64_t)options.timeout_s * 1000;
+        if (what[0] == '\0' || is_late) {
+            const int code = what[0] == '\0' ? waited(info, now_ms - begin_ms)
+                                             : timed_out(info, options.timeout_s, what);
+            json_decref(info);
+            return code;
+        }
+        json_decref(info);
+        sleep_ms(POLL_MS);
+    }
+}

@@ -1,0 +1,157 @@
+/* ring_plan.c - `henge ring plan`: what would move if the members changed. */
+#include "tools/common/json_tools.h"
+#include "tools/henge/cli/command.h"
+#include "tools/henge/cli/show.h"
+#include "tools/henge/cli/table.h"
+#include "tools/henge/cli/verbs.h"
+
+#include <henge/ring.h>
+
+#include <inttypes.h>
+#include <string.h>
+
+enum { PLAN_MS = 60000, PLAN_WEIGHT_MAX = 100 }; /* the daemon builds two rings */
+
+struct plan_options {
+    json_t *add, *remove, *weights;
+    long count;
+};
+
+/* Ends the text at the separator and returns what follows it, or NULL if there is no separator. */
+static char *split(char *text, char separator) {
+    char *at = strchr(text, separator);
+    if (at == NULL) {
+        return NULL;
+    }
+    *at = '\0';
+    return at + 1;
+}
+
+static uint64_t weight_parse(const char *text, struct argp_state *state) {
+    return (uint64_t)command_parse_number(state, "the weight", text, 0, PLAN_WEIGHT_MAX);
+}
+
+/* NAME[:ZONE[:WEIGHT]] */
+static void add_parse(struct plan_options *options, char *name, struct argp_state *state) {
+    char *zone = split(name, ':');
+    const char *weight = zone != NULL ? split(zone, ':') : NULL;
+    json_t *entry = json_object();
+    json_put_text(entry, "name", name);
+    json_put_text(entry, "zone", zone != NULL ? zone : "");
+    json_put_u64(entry, "weight", weight != NULL ? weight_parse(weight, state) : 1);
+    (void)json_array_append_new(options->add, entry);
+}
+
+/* NAME=W */
+static void change_parse(struct plan_options *options, char *name, struct argp_state *state) {
+    const char *weight = split(name, '=');
+    if (weight == NULL) {
+        argp_error(state, "--weight needs NAME=W, not \"%s\"", name);
+        return;
+    }
+    json_t *entry = json_object();
+    json_put_text(entry, "name", name);
+    json_put_u64(entry, "weight", weight_parse(weight, state));
+    (void)json_array_append_new(options->weights, entry);
+}
+
+static error_t plan_parse(int key, char *argument, struct argp_state *state) {
+    struct plan_options *options = state->input;
+    switch (key) {
+    case 'a':
+        add_parse(options, argument, state);
+        return 0;
+    case 'r':
+        if (json_array_append_new(options->remove, json_string(argument)) != 0) {
+            argp_error(state, "--remove: the name is not valid UTF-8");
+        }
+        return 0;
+    case 'w':
+        change_parse(options, argument, state);
+        return 0;
+    case 'n':
+        options->count = command_parse_number(state, "-n", argument, 1, HENGE_ROUTE_OWNERS_MAX);
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+/* Two cells, before and after, of "share" or "replicas". */
+static void percent_cells(struct table *table, const json_t *member, const char *what) {
+    static const char *const times[] = {"before", "after"};
+    for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
+        char key[32];
+        snprintf(key, sizeof(key), "%s_%s", what, times[i]);
+        table_cell(table, "%.2f", json_fraction(member, key, 0) * 100);
+    }
+}
+
+static void ring_print(const char *when, const json_t *ring, FILE *out) {
+    const int64_t owners = json_number(ring, "owners_per_key", 0);
+    const int64_t zones = json_number(ring, "zones_per_key", 0);
+    fprintf(out,
+            "%s: fingerprint %s  %" PRId64 " members  balance %.3f, replicas %.3f  owners per key "
+            "%" PRId64 ", zones per key %" PRId64 "%s\n",
+            when, json_text(ring, "ring_fingerprint", "?"), json_number(ring, "members_count", 0),
+            json_fraction(ring, "balance", 0), json_fraction(ring, "replica_balance", 0), owners,
+            zones, zones < owners ? ": TOO FEW ZONES" : "");
+    if (json_text(ring, "replica_cause", "")[0] != '\0') {
+        fprintf(out, "  %s: %s\n", json_text(ring, "replica_cause", ""),
+                json_text(ring, "replica_note", ""));
+    }
+}
+
+void show_moved(const json_t *document, FILE *out) {
+    fprintf(out,
+            "%.2f%% of keys change their primary owner; data to copy: %.2f%% of the data set, "
+            "in %" PRId64 " moves\n",
+            json_fraction(document, "moved", 0) * 100, json_fraction(document, "copies", 0) * 100,
+            json_number(document, "moves", 0));
+}
+
+void show_ring_plan(const json_t *document, FILE *out) {
+    static const char *const headings[] = {"NAME",   "ZONE",      ">WEIGHT", ">AFTER", ">SHARE %",
+                                           ">AFTER", ">COPIES %", ">AFTER",  NULL};
+    struct table *table = table_create(headings);
+    size_t index;
+    json_t *member;
+    json_array_foreach(json_object_get(document, "members"), index, member) {
+        table_cell(table, "%s", json_text(member, "name", "?"));
+        table_cell(table, "%s", json_text(member, "zone", ""));
+        table_cell(table, "%" PRId64, json_number(member, "weight_before", 0));
+        table_cell(table, "%" PRId64, json_number(member, "weight_after", 0));
+        percent_cells(table, member, "share");
+        percent_cells(table, member, "replicas");
+    }
+    table_finish(table, out);
+    ring_print("before", json_object_get(document, "before"), out);
+    ring_print("after", json_object_get(document, "after"), out);
+    show_moved(document, out);
+}
+
+int verb_ring_plan(int argc, char **argv) {
+    static const struct argp_option list[] = {
+        {"add", 'a', "NAME[:ZONE[:WEIGHT]]", 0, "Add a member", 0},
+        {"remove", 'r', "NAME", 0, "Remove a member", 0},
+        {"weight", 'w', "NAME=W", 0, "Change a member's weight", 0},
+        {"count", 'n', "R", 0, "Replicas per key (1 to 8; default 3)", 0},
+        {0}};
+    static const struct argp argp = {
+        .options = list,
+        .parser = plan_parse,
+        .doc = "Previews the data movement caused by adding, removing or reweighting members, "
+               "without changing the cluster. The options can be repeated and combined.",
+        .children = common_options_child};
+    static char name[] = "ring plan";
+    struct plan_options options = {
+        .add = json_array(), .remove = json_array(), .weights = json_array(), .count = 3};
+    argv[0] = name; /* for the usage lines */
+    command_parse(&argp, argc, argv, &options);
+    json_t *request = command_request("plan");
+    json_put_u64(request, "count", (uint64_t)options.count);
+    json_put(request, "add", options.add);
+    json_put(request, "remove", options.remove);
+    json_put(request, "weights", options.weights);
+    return command_ask_and_show(request, PLAN_MS, show_ring_plan);
+}
