@@ -304,6 +304,10 @@ static const struct setting settings[] = {
          "How long the application, its disk or a connection may make no progress before this "
          "member reports a fault and primaries move; at least 2000 applies. Raise it above the "
          "longest normal pause, at the cost of slower failover. 0 turns the detection off."),
+    TIME("topology.lease_ms", topology_lease_ms, 1, 0, 1000, ALWAYS(0),
+         "Duration of read leases, with which a replicated store's primary reads without a round "
+         "trip. Use 100, or at least four round-trip times; a failover takes at least this long. A "
+         "frozen clock can then cause a stale read. 0 turns leases off."),
 };
 
 enum { SETTINGS_COUNT = sizeof(settings) / sizeof(settings[0]) };

@@ -232,7 +232,9 @@
     X(COUNTER_NO_JSON, replica_tombstones_collected, \
       counter_get(&replica->tombstones_collected), "Tombstones collected as their primary.") \
     X(GAUGE_NO_JSON, replica_memory_bytes, \
-      counter_get(&replica->memory_bytes), "Memory held by the shards.")
+      counter_get(&replica->memory_bytes), "Memory held by the shards.") \
+    X(COUNTER_NO_JSON, replica_leased_reads, \
+      counter_get(&replica->leased_reads), "Reads served under a lease, without a round.")
 
 /* clang-format on */
 

@@ -18,12 +18,12 @@ enum replica_problem {
 /* The fields of struct henge_replica_stats that are metrics. */
 #define REPLICA_HEALTH_STATS(X)                                                                    \
     X(operations_done)                                                                             \
-    X(operations_not_executed) X(operations_in_doubt) X(operations_rejected)                       \
-        X(operations_forwarded) X(write_rounds) X(read_rounds) X(barrier_rounds) X(rounds_failed)  \
-            X(writes_missed) X(syncs) X(sync_ns) X(storage_errors) X(fetches_running)              \
-                X(records_fetched) X(stream_bytes_sent) X(stream_bytes_received)                   \
-                    X(stream_bytes_per_s) X(repair_passes) X(repair_failures) X(records_repaired)  \
-                        X(tombstones_collected) X(memory_bytes)
+    X(operations_not_executed)                                                                     \
+    X(operations_in_doubt) X(operations_rejected) X(operations_forwarded) X(write_rounds)          \
+        X(read_rounds) X(barrier_rounds) X(rounds_failed) X(writes_missed) X(syncs) X(sync_ns)     \
+            X(storage_errors) X(fetches_running) X(records_fetched) X(stream_bytes_sent)           \
+                X(stream_bytes_received) X(stream_bytes_per_s) X(repair_passes) X(repair_failures) \
+                    X(records_repaired) X(tombstones_collected) X(memory_bytes) X(leased_reads)
 
 struct replica_health {
     counter shards;   /* 0: the node has no replica */

@@ -284,7 +284,9 @@ struct henge_config {
      * progress before the member reports a fault (henge/watchdog.h); at least 2000 applies. 0 turns
      * the detection of gray failures off. */
     uint32_t topology_stall_ms;
-    uint32_t topology_stall_reserved; /* 0 */
+    /* topology.lease_ms: 0..1000 (0). The duration of the read leases that this member's replica
+     * (henge/replica.h) requests and grants. 0 turns them off. */
+    uint32_t topology_lease_ms;
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

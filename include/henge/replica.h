@@ -120,6 +120,11 @@ struct henge_replica_options {
      * the application's requests, whose contexts must be aligned pointers. */
     struct henge_messenger *messenger;
     void (*message_event)(void *context, const struct henge_message_event *event);
+
+    /* Optional. Returns the time in nanoseconds on the clock that measures read leases
+     * (topology.lease_ms), which is CLOCK_BOOTTIME by default. It must never go back, and must keep
+     * running while the process or the machine is paused. Called on every shard's thread. */
+    uint64_t (*lease_clock_ns)(void *context);
 };
 
 /* Creates the replica, its shards and its topology. Each shard uses one messenger and two readers.
@@ -284,6 +289,7 @@ struct henge_replica_stats {
     uint64_t records_repaired;     /* that this member lacked */
     uint64_t tombstones_collected; /* as their primary */
     uint64_t memory_bytes;         /* at present */
+    uint64_t leased_reads;         /* that needed no round; reads of a key may share one */
 };
 
 /* Set size_bytes first. Any thread. [wait-free] */

@@ -141,6 +141,7 @@ struct henge_stats {
     uint64_t replica_records_fetched, replica_stream_bytes_sent, replica_stream_bytes_received;
     uint64_t replica_stream_bytes_per_s, replica_repair_passes, replica_repair_failures;
     uint64_t replica_records_repaired, replica_tombstones_collected, replica_memory_bytes;
+    uint64_t replica_leased_reads;
 };
 
 /* Fills in as many fields as fit in stats_out->size_bytes, and zeroes any that this library does
