@@ -58,11 +58,11 @@ static void build_rings(struct subject *subject, size_t count) {
 
 /* Shows all members of the first ring to the table, and the last one when it has joined. */
 static void show_members(struct subject *subject, size_t count, bool has_joined) {
-    owners_look(&subject->table.owners);
+    owners_scan_begin(&subject->table.owners);
     for (uint32_t slot = 0; slot < count + has_joined; slot++) {
-        const struct owner_sight sight = {
+        const struct owner_observation sight = {
             .slot = slot, .process = {.name = slot + 1}, .is_in_ring = true};
-        (void)owners_see(&subject->table.owners, &sight, NS_PER_S);
+        (void)owners_observe(&subject->table.owners, &sight, NS_PER_S);
     }
 }
 
@@ -72,7 +72,7 @@ static void open_sessions(struct subject *subject, size_t count) {
         uint64_t id;
         const uint64_t hash = random_u64(&random);
         const uint32_t slot = henge_ring_owner_hash(subject->rings[0], hash);
-        const struct owner_sight owner = {.slot = slot, .process = {.name = slot + 1}};
+        const struct owner_observation owner = {.slot = slot, .process = {.name = slot + 1}};
         if (session_table_open(&subject->table, hash, NULL, &owner, &id) != HENGE_OK) {
             fail("cannot add a session");
         }
@@ -91,7 +91,7 @@ static void one_round(struct subject *subject, size_t round) {
     const uint64_t start_ns = cpu_ns();
     uint64_t turn_ns = start_ns;
     session_table_sweep(&subject->table);
-    while (session_table_turn(&subject->table, subject->rings[1], NS_PER_S) == NS_PER_S) {
+    while (session_table_poll(&subject->table, subject->rings[1], NS_PER_S) == NS_PER_S) {
         const uint64_t now_ns = cpu_ns();
         longest_ns = now_ns - turn_ns > longest_ns ? now_ns - turn_ns : longest_ns;
         turn_ns = now_ns;

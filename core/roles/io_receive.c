@@ -151,13 +151,13 @@ static void connection_hand_over(struct io_role *role, struct henge_node *node,
     struct inbox_connection connection = {.peer = buffer->peer,
                                           .key_id = buffer->key_id,
                                           .destination_generation = buffer->destination_generation,
-                                          .greeting_bytes = buffer->payload_bytes};
-    if (buffer->payload_bytes > sizeof(connection.greeting) ||
+                                          .hello_bytes = buffer->payload_bytes};
+    if (buffer->payload_bytes > sizeof(connection.hello) ||
         !stream_release(role->hub, buffer->stream)) {
         stream_abort(role->hub, buffer->stream);
         return;
     }
-    memcpy(connection.greeting, buffer->packet + SEAL_HEADER_BYTES, buffer->payload_bytes);
+    memcpy(connection.hello, buffer->packet + SEAL_HEADER_BYTES, buffer->payload_bytes);
     connection.stream = buffer->stream;
     connection.descriptor = is_shared ? -1 : stream_detach(transport, buffer->stream);
     if (!is_shared && connection.descriptor < 0) { /* The stream is being closed. */

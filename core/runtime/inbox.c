@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 /* Offsets in a handshake's payload: services/messenger/message.h. */
-enum { GREETING_SERVICE = 2, GREETING_INBOX = 5 };
+enum { HELLO_SERVICE = 2, HELLO_INBOX = 5 };
 
 struct inboxes *inboxes_create(struct memory *memory, bool *wake_flag) {
     struct inboxes *inboxes = memory_alloc_zeroed(memory, sizeof(*inboxes), HENGE_MEMORY_NET);
@@ -183,10 +183,9 @@ static struct inbox *choose(struct inboxes *inboxes, uint32_t service, uint32_t 
 
 bool inboxes_give(struct inboxes *inboxes, struct transport *transport,
                   const struct inbox_connection *connection) {
-    const uint8_t *greeting = connection->greeting;
-    const uint32_t service = greeting[GREETING_SERVICE] | (uint32_t)greeting[GREETING_SERVICE + 1]
-                                                              << 8;
-    struct inbox *inbox = choose(inboxes, service, greeting[GREETING_INBOX]);
+    const uint8_t *hello = connection->hello;
+    const uint32_t service = hello[HELLO_SERVICE] | (uint32_t)hello[HELLO_SERVICE + 1] << 8;
+    struct inbox *inbox = choose(inboxes, service, hello[HELLO_INBOX]);
     struct inbox_connection *copy =
         inbox != NULL ? memory_alloc(inboxes->memory, sizeof(*copy), HENGE_MEMORY_NET) : NULL;
     if (copy == NULL) {

@@ -1,7 +1,7 @@
 /* core/runtime/inbox.h - what the runtime's threads leave for the messengers of a node: connections
  * from other members, and news that members have changed.
  *
- * The io thread accepts a connection and reads its first frame. If that is an authentic greeting to
+ * The io thread accepts a connection and reads its first frame. If that is an authentic hello to
  * a messenger, the io thread puts the connection into an inbox and wakes its owner. From then on
  * the io thread has nothing to do with it.
  *
@@ -19,9 +19,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { INBOXES_MAX = 192, INBOX_OWNER_STRIDE = 256, GREETING_BYTES_MAX = 128 };
+enum { INBOXES_MAX = 192, INBOX_OWNER_STRIDE = 256, HELLO_BYTES_MAX = 128 };
 
-/* A connection whose greeting has been received, and nothing else. */
+/* A connection whose hello has been received, and nothing else. */
 struct inbox_connection {
     struct inbox_connection *next;
     /* The socket, for a transport of the messenger's own. -1: the messenger uses the runtime's
@@ -29,10 +29,10 @@ struct inbox_connection {
     int descriptor;
     uint32_t stream;
     struct henge_address peer;
-    uint64_t destination_generation; /* the greeting is for this run of the node */
+    uint64_t destination_generation; /* the hello is for this generation */
     uint8_t key_id;                  /* under which it came */
-    uint32_t greeting_bytes;
-    uint8_t greeting[GREETING_BYTES_MAX]; /* its payload: services/messenger/message.h */
+    uint32_t hello_bytes;
+    uint8_t hello[HELLO_BYTES_MAX]; /* its payload: services/messenger/message.h */
 };
 
 /* CHANGING: its owner opens or closes it. */

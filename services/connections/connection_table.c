@@ -10,7 +10,7 @@ struct connection_entry {
     void *context;
     uint64_t generation;
     uint64_t name_hash;
-    uint64_t record_digest; /* of the record that the last event told of */
+    uint64_t record_digest; /* of the record reported by the last event */
     uint8_t boot_id[RECORD_BOOT_BYTES];
     uint32_t slot;
     enum henge_connection_event_type event;
@@ -43,7 +43,7 @@ void connection_table_deinit(struct connection_table *table) {
     *table = (struct connection_table){0};
 }
 
-/* The member in this slot, if it is ALIVE or SUSPECT. */
+/* Returns the member in this slot if it is ALIVE or SUSPECT, and NULL otherwise. */
 static const struct view_member *live_member(const struct henge_view *view, uint32_t slot) {
     if (slot >= view->slots || view->index_by_slot[slot] == 0) {
         return NULL;
@@ -52,8 +52,8 @@ static const struct view_member *live_member(const struct henge_view *view, uint
     return member->status == HENGE_ALIVE || member->status == HENGE_SUSPECT ? member : NULL;
 }
 
-/* A process has one boot id, but can get a new generation: it left and joined again, for example.
- * Its connections live on. */
+/* A process keeps its boot ID when it gets a new generation, for example by leaving and rejoining.
+ * Its connections remain valid. */
 static bool is_same_process(const struct connection_entry *connection,
                             const struct view_member *member) {
     return memcmp(connection->boot_id, record_boot_id(member->record), RECORD_BOOT_BYTES) == 0;
@@ -77,7 +77,7 @@ enum henge_status connection_table_attach(struct connection_table *table,
         LIST_ITEM(table->unused.next, struct connection_entry, link);
     const bool is_added =
         map_set(&table->by_context, key, (uint32_t)(connection - table->connections));
-    ASSERT(is_added); /* the map was made for all connections */
+    ASSERT(is_added); /* the map is sized for all connections */
     connection->context = context;
     connection->slot = slot;
     connection->generation = generation;
@@ -89,7 +89,7 @@ enum henge_status connection_table_attach(struct connection_table *table,
     return HENGE_OK;
 }
 
-/* Takes the connection out of the table, and its event with it. */
+/* Removes the connection and its pending event from the table. */
 static void forget(struct connection_table *table, struct connection_entry *connection) {
     (void)map_remove(&table->by_context, (uintptr_t)connection->context);
     list_remove(&connection->event_link);
@@ -106,7 +106,7 @@ void connection_table_detach(struct connection_table *table, void *context) {
 
 size_t connection_table_find(const struct connection_table *table, const struct henge_view *view,
                              const struct henge_selection *selection, void **contexts_out,
-                             size_t room) {
+                             size_t capacity) {
     size_t count = 0;
     for (const struct list_link *link = table->connected.next; link != &table->connected;
          link = link->next) {
@@ -115,7 +115,7 @@ size_t connection_table_find(const struct connection_table *table, const struct 
         const struct view_member *member = live_member(view, connection->slot);
         if (member != NULL && is_same_process(connection, member) &&
             selection_matches(selection, member->record)) {
-            if (count < room) {
+            if (count < capacity) {
                 contexts_out[count] = connection->context;
             }
             count++;
@@ -124,9 +124,9 @@ size_t connection_table_find(const struct connection_table *table, const struct 
     return count;
 }
 
-/* Replaces the event that may be waiting: the program gets only the last. */
-static void tell(struct connection_table *table, struct connection_entry *connection,
-                 enum henge_connection_event_type event) {
+/* Replaces any pending event, so the application sees only the latest. */
+static void queue_event(struct connection_table *table, struct connection_entry *connection,
+                        enum henge_connection_event_type event) {
     connection->event = event;
     if (event != HENGE_CONNECTION_CHANGED) {
         list_remove(&connection->link);
@@ -139,15 +139,15 @@ static void tell(struct connection_table *table, struct connection_entry *connec
 static void compare(struct connection_table *table, struct connection_entry *connection,
                     const struct view_member *member) {
     if (member == NULL || member->record->name_hash != connection->name_hash) {
-        tell(table, connection, HENGE_CONNECTION_GONE);
+        queue_event(table, connection, HENGE_CONNECTION_GONE);
         return;
     }
     connection->generation = member->record->held_generation;
     if (!is_same_process(connection, member)) {
-        tell(table, connection, HENGE_CONNECTION_RESTARTED);
+        queue_event(table, connection, HENGE_CONNECTION_RESTARTED);
     } else if (member->record->digest != connection->record_digest) {
         connection->record_digest = member->record->digest;
-        tell(table, connection, HENGE_CONNECTION_CHANGED);
+        queue_event(table, connection, HENGE_CONNECTION_CHANGED);
     }
 }
 

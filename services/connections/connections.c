@@ -1,5 +1,4 @@
-/* services/connections/connections.c - the table of connections of a node: see
- * henge/connections.h. */
+/* services/connections/connections.c - a node's connection table: see henge/connections.h. */
 #include "base/caller_struct.h"
 #include "base/clock.h"
 #include "services/connections/connection_table.h"
@@ -9,21 +8,22 @@
 
 enum { CONNECTIONS_DEFAULT = 4096, EVENTS_KEPT = 256 };
 
-/* An event usually comes after the view that shows the change. In a storm, and while the program
- * holds too many views, it can come before it. The view is then looked at again after this time. */
-#define LOOK_AGAIN_NS (1 * NS_PER_S)
+/* An event normally follows the view that shows the change, but it can come first during heavy
+ * churn or while the application holds too many views. The view is therefore rechecked at this
+ * interval. */
+#define RECHECK_NS (1 * NS_PER_S)
 
 static const uint32_t events_mask = 1u << HENGE_MEMBER_UPDATED | 1u << HENGE_MEMBER_LEFT |
                                     1u << HENGE_MEMBER_FAILED | 1u << HENGE_MEMBER_EVICTED;
 
 struct henge_connections {
-    struct memory memory; /* of its own, because the runtime may be destroyed first */
+    struct memory memory; /* separate, because the runtime may be destroyed first */
     struct connection_table table;
     struct henge_reader *reader;
-    struct henge_events *events; /* wake the program up; what has changed is seen in the view */
+    struct henge_events *events; /* only wake the application; changes are read from the view */
 };
 
-static struct henge_connections *allocate(const struct henge_node *node, uint32_t room) {
+static struct henge_connections *allocate(const struct henge_node *node, uint32_t capacity) {
     struct memory first;
     memory_init(&first, &node->runtime->memory.allocator);
     struct henge_connections *connections =
@@ -32,7 +32,7 @@ static struct henge_connections *allocate(const struct henge_node *node, uint32_
         return NULL;
     }
     memory_init(&connections->memory, &first.allocator);
-    if (!connection_table_init(&connections->table, &connections->memory, room)) {
+    if (!connection_table_init(&connections->table, &connections->memory, capacity)) {
         henge_connections_destroy(connections);
         return NULL;
     }
@@ -40,9 +40,9 @@ static struct henge_connections *allocate(const struct henge_node *node, uint32_
 }
 
 /* The caller has entered the node. */
-static enum henge_status create(struct henge_node *node, uint32_t room,
+static enum henge_status create(struct henge_node *node, uint32_t capacity,
                                 struct henge_connections **connections_out) {
-    struct henge_connections *connections = allocate(node, room);
+    struct henge_connections *connections = allocate(node, capacity);
     if (connections == NULL) {
         return HENGE_NO_MEMORY;
     }
@@ -73,8 +73,8 @@ enum henge_status henge_connections_create(struct henge_node *node,
     if (!node_enter(node)) {
         return HENGE_STOPPED;
     }
-    const uint32_t room = own.connections_max != 0 ? own.connections_max : CONNECTIONS_DEFAULT;
-    const enum henge_status status = create(node, room, connections_out);
+    const uint32_t capacity = own.connections_max != 0 ? own.connections_max : CONNECTIONS_DEFAULT;
+    const enum henge_status status = create(node, capacity, connections_out);
     node_exit(node);
     return status;
 }
@@ -108,11 +108,11 @@ void henge_connections_detach(struct henge_connections *connections, void *conte
 
 size_t henge_connections_find(struct henge_connections *connections,
                               const struct henge_selection *selection, void **contexts_out,
-                              size_t room) {
+                              size_t capacity) {
     const struct henge_view *view;
     henge_reader_begin(connections->reader, &view);
     const size_t count =
-        connection_table_find(&connections->table, view, selection, contexts_out, room);
+        connection_table_find(&connections->table, view, selection, contexts_out, capacity);
     henge_reader_end(connections->reader);
     return count;
 }
@@ -135,7 +135,7 @@ enum henge_status henge_connections_poll(struct henge_connections *connections, 
     henge_reader_begin(connections->reader, &view);
     connection_table_update(&connections->table, view);
     henge_reader_end(connections->reader);
-    *next_ns_out = now_ns + LOOK_AGAIN_NS;
+    *next_ns_out = now_ns + RECHECK_NS;
     return HENGE_OK;
 }
 

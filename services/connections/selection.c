@@ -1,5 +1,5 @@
-/* services/connections/selection.c - reads selections such as `role=storage rack!=7`, and finds the
- * members that match.
+/* services/connections/selection.c - parses selections such as `role=storage rack!=7`, and finds
+ * the matching members.
  *
  *     selection = [condition {separator condition}]      separators: blanks and commas
  *     condition = word ("=" | "!=") word                 with blanks around the operator
@@ -26,15 +26,16 @@ struct parser {
     size_t reason_bytes;
 };
 
-/* Writes the reason, with the position of `at` counted from 1. */
+/* Writes an error message with the 1-based position of `at`. */
 __attribute__((format(printf, 3, 4))) static bool refuse(struct parser *parser, const char *at,
                                                          const char *format, ...) {
-    const int head = snprintf(parser->reason, parser->reason_bytes,
-                              "position %zu: ", (size_t)(at - parser->text) + 1);
-    if ((size_t)head < parser->reason_bytes) {
+    const int prefix_bytes = snprintf(parser->reason, parser->reason_bytes,
+                                      "position %zu: ", (size_t)(at - parser->text) + 1);
+    if ((size_t)prefix_bytes < parser->reason_bytes) {
         va_list arguments;
         va_start(arguments, format);
-        vsnprintf(parser->reason + head, parser->reason_bytes - (size_t)head, format, arguments);
+        vsnprintf(parser->reason + prefix_bytes, parser->reason_bytes - (size_t)prefix_bytes,
+                  format, arguments);
         va_end(arguments);
     }
     return false;
@@ -44,8 +45,8 @@ static void skip(struct parser *parser, const char *characters) {
     parser->at += strspn(parser->at, characters);
 }
 
-/* Copies a word, which may be empty, to the texts. They have room for it: each word has at least
- * one character behind it that is not copied, or the end of the text. */
+/* Copies a word, which may be empty, to `texts`. It always fits with its NUL, because each word is
+ * followed by a character that is not copied, or by the end of the text. */
 static bool take_word(struct parser *parser, const char *ends, uint16_t *place_out) {
     const char *word = parser->at;
     size_t bytes = strcspn(word, ends);
@@ -60,7 +61,7 @@ static bool take_word(struct parser *parser, const char *ends, uint16_t *place_o
     }
     *place_out = (uint16_t)parser->texts_bytes;
     memcpy(parser->selection.texts + parser->texts_bytes, word, bytes);
-    parser->texts_bytes += bytes + 1; /* its NUL is there already */
+    parser->texts_bytes += bytes + 1; /* the buffer is zeroed, so the word is terminated */
     return true;
 }
 

@@ -1,4 +1,5 @@
-/* services/connections/selection.h - checks a selection (henge/members.h) on a member's record. */
+/* services/connections/selection.h - evaluates a selection (henge/members.h) against a member's
+ * record. */
 #ifndef SERVICES_CONNECTIONS_SELECTION_H
 #define SERVICES_CONNECTIONS_SELECTION_H
 

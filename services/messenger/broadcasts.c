@@ -1,6 +1,6 @@
 /* services/messenger/broadcasts.c - short messages to all members: henge_broadcast, and the events
- * of those that arrive. They go through the gossip thread (core/runtime/broadcasts.h), not through
- * the connections of the messenger. */
+ * for received broadcasts. They travel through the gossip thread (core/runtime/broadcasts.h), not
+ * over the messenger's connections. */
 #include "services/messenger/messenger_internal.h"
 #include "core/runtime/broadcasts.h"
 #include "core/runtime/registry.h"
@@ -8,19 +8,19 @@
 
 enum { WAITING_MAX = 1024, OUTGOING_MAX = 16 };
 
-/* One that the gossip thread has not taken yet. */
+/* A broadcast that the gossip thread has not processed yet. */
 struct outgoing_broadcast {
-    struct control control; /* is_done: it is free */
+    struct control control; /* is_done: this entry is free */
     uint8_t payload[HENGE_BROADCAST_BYTES_MAX];
 };
 
 struct messenger_broadcasts {
-    struct broadcast_taker taker; /* queue NULL: this messenger gets none */
-    struct broadcast_item last;   /* of the last event */
+    struct broadcast_taker taker; /* its queue is NULL if the messenger has not subscribed */
+    struct broadcast_item last;   /* backs the payload of the last event */
     struct outgoing_broadcast outgoing[OUTGOING_MAX];
 };
 
-/* Made when the messenger first needs it. False: no memory. */
+/* Allocates the broadcast state on first use. Returns false if out of memory. */
 static bool create(struct henge_messenger *messenger) {
     if (messenger->broadcasts != NULL) {
         return true;
@@ -34,7 +34,7 @@ static bool create(struct henge_messenger *messenger) {
     return broadcasts != NULL;
 }
 
-/* A queue holds one element less than it is large. */
+/* A queue's usable capacity is one less than its size. */
 static uint32_t capacity_of(uint64_t wanted) {
     uint32_t capacity = 4;
     while (capacity <= wanted) {
@@ -65,8 +65,8 @@ enum henge_status broadcasts_subscribe(struct henge_messenger *messenger, uint64
     return node_control(messenger->node, &control);
 }
 
-/* The gossip thread carries out what is under way, and forgets this messenger. If it has ended, it
- * has answered all calls. */
+/* Waits for the gossip thread to finish the pending broadcasts, and unsubscribes. If that thread
+ * has exited, it has already completed all calls. */
 void broadcasts_free(struct henge_messenger *messenger) {
     struct messenger_broadcasts *broadcasts = messenger->broadcasts;
     if (broadcasts == NULL) {
@@ -109,7 +109,8 @@ bool broadcasts_next(struct henge_messenger *messenger, struct henge_message_eve
     return true;
 }
 
-/* Acquire: pairs with control_finish, after which the gossip thread does not touch it. */
+/* Returns a free entry or NULL. Acquire: pairs with control_finish, after which the gossip thread
+ * no longer accesses the entry. */
 static struct outgoing_broadcast *outgoing_free(struct messenger_broadcasts *broadcasts) {
     for (uint32_t i = 0; i < OUTGOING_MAX; i++) {
         struct outgoing_broadcast *outgoing = &broadcasts->outgoing[i];

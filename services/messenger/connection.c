@@ -1,33 +1,33 @@
-/* services/messenger/connection.c - the life of a connection to another member.
+/* services/messenger/connection.c - the lifecycle of a connection to another member.
  *
- *     client   CONNECTING -> GREETING -> OPEN -> CLOSING
+ *     client   CONNECTING -> HANDSHAKING -> OPEN -> CLOSING
  *                  ^            |
  *                  +-- RETRYING <
  *     server   OPEN -> CLOSING
  *
- * The client greets first, and the io thread of the other member hands the connection to one of its
- * messengers (core/runtime/inbox.h). That messenger greets in return; then both have the keys of
- * the connection.
+ * The client sends its hello first, and the peer's io thread hands the connection to one of its
+ * messengers (core/runtime/inbox.h). That messenger replies with its own hello, after which both
+ * sides have the session keys.
  *
- * That io thread drops a connection whose greeting is late, or that arrives in a large burst. No
- * message has been sent by then, so the client keeps its queue and connects again. */
+ * The io thread drops a connection whose hello is late, or that arrives in a large burst. No
+ * message has been sent by then, so the client keeps its queue and reconnects. */
 #include "base/hash.h"
 #include "services/messenger/messenger_internal.h"
 #include "core/roles/io_role.h"
 #include <string.h>
 
 enum {
-    /* The retries take at most 635 ms. Then the connection counts as refused, because that is how
-     * older versions refuse it. */
+    /* The retries take at most 635 ms. The connection then counts as refused, because older
+     * versions refuse a connection by closing it. */
     FAILURES_MAX = 8,
     RETRY_FIRST_MS = 5,
-    LATE_GREETING_MS = 1000,
-    SLOW_CLOSE_MS = 4000 /* early 0.1.0 builds ignore the handshake and close after 5 s */
+    LATE_HELLO_MS = 1000,
+    SLOW_CLOSE_MS = 4000 /* a peer without a messenger ignores the hello and closes after 5 s */
 };
 
 struct connection *connection_find(const struct henge_messenger *messenger, uint32_t stream) {
     const uint32_t slot = stream_id_slot(stream);
-    if (slot >= messenger->connections_room) {
+    if (slot >= messenger->connections_capacity) {
         return NULL;
     }
     struct connection *connection = messenger->connections[slot];
@@ -38,7 +38,7 @@ static uint64_t now_of(const struct henge_messenger *messenger) {
     return runtime_now_ns(messenger->node->runtime);
 }
 
-/* NULL: connections_max are open, or there is no memory. */
+/* Returns NULL if connections_max are open, or if out of memory. */
 static struct connection *make(struct henge_messenger *messenger) {
     if (messenger->live_count >= messenger->settings.connections_max) {
         return NULL;
@@ -52,7 +52,7 @@ static struct connection *make(struct henge_messenger *messenger) {
     list_init(&connection->retrying);
     list_init(&connection->sending);
     list_init(&connection->receiving);
-    list_init(&connection->roomy);
+    list_init(&connection->writable);
     list_init(&connection->requests);
     list_init(&connection->overdue);
     if (messenger->live_count++ == 0) {
@@ -66,7 +66,8 @@ static struct connection *make(struct henge_messenger *messenger) {
 static void buffers_free(struct henge_messenger *messenger, struct connection *connection) {
     outbox_free(messenger, connection);
     input_free(messenger, connection);
-    memory_release(messenger->memory, connection->large, connection->large_room, HENGE_MEMORY_NET);
+    memory_release(messenger->memory, connection->large, connection->large_capacity,
+                   HENGE_MEMORY_NET);
     connection->large = NULL;
 }
 
@@ -78,23 +79,24 @@ void connection_free(struct henge_messenger *messenger, struct connection *conne
 
 /* Routes the events of a stream on a shared transport to this messenger. */
 static void messenger_claim(struct henge_messenger *messenger, uint32_t stream) {
-    if (messenger->is_guest) {
+    if (messenger->shares_transport) {
         io_role_stream_claim(messenger->node->runtime->io, stream, &messenger->sink);
     }
 }
 
-/* Makes the stream the connection's, and stores it in `index` under `key`. False: there is no
- * stream, or no memory; the stream is closed then. */
+/* Assigns the stream to the connection, and stores it in `index` under `key`. Closes the stream and
+ * returns false if it is invalid, or if out of memory. */
 static bool stream_adopt(struct henge_messenger *messenger, struct connection *connection,
                          uint32_t stream, struct map *index, uint64_t key) {
     const uint32_t slot = stream_id_slot(stream);
-    bool has_room = stream != TRANSPORT_NO_STREAM;
-    while (has_room && slot >= messenger->connections_room) {
-        has_room = memory_make_room(messenger->memory, &messenger->connections,
-                                    &messenger->connections_room, messenger->connections_room,
-                                    UINT16_MAX, sizeof(struct connection *), HENGE_MEMORY_NET);
+    bool has_capacity = stream != TRANSPORT_NO_STREAM;
+    while (has_capacity && slot >= messenger->connections_capacity) {
+        has_capacity =
+            memory_make_room(messenger->memory, &messenger->connections,
+                             &messenger->connections_capacity, messenger->connections_capacity,
+                             UINT16_MAX, sizeof(struct connection *), HENGE_MEMORY_NET);
     }
-    if (!has_room || !map_set(index, key, stream)) {
+    if (!has_capacity || !map_set(index, key, stream)) {
         stream_close(messenger->transport, stream);
         return false;
     }
@@ -107,13 +109,14 @@ static bool stream_adopt(struct henge_messenger *messenger, struct connection *c
 /* Client: connecting. */
 
 static bool attempt_begin(struct henge_messenger *messenger, struct connection *connection) {
-    if (messenger->is_guest && !io_role_has_messenger_stream(messenger->node->runtime->io)) {
+    if (messenger->shares_transport &&
+        !io_role_has_messenger_stream(messenger->node->runtime->io)) {
         return false;
     }
     connection->state = CONNECTION_CONNECTING;
     connection->attempt_ns = now_of(messenger);
     connection->quiet_ticks = 0;
-    connection->greeting_bytes = connection->greeting_written = 0;
+    connection->hello_bytes = connection->hello_written = 0;
     connection->in_start = connection->in_end = 0;
     connection->is_reading = connection->is_writing = connection->cannot_write = false;
     const uint32_t stream =
@@ -141,30 +144,28 @@ struct connection *connection_open(struct henge_messenger *messenger,
     return connection;
 }
 
-static void greet(struct henge_messenger *messenger, struct connection *connection) {
+static void send_hello(struct henge_messenger *messenger, struct connection *connection) {
     stream_keep_alive(messenger->transport, connection->stream);
     handshake_begin(messenger, connection);
-    connection->greeting_written =
-        stream_write_now(messenger->transport, connection->stream, connection->greeting_out,
-                         connection->greeting_bytes);
+    connection->hello_written = stream_write_now(messenger->transport, connection->stream,
+                                                 connection->hello_out, connection->hello_bytes);
     outbox_write(messenger, connection);
     connection_read(messenger, connection);
 }
 
-/* From here on there is no time limit: the server greets when its application polls. */
+/* There is no timeout from here on, because the server replies only when its application polls. */
 void connection_connected(struct henge_messenger *messenger, struct connection *connection) {
     if (connection->state == CONNECTION_CONNECTING) {
         const uint64_t now_ns = now_of(messenger);
-        connection->state = CONNECTION_GREETING;
-        connection->has_greeted_late =
-            now_ns > connection->attempt_ns + LATE_GREETING_MS * NS_PER_MS ||
-            stream_has_ended(messenger->transport, connection->stream);
+        connection->state = CONNECTION_HANDSHAKING;
+        connection->was_hello_late = now_ns > connection->attempt_ns + LATE_HELLO_MS * NS_PER_MS ||
+                                     stream_has_ended(messenger->transport, connection->stream);
         connection->attempt_ns = now_ns;
-        greet(messenger, connection);
+        send_hello(messenger, connection);
     }
 }
 
-/* The next attempt begins in connection_closed, when the transport has released the buffers. */
+/* The next attempt starts in connection_closed, once the transport has released the buffers. */
 static void retry_begin(struct henge_messenger *messenger, struct connection *connection) {
     list_remove(&connection->retrying);
     stream_close(messenger->transport, connection->stream);
@@ -179,14 +180,14 @@ static uint64_t retry_delay_ns(const struct henge_messenger *messenger, uint32_t
 }
 
 void connection_lost(struct henge_messenger *messenger, struct connection *connection) {
-    if (connection->state != CONNECTION_GREETING) {
+    if (connection->state != CONNECTION_HANDSHAKING) {
         connection_close(messenger, connection, HENGE_GONE);
         return;
     }
     const uint64_t now_ns = now_of(messenger);
     const bool was_slow = now_ns > connection->attempt_ns + SLOW_CLOSE_MS * NS_PER_MS;
-    /* A server that never saw the greeting has not refused it. A slow one gets one more try. */
-    if (!connection->has_greeted_late) {
+    /* A server that never saw the hello has not refused it. A slow one gets one more try. */
+    if (!connection->was_hello_late) {
         connection->failures += was_slow ? FAILURES_MAX / 2 + 1 : 1;
     }
     if (connection->failures > FAILURES_MAX) {
@@ -222,12 +223,12 @@ uint64_t connections_retry_deadline(const struct henge_messenger *messenger) {
     return deadline_ns;
 }
 
-static void receive_greeting(struct henge_messenger *messenger, struct connection *connection) {
+static void receive_hello(struct henge_messenger *messenger, struct connection *connection) {
     const enum handshake_result result = handshake_receive(messenger, connection);
     if (result == HANDSHAKE_FAILED) {
         uint32_t *inbox = map_find(&messenger->inbox_of_member, connection_key(connection));
         if (inbox != NULL) { /* That messenger may be full, so do not insist on it. */
-            *inbox = GREETING_ANY_INBOX;
+            *inbox = HELLO_ANY_INBOX;
         }
         connection_close(messenger, connection, HENGE_REFUSED);
         return;
@@ -239,9 +240,9 @@ static void receive_greeting(struct henge_messenger *messenger, struct connectio
     connection_read(messenger, connection);
 }
 
-/* The member at the other end. */
+/* The peer. */
 
-/* False: the view does not have it. */
+/* Returns false if the peer is not in the view. */
 static bool look_up(const struct connection *connection, const struct henge_view *view,
                     struct henge_member *member_out) {
     return (henge_members_by_slot(view, connection->slot, member_out) == HENGE_OK &&
@@ -249,10 +250,10 @@ static bool look_up(const struct connection *connection, const struct henge_view
            henge_members_find(view, connection->name, member_out) == HENGE_OK;
 }
 
-/* A member that restarts may connect before this node's view shows its new generation. One that was
- * forgotten and has come back may have another slot: by_member has the old one, which may be
- * another member's by now. */
-static bool is_over(struct connection *connection, const struct henge_view *view) {
+/* Returns true if the peer has died, left or restarted. A restarted member may connect before this
+ * node's view shows its new generation. A member that was forgotten and has returned may have a new
+ * slot, while by_member still has the old one, which may since have been reassigned. */
+static bool is_peer_gone(struct connection *connection, const struct henge_view *view) {
     struct henge_member member;
     if (!look_up(connection, view, &member)) {
         return connection->slot != HENGE_NO_SLOT;
@@ -270,28 +271,28 @@ static bool is_over(struct connection *connection, const struct henge_view *view
 
 void connection_check(struct henge_messenger *messenger, struct connection *connection,
                       const struct henge_view *view) {
-    if (is_over(connection, view)) {
+    if (is_peer_gone(connection, view)) {
         connection_close(messenger, connection, HENGE_GONE);
     }
 }
 
 /* Server: accepting. */
 
-/* The client has given up its previous connection. Messages that are still unread there must not
+/* The client has abandoned its previous connection. Messages that are still unread there must not
  * be delivered after those of the new one. */
-static void close_previous(struct henge_messenger *messenger, const struct greeting *greeting) {
+static void close_previous(struct henge_messenger *messenger, const struct hello *hello) {
     for (struct list_link *link = messenger->live.next; link != &messenger->live;) {
         struct connection *connection = LIST_ITEM(link, struct connection, live);
         link = link->next;
-        if (connection->is_server && connection->generation == greeting->generation &&
-            connection->messenger_id == greeting->messenger_id &&
-            strcmp(connection->name, greeting->name) == 0) {
+        if (connection->is_server && connection->generation == hello->generation &&
+            connection->messenger_id == hello->messenger_id &&
+            strcmp(connection->name, hello->name) == 0) {
             connection_close(messenger, connection, HENGE_GONE);
         }
     }
 }
 
-/* NULL: the connection is closed. */
+/* Returns NULL after closing the connection if it cannot be accepted. */
 static struct connection *take_over(struct henge_messenger *messenger,
                                     const struct inbox_connection *accepted) {
     struct connection *connection = make(messenger);
@@ -316,18 +317,18 @@ static struct connection *take_over(struct henge_messenger *messenger,
     return connection;
 }
 
-/* The client has proven with its greeting that it had the cluster's key at some time. It proves
- * with its first record that it has it now. */
+/* The client's hello proves that it had the cluster key at some time, but it could be a replay.
+ * Only its first record proves that it has the key now. */
 void connection_accept(struct henge_messenger *messenger, const struct inbox_connection *accepted,
                        const struct henge_view *view) {
-    struct greeting greeting;
+    struct hello hello;
     if (accepted->destination_generation != messenger->generation ||
-        !greeting_read(accepted->greeting, accepted->greeting_bytes, &greeting)) {
+        !hello_read(accepted->hello, accepted->hello_bytes, &hello)) {
         inbox_connection_discard(messenger->transport, accepted);
         return;
     }
-    if (greeting.inbox != 0) {
-        close_previous(messenger, &greeting);
+    if (hello.inbox != 0) {
+        close_previous(messenger, &hello);
     }
     struct connection *connection = take_over(messenger, accepted);
     if (connection == NULL) {
@@ -335,13 +336,13 @@ void connection_accept(struct henge_messenger *messenger, const struct inbox_con
     }
     connection->state = CONNECTION_OPEN;
     connection->run = seal_run_towards(&messenger->run, &accepted->peer);
-    connection->generation = greeting.generation;
-    memcpy(connection->name, greeting.name, sizeof(connection->name));
-    /* Before the greeting: a client that this node considers dead must not start sending. */
+    connection->generation = hello.generation;
+    memcpy(connection->name, hello.name, sizeof(connection->name));
+    /* Check before replying: a client that this node considers dead must not start sending. */
     connection_check(messenger, connection, view);
     if (connection->state == CONNECTION_OPEN) {
-        greet(messenger, connection);
-        if (!handshake_finish(messenger, connection, &greeting, accepted->key_id)) {
+        send_hello(messenger, connection);
+        if (!handshake_finish(messenger, connection, &hello, accepted->key_id)) {
             connection_close(messenger, connection, HENGE_REFUSED);
         }
     }
@@ -358,8 +359,8 @@ void connection_read(struct henge_messenger *messenger, struct connection *conne
 void connection_written(struct henge_messenger *messenger, struct connection *connection,
                         uint32_t bytes) {
     connection->is_writing = false;
-    if (connection->greeting_written < connection->greeting_bytes) {
-        connection->greeting_written += bytes;
+    if (connection->hello_written < connection->hello_bytes) {
+        connection->hello_written += bytes;
     } else {
         outbox_written(messenger, connection, bytes);
     }
@@ -371,8 +372,8 @@ void connection_received(struct henge_messenger *messenger, struct connection *c
     connection->is_reading = false;
     connection->in_end += bytes;
     connection->received_bytes += bytes;
-    if (connection->state == CONNECTION_GREETING) {
-        receive_greeting(messenger, connection);
+    if (connection->state == CONNECTION_HANDSHAKING) {
+        receive_hello(messenger, connection);
     } else if (connection->state == CONNECTION_OPEN) {
         const bool may_have_events = connection->is_server || !list_is_empty(&connection->requests);
         list_insert_last(may_have_events ? &messenger->receiving : &messenger->unattended,
@@ -397,7 +398,7 @@ static void unindex(struct henge_messenger *messenger, const struct connection *
     }
 }
 
-/* It takes part in nothing any more, and its requests end. */
+/* Removes the connection from all lists and indexes, and fails its requests. */
 static void forget(struct henge_messenger *messenger, struct connection *connection,
                    enum henge_status status) {
     if (connection->state == CONNECTION_CLOSING) {
@@ -409,9 +410,9 @@ static void forget(struct henge_messenger *messenger, struct connection *connect
     }
     requests_end_all(messenger, connection, status);
     connection->throttled_by = NULL;
-    if (connection->wants_room ||
-        connection->owes_room) { /* the next call opens another connection */
-        connection_has_room(messenger, connection);
+    if (connection->wants_writable ||
+        connection->owes_writable) { /* the next call opens another connection */
+        connection_drained(messenger, connection);
     }
     list_remove(&connection->live);
     messenger->live_count--;
@@ -430,16 +431,16 @@ void connection_close(struct henge_messenger *messenger, struct connection *conn
     }
 }
 
-/* An application that only sends never takes its events. One closed connection per member is
- * enough to report HENGE_MESSAGE_ROOM, so that they cannot pile up. */
-static bool is_needed_for_room(const struct henge_messenger *messenger,
-                               const struct connection *connection) {
-    if (list_is_empty(&connection->roomy)) {
+/* An application that only sends never dequeues its events. To keep closed connections from piling
+ * up, only one per member is retained to report HENGE_MESSAGE_WRITABLE. */
+static bool is_needed_for_event(const struct henge_messenger *messenger,
+                                const struct connection *connection) {
+    if (list_is_empty(&connection->writable)) {
         return false;
     }
-    for (struct list_link *link = messenger->roomy.next; link != &messenger->roomy;
+    for (struct list_link *link = messenger->writable.next; link != &messenger->writable;
          link = link->next) {
-        const struct connection *other = LIST_ITEM(link, struct connection, roomy);
+        const struct connection *other = LIST_ITEM(link, struct connection, writable);
         if (other != connection && other->slot == connection->slot) {
             return false;
         }
@@ -447,7 +448,7 @@ static bool is_needed_for_room(const struct henge_messenger *messenger,
     return true;
 }
 
-/* Its last event may still be due: henge_messenger_next frees it then. */
+/* If the connection's last event is still pending, henge_messenger_next frees it later. */
 void connection_closed(struct henge_messenger *messenger, struct connection *connection) {
     if (connection->stream != TRANSPORT_NO_STREAM) {
         messenger->connections[stream_id_slot(connection->stream)] = NULL;
@@ -460,10 +461,10 @@ void connection_closed(struct henge_messenger *messenger, struct connection *con
     }
     forget(messenger, connection, HENGE_GONE);
     connection->stream = TRANSPORT_NO_STREAM;
-    if (is_needed_for_room(messenger, connection)) {
+    if (is_needed_for_event(messenger, connection)) {
         buffers_free(messenger, connection);
     } else {
-        list_remove(&connection->roomy);
+        list_remove(&connection->writable);
         connection_free(messenger, connection);
     }
 }

@@ -1,10 +1,10 @@
-/* services/messenger/handshake.c - the greetings that open a connection (message.h), and the
- * session keys that follow from them. */
+/* services/messenger/handshake.c - the exchange of hellos that opens a connection (message.h), and
+ * the derivation of the session keys. */
 #include "services/messenger/messenger_internal.h"
 #include <endian.h>
 #include <string.h>
 
-enum { FRAME_HEAD_BYTES = 2 };
+enum { HELLO_LENGTH_BYTES = 2 };
 
 static uint8_t inbox_field(const struct henge_messenger *messenger,
                            const struct connection *connection) {
@@ -30,19 +30,19 @@ static uint16_t id_of(const struct henge_messenger *messenger,
     return link_is_trial(messenger, connection) ? (uint16_t)(id ^ LINKS_TRIAL_ID_BIT) : id;
 }
 
-/* Writes u16 bytes and a sealed packet. */
+/* Writes a u16 length and a sealed packet. */
 void handshake_begin(struct henge_messenger *messenger, struct connection *connection) {
     const struct seal_keyring *keyring = messenger_keyring(messenger);
-    struct greeting greeting = {.service = service_of(messenger, connection),
-                                .features = features_of(messenger),
-                                .inbox = inbox_field(messenger, connection),
-                                .messenger_id = id_of(messenger, connection),
-                                .generation = messenger->generation};
-    uint8_t *packet = connection->greeting_out + FRAME_HEAD_BYTES;
+    struct hello hello = {.service = service_of(messenger, connection),
+                          .features = features_of(messenger),
+                          .inbox = inbox_field(messenger, connection),
+                          .messenger_id = id_of(messenger, connection),
+                          .generation = messenger->generation};
+    uint8_t *packet = connection->hello_out + HELLO_LENGTH_BYTES;
     connection->own_key = keyring->keys[0].fingerprint;
     seal_offer_make(&connection->offer);
-    memcpy(greeting.public_key, connection->offer.public_key, sizeof(greeting.public_key));
-    memcpy(greeting.name, messenger->node->config.name, sizeof(greeting.name));
+    memcpy(hello.public_key, connection->offer.public_key, sizeof(hello.public_key));
+    memcpy(hello.name, messenger->node->config.name, sizeof(hello.name));
     const struct henge_runtime *runtime = messenger->node->runtime;
     const uint32_t receiver = connection->is_server ? 0 : seal_address_tag(&connection->address);
     const struct seal_envelope envelope = {.channel = CHANNEL_MESSENGER,
@@ -51,59 +51,59 @@ void handshake_begin(struct henge_messenger *messenger, struct connection *conne
                                            .run = connection->run};
     const size_t bytes =
         seal_close(keyring, runtime_sender(runtime, &messenger->sender, clock_monotonic_ns()),
-                   &envelope, packet, greeting_write(&greeting, packet + SEAL_HEADER_BYTES));
-    const uint16_t head = htole16((uint16_t)bytes);
-    memcpy(connection->greeting_out, &head, sizeof(head));
-    connection->greeting_bytes = FRAME_HEAD_BYTES + (uint32_t)bytes;
+                   &envelope, packet, hello_write(&hello, packet + SEAL_HEADER_BYTES));
+    const uint16_t header = htole16((uint16_t)bytes);
+    memcpy(connection->hello_out, &header, sizeof(header));
+    connection->hello_bytes = HELLO_LENGTH_BYTES + (uint32_t)bytes;
 }
 
 bool handshake_finish(struct henge_messenger *messenger, struct connection *connection,
-                      const struct greeting *greeting, uint8_t key_id) {
+                      const struct hello *hello, uint8_t key_id) {
     const struct seal_key *key = seal_key_find(messenger_keyring(messenger), key_id);
     const bool is_plain = key_id == 0;
     connection->peer_key = key != NULL ? key->fingerprint : 0;
-    connection->features = greeting->features;
-    connection->inbox = greeting->inbox;
-    connection->messenger_id = greeting->messenger_id;
-    if (key == NULL || greeting->service != service_of(messenger, connection) ||
+    connection->features = hello->features;
+    connection->inbox = hello->inbox;
+    connection->messenger_id = hello->messenger_id;
+    if (key == NULL || hello->service != service_of(messenger, connection) ||
         !seal_session_begin(&connection->session, &messenger->aead, &connection->offer,
-                            greeting->public_key, connection->is_server, is_plain)) {
+                            hello->public_key, connection->is_server, is_plain)) {
         return false;
     }
     /* Each offer is authenticated together with its public key, so it cannot be downgraded. */
-    if ((features_of(messenger) & greeting->features & FEATURE_AES_GCM) != 0) {
+    if ((features_of(messenger) & hello->features & FEATURE_AES_GCM) != 0) {
         seal_session_select_aes_gcm(&connection->session);
     }
     return true;
 }
 
-/* A refusal is an empty frame, which fails like any other invalid greeting. */
+/* A refusal is an empty frame, which fails like any other invalid hello. */
 enum handshake_result handshake_receive(struct henge_messenger *messenger,
                                         struct connection *connection) {
     const struct seal_keyring *keyring = messenger_keyring(messenger);
-    uint8_t *packet = connection->in + FRAME_HEAD_BYTES;
+    uint8_t *packet = connection->in + HELLO_LENGTH_BYTES;
     struct seal_opened opened;
-    struct greeting greeting;
-    uint16_t head;
-    if (connection->in_end < FRAME_HEAD_BYTES) {
+    struct hello hello;
+    uint16_t header;
+    if (connection->in_end < HELLO_LENGTH_BYTES) {
         return HANDSHAKE_INCOMPLETE;
     }
-    memcpy(&head, connection->in, sizeof(head));
-    const uint32_t bytes = le16toh(head);
-    if (bytes > GREETING_FRAME_BYTES_MAX - FRAME_HEAD_BYTES) {
+    memcpy(&header, connection->in, sizeof(header));
+    const uint32_t bytes = le16toh(header);
+    if (bytes > HELLO_FRAME_BYTES_MAX - HELLO_LENGTH_BYTES) {
         return HANDSHAKE_FAILED;
     }
-    if (connection->in_end < FRAME_HEAD_BYTES + bytes) {
+    if (connection->in_end < HELLO_LENGTH_BYTES + bytes) {
         return HANDSHAKE_INCOMPLETE;
     }
     if (!seal_open(keyring, packet, bytes, &opened) ||
         opened.envelope.channel != CHANNEL_MESSENGER ||
         opened.envelope.generation != messenger->generation ||
-        !greeting_read(packet + SEAL_HEADER_BYTES, opened.payload_bytes, &greeting) ||
-        greeting.generation != connection->generation ||
-        !handshake_finish(messenger, connection, &greeting, opened.envelope.key_id)) {
+        !hello_read(packet + SEAL_HEADER_BYTES, opened.payload_bytes, &hello) ||
+        hello.generation != connection->generation ||
+        !handshake_finish(messenger, connection, &hello, opened.envelope.key_id)) {
         return HANDSHAKE_FAILED;
     }
-    connection->in_start = FRAME_HEAD_BYTES + bytes;
+    connection->in_start = HELLO_LENGTH_BYTES + bytes;
     return HANDSHAKE_DONE;
 }

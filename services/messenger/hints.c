@@ -1,4 +1,4 @@
-/* services/messenger/hints.c - tells the failure detector about members that may have failed.
+/* services/messenger/hints.c - notifies the failure detector of members that may have failed.
  *
  * A crash resets or refuses connections. A silent machine leaves requests without any input on
  * their connection, whether they time out or keep waiting. Both also happen to healthy members, so

@@ -1,9 +1,9 @@
-/* services/messenger/links.c - tells the node which members of a managed topology do not answer
- * (core/runtime/evidence.h).
+/* services/messenger/links.c - reports to the node which members of a managed topology do not
+ * answer (core/runtime/evidence.h).
  *
- * A reply may be slow by design, so silence alone is no failure. These are: a connection that
- * cannot be made, packets that the other kernel does not acknowledge, and a request that times out.
- * Any input from the member is an answer.
+ * A reply may be slow by design, so silence alone is not a failure. The failures are a connection
+ * that cannot be established, packets that the peer's kernel does not acknowledge, and a request
+ * that times out. Any input from the member counts as an answer.
  *
  * After a failure, the messenger probes the member until it answers, because the application's
  * requests stop once the primaries have moved. It also probes a few others, which shows whether the
@@ -12,9 +12,9 @@
  * A connection that retransmits is tested with a new one, a trial, because under packet loss TCP
  * backs off for seconds on a path that still works. Opening the trial counts as an answer. It then
  * sends more than a packet's worth of ordinary pings, to which the server returns as many pongs. If
- * the other kernel does not acknowledge them, the path drops large packets: a path MTU black hole
- * (RFC 2923). Only the sender can tell that from a slow application, so each end reports its own
- * direction, and a server whose replies are stuck starts trials too. */
+ * the peer's kernel does not acknowledge them, the path drops large packets: a path MTU black hole
+ * (RFC 2923). Only the sender can distinguish that from a slow application, so each end reports its
+ * own direction, and a server whose replies are stuck starts trials too. */
 #include "base/hash.h"
 #include "services/messenger/messenger_internal.h"
 
@@ -24,7 +24,7 @@
 #define TRIAL_NS NS_PER_S /* from connecting until a trial is given up */
 /* More than a jumbo frame, but within TCP's initial congestion window. */
 enum { TRIAL_BYTES = 10 * 1024 };
-enum { WITNESSES = 2 };
+enum { CONTROL_PEERS = 2 };
 
 /* --- Trials --- */
 
@@ -46,7 +46,7 @@ static void trial_begin(struct henge_messenger *messenger, const struct henge_vi
 static bool trial_send(struct henge_messenger *messenger, struct connection *trial) {
     const struct messenger_header ping = {.kind = MESSAGE_PING};
     bool is_queued = (trial->features & FEATURE_PING) != 0;
-    for (uint32_t bytes = 0; bytes < TRIAL_BYTES && is_queued; bytes += MESSAGE_HEAD_BYTES) {
+    for (uint32_t bytes = 0; bytes < TRIAL_BYTES && is_queued; bytes += MESSENGER_HEADER_BYTES) {
         is_queued = outbox_add(messenger, trial, &ping, NULL, NULL) == HENGE_OK;
     }
     outbox_write(messenger, trial);
@@ -87,7 +87,7 @@ static bool is_stuck(struct henge_messenger *messenger, const struct connection 
     }
     const bool awaits_input = !list_is_empty(&connection->requests) ||
                               connection->ping_block != 0 || connection->abandoned_id != 0 ||
-                              connection->state == CONNECTION_GREETING;
+                              connection->state == CONNECTION_HANDSHAKING;
     return awaits_input && stream_is_retransmitting(messenger->transport, connection->stream);
 }
 
@@ -123,14 +123,14 @@ static void probe_all(struct henge_messenger *messenger, const struct henge_view
         return;
     }
     /* The walk may also return this member, and one that has just been probed. */
-    uint16_t witnesses[WITNESSES + 2];
-    const size_t count =
-        henge_ring_walk(henge_view_ring(view, HENGE_RING_CURRENT),
-                        hash64_text(messenger->node->config.name), WITNESSES + 2, witnesses);
+    uint16_t control_peers[CONTROL_PEERS + 2];
+    const size_t count = henge_ring_walk(henge_view_ring(view, HENGE_RING_CURRENT),
+                                         hash64_text(messenger->node->config.name),
+                                         CONTROL_PEERS + 2, control_peers);
     for (size_t i = 0; i < count; i++) {
-        (void)probe(messenger, view, witnesses[i]);
+        (void)probe(messenger, view, control_peers[i]);
         if (has_black_hole) {
-            trial_begin(messenger, view, witnesses[i]);
+            trial_begin(messenger, view, control_peers[i]);
         }
     }
 }
@@ -166,7 +166,7 @@ void links_tick(struct henge_messenger *messenger, uint64_t now_ns) {
         return;
     }
     henge_reader_begin(messenger->reader, &view);
-    messenger_look(messenger, view);
+    messenger_check_view(messenger, view);
     check_all(messenger, view, now_ns);
     if (messenger->probing_ns != 0) {
         probe_all(messenger, view);

@@ -1,38 +1,39 @@
-/* services/messenger/message.h - what members say to each other over a messenger's connection.
+/* services/messenger/message.h - the wire format of a messenger's connection.
  *
- * A connection begins with a greeting each way: u16 bytes, then a packet as in io/crypto/seal.h
- * with the channel CHANNEL_MESSENGER, for the generation of the other member. Its payload:
+ * A connection starts with a handshake, in which each side sends a hello: a u16 length, then a
+ * packet as in io/crypto/seal.h on CHANNEL_MESSENGER, addressed to the peer's generation. Its
+ * payload is:
  *
  *      0  u8   version: 1; 2 if the service is not 0, so that nodes without services refuse it
- *      1  u8   bytes of the name
+ *      1  u8   length of the name
  *      2  u16  service (henge/messenger.h)
  *      4  u8   features (FEATURE_*)
  *      5  u8   inbox. Server: the index of its messenger, plus 1. Client: 0, or the value that it
  *              got on its previous connection, if that one ended with messages unacknowledged.
- *              GREETING_ANY_INBOX: the same, but any messenger will do
+ *              HELLO_ANY_INBOX: the same, but any messenger will do
  *      6  u16  identifies the sender among the messengers of its node
  *      8  u64  generation of the sender
  *     16  32   public key of this connection (io/crypto/seal_session.h)
  *     48  ...  name of the sender
  *
  * Older versions send zeros in bytes 4 to 7 and ignore them. A node that refuses the connection
- * answers with u16 0 instead of a greeting. Older versions close it without an answer.
+ * answers with u16 0 instead of a hello. Older versions close it without an answer.
  *
  * A client that names an inbox reaches the same messenger again, which closes the client's previous
- * connection. So messages that are still unread there cannot arrive after newer ones.
+ * connection. Messages that are still unread there therefore cannot arrive after newer ones.
  *
- * Then come records (messenger_internal.h) with messages. All integers are little-endian, and all
- * messages begin at a multiple of 8 bytes:
+ * The handshake is followed by records (messenger_internal.h), which contain messages. All integers
+ * are little-endian, and every message starts at a multiple of 8 bytes:
  *
- *      0  u32  payload bytes
+ *      0  u32  payload length
  *      4  u8   kind (enum message_kind)
  *      5  u8   flags (MESSAGE_*)
- *      6  u8   owner: which owner of the hash is meant, from 0
- *      7  u8   owners: so many first owners of the hash may take it; 0 = it is for this member
- *      8  u32  number of the request, the low half of its id; 0 = it is none
- *     12  u32  the sender waits so many milliseconds
+ *      6  u8   owner: the 0-based index of the addressed owner of the hash
+ *      7  u8   owners: how many of the first owners may accept it; 0 = addressed to this member
+ *      8  u32  request number, the low half of its ID; 0 = not a request
+ *     12  u32  the sender's timeout in milliseconds
  *     16  u64  hash, if `owners` is not 0
- *     ..  payload, and zeros up to the next multiple of 8 */
+ *     ..  payload, padded with zeros to a multiple of 8 */
 #ifndef SERVICES_MESSENGER_MESSAGE_H
 #define SERVICES_MESSENGER_MESSAGE_H
 
@@ -50,23 +51,23 @@ enum message_kind {
     MESSAGE_PLAIN,         /* a message or, with a number, a request */
     MESSAGE_REPLY,
     MESSAGE_REJECT,
-    MESSAGE_RETURN, /* not delivered: the payload begins with the name of the owner (64 bytes) */
+    MESSAGE_RETURN, /* not delivered; the payload starts with the owner's name (64 bytes) */
     MESSAGE_PING,   /* client to server, and only if the server has FEATURE_PING */
-    MESSAGE_PONG    /* the answer: the application has taken everything before the ping */
+    MESSAGE_PONG    /* the application has dequeued everything that preceded the ping */
 };
 
-/* A connection uses AES-256-GCM if both greetings have FEATURE_AES_GCM. */
-enum { FEATURE_PING = 1, FEATURE_AES_GCM = 2, GREETING_ANY_INBOX = 255 };
+/* A connection uses AES-256-GCM if both hellos have FEATURE_AES_GCM. */
+enum { FEATURE_PING = 1, FEATURE_AES_GCM = 2, HELLO_ANY_INBOX = 255 };
 
 enum {
-    MESSAGE_IS_LAST_TRY = 1, /* PLAIN: it is not to be returned */
-    MESSAGE_IS_STALE = 2,    /* REJECT: this member, too, does not own the key */
+    MESSAGE_IS_LAST_TRY = 1, /* PLAIN: must not be returned */
+    MESSAGE_IS_STALE = 2,    /* REJECT: this member does not own the key either */
     /* PLAIN, RETURN: only the key's primary may take it. `owners` is HENGE_ROUTE_OWNERS_MAX, so
      * that a release which ignores this flag accepts it on any owner. */
     MESSAGE_IS_FOR_PRIMARY = 4
 };
 
-enum { MESSAGE_KIND_OFFSET = 4, MESSAGE_HEAD_BYTES = 16, MESSAGE_HEAD_BYTES_MAX = 24 };
+enum { MESSAGE_KIND_OFFSET = 4, MESSENGER_HEADER_BYTES = 16, MESSENGER_HEADER_BYTES_MAX = 24 };
 
 struct messenger_header {
     uint64_t payload_bytes;
@@ -82,12 +83,12 @@ struct messenger_header {
 static inline uint64_t message_padded(uint64_t bytes) {
     return (bytes + 7) & ~(uint64_t)7;
 }
-static inline uint32_t message_head_bytes(const struct messenger_header *head) {
-    return head->owners > 0 ? MESSAGE_HEAD_BYTES_MAX : MESSAGE_HEAD_BYTES;
+static inline uint32_t messenger_header_bytes(const struct messenger_header *header) {
+    return header->owners > 0 ? MESSENGER_HEADER_BYTES_MAX : MESSENGER_HEADER_BYTES;
 }
-/* With header and padding. */
-static inline uint64_t message_bytes(const struct messenger_header *head) {
-    return message_head_bytes(head) + message_padded(head->payload_bytes);
+/* The total size, including header and padding. */
+static inline uint64_t message_bytes(const struct messenger_header *header) {
+    return messenger_header_bytes(header) + message_padded(header->payload_bytes);
 }
 static inline uint32_t load_u32(const uint8_t *from) {
     uint32_t word;
@@ -99,44 +100,44 @@ static inline void store_u64(uint8_t *to, uint64_t value) {
     memcpy(to, &word, sizeof(word));
 }
 
-static inline void message_head_write(const struct messenger_header *head, uint8_t *to) {
-    const uint32_t fields = head->kind | (uint32_t)head->flags << 8 | (uint32_t)head->owner << 16 |
-                            (uint32_t)head->owners << 24;
-    store_u64(to, (uint32_t)head->payload_bytes | (uint64_t)fields << 32);
-    store_u64(to + 8, head->number | (uint64_t)head->timeout_ms << 32);
-    if (head->owners > 0) {
-        store_u64(to + 16, head->hash);
+static inline void messenger_header_write(const struct messenger_header *header, uint8_t *to) {
+    const uint32_t fields = header->kind | (uint32_t)header->flags << 8 |
+                            (uint32_t)header->owner << 16 | (uint32_t)header->owners << 24;
+    store_u64(to, (uint32_t)header->payload_bytes | (uint64_t)fields << 32);
+    store_u64(to + 8, header->number | (uint64_t)header->timeout_ms << 32);
+    if (header->owners > 0) {
+        store_u64(to + 16, header->hash);
     }
 }
 
-/* False: `room` ends before the head does, or it makes no sense. Checks the room once and not for
- * each field, since this is done for each message. */
-static inline bool message_head_read(const uint8_t *from, uint64_t room,
-                                     struct messenger_header *head_out) {
-    struct messenger_header *head = head_out;
-    if (room < MESSAGE_HEAD_BYTES) {
+/* Returns false if the header is truncated or invalid. This runs for every message, so the bounds
+ * are checked once instead of per field. */
+static inline bool messenger_header_read(const uint8_t *from, uint64_t capacity,
+                                         struct messenger_header *header_out) {
+    struct messenger_header *header = header_out;
+    if (capacity < MESSENGER_HEADER_BYTES) {
         return false;
     }
-    *head = (struct messenger_header){.payload_bytes = load_u32(from),
-                                      .kind = from[MESSAGE_KIND_OFFSET],
-                                      .flags = from[5],
-                                      .owner = from[6],
-                                      .owners = from[7],
-                                      .number = load_u32(from + 8),
-                                      .timeout_ms = load_u32(from + 12)};
-    if (head->owners > 0) {
-        if (room < MESSAGE_HEAD_BYTES_MAX) {
+    *header = (struct messenger_header){.payload_bytes = load_u32(from),
+                                        .kind = from[MESSAGE_KIND_OFFSET],
+                                        .flags = from[5],
+                                        .owner = from[6],
+                                        .owners = from[7],
+                                        .number = load_u32(from + 8),
+                                        .timeout_ms = load_u32(from + 12)};
+    if (header->owners > 0) {
+        if (capacity < MESSENGER_HEADER_BYTES_MAX) {
             return false;
         }
-        head->hash = load_u32(from + 16) | (uint64_t)load_u32(from + 20) << 32;
+        header->hash = load_u32(from + 16) | (uint64_t)load_u32(from + 20) << 32;
     }
-    return head->owners <= HENGE_ROUTE_OWNERS_MAX &&
-           (head->owners == 0 || head->owner < head->owners) &&
-           (head->kind != MESSAGE_RETURN || head->payload_bytes >= HENGE_NAME_BYTES);
+    return header->owners <= HENGE_ROUTE_OWNERS_MAX &&
+           (header->owners == 0 || header->owner < header->owners) &&
+           (header->kind != MESSAGE_RETURN || header->payload_bytes >= HENGE_NAME_BYTES);
 }
 
-/* Also what a greeting's payload says, in this order. */
-struct greeting {
+/* The fields of a hello's payload, in wire order. */
+struct hello {
     uint16_t service;
     uint8_t features;
     uint8_t inbox;
@@ -146,9 +147,9 @@ struct greeting {
     char name[HENGE_NAME_BYTES];
 };
 
-enum { GREETING_PAYLOAD_BYTES_MAX = 48 + HENGE_NAME_BYTES };
+enum { HELLO_PAYLOAD_BYTES_MAX = 48 + HENGE_NAME_BYTES };
 
-uint32_t greeting_write(const struct greeting *greeting, uint8_t *to);
-bool greeting_read(const uint8_t *from, size_t bytes, struct greeting *greeting_out);
+uint32_t hello_write(const struct hello *hello, uint8_t *to);
+bool hello_read(const uint8_t *from, size_t bytes, struct hello *hello_out);
 
 #endif

@@ -6,7 +6,7 @@
 
 enum { OPTIONS_FIRST_BYTES = CALLER_STRUCT_FIRST_BYTES(struct henge_messenger_options, is_client) };
 
-/* A closed connection stops counting immediately, but keeps its stream for another turn. */
+/* A closed connection stops counting immediately, but keeps its stream for one more poll. */
 enum { CLOSING_STREAMS = 64 };
 
 static struct messenger_settings settings_of(const struct henge_messenger_options *options) {
@@ -30,10 +30,10 @@ static bool are_valid(const struct messenger_settings *settings) {
            settings->message_bytes_max <= MESSAGE_BYTES_MAX;
 }
 
-/* The node's table of inboxes: the first messenger makes it. */
+/* Returns the node's inbox table, which the first messenger creates. */
 static struct inboxes *inboxes_of(struct henge_node *node) {
     struct memory *memory = &node->runtime->memory;
-    /* Acquire, also below: pairs with the exchange of another thread that has made it. */
+    /* Acquire, also below: pairs with the exchange by the thread that created the table. */
     struct inboxes *inboxes = atomic_load_explicit(&node->inboxes, memory_order_acquire);
     if (inboxes != NULL) {
         return inboxes;
@@ -49,9 +49,9 @@ static struct inboxes *inboxes_of(struct henge_node *node) {
     return made;
 }
 
-/* A transport of its own, whose turns are those of the calling thread. With epoll, since the
- * program may wait for the descriptor: see uring_descriptor. For streams it is as fast as io_uring.
- */
+/* Creates a dedicated transport, polled by the calling thread. It uses epoll because the
+ * application may wait on the descriptor (see uring_descriptor). For streams, epoll is as fast as
+ * io_uring. */
 static enum henge_status transport_begin(struct henge_messenger *messenger) {
     const struct henge_node *node = messenger->node;
     const struct transport_settings settings = {
@@ -83,13 +83,13 @@ static enum henge_status transport_begin(struct henge_messenger *messenger) {
     return HENGE_OK;
 }
 
-/* With `threads = 0` the calling thread does the runtime's turns anyway. */
+/* With `threads = 0`, the calling thread already polls the runtime's transport, so share it. */
 static enum henge_status transport_share(struct henge_messenger *messenger) {
     struct henge_runtime *runtime = messenger->node->runtime;
     if (program_loop_is_foreign(&runtime->loop)) {
         return HENGE_INVALID;
     }
-    messenger->is_guest = true;
+    messenger->shares_transport = true;
     messenger->transport = runtime->transport;
     messenger->endpoint = messenger->node->endpoint;
     messenger->descriptor = program_loop_descriptor(&runtime->loop);
@@ -117,7 +117,7 @@ static enum henge_status parts_create(struct henge_messenger *messenger, const c
 /* Waits until the runtime's transport has released the closed connections. */
 static void streams_return(struct henge_messenger *messenger) {
     struct henge_runtime *runtime = messenger->node->runtime;
-    for (uint32_t slot = 0; slot < messenger->connections_room; slot++) {
+    for (uint32_t slot = 0; slot < messenger->connections_capacity; slot++) {
         while (messenger->connections[slot] != NULL) {
             if (control_is_open(&runtime->controls)) {
                 program_pause(NS_PER_MS);
@@ -135,13 +135,13 @@ static void messenger_free(struct henge_messenger *messenger) {
         connection_close(messenger, LIST_ITEM(messenger->live.next, struct connection, live),
                          HENGE_GONE);
     }
-    const uint32_t count = messenger->connections_room;
+    const uint32_t count = messenger->connections_capacity;
     if (messenger->inbox != NULL) {
         inbox_close(messenger->inbox, messenger->node->runtime->transport);
     }
-    if (messenger->is_guest) {
+    if (messenger->shares_transport) {
         streams_return(messenger);
-    } else if (messenger->transport != NULL) { /* then it refers to no memory of a connection */
+    } else if (messenger->transport != NULL) { /* releases the connections' buffers */
         transport_destroy(messenger->transport);
     }
     for (uint32_t slot = 0; slot < count; slot++) {
@@ -149,9 +149,9 @@ static void messenger_free(struct henge_messenger *messenger) {
             connection_closed(messenger, messenger->connections[slot]);
         }
     }
-    while (!list_is_empty(&messenger->roomy)) {
-        struct connection *ended = LIST_ITEM(messenger->roomy.next, struct connection, roomy);
-        list_remove(&ended->roomy);
+    while (!list_is_empty(&messenger->writable)) {
+        struct connection *ended = LIST_ITEM(messenger->writable.next, struct connection, writable);
+        list_remove(&ended->writable);
         connection_free(messenger, ended);
     }
     if (messenger->reader != NULL) {
@@ -179,7 +179,7 @@ static enum henge_status messenger_create(struct henge_node *node,
         return HENGE_INVALID;
     }
     if (!runtime_has_loop(node->runtime) && !transport_has_sockets(node->runtime->transport)) {
-        return HENGE_UNSUPPORTED; /* a connection cannot go to another thread */
+        return HENGE_UNSUPPORTED; /* its connections cannot be passed between threads */
     }
     struct henge_messenger *messenger =
         memory_alloc_zeroed(memory, sizeof(*messenger), HENGE_MEMORY_NET);
@@ -202,7 +202,7 @@ static enum henge_status messenger_create(struct henge_node *node,
     list_init(&messenger->unattended);
     list_init(&messenger->sending);
     list_init(&messenger->receiving);
-    list_init(&messenger->roomy);
+    list_init(&messenger->writable);
     enum henge_status status =
         parts_create(messenger, options->name != NULL ? options->name : "messenger");
     if (status == HENGE_OK) {
@@ -238,11 +238,11 @@ enum henge_status henge_messenger_create(struct henge_node *node,
     return status;
 }
 
-/* In a forked child the connections are the parent's, who goes on with them. */
+/* In a forked child, the connections belong to the parent, which keeps using them. */
 void henge_messenger_destroy(struct henge_messenger *messenger) {
     if (messenger->forks == registry_forks()) {
         messenger_free(messenger);
-    } else if (!messenger->is_guest) {
+    } else if (!messenger->shares_transport) {
         transport_close_in_child(messenger->transport);
     }
 }

@@ -3,33 +3,33 @@
  * Each file calls only the files below it.
  *
  *   messenger.c    create, destroy
- *   polling.c      poll, wait; the callbacks of the transport
- *   receiving.c    the next event: what a message from another member means
+ *   polling.c      poll, wait, and the transport's callbacks
+ *   receiving.c    turns received messages into events
  *   redirects.c    resends returned messages, and throttles the connections that return them
  *   links.c        reports and probes members that do not answer
- *   sending.c      the public calls that send: who is meant, and which connection goes there
+ *   sending.c      the public send calls: resolves the target and selects its connection
  *   upkeep.c       closes connections that are idle, broken, or whose member is gone
- *   hints.c        tells the failure detector about members that may have failed
- *   connection.c   the life of a connection: connect, accept, retry, close
- *   handshake.c    the greetings, and the keys that follow from them
+ *   hints.c        notifies the failure detector of members that may have failed
+ *   connection.c   the connection lifecycle: connect, accept, retry, close
+ *   handshake.c    the exchange of hellos, and session key derivation
  *   requests.c     the requests in flight, their deadlines and completion
- *   outbox.c       messages to records, and records to the transport
+ *   outbox.c       packs messages into records, and writes them to the transport
  *   backpressure.c reports that a full queue has drained
- *   yielding.c     gives the CPU to the threads that answer probes
+ *   yielding.c     yields the CPU to the threads that answer probes
  *   input.c        receive buffers
- *   message.c      the header of a message, the greeting
- *   broadcasts.c   messages to all members, which go by gossip
+ *   message.c      encodes message headers and hellos
+ *   broadcasts.c   messages to all members, which travel by gossip
  *
- * The bytes of a connection, after a greeting each way (message.h):
+ * After the handshake (message.h), a connection carries records:
  *
  *     record:  u32 text bytes, u8 part (enum record_part), u8 key id, u16 0, text, tag
  *     text:    whole messages, or one part of a message that is larger than a record
  *
- * The key id is 0, except in the first record after its sender has begun to use another key of the
- * cluster. That key then goes into the key of this direction (seal_session_mix). So a connection
- * outlasts a change of the keys, but not for somebody who has the old key only.
+ * The key ID is 0, except in the first record after the sender has switched to another cluster key.
+ * That key is then mixed into the session key for this direction (seal_session_mix). A connection
+ * therefore survives a key rotation, but an attacker who has only the old key cannot continue it.
  *
- * Everything belongs to the thread that has created the messenger. */
+ * All state is owned by the thread that created the messenger. */
 #ifndef SERVICES_MESSENGER_MESSENGER_INTERNAL_H
 #define SERVICES_MESSENGER_MESSENGER_INTERNAL_H
 
@@ -51,15 +51,15 @@ enum {
     CONNECTIONS_MAX = 32768,
     REQUESTS_MAX = 1 << 20,
     MESSAGE_BYTES_MAX = 1 << 30,
-    RECORD_HEAD_BYTES = 8,
-    /* A record is sent when it has this much of small messages: Linux carries up to 64 KiB over TCP
-     * in one piece. A message of 64 KiB is still one record. */
+    RECORD_HEADER_BYTES = 8,
+    /* A record of small messages is sent when it reaches this size, because Linux handles up to 64
+     * KiB of TCP data as one unit. A message of 64 KiB is still a single record. */
     RECORD_FULL_BYTES = 60 * 1024,
     BLOCK_BYTES = 66 * 1024,
-    RECORD_TEXT_MAX = BLOCK_BYTES - RECORD_HEAD_BYTES - SEAL_RECORD_TAG_BYTES,
+    RECORD_TEXT_MAX = BLOCK_BYTES - RECORD_HEADER_BYTES - SEAL_RECORD_TAG_BYTES,
     RECEIVED_RECORD_MAX = 128 * 1024, /* other versions send larger ones */
     INPUT_BYTES = 2 * RECEIVED_RECORD_MAX,
-    GREETING_FRAME_BYTES_MAX = 2 + SEAL_OVERHEAD_BYTES + GREETING_PAYLOAD_BYTES_MAX,
+    HELLO_FRAME_BYTES_MAX = 2 + SEAL_OVERHEAD_BYTES + HELLO_PAYLOAD_BYTES_MAX,
     /* A messenger's memory follows its traffic, not its number of connections. While it uses less
      * than these amounts, a connection gets buffers that are large enough for full speed. Beyond
      * them, it gets only what its current messages need. */
@@ -68,24 +68,24 @@ enum {
     INPUT_BYTES_MIN = 2 * 1024
 };
 
-/* A small message costs some 20 ns, of which calls would be half. So what is done for each one is
- * compiled as one function, which calls what is done now and then. */
-#define FOR_EACH_MESSAGE __attribute__((flatten))
-#define NOW_AND_THEN __attribute__((noinline))
+/* A small message costs about 20 ns, half of which would be call overhead. The per-message path is
+ * therefore flattened into one function, with the slow paths kept out of line. */
+#define HOT_PATH __attribute__((flatten))
+#define SLOW_PATH __attribute__((noinline))
 
 enum record_part { RECORD_WHOLE = 0, RECORD_PART, RECORD_LAST_PART };
 
-/* One record on its way out. */
+/* One outgoing record. */
 struct block {
     struct block *next;
-    uint64_t number;          /* of its connection, from 1 */
-    uint32_t text_room;       /* RECORD_TEXT_MAX in a full-size block */
+    uint64_t number;          /* within its connection, from 1 */
+    uint32_t text_capacity;   /* RECORD_TEXT_MAX in a full-size block */
     uint32_t text_bytes;      /* until it is sealed */
     uint32_t withdrawn_bytes; /* of the text: removed when it is sealed */
     uint32_t part;            /* enum record_part */
     uint32_t bytes;           /* of the sealed record */
     uint32_t written;
-    uint64_t requests; /* that end in it */
+    uint64_t requests; /* the number of requests that end in it */
     uint8_t record[];
 };
 
@@ -94,35 +94,37 @@ static inline uint64_t blocks_of(uint64_t bytes) {
     return (bytes + RECORD_TEXT_MAX - 1) / RECORD_TEXT_MAX;
 }
 
-/* Of a connection's last block, or NULL: does it take so many bytes of whole messages? */
-static inline bool block_has_room(const struct block *block, uint64_t bytes) {
+/* Returns true if `block`, a connection's last block or NULL, can take `bytes` more of whole
+ * messages. */
+static inline bool block_has_space(const struct block *block, uint64_t bytes) {
     return block != NULL && block->bytes == 0 && block->part == RECORD_WHOLE &&
-           block->text_bytes < RECORD_FULL_BYTES && bytes <= block->text_room - block->text_bytes;
+           block->text_bytes < RECORD_FULL_BYTES &&
+           bytes <= block->text_capacity - block->text_bytes;
 }
 
 enum connection_state {
     CONNECTION_CONNECTING = 0,
-    CONNECTION_GREETING, /* client: the other's greeting has not come */
-    CONNECTION_RETRYING, /* client: the server has closed during the handshake */
+    CONNECTION_HANDSHAKING, /* client: waiting for the server's hello */
+    CONNECTION_RETRYING,    /* client: the server has closed during the handshake */
     CONNECTION_OPEN,
     CONNECTION_CLOSING
 };
 
 struct connection {
     uint32_t stream; /* its slot is the connection's index */
-    uint32_t serial; /* of a server: the high half of the ids of its requests */
+    uint32_t serial; /* server: the high half of its request IDs */
     enum connection_state state;
     bool is_server;
     uint16_t service; /* of the server */
 
-    /* The other member. */
+    /* The peer. */
     char name[HENGE_NAME_BYTES];
     uint64_t generation;
-    uint64_t run;                 /* in its greeting */
-    struct henge_address address; /* the client's: where it connects to */
-    uint32_t slot; /* in the view of messenger.view_number; HENGE_NO_SLOT: it was not in it */
+    uint64_t run;                 /* from its hello */
+    struct henge_address address; /* client: the address that it connects to */
+    uint32_t slot; /* in view messenger.view_number, or HENGE_NO_SLOT if absent from it */
 
-    /* From its greeting. */
+    /* From the peer's hello. */
     uint8_t features;
     uint8_t inbox;
     uint16_t messenger_id;
@@ -130,68 +132,67 @@ struct connection {
     /* The client's handshake. */
     uint32_t retries;
     uint32_t failures;   /* weighted count of the attempts that the server may have refused */
-    uint64_t attempt_ns; /* when it connected; once it has greeted, when it did that */
-    bool has_greeted_late;
+    uint64_t attempt_ns; /* when it started connecting, and later when it sent its hello */
+    bool was_hello_late;
     uint64_t retry_ns;
 
-    struct seal_offer offer; /* until the greeting */
+    struct seal_offer offer; /* until the handshake completes */
     struct seal_session session;
-    uint64_t own_key,
-        peer_key; /* fingerprints of the cluster's keys that each side has shown last */
-    uint8_t greeting_out[GREETING_FRAME_BYTES_MAX];
-    uint32_t greeting_bytes, greeting_written;
+    uint64_t own_key, peer_key; /* fingerprints of the cluster key that each side used last */
+    uint8_t hello_out[HELLO_FRAME_BYTES_MAX];
+    uint32_t hello_bytes, hello_written;
 
-    struct block *out_first; /* the transport writes this one, if is_writing */
+    struct block *out_first; /* being written by the transport, if is_writing */
     struct block *out_last;
     uint64_t blocks_made;
-    uint64_t blocks_begun; /* their bytes may have left */
+    uint64_t blocks_begun; /* their bytes may have been sent */
     uint64_t unsent_bytes;
     bool is_writing;
-    bool cannot_write; /* the other side takes nothing more; what it has sent is still read */
-    bool wants_room;   /* a call has returned HENGE_FULL */
-    bool is_held_up;   /* its input waits until there is room for answers */
+    bool cannot_write;    /* the peer accepts no more data, but its remaining input is still read */
+    bool wants_writable;  /* a call has returned HENGE_FULL */
+    bool is_input_paused; /* its input is paused until the queue has space for replies */
 
     /* redirects.c */
     struct connection *throttled_by; /* the overfull queue that it waits for, or NULL */
-    bool owes_room;                  /* the throttle has made a call return HENGE_FULL */
+    bool owes_writable;              /* the throttle has made a call return HENGE_FULL */
     bool has_throttled;              /* other connections may be waiting for this one */
 
     uint64_t received_bytes; /* since it was opened */
     uint8_t *in;
-    uint32_t in_room;
+    uint32_t in_capacity;
     uint32_t in_start;
     uint32_t in_end;
-    uint32_t text_end; /* of the open record, which begins at in_start; 0 = none */
+    uint32_t text_end; /* end of the decrypted record at in_start; 0 = none */
     bool is_reading;
-    uint8_t *large; /* a message that comes in parts */
+    uint8_t *large; /* reassembles a message that spans records */
     uint64_t large_bytes;
-    uint64_t large_room;
+    uint64_t large_capacity;
     uint64_t large_wanted;
 
     /* upkeep.c */
     uint32_t quiet_ticks;
     uint64_t blocks_seen; /* blocks_made at the last tick */
-    uint64_t ping_block;  /* of the ping that is unanswered; 0 = none */
+    uint64_t ping_block;  /* the block of the outstanding ping; 0 = none */
     bool was_unresponsive;
-    bool is_authenticated; /* a record of the other side has been decrypted */
+    bool is_authenticated; /* a record from the peer has been decrypted */
 
     uint16_t tried_service; /* links.c: the service that a trial asks for */
 
     /* hints.c */
     uint64_t received_at_tick;
     uint32_t silent_ticks;
-    bool has_timed_out; /* a request has, since the last input or hint */
+    bool has_timed_out; /* a request has timed out since the last input or hint */
 
     /* Requests that have timed out or were cancelled, and may still be answered: requests.c. */
     uint64_t abandoned_count;
     uint32_t abandoned_sum; /* of their numbers */
-    uint64_t abandoned_id;  /* at most the oldest one's; 0 = none */
+    uint64_t abandoned_id;  /* a lower bound on their IDs; 0 = none */
 
     struct list_link live;      /* messenger.live */
     struct list_link retrying;  /* messenger.retrying */
     struct list_link sending;   /* messenger.sending: has something to write */
     struct list_link receiving; /* messenger.receiving or .unattended: has unprocessed input */
-    struct list_link roomy;     /* messenger.roomy: HENGE_MESSAGE_ROOM is due */
+    struct list_link writable;  /* messenger.writable: HENGE_MESSAGE_WRITABLE is due */
     struct list_link requests;  /* its requests: request.link */
     struct list_link overdue;   /* those past their deadline, by input_mark: request.due */
 };
@@ -203,7 +204,7 @@ struct request {
     enum henge_status status; /* once ended */
     struct connection *connection;
     struct list_link link; /* connection.requests, messenger.ended or messenger.free_requests */
-    uint64_t block;        /* of the connection: the first with bytes of it */
+    uint64_t block;        /* the first of the connection's blocks that contains it */
     uint32_t offset;       /* in the text of that block */
     void *context;
     uint64_t deadline_ns;
@@ -231,30 +232,31 @@ struct henge_messenger {
     uint32_t forks; /* registry_forks of its process */
     struct henge_reader *reader;
     struct inbox *inbox;
-    /* Its own; with `threads = 0` the runtime's, whose turns are those of henge_runtime_poll. */
+    /* A dedicated transport, or with `threads = 0` the runtime's, which henge_runtime_poll
+     * drives. */
     struct transport *transport;
-    bool is_guest;
+    bool shares_transport;
     struct transport_sink sink;
     int descriptor; /* the transport's */
     uint32_t endpoint;
-    struct seal_sender sender; /* nonces of greetings */
-    struct seal_run run;       /* in greetings: io/crypto/seal.h */
+    struct seal_sender sender; /* nonces for hellos */
+    struct seal_run run;       /* sent in hellos: io/crypto/seal.h */
     uint64_t generation;       /* of the node */
     uint64_t slice_checked_ns; /* core/threads/priority.h */
     uint64_t busy_bytes;       /* of records since the last check */
-    uint64_t view_number;      /* the connections were compared with this view */
+    uint64_t view_number;      /* the view that the connections were last checked against */
 
-    struct connection **connections; /* by slot of the stream; grows */
-    uint32_t connections_room;
+    struct connection **connections; /* indexed by stream slot; grows */
+    uint32_t connections_capacity;
     struct list_link live; /* the connections that are not CLOSING */
     uint32_t live_count;
     struct map by_member;           /* target_key -> stream that was opened to it */
-    struct connection *last_target; /* the last that was found in by_member, or NULL */
+    struct connection *last_target; /* caches the last by_member lookup, or NULL */
     struct map by_serial;           /* serial of a server -> its stream */
-    struct connection *last_source; /* the last that was found in by_serial, or NULL */
+    struct connection *last_source; /* caches the last by_serial lookup, or NULL */
     uint32_t last_serial;
-    struct map inbox_of_member; /* target_key -> `inbox` for the next greeting to it */
-    struct list_link retrying, sending, receiving, roomy;
+    struct map inbox_of_member; /* target_key -> `inbox` for the next hello */
+    struct list_link retrying, sending, receiving, writable;
     /* Clients with input but no requests. It cannot contain events, so polling processes it: an
      * application that only sends need not take events. */
     struct list_link unattended;
@@ -263,12 +265,12 @@ struct henge_messenger {
     uint64_t tick_ns;        /* of upkeep.c; meaningful while there are live connections */
     uint64_t hints_ns;       /* the next tick of hints.c; 0: none */
     uint64_t links_ns;       /* the next tick of links.c */
-    uint64_t probing_ns;     /* until when it probes, after a failure; 0: it does not */
+    uint64_t probing_ns;     /* probe until this time, after a failure; 0 = not probing */
     uint16_t probed_service; /* of the connection that failed last */
     uint64_t input_bytes;    /* of the receive buffers above INPUT_BYTES_MIN */
 
-    /* Full-size blocks. As many stay as a full queue needs: new pages for each block cost more than
-     * its copy. */
+    /* A pool of full-size blocks. It keeps enough for a full queue, because faulting in new pages
+     * costs more than copying a block. */
     struct block *free_blocks;
     uint64_t free_blocks_count;
     uint64_t used_blocks_count;
@@ -285,9 +287,9 @@ struct henge_messenger {
 
     struct messenger_broadcasts *broadcasts; /* broadcasts.c; NULL: not used yet */
 
-    /* Of the last event: released by the next call. */
+    /* The payload of the last event, which the next call releases. */
     uint8_t *lent;
-    uint64_t lent_room;
+    uint64_t lent_capacity;
 
     struct keys_copy keys;
     struct aead aead;
@@ -298,7 +300,7 @@ static inline const struct seal_keyring *messenger_keyring(struct henge_messenge
 }
 
 /* connection.c */
-/* Connects to a member. NULL: connections_max are open, or there is no memory. */
+/* Connects to a member. Returns NULL if connections_max are open, or if out of memory. */
 struct connection *connection_open(struct henge_messenger *messenger,
                                    const struct henge_member *member, uint16_t service);
 /* Identifies a client's connection in by_member and inbox_of_member. */
@@ -308,23 +310,23 @@ static inline uint64_t target_key(uint32_t slot, uint16_t service) {
 static inline uint64_t connection_key(const struct connection *connection) {
     return target_key(connection->slot, connection->service);
 }
-/* Another member has connected. Takes the descriptor. */
+/* Accepts a connection from another member, and takes ownership of its descriptor. */
 void connection_accept(struct henge_messenger *messenger, const struct inbox_connection *accepted,
                        const struct henge_view *view);
-/* Ends its requests with the status; the transport lets go of the stream later. */
+/* Fails its requests with `status`. The transport releases the stream later. */
 void connection_close(struct henge_messenger *messenger, struct connection *connection,
                       enum henge_status status);
-/* The transport has let go of it. */
+/* Called when the transport has released the stream. */
 void connection_closed(struct henge_messenger *messenger, struct connection *connection);
 void connection_free(struct henge_messenger *messenger, struct connection *connection);
-/* NULL: there is no such stream any more. */
+/* Returns NULL if the stream no longer exists. */
 struct connection *connection_find(const struct henge_messenger *messenger, uint32_t stream);
 void connection_connected(struct henge_messenger *messenger, struct connection *connection);
-/* The stream has reached its end, or has failed. */
+/* Called when the stream has reached end of file, or has failed. */
 void connection_lost(struct henge_messenger *messenger, struct connection *connection);
 /* Starts the retries that are due. */
 void connections_retry(struct henge_messenger *messenger, uint64_t now_ns);
-/* TIME_NEVER: none is waiting. */
+/* Returns TIME_NEVER if no retry is pending. */
 uint64_t connections_retry_deadline(const struct henge_messenger *messenger);
 /* Calls input_read, and closes the connection if that fails. */
 void connection_read(struct henge_messenger *messenger, struct connection *connection);
@@ -337,8 +339,8 @@ void connection_check(struct henge_messenger *messenger, struct connection *conn
                       const struct henge_view *view);
 
 /* backpressure.c */
-/* Its queue is no longer full. */
-void connection_has_room(struct henge_messenger *messenger, struct connection *connection);
+/* Called when the connection's queue is no longer full. */
+void connection_drained(struct henge_messenger *messenger, struct connection *connection);
 
 /* yielding.c */
 /* Yields if a henge thread is waiting for the CPU, then runs the messenger's own transport. */
@@ -347,24 +349,24 @@ void yield_and_wait(struct henge_messenger *messenger, uint64_t now_ns, uint64_t
 void yield_after_record(struct henge_messenger *messenger, uint32_t bytes);
 
 /* handshake.c */
-/* Builds this side's greeting in connection.greeting_out. */
+/* Builds this side's hello in connection.hello_out. */
 void handshake_begin(struct henge_messenger *messenger, struct connection *connection);
-/* Derives the keys from the other side's greeting. False: it is not acceptable. */
+/* Derives the session keys from the peer's hello. Returns false if it is unacceptable. */
 bool handshake_finish(struct henge_messenger *messenger, struct connection *connection,
-                      const struct greeting *greeting, uint8_t key_id);
+                      const struct hello *hello, uint8_t key_id);
 enum handshake_result { HANDSHAKE_DONE, HANDSHAKE_INCOMPLETE, HANDSHAKE_FAILED };
-/* Client: takes the server's greeting from the input, and finishes the handshake. */
+/* Client: consumes the server's hello from the input, and finishes the handshake. */
 enum handshake_result handshake_receive(struct henge_messenger *messenger,
                                         struct connection *connection);
 
 /* input.c */
-/* Begins to read, when all whole records of the input have been looked at. This invalidates
- * pointers into the input. False: out of memory. */
+/* Starts the next read, once all complete records have been processed. This invalidates pointers
+ * into the input. Returns false if out of memory. */
 bool input_read(struct henge_messenger *messenger, struct connection *connection);
 void input_free(struct henge_messenger *messenger, struct connection *connection);
 
 /* hints.c */
-/* The other side has closed, reset or refused the connection. */
+/* Called when the peer has closed, reset or refused the connection. */
 void hints_connection_failed(struct henge_messenger *messenger,
                              const struct connection *connection);
 void hints_tick(struct henge_messenger *messenger, uint64_t now_ns);
@@ -372,7 +374,7 @@ void hints_tick(struct henge_messenger *messenger, uint64_t now_ns);
 /* links.c */
 #define LINKS_PROBING_NS (10 * NS_PER_S)
 /* A trial connection only tests the path to a member. It is filed under a service that a watched
- * messenger never uses. It also greets with another messenger ID, so that the server closes the
+ * messenger never uses. Its hello also has a different messenger ID, so that the server closes the
  * previous trial, whose FIN may never arrive, and not the messenger's regular connection. */
 enum { LINKS_TRIAL_SERVICE = HENGE_SERVICE_DAEMON, LINKS_TRIAL_ID_BIT = 0x8000 };
 
@@ -417,8 +419,9 @@ void connections_tick(struct henge_messenger *messenger, uint64_t now_ns);
 void connection_ping(struct henge_messenger *messenger, struct connection *connection);
 /* The server has answered a ping. */
 void connection_ponged(struct henge_messenger *messenger, struct connection *connection);
-/* Compares the connections with a view that was not seen before. Inside a section. */
-void messenger_look(struct henge_messenger *messenger, const struct henge_view *view);
+/* Checks the connections against the view, if it is new. Call it inside a read-side critical
+ * section. */
+void messenger_check_view(struct henge_messenger *messenger, const struct henge_view *view);
 /* Call it before request_begin when last_id has reached wrap_check_id. May close connections. */
 void requests_check_wrap(struct henge_messenger *messenger);
 
@@ -431,39 +434,40 @@ struct payload {
 };
 /* Adds a message. A large one may be written before the call returns. */
 enum henge_status outbox_add_split(struct henge_messenger *messenger, struct connection *connection,
-                                   const struct messenger_header *head, struct payload payload);
+                                   const struct messenger_header *header, struct payload payload);
 /* The same for a payload that consists of `name`, unless that is NULL, and `payload`. */
 static inline enum henge_status outbox_add(struct henge_messenger *messenger,
                                            struct connection *connection,
-                                           const struct messenger_header *head,
+                                           const struct messenger_header *header,
                                            const char name[HENGE_NAME_BYTES], const void *payload) {
-    return outbox_add_split(messenger, connection, head,
+    return outbox_add_split(messenger, connection, header,
                             (struct payload){name, name != NULL ? HENGE_NAME_BYTES : 0, payload});
 }
-/* The same if the last record has room for it, as it has for most. False: nothing was added. */
-static inline bool outbox_append(struct connection *connection, const struct messenger_header *head,
-                                 struct payload payload) {
+/* Fast path: appends the message if it fits in the last record, as most do. Returns false
+ * otherwise. */
+static inline bool outbox_append(struct connection *connection,
+                                 const struct messenger_header *header, struct payload payload) {
     struct block *block = connection->out_last;
-    const uint64_t bytes = message_bytes(head);
-    if (!block_has_room(block, bytes) || payload.rest == NULL ||
+    const uint64_t bytes = message_bytes(header);
+    if (!block_has_space(block, bytes) || payload.rest == NULL ||
         list_is_empty(&connection->sending)) {
         return false;
     }
-    uint8_t *to = block->record + RECORD_HEAD_BYTES + block->text_bytes;
+    uint8_t *to = block->record + RECORD_HEADER_BYTES + block->text_bytes;
     block->text_bytes += (uint32_t)bytes;
     connection->unsent_bytes += bytes;
     store_u64(to + bytes - 8, 0); /* some of these may be padding */
-    message_head_write(head, to);
-    to += message_head_bytes(head);
+    messenger_header_write(header, to);
+    to += messenger_header_bytes(header);
     if (payload.prefix_bytes > 0) {
         memcpy(to, payload.prefix, payload.prefix_bytes);
     }
-    memcpy(to + payload.prefix_bytes, payload.rest, head->payload_bytes - payload.prefix_bytes);
+    memcpy(to + payload.prefix_bytes, payload.rest, header->payload_bytes - payload.prefix_bytes);
     return true;
 }
 /* Removes a request from the queue, so that it is never sent. Its block must not be sealed. */
 void outbox_withdraw(struct henge_messenger *messenger, const struct request *request);
-/* Starts writing the greeting or the queued records, unless a write is in progress. */
+/* Starts writing the hello or the queued records, unless a write is in progress. */
 void outbox_write(struct henge_messenger *messenger, struct connection *connection);
 void outbox_written(struct henge_messenger *messenger, struct connection *connection,
                     uint32_t bytes);
@@ -477,49 +481,49 @@ void blocks_free(struct henge_messenger *messenger);
 void requests_wrap_check_schedule(struct henge_messenger *messenger, uint64_t abandoned_id);
 bool requests_init(struct henge_messenger *messenger);
 void requests_deinit(struct henge_messenger *messenger);
-/* NULL: requests_max are under way. */
+/* Returns NULL if requests_max are in flight. */
 struct request *request_begin(struct henge_messenger *messenger, uint64_t deadline_ns,
                               void *context);
-/* Its message, of this size, has just been added to the connection. */
+/* Call it right after adding the request's message, of `bytes`, to the connection. */
 void request_attach(struct request *request, struct connection *connection, uint64_t bytes);
-/* The request whose id has this low half. NULL: there is none. */
+/* Returns the request whose ID has this low half, or NULL. */
 struct request *request_find(const struct henge_messenger *messenger, uint32_t number);
-/* No longer waits for the reply to a request that is sent, or will be. */
+/* Stops waiting for the reply to a request that has been sent, or will be. */
 void request_abandon(struct henge_messenger *messenger, const struct request *request);
-/* A reply has come for such a request. */
+/* Called when the reply to an abandoned request arrives. */
 void request_answered_late(struct connection *connection, uint32_t number);
-/* Its event is due. */
+/* Queues the request's completion event. */
 void request_end(struct henge_messenger *messenger, struct request *request,
                  enum henge_status status, bool in_doubt);
-/* Its event has been given, or is not wanted. */
+/* Frees the request once its event has been delivered, or is not wanted. */
 void request_release(struct henge_messenger *messenger, struct request *request);
 void requests_end_all(struct henge_messenger *messenger, struct connection *connection,
                       enum henge_status status);
 void requests_expire(struct henge_messenger *messenger, uint64_t now_ns);
-/* All whole records that the connection has received are processed. */
+/* Call it once all complete records received on the connection have been processed. */
 void requests_expire_overdue(struct henge_messenger *messenger, struct connection *connection);
-/* TIME_NEVER: there are none. */
+/* Returns TIME_NEVER if no request is in flight. */
 uint64_t requests_deadline(const struct henge_messenger *messenger);
 
 /* redirects.c */
-/* `source` has returned a message; sends it to the member that is said to own the key. `head` is
- * the original one. `request` is NULL for a message that needs no answer. */
-void message_send_on(struct henge_messenger *messenger, struct connection *source,
-                     struct request *request, struct messenger_header head,
-                     const char owner[HENGE_NAME_BYTES], const void *payload);
+/* Forwards a message that `source` has returned to the owner that it named. `header` is the
+ * original header. `request` is NULL for a one-way message. */
+void message_redirect(struct henge_messenger *messenger, struct connection *source,
+                      struct request *request, struct messenger_header header,
+                      const char owner[HENGE_NAME_BYTES], const void *payload);
 
 /* sending.c */
 /* The connection to a member; opens one if there is none. Inside a read-side critical section. */
 enum henge_status connection_to(struct henge_messenger *messenger, const struct henge_view *view,
                                 uint32_t slot, uint64_t generation, uint16_t service,
                                 struct connection **connection_out);
-/* Backpressure: true from when the queue reaches its limit until connection_has_room. */
+/* Backpressure: true from when the queue reaches its limit until connection_drained. */
 static inline bool connection_is_full(const struct henge_messenger *messenger,
                                       struct connection *connection) {
     if (connection->unsent_bytes >= messenger->settings.queue_bytes_max) {
-        connection->wants_room = true;
+        connection->wants_writable = true;
     }
-    return connection->wants_room;
+    return connection->wants_writable;
 }
 
 /* receiving.c: processes the input of messenger.unattended. */
@@ -527,20 +531,21 @@ void receive_unattended(struct henge_messenger *messenger);
 
 /* polling.c */
 struct transport_sink messenger_sink(struct henge_messenger *messenger);
-/* The payload of the last event is not used any more. */
+/* Releases the payload of the last event. */
 static inline void messenger_unlend(struct henge_messenger *messenger) {
     if (messenger->lent != NULL) {
-        memory_release(messenger->memory, messenger->lent, messenger->lent_room, HENGE_MEMORY_NET);
+        memory_release(messenger->memory, messenger->lent, messenger->lent_capacity,
+                       HENGE_MEMORY_NET);
         messenger->lent = NULL;
     }
 }
 
 /* broadcasts.c */
-/* This messenger gets broadcasts from now on, unless waiting_max is 0. */
+/* Subscribes the messenger to broadcasts, unless waiting_max is 0. */
 enum henge_status broadcasts_subscribe(struct henge_messenger *messenger, uint64_t waiting_max);
 void broadcasts_free(struct henge_messenger *messenger);
 bool broadcasts_are_waiting(const struct henge_messenger *messenger);
-/* Once there are messenger.broadcasts. False: there is no event of them. */
+/* Requires messenger.broadcasts. Returns false if there is no broadcast event. */
 bool broadcasts_next(struct henge_messenger *messenger, struct henge_message_event *event_out);
 
 #endif

@@ -1,10 +1,10 @@
-/* services/messenger/outbox.c - messages to records, and records to the transport.
+/* services/messenger/outbox.c - packs messages into records, and writes records to the transport.
  *
- * Messages are copied into the last block of the connection. A block is sealed when it is about to
- * be written: when the thread polls, or when the next message does not fit. So a thread that sends
- * much uses the same few blocks again and again, which stay in its cache. A messenger that has
- * FULL_BLOCKS_SHARED of them in use continues with smaller ones, so that a message to each of
- * thousands of members does not take a full block each.
+ * Messages are copied into the connection's last block. A block is sealed just before it is
+ * written: when the thread polls, or when the next message does not fit. A busy sender therefore
+ * reuses the same few blocks, which stay in its cache. A messenger with FULL_BLOCKS_SHARED of them
+ * in use switches to smaller ones, so that sending to thousands of members does not take a full
+ * block for each.
  *
  * A message that fills a record skips that copy if nothing is queued ahead of it: it is encrypted
  * straight from the caller's buffers and written, for as long as the socket accepts its records.
@@ -19,25 +19,26 @@
 enum { SMALL_TEXT_BYTES_MIN = 256 };
 
 static uint8_t *text_of(struct block *block) {
-    return block->record + RECORD_HEAD_BYTES;
+    return block->record + RECORD_HEADER_BYTES;
 }
 
 /* Blocks. */
 
-static size_t block_bytes(uint32_t text_room) {
-    return sizeof(struct block) + RECORD_HEAD_BYTES + text_room + SEAL_RECORD_TAG_BYTES;
+static size_t block_bytes(uint32_t text_capacity) {
+    return sizeof(struct block) + RECORD_HEADER_BYTES + text_capacity + SEAL_RECORD_TAG_BYTES;
 }
 
-static struct block *block_make(struct henge_messenger *messenger, uint32_t text_room) {
-    struct block *block = memory_alloc(messenger->memory, block_bytes(text_room), HENGE_MEMORY_NET);
+static struct block *block_make(struct henge_messenger *messenger, uint32_t text_capacity) {
+    struct block *block =
+        memory_alloc(messenger->memory, block_bytes(text_capacity), HENGE_MEMORY_NET);
     if (block != NULL) {
-        block->text_room = text_room;
+        block->text_capacity = text_capacity;
     }
     return block;
 }
 
 static void block_release(struct henge_messenger *messenger, struct block *block) {
-    memory_release(messenger->memory, block, block_bytes(block->text_room), HENGE_MEMORY_NET);
+    memory_release(messenger->memory, block, block_bytes(block->text_capacity), HENGE_MEMORY_NET);
 }
 
 static void block_keep(struct henge_messenger *messenger, struct block *block) {
@@ -67,7 +68,7 @@ static struct block *block_take(struct henge_messenger *messenger) {
 }
 
 static void block_give(struct henge_messenger *messenger, struct block *block) {
-    const bool is_full_size = block->text_room == RECORD_TEXT_MAX;
+    const bool is_full_size = block->text_capacity == RECORD_TEXT_MAX;
     messenger->used_blocks_count -= is_full_size;
     if (is_full_size &&
         messenger->free_blocks_count * BLOCK_BYTES <= messenger->settings.queue_bytes_max) {
@@ -83,14 +84,14 @@ void blocks_free(struct henge_messenger *messenger) {
     }
 }
 
-/* The block in which a message of this size begins. Further ones that it needs are reserved. Small
- * blocks double with the queue. NULL: no memory. */
+/* Returns the first block for a message of this size, and reserves any others that it needs. Small
+ * blocks double in size with the queue. Returns NULL if out of memory. */
 static struct block *block_for(struct henge_messenger *messenger,
                                const struct connection *connection, uint64_t bytes) {
-    uint64_t room = bytes > connection->unsent_bytes ? bytes : connection->unsent_bytes;
-    room = room > SMALL_TEXT_BYTES_MIN ? room : SMALL_TEXT_BYTES_MIN;
-    if (messenger->used_blocks_count >= FULL_BLOCKS_SHARED && room < RECORD_FULL_BYTES) {
-        return block_make(messenger, (uint32_t)room);
+    uint64_t capacity = bytes > connection->unsent_bytes ? bytes : connection->unsent_bytes;
+    capacity = capacity > SMALL_TEXT_BYTES_MIN ? capacity : SMALL_TEXT_BYTES_MIN;
+    if (messenger->used_blocks_count >= FULL_BLOCKS_SHARED && capacity < RECORD_FULL_BYTES) {
+        return block_make(messenger, (uint32_t)capacity);
     }
     return blocks_reserve(messenger, blocks_of(bytes)) ? block_take(messenger) : NULL;
 }
@@ -128,24 +129,24 @@ static void queue_shrunk(struct henge_messenger *messenger, struct connection *c
     if (connection->unsent_bytes > messenger->settings.queue_bytes_max / 2) {
         return;
     }
-    if (connection->wants_room) {
-        connection_has_room(messenger, connection);
+    if (connection->wants_writable) {
+        connection_drained(messenger, connection);
     }
-    if (connection->is_held_up) {
-        connection->is_held_up = false;
+    if (connection->is_input_paused) {
+        connection->is_input_paused = false;
         list_insert_last(&messenger->receiving, &connection->receiving);
     }
 }
 
 /* Withdrawing. */
 
-/* Of a message in an unsealed block. */
+/* Returns the size of a message in an unsealed block. */
 static uint64_t bytes_at(struct block *block, uint32_t offset) {
-    struct messenger_header head;
+    struct messenger_header header;
     const bool is_valid =
-        message_head_read(text_of(block) + offset, block->text_bytes - offset, &head);
+        messenger_header_read(text_of(block) + offset, block->text_bytes - offset, &header);
     ASSERT(is_valid);
-    return message_bytes(&head);
+    return message_bytes(&header);
 }
 
 void outbox_withdraw(struct henge_messenger *messenger, const struct request *request) {
@@ -173,7 +174,7 @@ void outbox_withdraw(struct henge_messenger *messenger, const struct request *re
 
 /* Records. */
 
-NOW_AND_THEN static void drop_withdrawn(struct connection *connection, struct block *block) {
+SLOW_PATH static void drop_withdrawn(struct connection *connection, struct block *block) {
     uint8_t *text = text_of(block);
     uint32_t kept = 0;
     for (uint32_t offset = 0; offset < block->text_bytes;) {
@@ -198,9 +199,9 @@ static void record_begin(struct henge_messenger *messenger, struct connection *c
         connection->own_key = key->fingerprint;
         key_id = key->id;
     }
-    const uint32_t head[2] = {htole32(block->text_bytes), htole32(block->part | key_id << 8)};
-    memcpy(block->record, head, sizeof(head));
-    block->bytes = RECORD_HEAD_BYTES + block->text_bytes +
+    const uint32_t header[2] = {htole32(block->text_bytes), htole32(block->part | key_id << 8)};
+    memcpy(block->record, header, sizeof(header));
+    block->bytes = RECORD_HEADER_BYTES + block->text_bytes +
                    (uint32_t)seal_session_tag_bytes(&connection->session);
     connection->blocks_begun = block->number;
 }
@@ -211,7 +212,7 @@ static void seal(struct henge_messenger *messenger, struct connection *connectio
         drop_withdrawn(connection, block);
     }
     record_begin(messenger, connection, block);
-    seal_session_close(&connection->session, block->record, RECORD_HEAD_BYTES, text_of(block),
+    seal_session_close(&connection->session, block->record, RECORD_HEADER_BYTES, text_of(block),
                        block->text_bytes);
 }
 
@@ -237,15 +238,15 @@ static void records_write(struct henge_messenger *messenger, struct connection *
     }
 }
 
-/* What is left of the greeting goes first. */
+/* The rest of the hello is written first. */
 void outbox_write(struct henge_messenger *messenger, struct connection *connection) {
-    const uint32_t left = connection->greeting_bytes - connection->greeting_written;
+    const uint32_t left = connection->hello_bytes - connection->hello_written;
     if (left == 0) {
         records_write(messenger, connection);
     } else if (!connection->is_writing) {
         connection->is_writing = true;
         stream_write(messenger->transport, connection->stream,
-                     connection->greeting_out + connection->greeting_written, left);
+                     connection->hello_out + connection->hello_written, left);
     }
 }
 
@@ -288,8 +289,7 @@ static size_t pieces_take(struct aead_piece message[MESSAGE_PIECES], size_t byte
 
 static bool can_write_now(const struct connection *connection, const struct block *block) {
     return connection->state == CONNECTION_OPEN && !connection->is_writing &&
-           connection->greeting_written == connection->greeting_bytes &&
-           connection->out_first == block;
+           connection->hello_written == connection->hello_bytes && connection->out_first == block;
 }
 
 /* Appends the next `bytes` of a message to the last block, which may be written and released. */
@@ -305,24 +305,24 @@ static void block_fill(struct henge_messenger *messenger, struct connection *con
         return;
     }
     record_begin(messenger, connection, block);
-    seal_session_close_from(&connection->session, block->record, RECORD_HEAD_BYTES, text_of(block),
-                            bytes, pieces, count);
+    seal_session_close_from(&connection->session, block->record, RECORD_HEADER_BYTES,
+                            text_of(block), bytes, pieces, count);
     records_write(messenger, connection);
 }
 
 enum henge_status outbox_add_split(struct henge_messenger *messenger, struct connection *connection,
-                                   const struct messenger_header *head, struct payload payload) {
+                                   const struct messenger_header *header, struct payload payload) {
     static const uint8_t zeros[8];
-    const uint64_t bytes = message_bytes(head);
-    uint8_t header[MESSAGE_HEAD_BYTES_MAX];
+    const uint64_t bytes = message_bytes(header);
+    uint8_t encoded[MESSENGER_HEADER_BYTES_MAX];
     struct aead_piece message[MESSAGE_PIECES] = {
-        {header, message_head_bytes(head)},
+        {encoded, messenger_header_bytes(header)},
         {payload.prefix, payload.prefix_bytes},
-        {payload.rest, head->payload_bytes - payload.prefix_bytes},
-        {zeros, message_padded(head->payload_bytes) - head->payload_bytes}};
-    if (!block_has_room(connection->out_last, bytes)) {
+        {payload.rest, header->payload_bytes - payload.prefix_bytes},
+        {zeros, message_padded(header->payload_bytes) - header->payload_bytes}};
+    if (!block_has_space(connection->out_last, bytes)) {
         if (connection->unsent_bytes + bytes >= RECORD_FULL_BYTES) {
-            outbox_write(messenger, connection); /* what is full leaves the cache otherwise */
+            outbox_write(messenger, connection); /* while the full block is still in the cache */
         }
         struct block *block = block_for(messenger, connection, bytes);
         if (block == NULL) {
@@ -330,10 +330,10 @@ enum henge_status outbox_add_split(struct henge_messenger *messenger, struct con
         }
         block_append(connection, block);
         if (connection->is_writing) {
-            yield_after_record(messenger, block->text_room);
+            yield_after_record(messenger, block->text_capacity);
         }
     }
-    message_head_write(head, header);
+    messenger_header_write(header, encoded);
     connection->unsent_bytes += bytes;
     uint64_t left = bytes;
     for (; left > RECORD_TEXT_MAX; left -= RECORD_TEXT_MAX) {

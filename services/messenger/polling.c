@@ -1,5 +1,4 @@
-/* services/messenger/polling.c - the turns of a messenger: what the transport reports, and what is
- * due. */
+/* services/messenger/polling.c - a messenger's event loop: transport callbacks and timers. */
 #include "base/assert.h"
 #include "base/clock.h"
 #include "services/messenger/messenger_internal.h"
@@ -7,16 +6,17 @@
 
 static bool has_events(const struct henge_messenger *messenger) {
     return !list_is_empty(&messenger->receiving) || !list_is_empty(&messenger->ended) ||
-           !list_is_empty(&messenger->roomy) || broadcasts_are_waiting(messenger);
+           !list_is_empty(&messenger->writable) || broadcasts_are_waiting(messenger);
 }
 
-/* Callbacks of the transport. */
+/* Transport callbacks. */
 
 /* With `threads = 0` the callbacks run in henge_runtime_poll, after the application has asked the
  * messenger when it is due. So the runtime has to report new work. */
 static void notify_loop(const struct henge_messenger *messenger) {
-    if (messenger->is_guest && (has_events(messenger) || !list_is_empty(&messenger->unattended) ||
-                                !list_is_empty(&messenger->retrying))) {
+    if (messenger->shares_transport &&
+        (has_events(messenger) || !list_is_empty(&messenger->unattended) ||
+         !list_is_empty(&messenger->retrying))) {
         messenger->node->runtime->loop.has_messenger_work = true;
     }
 }
@@ -58,10 +58,10 @@ static void on_written(void *context, uint32_t stream, int32_t bytes) {
     struct connection *connection = connection_find(messenger, stream);
     if (connection != NULL && bytes > 0) {
         connection_written(messenger, connection, (uint32_t)bytes);
-    } else if (connection != NULL && connection->is_held_up) {
+    } else if (connection != NULL && connection->is_input_paused) {
         connection_close(messenger, connection, HENGE_GONE);
     } else if (connection != NULL) {
-        connection->cannot_write = true; /* the next read tells the end */
+        connection->cannot_write = true; /* the next read reports the close */
     }
     notify_loop(messenger);
 }
@@ -75,7 +75,7 @@ static void on_closed(void *context, uint32_t stream) {
     notify_loop(messenger);
 }
 
-/* There are no datagrams, and nobody connects to the endpoint. */
+/* A messenger's transport receives no datagrams and accepts no connections. */
 static void on_datagram(void *context, struct buffer *buffer) {
     (void)context;
     (void)buffer;
@@ -114,20 +114,20 @@ struct transport_sink messenger_sink(struct henge_messenger *messenger) {
 
 /* Polling. */
 
-/* Work that has appeared during a turn waits for the next one, which must follow immediately. */
-static bool must_look(const struct henge_messenger *messenger) {
+/* Work that appears during an iteration is left to the next one, which must follow immediately. */
+static bool has_pending_work(const struct henge_messenger *messenger) {
     return has_events(messenger) || inbox_has_work(messenger->inbox) ||
            !list_is_empty(&messenger->unattended) || !list_is_empty(&messenger->sending);
 }
 
-/* What the runtime's threads have left here. The connections are taken first, so that the view is
- * at least as new as they are. */
-static void look_around(struct henge_messenger *messenger) {
+/* Processes what the runtime's threads have left in the inbox. The connections are taken before the
+ * view, so that the view is at least as recent as they are. */
+static void process_inbox(struct henge_messenger *messenger) {
     const struct henge_view *view;
     struct inbox_connection *accepted = inbox_take_all(messenger->inbox);
     inbox_read_news(messenger->inbox);
     henge_reader_begin(messenger->reader, &view);
-    messenger_look(messenger, view);
+    messenger_check_view(messenger, view);
     for (; accepted != NULL; accepted = inbox_release(messenger->inbox, accepted)) {
         connection_accept(messenger, accepted, view);
     }
@@ -146,8 +146,8 @@ static uint64_t deadline(const struct henge_messenger *messenger) {
     return messenger->live_count > 0 ? time_earlier(deadline_ns, messenger->tick_ns) : deadline_ns;
 }
 
-static void turn(struct henge_messenger *messenger, uint64_t now_ns, uint64_t until_ns) {
-    look_around(messenger);
+static void poll_once(struct henge_messenger *messenger, uint64_t now_ns, uint64_t until_ns) {
+    process_inbox(messenger);
     hints_tick(messenger, now_ns);
     requests_expire(messenger, now_ns);
     receive_unattended(messenger);
@@ -161,20 +161,21 @@ static void turn(struct henge_messenger *messenger, uint64_t now_ns, uint64_t un
         outbox_write(messenger, connection);
     }
     until_ns = time_earlier(until_ns, deadline(messenger));
-    const bool may_sleep = !must_look(messenger) && until_ns > now_ns;
-    if (!messenger->is_guest) {
+    const bool may_sleep = !has_pending_work(messenger) && until_ns > now_ns;
+    if (!messenger->shares_transport) {
         yield_and_wait(messenger, now_ns, may_sleep ? until_ns - now_ns : 0);
     } else if (may_sleep) {
         program_pause(until_ns - now_ns);
     }
 }
 
-/* A retry takes one turn to release the old stream and another to greet. An application that always
- * polls late would always greet late if those were left to its next calls. */
+/* A retry takes one iteration to release the old stream and another to send the hello. If these
+ * were left to later calls, an application that polls infrequently would always send it too
+ * late. */
 static void finish_reconnecting(struct henge_messenger *messenger, uint64_t now_ns) {
     if (messenger->is_reconnecting) {
-        turn(messenger, now_ns, now_ns);
-        turn(messenger, now_ns, now_ns);
+        poll_once(messenger, now_ns, now_ns);
+        poll_once(messenger, now_ns, now_ns);
         messenger->is_reconnecting = false;
     }
 }
@@ -185,15 +186,15 @@ enum henge_status henge_messenger_poll(struct henge_messenger *messenger, uint64
         return HENGE_STOPPED;
     }
     messenger_unlend(messenger);
-    turn(messenger, now_ns, now_ns);
-    if (transport_due(messenger->transport) ==
-        0) { /* its callbacks have begun to read and to write */
-        turn(messenger, now_ns, now_ns);
+    poll_once(messenger, now_ns, now_ns);
+    if (transport_due(messenger->transport) == 0) { /* its callbacks have started reads or writes */
+        poll_once(messenger, now_ns, now_ns);
     }
     finish_reconnecting(messenger, now_ns);
-    const uint64_t due_ns = must_look(messenger) ? 0
-                                                 : time_earlier(transport_due(messenger->transport),
-                                                                deadline(messenger));
+    const uint64_t due_ns =
+        has_pending_work(messenger)
+            ? 0
+            : time_earlier(transport_due(messenger->transport), deadline(messenger));
     *next_ns_out = due_ns > now_ns ? due_ns : now_ns;
     return HENGE_OK;
 }
@@ -206,9 +207,9 @@ enum henge_status henge_messenger_wait(struct henge_messenger *messenger, unsign
         return HENGE_STOPPED;
     }
     messenger_unlend(messenger);
-    turn(messenger, now_ns, until_ns);
+    poll_once(messenger, now_ns, until_ns);
     while (!has_events(messenger) && (now_ns = runtime_now_ns(runtime)) < until_ns) {
-        turn(messenger, now_ns, until_ns);
+        poll_once(messenger, now_ns, until_ns);
     }
     finish_reconnecting(messenger, now_ns);
     return HENGE_OK;

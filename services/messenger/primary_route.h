@@ -4,7 +4,7 @@
 
 #include "henge/primary.h"
 
-/* HENGE_NO_SLOT: the key has no primary or, in gossip mode, no owner. */
+/* Returns HENGE_NO_SLOT if the key has no primary or, in gossip mode, no owner. */
 static inline uint32_t primary_route(const struct henge_view *view, uint64_t hash) {
     return henge_view_epoch(view) != 0
                ? henge_view_primary(view, hash, NULL)

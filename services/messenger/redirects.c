@@ -16,7 +16,7 @@ static enum henge_status connection_to_name(struct henge_messenger *messenger, c
     const struct henge_view *view;
     struct henge_member member;
     henge_reader_begin(messenger->reader, &view);
-    messenger_look(messenger, view);
+    messenger_check_view(messenger, view);
     enum henge_status status = HENGE_STALE;
     if (henge_members_find(view, name, &member) == HENGE_OK) {
         status = connection_to(messenger, view, member.slot, 0, messenger->settings.service,
@@ -37,7 +37,7 @@ static void throttle(struct connection *source, struct connection *target) {
 }
 
 static void request_redirect(struct henge_messenger *messenger, struct request *request,
-                             const struct messenger_header *head, const char *name,
+                             const struct messenger_header *header, const char *name,
                              const void *payload) {
     struct connection *target = NULL;
     /* The lookup may close the connection that returned the request, which must not end it. */
@@ -48,27 +48,27 @@ static void request_redirect(struct henge_messenger *messenger, struct request *
     if (status == HENGE_OK) {
         status = connection_is_full(messenger, target)
                      ? HENGE_FULL
-                     : outbox_add(messenger, target, head, NULL, payload);
+                     : outbox_add(messenger, target, header, NULL, payload);
     }
     if (status == HENGE_OK) {
-        request_attach(request, target, message_bytes(head));
+        request_attach(request, target, message_bytes(header));
     } else {
         request_end(messenger, request, status, false);
     }
 }
 
-NOW_AND_THEN void message_send_on(struct henge_messenger *messenger, struct connection *source,
-                                  struct request *request, struct messenger_header head,
-                                  const char owner[HENGE_NAME_BYTES], const void *payload) {
+SLOW_PATH void message_redirect(struct henge_messenger *messenger, struct connection *source,
+                                struct request *request, struct messenger_header header,
+                                const char owner[HENGE_NAME_BYTES], const void *payload) {
     struct connection *target = NULL;
     char name[HENGE_NAME_BYTES];
     memcpy(name, owner, sizeof(name));
     name[sizeof(name) - 1] = '\0';
-    head.flags |= MESSAGE_IS_LAST_TRY;
+    header.flags |= MESSAGE_IS_LAST_TRY;
     if (request != NULL) {
-        request_redirect(messenger, request, &head, name, payload);
+        request_redirect(messenger, request, &header, name, payload);
     } else if (connection_to_name(messenger, name, &target) == HENGE_OK &&
-               outbox_add(messenger, target, &head, NULL, payload) == HENGE_OK &&
+               outbox_add(messenger, target, &header, NULL, payload) == HENGE_OK &&
                connection_is_full(messenger, target)) {
         throttle(source, target);
     }

@@ -1,7 +1,7 @@
-/* services/messenger/requests.c - the requests under way.
+/* services/messenger/requests.c - the requests in flight.
  *
- * Ids count upwards in 64 bits and never repeat. Only the low half, the request's number, is sent.
- * An id is skipped if its entry in by_number is taken, so no two open requests have one number.
+ * IDs increase over 64 bits and never repeat. Only the low half, the request's number, is sent. An
+ * ID is skipped if its entry in by_number is taken, so no two open requests share a number.
  *
  * A request that has timed out or was cancelled may still be answered at any time. A connection
  * that is owed such a reply is closed before the numbers wrap around to it, so that the reply
@@ -68,7 +68,7 @@ static void deadline_clear(struct henge_messenger *messenger, struct request *re
     list_remove(&request->due);
 }
 
-/* NULL: there are no requests. */
+/* Returns NULL if no request is in flight. */
 static struct request *first_due(const struct henge_messenger *messenger) {
     const uint64_t heap_ns = heap_deadline(&messenger->deadlines);
     struct request *first = LIST_ITEM(messenger->due.next, struct request, due);
@@ -173,8 +173,8 @@ void request_release(struct henge_messenger *messenger, struct request *request)
     list_insert_after(&messenger->free_requests, &request->link);
 }
 
-/* May its receiver have seen it? */
-static bool has_left(const struct request *request) {
+/* Returns true if the receiver may have seen the request. */
+static bool may_be_delivered(const struct request *request) {
     ASSERT(request->connection != NULL);
     return request->block <= request->connection->blocks_begun;
 }
@@ -183,12 +183,12 @@ void requests_end_all(struct henge_messenger *messenger, struct connection *conn
                       enum henge_status status) {
     while (!list_is_empty(&connection->requests)) {
         struct request *request = LIST_ITEM(connection->requests.next, struct request, link);
-        request_end(messenger, request, status, has_left(request));
+        request_end(messenger, request, status, may_be_delivered(request));
     }
 }
 
 static void time_out(struct henge_messenger *messenger, struct request *request) {
-    const bool in_doubt = has_left(request);
+    const bool in_doubt = may_be_delivered(request);
     request->connection->has_timed_out = true;
     link_failed(messenger, request->connection);
     if (in_doubt) {
@@ -219,7 +219,7 @@ void requests_expire(struct henge_messenger *messenger, uint64_t now_ns) {
     while (requests_deadline(messenger) <= now_ns) {
         struct request *request = first_due(messenger);
         const struct connection *connection = request->connection;
-        const bool may_have_reply = has_left(request);
+        const bool may_have_reply = may_be_delivered(request);
         if (may_have_reply && connection != measured) {
             measured = connection;
             unread_bytes = stream_unread_bytes(messenger->transport, connection->stream);
@@ -232,8 +232,8 @@ void requests_expire(struct henge_messenger *messenger, uint64_t now_ns) {
     }
 }
 
-NOW_AND_THEN void requests_expire_overdue(struct henge_messenger *messenger,
-                                          struct connection *connection) {
+SLOW_PATH void requests_expire_overdue(struct henge_messenger *messenger,
+                                       struct connection *connection) {
     while (!list_is_empty(&connection->overdue)) {
         struct request *request = LIST_ITEM(connection->overdue.next, struct request, due);
         if (request->input_mark > connection->received_bytes) {

@@ -1,5 +1,5 @@
-/* services/messenger/sending.c - the public calls that send: who is meant, and which connection
- * goes there. */
+/* services/messenger/sending.c - the public send calls: resolves the target, and selects its
+ * connection. */
 #include "base/clock.h"
 #include "services/messenger/extensions.h"
 #include "services/messenger/messenger_internal.h"
@@ -9,9 +9,9 @@
 #include <time.h>
 
 enum {
-    TIMEOUT_MS = 1000,        /* of a request that names none */
-    HEAD_START_REQUESTS = 32, /* see head_start_give */
-    LONG_TIMEOUT_MS = 500     /* or more: see deadline_after */
+    TIMEOUT_MS = 1000,         /* the default for a request */
+    EARLY_FLUSH_REQUESTS = 32, /* see flush_early */
+    LONG_TIMEOUT_MS = 500      /* or more: see deadline_after */
 };
 
 enum henge_status connection_to(struct henge_messenger *messenger, const struct henge_view *view,
@@ -38,7 +38,7 @@ enum henge_status connection_to(struct henge_messenger *messenger, const struct 
     return connection != NULL ? HENGE_OK : HENGE_FULL;
 }
 
-/* HENGE_NO_SLOT: nobody owns the hash. */
+/* Returns HENGE_NO_SLOT if the hash has no such owner. */
 static uint32_t owner_of(const struct henge_view *view, uint64_t hash, uint32_t owner) {
     const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
     struct henge_route route;
@@ -51,7 +51,8 @@ static uint32_t owner_of(const struct henge_view *view, uint64_t hash, uint32_t 
                : HENGE_NO_SLOT;
 }
 
-/* Most messages go where the last one went. A view's number is there before the view is. */
+/* Most messages have the same target as the previous one. Comparing view numbers is safe because a
+ * view's number is published before the view. */
 static bool is_for_last_target(const struct henge_messenger *messenger,
                                const struct henge_message *message, uint16_t service) {
     const struct connection *last = messenger->last_target;
@@ -61,15 +62,15 @@ static bool is_for_last_target(const struct henge_messenger *messenger,
            counter_get(&messenger->reader->gossip->counters.view_number) == messenger->view_number;
 }
 
-NOW_AND_THEN static enum henge_status connection_look_up(struct henge_messenger *messenger,
-                                                         const struct henge_message *message,
-                                                         uint16_t service,
-                                                         struct connection **connection_out) {
+SLOW_PATH static enum henge_status connection_look_up(struct henge_messenger *messenger,
+                                                      const struct henge_message *message,
+                                                      uint16_t service,
+                                                      struct connection **connection_out) {
     const struct henge_view *view;
     uint32_t slot = message->slot;
     uint64_t generation = message->generation;
     henge_reader_begin(messenger->reader, &view);
-    messenger_look(messenger, view);
+    messenger_check_view(messenger, view);
     if (message->target != HENGE_TO_MEMBER) {
         slot = message->target == HENGE_TO_PRIMARY ? primary_route(view, message->hash)
                                                    : owner_of(view, message->hash, message->owner);
@@ -115,34 +116,37 @@ static bool is_valid_header(const struct henge_messenger *messenger, const void 
             header_bytes <= messenger->settings.message_bytes_max - payload_bytes);
 }
 
-static struct messenger_header head_of(const struct henge_message *message, size_t header_bytes) {
-    struct messenger_header head = {.kind = MESSAGE_PLAIN,
-                                    .payload_bytes = header_bytes + message->payload_bytes};
+static struct messenger_header header_of(const struct henge_message *message, size_t header_bytes) {
+    struct messenger_header wire_header = {.kind = MESSAGE_PLAIN,
+                                           .payload_bytes = header_bytes + message->payload_bytes};
     if (message->target == HENGE_TO_OWNER) {
-        head.flags = message->no_redirect ? MESSAGE_IS_LAST_TRY : 0;
-        head.hash = message->hash;
-        head.owner = (uint8_t)message->owner;
-        head.owners = (uint8_t)(message->owners > 0 ? message->owners : message->owner + 1);
+        wire_header.flags = message->no_redirect ? MESSAGE_IS_LAST_TRY : 0;
+        wire_header.hash = message->hash;
+        wire_header.owner = (uint8_t)message->owner;
+        wire_header.owners = (uint8_t)(message->owners > 0 ? message->owners : message->owner + 1);
     } else if (message->target == HENGE_TO_PRIMARY) {
-        head.flags = MESSAGE_IS_FOR_PRIMARY | (message->no_redirect ? MESSAGE_IS_LAST_TRY : 0);
-        head.hash = message->hash;
-        head.owners = HENGE_ROUTE_OWNERS_MAX;
+        wire_header.flags =
+            MESSAGE_IS_FOR_PRIMARY | (message->no_redirect ? MESSAGE_IS_LAST_TRY : 0);
+        wire_header.hash = message->hash;
+        wire_header.owners = HENGE_ROUTE_OWNERS_MAX;
     }
-    return head;
+    return wire_header;
 }
 
 static enum henge_status put(struct henge_messenger *messenger, struct connection *connection,
-                             const struct messenger_header *head, struct payload payload) {
-    if (outbox_append(connection, head, payload)) {
+                             const struct messenger_header *wire_header, struct payload payload) {
+    if (outbox_append(connection, wire_header, payload)) {
         return HENGE_OK;
     }
-    const struct messenger_header copy = *head; /* so that *head can stay in registers */
+    const struct messenger_header copy =
+        *wire_header; /* so that *wire_header can stay in registers */
     return outbox_add_split(messenger, connection, &copy, payload);
 }
 
-FOR_EACH_MESSAGE NOW_AND_THEN enum henge_status
-henge_send_with_header(struct henge_messenger *messenger, const struct henge_message *message,
-                       const void *header, size_t header_bytes) {
+HOT_PATH SLOW_PATH enum henge_status henge_send_with_header(struct henge_messenger *messenger,
+                                                            const struct henge_message *message,
+                                                            const void *header,
+                                                            size_t header_bytes) {
     struct connection *connection = NULL;
     if (!is_valid(messenger, message) ||
         !is_valid_header(messenger, header, header_bytes, message->payload_bytes)) {
@@ -156,25 +160,25 @@ henge_send_with_header(struct henge_messenger *messenger, const struct henge_mes
     /* The member may return this message, too, and its new owner has no capacity: redirects.c. */
     if (connection->throttled_by != NULL && message->target != HENGE_TO_MEMBER &&
         !message->no_redirect) {
-        connection->owes_room = true;
+        connection->owes_writable = true;
         return HENGE_FULL;
     }
-    const struct messenger_header head = head_of(message, header_bytes);
+    const struct messenger_header wire_header = header_of(message, header_bytes);
     return connection_is_full(messenger, connection)
                ? HENGE_FULL
-               : put(messenger, connection, &head,
+               : put(messenger, connection, &wire_header,
                      (struct payload){header, header_bytes, message->payload});
 }
 
-/* One more message for the record of the last one needs nothing on the stack. */
-FOR_EACH_MESSAGE enum henge_status henge_send(struct henge_messenger *messenger,
-                                              const struct henge_message *message) {
+/* Appending to the previous message's record needs no stack frame. */
+HOT_PATH enum henge_status henge_send(struct henge_messenger *messenger,
+                                      const struct henge_message *message) {
     if (messenger->forks == registry_forks() && is_valid(messenger, message) &&
         is_for_last_target(messenger, message, messenger->settings.service) &&
         !connection_is_full(messenger, messenger->last_target)) {
-        const struct messenger_header head = {.kind = MESSAGE_PLAIN,
-                                              .payload_bytes = message->payload_bytes};
-        if (outbox_append(messenger->last_target, &head,
+        const struct messenger_header wire_header = {.kind = MESSAGE_PLAIN,
+                                                     .payload_bytes = message->payload_bytes};
+        if (outbox_append(messenger->last_target, &wire_header,
                           (struct payload){.rest = message->payload})) {
             return HENGE_OK;
         }
@@ -182,8 +186,8 @@ FOR_EACH_MESSAGE enum henge_status henge_send(struct henge_messenger *messenger,
     return henge_send_with_header(messenger, message, NULL, 0);
 }
 
-/* A long timeout is counted from the kernel's last tick, 10 ms ago at most: reading the exact time
- * takes 25 ns, eight times as long. */
+/* A long timeout is counted from the coarse clock, which lags by at most 10 ms. Reading the precise
+ * clock takes 25 ns, eight times as long. */
 static uint64_t deadline_after(const struct henge_messenger *messenger, uint64_t timeout_ms) {
     const struct runtime_clock *clock = &messenger->node->runtime->loop.clock;
     struct timespec tick;
@@ -195,12 +199,12 @@ static uint64_t deadline_after(const struct henge_messenger *messenger, uint64_t
            atomic_load_explicit(&clock->base_ns, memory_order_relaxed) + timeout_ms * NS_PER_MS;
 }
 
-/* A member that has nothing to answer gets the first requests early. It works on them while this
- * thread makes the next ones; else the two would take turns. */
-static void head_start_give(struct henge_messenger *messenger, struct connection *connection) {
+/* Sends the first requests early to a member that has none outstanding. It then processes them
+ * while this thread prepares the next ones; otherwise the two would alternate. */
+static void flush_early(struct henge_messenger *messenger, struct connection *connection) {
     const struct request *oldest = LIST_ITEM(connection->requests.next, struct request, link);
     struct block *last = connection->out_last;
-    if (last != NULL && ++last->requests >= HEAD_START_REQUESTS &&
+    if (last != NULL && ++last->requests >= EARLY_FLUSH_REQUESTS &&
         last->text_bytes >= messenger->settings.early_flush_bytes &&
         oldest->block > connection->blocks_begun) {
         outbox_write(messenger, connection);
@@ -230,40 +234,41 @@ static enum henge_status request_send(struct henge_messenger *messenger, uint16_
     if (request == NULL) {
         return HENGE_FULL;
     }
-    struct messenger_header head = head_of(message, header_bytes);
-    head.number = (uint32_t)request->id;
-    head.timeout_ms = timeout_ms;
-    status =
-        put(messenger, connection, &head, (struct payload){header, header_bytes, message->payload});
+    struct messenger_header wire_header = header_of(message, header_bytes);
+    wire_header.number = (uint32_t)request->id;
+    wire_header.timeout_ms = timeout_ms;
+    status = put(messenger, connection, &wire_header,
+                 (struct payload){header, header_bytes, message->payload});
     if (status != HENGE_OK) {
         request_release(messenger, request);
         return status;
     }
-    request_attach(request, connection, message_bytes(&head));
-    head_start_give(messenger, connection);
+    request_attach(request, connection, message_bytes(&wire_header));
+    flush_early(messenger, connection);
     if (id_out != NULL) {
         *id_out = request->id;
     }
     return HENGE_OK;
 }
 
-FOR_EACH_MESSAGE enum henge_status henge_request(struct henge_messenger *messenger,
-                                                 const struct henge_message *message,
-                                                 uint64_t *id_out) {
+HOT_PATH enum henge_status henge_request(struct henge_messenger *messenger,
+                                         const struct henge_message *message, uint64_t *id_out) {
     return request_send(messenger, messenger->settings.service, message, NULL, 0, id_out);
 }
 
-FOR_EACH_MESSAGE enum henge_status
-henge_request_with_header(struct henge_messenger *messenger, const struct henge_message *message,
-                          const void *header, size_t header_bytes, uint64_t *id_out) {
+HOT_PATH enum henge_status henge_request_with_header(struct henge_messenger *messenger,
+                                                     const struct henge_message *message,
+                                                     const void *header, size_t header_bytes,
+                                                     uint64_t *id_out) {
     return request_send(messenger, messenger->settings.service, message, header, header_bytes,
                         id_out);
 }
 
-FOR_EACH_MESSAGE enum henge_status
-messenger_request_to_service(struct henge_messenger *messenger, uint16_t service,
-                             const struct henge_message *message, const void *header,
-                             size_t header_bytes, uint64_t *id_out) {
+HOT_PATH enum henge_status messenger_request_to_service(struct henge_messenger *messenger,
+                                                        uint16_t service,
+                                                        const struct henge_message *message,
+                                                        const void *header, size_t header_bytes,
+                                                        uint64_t *id_out) {
     return request_send(messenger, service, message, header, header_bytes, id_out);
 }
 
@@ -284,16 +289,17 @@ enum henge_status henge_cancel(struct henge_messenger *messenger, uint64_t id) {
     return HENGE_OK;
 }
 
-/* NULL: the connection has ended. */
-NOW_AND_THEN static struct connection *source_look_up(struct henge_messenger *messenger,
-                                                      uint32_t serial) {
+/* Returns NULL if the connection has closed. */
+SLOW_PATH static struct connection *source_look_up(struct henge_messenger *messenger,
+                                                   uint32_t serial) {
     const uint32_t *stream = map_find(&messenger->by_serial, serial);
     messenger->last_source = stream != NULL ? connection_find(messenger, *stream) : NULL;
     return messenger->last_source;
 }
 
 static enum henge_status answer(struct henge_messenger *messenger, uint64_t id,
-                                const struct messenger_header *head, struct payload payload) {
+                                const struct messenger_header *wire_header,
+                                struct payload payload) {
     if (messenger->forks != registry_forks()) {
         return HENGE_STOPPED;
     }
@@ -304,36 +310,37 @@ static enum henge_status answer(struct henge_messenger *messenger, uint64_t id,
             return HENGE_NOT_FOUND;
         }
     }
-    return connection_is_full(messenger, connection) ? HENGE_FULL
-                                                     : put(messenger, connection, head, payload);
+    return connection_is_full(messenger, connection)
+               ? HENGE_FULL
+               : put(messenger, connection, wire_header, payload);
 }
 
 static enum henge_status reply(struct henge_messenger *messenger, uint64_t id, const void *header,
                                size_t header_bytes, const void *payload, size_t payload_bytes) {
-    const struct messenger_header head = {.kind = MESSAGE_REPLY,
-                                          .number = (uint32_t)id,
-                                          .payload_bytes = header_bytes + payload_bytes};
-    if (payload_bytes > messenger->settings.message_bytes_max || head.number == 0 ||
+    const struct messenger_header wire_header = {.kind = MESSAGE_REPLY,
+                                                 .number = (uint32_t)id,
+                                                 .payload_bytes = header_bytes + payload_bytes};
+    if (payload_bytes > messenger->settings.message_bytes_max || wire_header.number == 0 ||
         (payload == NULL && payload_bytes > 0) ||
         !is_valid_header(messenger, header, header_bytes, payload_bytes)) {
         return HENGE_INVALID;
     }
-    return answer(messenger, id, &head, (struct payload){header, header_bytes, payload});
+    return answer(messenger, id, &wire_header, (struct payload){header, header_bytes, payload});
 }
 
-FOR_EACH_MESSAGE enum henge_status henge_reply(struct henge_messenger *messenger, uint64_t id,
-                                               const void *payload, size_t payload_bytes) {
+HOT_PATH enum henge_status henge_reply(struct henge_messenger *messenger, uint64_t id,
+                                       const void *payload, size_t payload_bytes) {
     return reply(messenger, id, NULL, 0, payload, payload_bytes);
 }
 
-FOR_EACH_MESSAGE enum henge_status henge_reply_with_header(struct henge_messenger *messenger,
-                                                           uint64_t id, const void *header,
-                                                           size_t header_bytes, const void *payload,
-                                                           size_t payload_bytes) {
+HOT_PATH enum henge_status henge_reply_with_header(struct henge_messenger *messenger, uint64_t id,
+                                                   const void *header, size_t header_bytes,
+                                                   const void *payload, size_t payload_bytes) {
     return reply(messenger, id, header, header_bytes, payload, payload_bytes);
 }
 
 enum henge_status henge_reject(struct henge_messenger *messenger, uint64_t id) {
-    const struct messenger_header head = {.kind = MESSAGE_REJECT, .number = (uint32_t)id};
-    return head.number != 0 ? answer(messenger, id, &head, (struct payload){0}) : HENGE_INVALID;
+    const struct messenger_header wire_header = {.kind = MESSAGE_REJECT, .number = (uint32_t)id};
+    return wire_header.number != 0 ? answer(messenger, id, &wire_header, (struct payload){0})
+                                   : HENGE_INVALID;
 }

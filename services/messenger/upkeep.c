@@ -12,7 +12,7 @@
 #include <string.h>
 
 enum {
-    CONNECT_TICKS = 5, /* TCP repeats its SYN after 1 and 3 s */
+    CONNECT_TICKS = 5, /* TCP retransmits its SYN after 1 and 3 s */
     IDLE_TICKS = 30,
     UNAUTHENTICATED_TICKS = 60
 };
@@ -66,8 +66,8 @@ static void client_tick(struct henge_messenger *messenger, struct connection *co
     }
 }
 
-/* A member's connection stays for as long as the member lives, however late it polls. A client
- * that is in no view must prove with a record that it has the cluster key. */
+/* A member's connection stays open while the member is alive, however late it polls. A client that
+ * is not in the view must send a record to prove that it has the cluster key. */
 static void server_tick(struct henge_messenger *messenger, struct connection *connection) {
     if (!connection->is_authenticated && connection->slot == HENGE_NO_SLOT &&
         connection->is_reading && ++connection->quiet_ticks >= UNAUTHENTICATED_TICKS) {
@@ -78,7 +78,7 @@ static void server_tick(struct henge_messenger *messenger, struct connection *co
 static bool is_broken(struct henge_messenger *messenger, struct connection *connection) {
     const bool was_unresponsive = connection->was_unresponsive;
     connection->was_unresponsive =
-        (connection->state == CONNECTION_GREETING || connection->state == CONNECTION_OPEN) &&
+        (connection->state == CONNECTION_HANDSHAKING || connection->state == CONNECTION_OPEN) &&
         stream_is_unresponsive(messenger->transport, connection->stream);
     return was_unresponsive && connection->was_unresponsive;
 }
@@ -115,8 +115,8 @@ static void connections_check(struct henge_messenger *messenger, const struct he
     }
 }
 
-/* Each new view is compared once, so a slot that is found in by_member is still the member's. */
-void messenger_look(struct henge_messenger *messenger, const struct henge_view *view) {
+/* Every new view is checked once, so a slot found in by_member still belongs to the same member. */
+void messenger_check_view(struct henge_messenger *messenger, const struct henge_view *view) {
     struct henge_member self;
     if (henge_view_number(view) == messenger->view_number) {
         return;
@@ -131,7 +131,7 @@ void messenger_look(struct henge_messenger *messenger, const struct henge_view *
 
 /* Request numbers that are about to wrap around: see requests.c. */
 
-NOW_AND_THEN void requests_check_wrap(struct henge_messenger *messenger) {
+SLOW_PATH void requests_check_wrap(struct henge_messenger *messenger) {
     messenger->wrap_check_id = UINT64_MAX;
     for (struct list_link *link = messenger->live.next; link != &messenger->live;) {
         struct connection *connection = LIST_ITEM(link, struct connection, live);

@@ -9,7 +9,7 @@ enum {
     YIELD_AFTER_BYTES = 2 * RECORD_FULL_BYTES
 };
 
-static void make_way(struct henge_messenger *messenger, uint64_t now_ns) {
+static void yield_if_needed(struct henge_messenger *messenger, uint64_t now_ns) {
     struct waker *const *wakers = messenger->node->runtime->wakers;
     messenger->busy_bytes = 0;
     if (time_slice_check(&messenger->slice_checked_ns, now_ns) &&
@@ -19,7 +19,7 @@ static void make_way(struct henge_messenger *messenger, uint64_t now_ns) {
 }
 
 void yield_and_wait(struct henge_messenger *messenger, uint64_t now_ns, uint64_t timeout_ns) {
-    make_way(messenger, now_ns);
+    yield_if_needed(messenger, now_ns);
     const uint64_t begin_ns = clock_monotonic_ns();
     (void)transport_poll(messenger->transport, now_ns, timeout_ns);
     const uint64_t woken_ns = transport_now(messenger->transport);
@@ -31,7 +31,7 @@ void yield_and_wait(struct henge_messenger *messenger, uint64_t now_ns, uint64_t
 
 void yield_after_record(struct henge_messenger *messenger, uint32_t bytes) {
     messenger->busy_bytes += bytes;
-    if (messenger->busy_bytes >= YIELD_AFTER_BYTES && !messenger->is_guest) {
-        make_way(messenger, clock_monotonic_ns());
+    if (messenger->busy_bytes >= YIELD_AFTER_BYTES && !messenger->shares_transport) {
+        yield_if_needed(messenger, clock_monotonic_ns());
     }
 }

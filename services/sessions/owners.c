@@ -4,7 +4,7 @@
 
 #define ALL_BYTES (HENGE_NO_SLOT * sizeof(struct owner))
 
-/* Not zeroed: memory is used only for as many slots as are seen. */
+/* The array is not zeroed, so only the pages of the slots in use become resident. */
 bool owners_init(struct owners *owners, struct memory *memory, uint64_t calm_ns) {
     *owners = (struct owners){.memory = memory, .calm_ns = calm_ns};
     owners->all = memory_alloc(memory, ALL_BYTES, HENGE_MEMORY_CORE);
@@ -15,8 +15,8 @@ void owners_deinit(struct owners *owners) {
     memory_release(owners->memory, owners->all, ALL_BYTES, HENGE_MEMORY_CORE);
 }
 
-void owners_look(struct owners *owners) {
-    owners->look++;
+void owners_scan_begin(struct owners *owners) {
+    owners->scan++;
     owners->count = 0;
 }
 
@@ -49,34 +49,36 @@ bool owners_has_left(const struct owners *owners, uint32_t slot, struct process 
     return slot < owners->used && process_equals(owners->all[slot].left, process);
 }
 
-bool owners_see(struct owners *owners, const struct owner_sight *sight, uint64_t now_ns) {
-    struct owner *owner = owner_at(owners, sight->slot);
-    if (owner->process.name != sight->process.name) {
-        *owner = (struct owner){.process = sight->process, .left = owner->left};
+bool owners_observe(struct owners *owners, const struct owner_observation *observed,
+                    uint64_t now_ns) {
+    struct owner *owner = owner_at(owners, observed->slot);
+    if (owner->process.name != observed->process.name) {
+        *owner = (struct owner){.process = observed->process, .left = owner->left};
     }
-    if (sight->status == HENGE_LEFT) {
-        owner->left = sight->process;
+    if (observed->status == HENGE_LEFT) {
+        owner->left = observed->process;
     }
-    const bool is_same = owner->look != 0 && owner->look == owners->look - 1 &&
-                         (sight->is_absent || process_equals(owner->process, sight->process));
-    const bool is_unchanged = is_same && owner->is_in_ring == sight->is_in_ring &&
-                              owner->is_absent == sight->is_absent &&
-                              without_suspicion(owner->status) == without_suspicion(sight->status);
-    if (sight->is_in_ring && !(is_same && owner->is_in_ring) && owners->look > 1) {
+    const bool is_same = owner->scan != 0 && owner->scan == owners->scan - 1 &&
+                         (observed->is_absent || process_equals(owner->process, observed->process));
+    const bool is_unchanged =
+        is_same && owner->is_in_ring == observed->is_in_ring &&
+        owner->is_absent == observed->is_absent &&
+        without_suspicion(owner->status) == without_suspicion(observed->status);
+    if (observed->is_in_ring && !(is_same && owner->is_in_ring) && owners->scan > 1) {
         owner->calm_ns = calm_after_return(owners, owner, now_ns);
         owner->entered_ns = now_ns;
     }
-    owner->process = sight->process;
-    owner->status = sight->status;
-    owner->is_in_ring = sight->is_in_ring;
-    owner->is_absent = sight->is_absent;
-    owner->look = owners->look;
+    owner->process = observed->process;
+    owner->status = observed->status;
+    owner->is_in_ring = observed->is_in_ring;
+    owner->is_absent = observed->is_absent;
+    owner->scan = owners->scan;
     owners->count++;
     return !is_unchanged;
 }
 
 const struct owner *owners_find(const struct owners *owners, uint32_t slot) {
-    return slot < owners->used && owners->all[slot].look == owners->look ? &owners->all[slot]
+    return slot < owners->used && owners->all[slot].scan == owners->scan ? &owners->all[slot]
                                                                          : NULL;
 }
 

@@ -15,7 +15,7 @@ bool session_table_init(struct session_table *table, struct memory *memory,
                                     .again_ns = TIME_NEVER,
                                     .move_ns = NS_PER_S / options->moves_per_second};
     const bool has_owners = owners_init(&table->owners, memory, options->calm_ms * NS_PER_MS);
-    /* Not zeroed: memory is used only for as many sessions as are open. */
+    /* Not zeroed, so only the pages of the sessions in use become resident. */
     table->sessions = memory_alloc(memory, max * sizeof(*table->sessions), HENGE_MEMORY_CORE);
     table->closed = memory_alloc(memory, max * sizeof(*table->closed), HENGE_MEMORY_CORE);
     return has_owners && table->sessions != NULL && table->closed != NULL;
@@ -30,14 +30,14 @@ void session_table_deinit(struct session_table *table) {
 }
 
 enum henge_status session_table_open(struct session_table *table, uint64_t hash, void *context,
-                                     const struct owner_sight *owner, uint64_t *id_out) {
+                                     const struct owner_observation *owner, uint64_t *id_out) {
     uint32_t index;
     if (table->closed_count > 0) {
         index = table->closed[--table->closed_count];
     } else if (table->sessions_used < table->sessions_max) {
         index = table->sessions_used++;
         table->sessions[index].uses = 0;
-        table->left++; /* a pass in progress may come by here before it wraps around */
+        table->left++; /* a pass in progress may reach it before wrapping around */
     } else {
         return HENGE_FULL;
     }
@@ -84,7 +84,7 @@ void session_table_sweep(struct session_table *table) {
     begin_pass(table, PASS_GONE);
 }
 
-/* NULL: the session had no owner, or that member is no longer listed. */
+/* Returns NULL if the session had no owner, or if that member is no longer listed. */
 static const struct owner *owner_of(const struct session_table *table,
                                     const struct session *session) {
     const struct owner *owner = owners_find(&table->owners, session->owner);
@@ -92,7 +92,7 @@ static const struct owner *owner_of(const struct session_table *table,
     return is_listed && owner->process.name == session->process.name ? owner : NULL;
 }
 
-/* What has happened to the owner of a session. REBALANCED: it is alive. */
+/* Returns what has happened to a session's owner, or REBALANCED if it is alive. */
 static enum henge_session_cause cause_of(const struct session_table *table,
                                          const struct session *session) {
     const struct owner *owner = owner_of(table, session);
@@ -116,7 +116,7 @@ static bool is_served_by(const struct session *session, const struct owner *owne
                             : process_equals(owner->process, session->process);
 }
 
-/* The key of the session belongs to `to` now. */
+/* `to` is the current owner of the session's key. */
 static bool must_move(struct session_table *table, const struct session *session, uint32_t to) {
     const struct owner *owner = owners_find(&table->owners, to);
     if (to == session->owner && (owner == NULL || is_served_by(session, owner))) {
@@ -132,7 +132,7 @@ static bool must_move(struct session_table *table, const struct session *session
     return false;
 }
 
-/* False: there is no room for the move, or no pace. */
+/* Returns false if the array of moves is full, or the rate limit is reached. */
 static bool add_move(struct session_table *table, uint32_t index, uint32_t to) {
     if (table->moves_count == SESSION_MOVES_MAX || table->pace_ns < table->move_ns) {
         return false;
@@ -161,8 +161,7 @@ static void advance(struct session_table *table, uint32_t to) {
     table->at = to;
 }
 
-/* Looks at the next sessions, at most SESSION_BATCH. False: it has stopped at one that must wait.
- */
+/* Checks up to SESSION_BATCH sessions. Returns false if it stopped at one that must wait. */
 static bool sweep_batch(struct session_table *table, const struct henge_ring *ring) {
     uint32_t indexes[SESSION_BATCH];
     uint64_t hashes[SESSION_BATCH];
@@ -206,7 +205,7 @@ static void earn_pace(struct session_table *table, uint64_t now_ns) {
     table->now_ns = now_ns > table->now_ns ? now_ns : table->now_ns;
 }
 
-/* When the sweep goes on that has stopped now. */
+/* Returns when a sweep that has just paused should resume. */
 static uint64_t continue_ns(const struct session_table *table) {
     if (table->pace_ns >= table->move_ns) {
         return table->now_ns;
@@ -215,7 +214,7 @@ static uint64_t continue_ns(const struct session_table *table) {
     return table->now_ns + (missing_ns > SESSION_PACE_WAIT_NS ? missing_ns : SESSION_PACE_WAIT_NS);
 }
 
-uint64_t session_table_turn(struct session_table *table, const struct henge_ring *ring,
+uint64_t session_table_poll(struct session_table *table, const struct henge_ring *ring,
                             uint64_t now_ns) {
     earn_pace(table, now_ns);
     if (table->moves_taken < table->moves_count) {

@@ -13,12 +13,12 @@ enum { EVENTS_CAPACITY = 64, EVENTS_READ_MAX = 2 * EVENTS_CAPACITY };
 
 /* The events that report a change of an owner or of the current ring. */
 #define EVENTS_MASK                                                                                \
-    (1u << HENGE_TOPOLOGY_CHANGED | 1u << HENGE_MEMBER_JOINED | 1u << HENGE_MEMBER_UPDATED |       \
+    (1u << HENGE_RING_CHANGED | 1u << HENGE_MEMBER_JOINED | 1u << HENGE_MEMBER_UPDATED |           \
      1u << HENGE_MEMBER_LEFT | 1u << HENGE_MEMBER_FAILED | 1u << HENGE_MEMBER_EVICTED)
 
 /* Not every new view is followed by an event. A change of the next ring alone has none, and events
  * overtake their view while readers hold live_views_max views. So the view is also checked on a
- * timer, and more often while a new ring is known to be on its way. */
+ * timer, and more often while a new ring is pending. */
 #define RECHECK_NS (1 * NS_PER_S)
 #define RECHECK_PENDING_NS (50 * NS_PER_MS)
 
@@ -80,12 +80,13 @@ static bool is_marked_down(const struct henge_view *view, uint32_t slot) {
     return index != HENGE_NO_SLOT && view->topology->record.members[index].status == TOPOLOGY_DOWN;
 }
 
-/* This process serves its own sessions as long as it lives, whatever generation its node has. An
- * evicted member is listed as LEFT, but counts as failed because it did not choose to go. */
-static struct owner_sight sight_of(const struct henge_view *view, const struct henge_ring *ring,
-                                   const struct henge_member *member) {
+/* This process serves its own sessions for as long as it runs, whatever its node's generation. An
+ * evicted member is listed as LEFT, but counts as failed because it did not leave voluntarily. */
+static struct owner_observation observe(const struct henge_view *view,
+                                        const struct henge_ring *ring,
+                                        const struct henge_member *member) {
     const uint32_t generation = member->is_self ? 0 : (uint32_t)member->generation;
-    return (struct owner_sight){
+    return (struct owner_observation){
         .slot = member->slot,
         .process = {.name = hash_of_name(member->name), .generation = generation},
         .status = member_is_evicted(view, member->slot) ? HENGE_DEAD : member->status,
@@ -93,37 +94,37 @@ static struct owner_sight sight_of(const struct henge_view *view, const struct h
 }
 
 /* A ring can name a member that the view does not list: an installed ring, for example. */
-static struct owner_sight sight_of_absent(const struct henge_ring *ring, uint32_t slot) {
-    return (struct owner_sight){.slot = slot,
-                                .process.name = hash_of_name(henge_ring_name(ring, slot)),
-                                .status = HENGE_DEAD,
-                                .is_in_ring = true,
-                                .is_absent = true};
+static struct owner_observation observe_absent(const struct henge_ring *ring, uint32_t slot) {
+    return (struct owner_observation){.slot = slot,
+                                      .process.name = hash_of_name(henge_ring_name(ring, slot)),
+                                      .status = HENGE_DEAD,
+                                      .is_in_ring = true,
+                                      .is_absent = true};
 }
 
 /* Updates the owners from the view, and starts a sweep if any session may have to move. */
-static void look_at(struct henge_sessions *sessions, const struct henge_view *view,
-                    uint64_t now_ns) {
+static void scan_view(struct henge_sessions *sessions, const struct henge_view *view,
+                      uint64_t now_ns) {
     const struct henge_ring *ring = henge_view_ring(view, sessions->which);
     struct owners *owners = &sessions->table.owners;
     const uint32_t count_before = owners->count;
     size_t unseen = henge_ring_members_count(ring);
     struct henge_member member;
     bool has_changed = sessions->needs_sweep || placement_of(sessions, view) != sessions->placement;
-    owners_look(owners);
+    owners_scan_begin(owners);
     for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
-        struct owner_sight sight = sight_of(view, ring, &member);
-        if (uses_primaries(sessions, view) && sight.status != HENGE_LEFT &&
+        struct owner_observation observed = observe(view, ring, &member);
+        if (uses_primaries(sessions, view) && observed.status != HENGE_LEFT &&
             is_marked_down(view, member.slot)) {
-            sight.status = HENGE_DEAD;
+            observed.status = HENGE_DEAD;
         }
-        has_changed |= owners_see(owners, &sight, now_ns);
-        unseen -= sight.is_in_ring;
+        has_changed |= owners_observe(owners, &observed, now_ns);
+        unseen -= observed.is_in_ring;
     }
     for (uint32_t slot = 0; unseen > 0 && slot < HENGE_NO_SLOT; slot++) {
         if (henge_ring_name(ring, slot) != NULL && owners_find(owners, slot) == NULL) {
-            const struct owner_sight sight = sight_of_absent(ring, slot);
-            has_changed |= owners_see(owners, &sight, now_ns);
+            const struct owner_observation observed = observe_absent(ring, slot);
+            has_changed |= owners_observe(owners, &observed, now_ns);
             unseen--;
         }
     }
@@ -182,7 +183,7 @@ enum henge_status henge_sessions_create(struct henge_node *node,
     /* Only the members that are in the ring by now are exempt from calm_ms. */
     const struct henge_view *view;
     henge_reader_begin(reader, &view);
-    look_at(sessions, view, 0);
+    scan_view(sessions, view, 0);
     henge_reader_end(reader);
     *sessions_out = sessions;
     return HENGE_OK;
@@ -202,13 +203,13 @@ enum henge_status henge_sessions_open(struct henge_sessions *sessions, uint64_t 
     struct henge_member member;
     henge_reader_begin(sessions->reader, &view);
     const struct henge_ring *ring = henge_view_ring(view, sessions->which);
-    struct owner_sight owner = {.slot = uses_primaries(sessions, view)
-                                            ? henge_view_primary(view, hash, NULL)
-                                            : henge_ring_owner_hash(ring, hash)};
+    struct owner_observation owner = {.slot = uses_primaries(sessions, view)
+                                                  ? henge_view_primary(view, hash, NULL)
+                                                  : henge_ring_owner_hash(ring, hash)};
     if (henge_members_by_slot(view, owner.slot, &member) == HENGE_OK) {
-        owner = sight_of(view, ring, &member);
+        owner = observe(view, ring, &member);
     } else if (owner.slot != HENGE_NO_SLOT) {
-        owner = sight_of_absent(ring, owner.slot);
+        owner = observe_absent(ring, owner.slot);
     }
     /* This view may be newer than the last poll's, and the change may be undone before the next
      * poll, which would then see no difference. */
@@ -260,14 +261,14 @@ enum henge_status henge_sessions_poll(struct henge_sessions *sessions, uint64_t 
     const struct henge_ring *ring = henge_view_ring(view, sessions->which);
     if (henge_view_number(view) != sessions->view_number) {
         sessions->view_number = henge_view_number(view);
-        look_at(sessions, view, now_ns);
+        scan_view(sessions, view, now_ns);
     }
     const bool awaits_ring = sessions->which == HENGE_RING_NEXT && henge_view_is_ring_pending(view);
     const uint64_t recheck_ns = now_ns + (awaits_ring ? RECHECK_PENDING_NS : RECHECK_NS);
     sessions->table.primaries = uses_primaries(sessions, view) ? view : NULL;
-    const uint64_t turn_ns = session_table_turn(&sessions->table, ring, now_ns);
+    const uint64_t poll_ns = session_table_poll(&sessions->table, ring, now_ns);
     sessions->table.primaries = NULL;
-    *next_ns_out = turn_ns < recheck_ns ? turn_ns : recheck_ns;
+    *next_ns_out = poll_ns < recheck_ns ? poll_ns : recheck_ns;
     henge_reader_end(sessions->reader);
     return HENGE_OK;
 }

@@ -40,7 +40,7 @@ static bool add_owned(struct henge_topology *topology, enum henge_ring_which whi
                 if (!owns_range(ring, topology->record->replicas, slot, &range)) {
                     break;
                 }
-                has_memory = ranges_add_stretch(owned, memory, range.after, range.until);
+                has_memory = ranges_add_interval(owned, memory, range.after, range.until);
             }
             index = (index + points - 1) % points;
         } while (has_memory && index != previous);

@@ -12,8 +12,8 @@
 struct complete_set {
     struct epoch_entry entry; /* first */
     struct henge_allocator allocator;
-    uint32_t absences;                       /* of the view for which it holds */
-    uint64_t ring_version, next_fingerprint; /* the same */
+    uint32_t absences;                       /* of the view for which it is valid */
+    uint64_t ring_version, next_fingerprint; /* likewise */
     struct ranges ranges;
     struct range all[];
 };
@@ -95,7 +95,7 @@ bool henge_transfers_view_has(const struct henge_transfers *transfers,
     /* Acquire: pairs with the exchange in complete_publish. */
     const struct complete_set *set =
         atomic_load_explicit(&transfers->complete, memory_order_acquire);
-    if (set == NULL || !ranges_have_stretch(&set->ranges, after, until)) {
+    if (set == NULL || !ranges_have_interval(&set->ranges, after, until)) {
         return false;
     }
     /* The view may be ahead of the last poll. After an absence nothing is complete, and after two

@@ -3,7 +3,7 @@
 #include "services/transfers/transfers_internal.h"
 
 /* A store with unknown content owes every owner all of its ranges. To bound the load on a large
- * cluster, it turns to only so many owners per second. */
+ * cluster, it starts offers to at most this many owners per second. */
 enum { SWEEP_BATCH = 16 };
 
 /* Fetches that the peer has begun so far no longer count. */

@@ -1,8 +1,8 @@
 /* services/transfers/exchange.c - the messages between stores: offers and receipts, questions and
- * answers, and news of evictions.
+ * answers, and eviction notices.
  *
  * The sender of an OFFER, ASK or MISSING repeats it for as long as it matters, so any datagram may
- * be dropped, also for lack of memory. */
+ * be dropped, including when memory runs out. */
 #include "base/hash.h"
 #include "services/transfers/transfers_internal.h"
 
@@ -165,7 +165,7 @@ static void add_holders(const struct henge_transfers *transfers, const struct st
     owners_add(transfers, transfers->rings[HENGE_RING_CURRENT], transfers->replicas, &entry->range,
                &owners);
     peer_table_cut(&transfers->peers, &entry->range);
-    /* Those that are down come first: the others can speak for themselves. */
+    /* Holders that are down come first, because the others can answer directly. */
     for (int is_up = 0; is_up <= 1; is_up++) {
         struct holder_walk walk = holder_walk_of(&transfers->peers, &owners, entry->range);
         for (const struct store_peer *peer; (peer = holder_walk_next(&walk)) != NULL;) {
@@ -390,7 +390,7 @@ static void ask_silent(struct henge_transfers *transfers) {
 
 /* A drained member must not leave before another one knows that it has handed off, or it would be
  * taken for a missing holder. */
-static bool needs_witness(const struct henge_transfers *transfers) {
+static bool needs_confirmation(const struct henge_transfers *transfers) {
     return transfers->self->state == HENGE_RING_DRAINING && transfers->self->marker.is_clear &&
            !transfers->is_clear_known;
 }
@@ -404,7 +404,7 @@ static void ask_about_missing(struct henge_transfers *transfers) {
     struct store_entry entry;
     for (uint32_t i = 0; i < peers->count && asked == NULL; i++) {
         const struct store_peer *peer = peers->all[(random % peers->count + i) % peers->count];
-        const bool may_go = needs_witness(transfers) && !peer->is_in_ring[HENGE_RING_NEXT];
+        const bool may_go = needs_confirmation(transfers) && !peer->is_in_ring[HENGE_RING_NEXT];
         asked = peer != transfers->self && peer_is_paired(peer) && !may_go ? peer : NULL;
     }
     if (asked == NULL) {
@@ -413,7 +413,7 @@ static void ask_about_missing(struct henge_transfers *transfers) {
     message_start(&message, transfers, asked, STORE_MISSING);
     for (uint32_t i = 0; i < peers->count && message.header.count < MISSING_MAX; i++) {
         const struct store_peer *peer = peers->all[((random >> 32) + i) % peers->count];
-        if (needs_witness(transfers) ? peer == transfers->self : peer_is_missing(peer)) {
+        if (needs_confirmation(transfers) ? peer == transfers->self : peer_is_missing(peer)) {
             entry.member.id = peer->id;
             entry.member.generation = peer->generation;
             message_add(&message, &entry);

@@ -276,7 +276,7 @@ static bool is_inquiring(const struct henge_transfers *transfers) {
     return false;
 }
 
-/* The holders take turns, which spreads the load. */
+/* The holders are served round-robin, which spreads the load. */
 static struct store_peer *find_offer(const struct henge_transfers *transfers, uint32_t *index_out) {
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
         *index_out = (transfers->next_source + i) % transfers->peers.count;
@@ -287,7 +287,7 @@ static struct store_peer *find_offer(const struct henge_transfers *transfers, ui
     return NULL;
 }
 
-/* Takes from the end of the set, where removal is cheap. False: no memory. */
+/* Takes from the end of the set, where removal is cheap. Returns false if out of memory. */
 static bool plan_handoff(struct henge_transfers *transfers, struct store_peer *peer,
                          struct plan *plan) {
     struct owners owners = {.count = 0};
@@ -307,7 +307,7 @@ static bool take_plan(struct henge_transfers *transfers, bool is_last_place, str
     uint32_t index;
     struct inquiry *inquiry = find_ready(transfers, false);
     struct store_peer *peer = inquiry == NULL ? find_offer(transfers, &index) : NULL;
-    /* The last free place is kept for a fill whose answers are on their way. */
+    /* The last free slot is reserved for a fill whose answers are in flight. */
     if (peer != NULL && is_last_place && is_inquiring(transfers)) {
         return false;
     }
@@ -323,8 +323,8 @@ static bool take_plan(struct henge_transfers *transfers, bool is_last_place, str
     return inquiry != NULL;
 }
 
-/* Returns the fetch that has to give up its place, or NULL. Re-replication must wait neither for a
- * dead holder nor for handoffs that make no progress. */
+/* Returns the fetch to preempt, or NULL. Re-replication must wait neither for a dead holder nor for
+ * handoffs that make no progress. */
 static struct fetch *find_victim(struct henge_transfers *transfers) {
     struct fetch *degraded = NULL;
     struct fetch *handoff = NULL;

@@ -1,13 +1,13 @@
 /* services/transfers/inquiries.c - finds out where each missing range can be fetched.
  *
  * An inquiry asks the current owners and the known holders of one range what they have. A member
- * whose copy is incomplete names the holders that it knows, and these are asked in turn. Once all
- * have answered, the inquiry is either ready to become a FETCH or put off:
+ * whose copy is incomplete names the holders that it knows, and these are asked as well. Once all
+ * have answered, the inquiry is either ready to become a FETCH or deferred:
  *
  *     a source is complete                     ready
  *     none is, and every holder has answered   ready; the application must read all of them
- *     none is, and a holder is down or silent  put off: unknown is not empty
- *     not all holders can be listed            put off until they have handed off
+ *     none is, and a holder is down or silent  deferred: unknown is not empty
+ *     not all holders can be listed            deferred until they have handed off
  *
  * Inquiries are cheap to repeat, so they are dropped whenever the owners or the holders change.
  * Running out of memory only delays them. */
@@ -102,7 +102,8 @@ static void count_candidate(const struct henge_transfers *transfers, struct cand
                             const struct store_peer *peer, bool is_owner, struct tally *tally) {
     const bool has_no_store = !peer->had_store && transfers->now_ns - peer->seen_ns >= STARTING_NS;
     if (candidate->state != CANDIDATE_ANSWERED && (peer->is_legacy || has_no_store)) {
-        /* It cannot be asked. A released member is trusted with the ranges that it owns. */
+        /* It cannot be asked. A member that predates handoffs is trusted with the ranges that it
+         * owns. */
         const bool is_trusted = peer->is_legacy && is_owner && peer->state != HENGE_RING_JOINING;
         candidate->flags = ANSWER_STORED | (is_trusted ? ANSWER_COMPLETE : 0);
         candidate->state = CANDIDATE_ANSWERED;
@@ -132,7 +133,7 @@ static struct tally take_tally(const struct henge_transfers *transfers, struct i
     return tally;
 }
 
-/* Requests a handoff from each source with writes of its own. Returns whether any is pending. */
+/* Requests a handoff from each source that has unshared writes. Returns whether any is pending. */
 static bool awaits_handoffs(struct henge_transfers *transfers, const struct plan *plan) {
     bool awaits = false;
     for (uint32_t i = 0; i < plan->candidates_count; i++) {
@@ -171,7 +172,7 @@ static void suspect_outsiders(struct henge_transfers *transfers, const struct pl
     }
 }
 
-static void judge(struct henge_transfers *transfers, struct inquiry *inquiry) {
+static void evaluate(struct henge_transfers *transfers, struct inquiry *inquiry) {
     struct tally tally = take_tally(transfers, inquiry);
     const bool is_thin = tally.has_legacy || (tally.complete == 0 && tally.blocker == NULL);
     if (tally.pending == 0 && is_thin && !inquiry->is_widened) {
@@ -237,7 +238,7 @@ void inquiries_open(struct henge_transfers *transfers) {
             *inquiry = (struct inquiry){
                 .plan.range = range, .state = INQUIRY_OPEN, .round = ++transfers->clock};
             transfers->idle_until_ns = 0;
-            judge(transfers, inquiry);
+            evaluate(transfers, inquiry);
         }
     }
     transfers->can_open = false;
@@ -275,7 +276,7 @@ void inquiries_step(struct henge_transfers *transfers) {
             (inquiry->state == INQUIRY_READY && inquiry->plan.is_degraded && is_stuck)) {
             inquiry->state = INQUIRY_UNUSED; /* until the next retry */
         } else if (inquiry->state == INQUIRY_OPEN) {
-            judge(transfers, inquiry);
+            evaluate(transfers, inquiry);
         }
     }
     if (transfers->must_replan) {
@@ -324,7 +325,7 @@ static bool take_holders(struct henge_transfers *transfers, const struct store_e
 static void take_answer(struct henge_transfers *transfers, struct inquiry *inquiry,
                         struct candidate *candidate, const struct store_entry *entry) {
     struct range *range = &inquiry->plan.range;
-    /* The answer holds for the beginning only; the rest gets an inquiry of its own. */
+    /* The answer covers only a prefix of the range, so the rest gets a separate inquiry. */
     if (entry->range.last < range->last) {
         const struct range rest = {entry->range.last + 1, range->last};
         if (!ranges_remove(&transfers->begun, &transfers->memory, rest)) {

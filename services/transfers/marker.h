@@ -35,7 +35,7 @@ void marker_write(const struct marker *marker, char text_out[STORE_MARKER_BYTES]
 bool markers_read(const struct henge_member *member, uint32_t role_id, struct markers *markers_out);
 void markers_read_unlisted(const struct store_unlisted *unlisted, uint32_t role_id,
                            struct markers *markers_out);
-/* NULL: the member has no store of this name. */
+/* Returns NULL if the member has no store of this name. */
 const struct marker *markers_find(const struct markers *markers, uint32_t name_id);
 /* Applications written for earlier releases may name their stores differently on every node. Those
  * stores pair in the order of creation. Returns the counterpart of the store `name_id`, or NULL. */

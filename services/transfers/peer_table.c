@@ -1,4 +1,4 @@
-/* services/transfers/peer_table.c - see peers.h. */
+/* services/transfers/peer_table.c - see peer_table.h. */
 #include "services/transfers/peer_table.h"
 #include "base/hash.h"
 #include <stdio.h>

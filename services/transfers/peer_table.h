@@ -76,12 +76,13 @@ struct peer_table {
 struct peer_table peer_table_of(struct memory *memory);
 void peer_table_deinit(struct peer_table *peers);
 struct store_peer *peer_table_find(const struct peer_table *peers, uint64_t id);
-/* Finds the member, or adds it. NULL: no memory. */
+/* Finds the member, or adds it. Returns NULL if out of memory. */
 struct store_peer *peer_table_get(struct peer_table *peers, const char *name);
 /* The last peer takes the index of the removed one. */
 void peer_table_remove(struct peer_table *peers, uint32_t index);
 
-/* Adds to `holds`, and the peer to the list of holders. False: no memory. */
+/* Adds the range to `holds`, and the peer to the list of holders. Returns false if out of
+ * memory. */
 bool peer_table_add_holds(struct peer_table *peers, struct store_peer *peer, struct range range);
 /* Takes the peers that hold nothing off the list of holders. */
 void peer_table_prune_holders(struct peer_table *peers);
@@ -107,7 +108,7 @@ struct holder_walk {
 
 struct holder_walk holder_walk_of(const struct peer_table *peers, const struct owners *owners,
                                   struct range range);
-/* NULL: there are no more. */
+/* Returns NULL at the end. */
 const struct store_peer *holder_walk_next(struct holder_walk *walk);
 
 /* Drops the offers that the peer has made, and what was done about them. */

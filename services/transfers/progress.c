@@ -7,9 +7,9 @@
 #include "services/transfers/transfers_internal.h"
 
 /* An event can come before the view that shows the change. */
-#define LOOK_SOON_NS (20 * NS_PER_MS)
-#define LOOK_AGAIN_NS (1 * NS_PER_S)
-/* Members take turns to change their markers, a hundred per second. */
+#define RECHECK_SOON_NS (20 * NS_PER_MS)
+#define RECHECK_NS (1 * NS_PER_S)
+/* Members stagger their marker changes, at a hundred per second across the cluster. */
 #define ANNOUNCE_NS (10 * NS_PER_MS)
 /* Time for a drained member's last marker to spread before it leaves. */
 #define CLEAR_SPREADS_NS (250 * NS_PER_MS)
@@ -201,8 +201,9 @@ enum henge_status progress_begin(struct henge_transfers *transfers) {
     return announce(transfers, &marker, 0);
 }
 
-/* How long after a change it is this member's turn. A joining member does not wait. */
-static uint64_t turn_ns(const struct henge_transfers *transfers) {
+/* Returns how long this member delays its announcement after a change. A joining member does
+ * not. */
+static uint64_t stagger_ns(const struct henge_transfers *transfers) {
     const size_t members = henge_ring_members_count(transfers->rings[HENGE_RING_NEXT]);
     return members == 0 || transfers->self->state == HENGE_RING_JOINING
                ? 0
@@ -216,12 +217,12 @@ static uint64_t choose(const struct henge_transfers *transfers, uint64_t announc
     if (!has_next_ranges(transfers)) {
         return announced == next ? 0 : announced;
     }
-    const bool is_turn = transfers->now_ns - changed_ns >= turn_ns(transfers);
-    return is_turn && transfers->owns[HENGE_RING_NEXT].count > 0 ? next : announced;
+    const bool is_due = transfers->now_ns - changed_ns >= stagger_ns(transfers);
+    return is_due && transfers->owns[HENGE_RING_NEXT].count > 0 ? next : announced;
 }
 
-/* Returns whether anything was said that the next view will show. */
-static bool tell(struct henge_transfers *transfers, struct outlook *outlook) {
+/* Advertises this store's progress. Returns whether the next view will show a change. */
+static bool advertise_progress(struct henge_transfers *transfers, struct outlook *outlook) {
     struct store_peer *self = transfers->self;
     struct marker marker = self->marker;
     uint64_t arrived = transfers->arrived;
@@ -239,10 +240,10 @@ static bool tell(struct henge_transfers *transfers, struct outlook *outlook) {
                                 (marker.is_clear || (!outlook->is_waiting && transfers->may_fetch));
     marker.is_clear =
         !self->is_in_ring[HENGE_RING_NEXT] && (has_handed_off || transfers->stored.count == 0);
-    bool has_told = false;
+    bool has_advertised = false;
     if (marker.digest != self->marker.digest || marker.is_clear != self->marker.is_clear ||
         arrived != transfers->arrived) {
-        has_told = announce(transfers, &marker, arrived) == HENGE_OK;
+        has_advertised = announce(transfers, &marker, arrived) == HENGE_OK;
     }
     struct store_call call = {
         .operation = STORE_AWAIT_DATA,
@@ -250,9 +251,9 @@ static bool tell(struct henge_transfers *transfers, struct outlook *outlook) {
                        (outlook->is_waiting || (transfers->awaits_data && transfers->is_pending))};
     if (call.awaits_data != transfers->awaits_data && store_call(transfers, &call) == HENGE_OK) {
         transfers->awaits_data = call.awaits_data;
-        has_told = true;
+        has_advertised = true;
     }
-    return has_told;
+    return has_advertised;
 }
 
 /* Once all owners have been complete for keep_ms, the former owners that are up have handed off. */
@@ -296,7 +297,7 @@ static void decide(struct henge_transfers *transfers, const struct outlook *outl
                             now_ns - transfers->clear_ns >= CLEAR_SPREADS_NS;
     if (self->state != HENGE_RING_DRAINING) {
         transfers->drain = DRAIN_NONE;
-    } else if (transfers->drain != DRAIN_TOLD) {
+    } else if (transfers->drain != DRAIN_REPORTED) {
         transfers->drain = is_drained ? DRAIN_DONE : DRAIN_NONE;
     }
     if (transfers->deleted.count > 0 && now_ns - transfers->deleted_ns >= DELETING_NS) {
@@ -305,12 +306,12 @@ static void decide(struct henge_transfers *transfers, const struct outlook *outl
     }
 }
 
-/* The earliest of the times that are still to come. */
+/* Returns the earliest future deadline. */
 static uint64_t next_time(const struct henge_transfers *transfers, bool is_soon) {
     const uint64_t now_ns = transfers->now_ns;
     const uint64_t times[] = {transfers->changed_ns + transfers->settle_ns,
-                              transfers->changed_ns + turn_ns(transfers),
-                              transfers->fingerprint_ns + turn_ns(transfers),
+                              transfers->changed_ns + stagger_ns(transfers),
+                              transfers->fingerprint_ns + stagger_ns(transfers),
                               transfers->clear_ns + CLEAR_SPREADS_NS,
                               transfers->retry_ns,
                               transfers->settled_ns == TIME_NEVER
@@ -318,7 +319,7 @@ static uint64_t next_time(const struct henge_transfers *transfers, bool is_soon)
                                   : transfers->settled_ns + transfers->keep_ns};
     is_soon |= transfers->is_pending || !transfers->is_quiesced || transfers->had_grew ||
                transfers->view_number == 0;
-    uint64_t next_ns = now_ns + (is_soon ? LOOK_SOON_NS : LOOK_AGAIN_NS);
+    uint64_t next_ns = now_ns + (is_soon ? RECHECK_SOON_NS : RECHECK_NS);
     for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
         next_ns = times[i] > now_ns ? time_earlier(next_ns, times[i]) : next_ns;
     }
@@ -352,7 +353,7 @@ static uint64_t step(struct henge_transfers *transfers, bool is_soon) {
     transfers->may_have_work = true;
     complete_publish(transfers);
     const uint64_t exchange_ns = exchange_step(transfers);
-    is_soon |= tell(transfers, &outlook);
+    is_soon |= advertise_progress(transfers, &outlook);
     decide(transfers, &outlook);
     report_step(transfers);
     is_soon |= transfers->may_fetch && !transfers->is_planned && transfers->can_open;
@@ -377,7 +378,7 @@ enum henge_status henge_transfers_poll(struct henge_transfers *transfers, uint64
         *next_ns_out = step(transfers, had_events);
     } else {
         complete_publish(transfers);
-        *next_ns_out = now_ns + LOOK_AGAIN_NS;
+        *next_ns_out = now_ns + RECHECK_NS;
     }
     state_file_step(transfers);
     give_output(transfers, rings_released);

@@ -3,7 +3,7 @@
 #include <string.h>
 
 void ranges_clear(struct ranges *ranges, struct memory *memory) {
-    memory_release(memory, ranges->all, ranges->room * sizeof(struct range), HENGE_MEMORY_CORE);
+    memory_release(memory, ranges->all, ranges->capacity * sizeof(struct range), HENGE_MEMORY_CORE);
     *ranges = (struct ranges){0};
 }
 
@@ -23,7 +23,7 @@ uint32_t ranges_search(const struct ranges *ranges, uint64_t hash) {
 
 static bool insert(struct ranges *ranges, struct memory *memory, uint32_t index,
                    struct range range) {
-    if (!memory_make_room(memory, &ranges->all, &ranges->room, ranges->count, UINT32_MAX,
+    if (!memory_make_room(memory, &ranges->all, &ranges->capacity, ranges->count, UINT32_MAX,
                           sizeof(range), HENGE_MEMORY_CORE)) {
         return false;
     }
@@ -68,8 +68,8 @@ int range_split(uint64_t after, uint64_t until, struct range ranges_out[2]) {
     return 2;
 }
 
-bool ranges_add_stretch(struct ranges *ranges, struct memory *memory, uint64_t after,
-                        uint64_t until) {
+bool ranges_add_interval(struct ranges *ranges, struct memory *memory, uint64_t after,
+                         uint64_t until) {
     struct range parts[2];
     const int count = range_split(after, until, parts);
     return ranges_add(ranges, memory, parts[0]) &&
@@ -184,7 +184,7 @@ bool ranges_have(const struct ranges *ranges, struct range range) {
     return index < ranges->count && ranges->all[index].first <= range.first;
 }
 
-bool ranges_have_stretch(const struct ranges *ranges, uint64_t after, uint64_t until) {
+bool ranges_have_interval(const struct ranges *ranges, uint64_t after, uint64_t until) {
     struct range parts[2];
     const int count = range_split(after, until, parts);
     return ranges_have(ranges, parts[0]) && (count == 1 || ranges_have(ranges, parts[1]));

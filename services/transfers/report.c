@@ -142,9 +142,10 @@ static bool is_unserved(const struct henge_transfers *transfers, const struct st
            ranges_find_difference(&peer->debt, &transfers->had, 0, &range);
 }
 
-/* Release 0.1.0 told sources to serve only where henge_transfers_has. A storage engine that still
- * does so cannot hand off what it no longer owns. henge cannot make up for that: to report such a
- * range as complete would permit stale reads, and to delete it unread could lose writes. */
+/* A storage engine written for release 0.1.0 may serve only the ranges for which
+ * henge_transfers_has is true, and so cannot hand off what it no longer owns. henge cannot
+ * compensate: reporting such a range as complete would permit stale reads, and deleting it unread
+ * could lose writes. */
 static void report_handoffs(struct henge_transfers *transfers) {
     char names[STORE_NAMES_BYTES] = "";
     const struct store_peer *first = NULL;

@@ -123,7 +123,7 @@ static void take_member(struct henge_transfers *transfers, struct store_peer *pe
     peer->is_up = is_up;
     peer->is_out &= !is_up && !has_restarted;
     peer->scan = transfers->scans;
-    /* A released member cannot say that it has handed off; leaving after a drain implies it. */
+    /* A member that predates handoffs cannot report one; leaving after a drain implies it. */
     if (peer->is_legacy && member->status == HENGE_LEFT && peer->state == HENGE_RING_DRAINING) {
         roster_mark_out(transfers, peer);
     }
@@ -161,8 +161,8 @@ static bool read_markers(const struct henge_transfers *transfers, const struct h
     return is_current;
 }
 
-/* A name that two members use is no name of a node's own. From then on, stores pair only by name,
- * so that one is never mistaken for another that has not been created yet. */
+/* Once two members use the same store name, names are evidently not per node. From then on, stores
+ * pair only by name, so that one is never mistaken for another that has not been created yet. */
 static bool find_shared_names(struct henge_transfers *transfers, const struct henge_view *view) {
     struct map names = map_of(&transfers->memory, HENGE_MEMORY_CORE);
     struct henge_member member;
@@ -229,7 +229,7 @@ static bool take_members(struct henge_transfers *transfers, const struct henge_v
     return true;
 }
 
-static void judge(struct henge_transfers *transfers, struct store_peer *peer) {
+static void evaluate_peer(struct henge_transfers *transfers, struct store_peer *peer) {
     if (peer->scan != transfers->scans && peer->is_up) {
         interrupt(transfers, peer);
         peer->is_up = false;
@@ -240,7 +240,7 @@ static void judge(struct henge_transfers *transfers, struct store_peer *peer) {
     if (peer->marker.is_clear && !peer->is_up && !peer->is_in_ring[HENGE_RING_NEXT]) {
         roster_mark_out(transfers, peer);
     }
-    /* What a store found out on its own does not hold once it meets a running cluster. */
+    /* What a store concluded while it was alone is invalid once it meets a running cluster. */
     if (!transfers->has_had_peers && peer_is_in_a_ring(peer)) {
         transfers->has_had_peers = true;
         transfers->has_missed_writes |= peer->state != HENGE_RING_JOINING;
@@ -259,7 +259,7 @@ static bool is_needed(const struct store_peer *peer) {
            (peer->holds.count > 0 && peer->generation != 0);
 }
 
-static void judge_all(struct henge_transfers *transfers) {
+static void evaluate_peers(struct henge_transfers *transfers) {
     struct peer_table *peers = &transfers->peers;
     uint32_t known = 0, reachable = 0, out = 0;
     const struct store_peer *oldest_out = NULL;
@@ -267,7 +267,7 @@ static void judge_all(struct henge_transfers *transfers) {
     for (uint32_t i = peers->count; i-- > 0;) {
         struct store_peer *peer = peers->all[i];
         if (peer != transfers->self) {
-            judge(transfers, peer);
+            evaluate_peer(transfers, peer);
         }
         if (peer != transfers->self && !is_needed(peer)) {
             peer_table_remove(peers, i);
@@ -318,7 +318,7 @@ bool roster_scan(struct henge_transfers *transfers, const struct henge_view *vie
         return false;
     }
     transfers->own_stores = own_stores;
-    judge_all(transfers);
+    evaluate_peers(transfers);
     transfers->view_number = henge_view_number(view);
     if (transfers->released_view == 0) {
         transfers->released_view = transfers->view_number;

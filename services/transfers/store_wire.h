@@ -40,7 +40,7 @@ enum store_message_kind {
     STORE_ASK,       /* what do you have of these ranges? */
     STORE_ANSWER,
     STORE_MISSING, /* I am waiting for these members; have they been evicted? */
-    STORE_OUT,     /* these have */
+    STORE_OUT,     /* these members have been evicted or have handed off */
     STORE_GET_MARKERS,
     STORE_MARKERS
 };

@@ -12,7 +12,7 @@
 enum { EVENTS_CAPACITY = 16 };
 
 /* A change of a view that can concern a transfer comes with one of these. */
-static const uint32_t events_mask = 1u << HENGE_TOPOLOGY_CHANGED | 1u << HENGE_MEMBER_JOINED |
+static const uint32_t events_mask = 1u << HENGE_RING_CHANGED | 1u << HENGE_MEMBER_JOINED |
                                     1u << HENGE_MEMBER_UPDATED | 1u << HENGE_MEMBER_LEFT |
                                     1u << HENGE_MEMBER_FAILED | 1u << HENGE_MEMBER_EVICTED |
                                     1u << HENGE_MEMBER_SUSPECTED | 1u << HENGE_MEMBER_RECOVERED;
@@ -195,14 +195,14 @@ int henge_transfers_fd(const struct henge_transfers *transfers) {
 }
 
 bool henge_transfers_has(const struct henge_transfers *transfers, uint64_t after, uint64_t until) {
-    return ranges_have_stretch(&transfers->had, after, until);
+    return ranges_have_interval(&transfers->had, after, until);
 }
 
 bool henge_transfers_sees_majority(const struct henge_transfers *transfers) {
     return atomic_load_explicit(&transfers->sees_majority, memory_order_relaxed);
 }
 
-/* Judges a ring that no poll has seen yet, by henge.arrived. */
+/* Evaluates a ring that no poll has seen yet, using henge.arrived. */
 static bool lacks_fingerprint(const struct henge_view *view, uint32_t slot, uint64_t fingerprint) {
     struct henge_member member;
     struct henge_member self;
@@ -216,7 +216,7 @@ static bool lacks_fingerprint(const struct henge_view *view, uint32_t slot, uint
 }
 
 size_t henge_transfers_waits_for(struct henge_transfers *transfers, uint16_t *slots_out,
-                                 size_t room) {
+                                 size_t capacity) {
     const struct henge_view *view;
     size_t count = 0;
     henge_reader_begin(transfers->reader, &view);
@@ -234,7 +234,7 @@ size_t henge_transfers_waits_for(struct henge_transfers *transfers, uint16_t *sl
         if (is_polled
                 ? is_waited_for(transfers, peer_table_find(&transfers->peers, hash64_text(name)))
                 : lacks_fingerprint(view, slot, fingerprint)) {
-            if (count < room) {
+            if (count < capacity) {
                 slots_out[count] = (uint16_t)slot;
             }
             count++;
@@ -282,7 +282,7 @@ enum henge_status henge_transfers_next(struct henge_transfers *transfers,
         return HENGE_OK;
     }
     if (is_safe && transfers->drain == DRAIN_DONE) {
-        transfers->drain = DRAIN_TOLD;
+        transfers->drain = DRAIN_REPORTED;
         *event_out = (struct henge_transfer_event){.type = HENGE_TRANSFER_DRAINED};
         return HENGE_OK;
     }

@@ -69,11 +69,11 @@ struct inquiry {
     uint64_t ask_ns; /* when to repeat the question */
 };
 
-/* A plan that the application has been told to carry out. */
+/* A plan that has been handed to the application. */
 struct fetch {
     struct plan plan;
     uint64_t id;       /* 0: unused */
-    bool is_cancelled; /* which the application has not been told yet */
+    bool is_cancelled; /* the application has not been notified yet */
     /* What the application may have done, given the sources that it has been shown. */
     bool had_choice;   /* it may have skipped a source */
     bool was_degraded; /* it may have read fewer than two complete sources, and not all */
@@ -127,7 +127,7 @@ struct henge_transfers {
     bool has_outsiders;    /* a store is up on a member that is not in the current ring */
     bool has_legacy;       /* a member that is up predates handoffs */
     bool has_had_peers;    /* another member has been known */
-    bool missing_changed;  /* since the link was told */
+    bool missing_changed;  /* since they were last reported to the link */
     _Atomic bool sees_majority;
 
     /* Set when the rings or the holders change, and handled later in the same poll. */
@@ -137,11 +137,11 @@ struct henge_transfers {
 
     /* inquiries.c */
     struct inquiry inquiries[INQUIRIES_MAX];
-    struct ranges begun;   /* had, being filled, inquired about, or put off until retry_ns */
+    struct ranges begun;   /* had, being filled, inquired about, or deferred until retry_ns */
     struct ranges stalled; /* a fill is not enough: offers for these are fetched as handoffs */
     uint64_t plan_from;    /* all hashes below it are in `begun` */
     bool can_open;         /* the last call left unused inquiries */
-    bool is_planned;       /* all hashes are */
+    bool is_planned;       /* all hashes are in `begun` */
     uint64_t retry_ns, retry_wait_ns;
     uint64_t blocker; /* a holder that kept a range from being filled; 0: none */
 
@@ -166,7 +166,7 @@ struct henge_transfers {
 
     /* state_file.c */
     uint64_t save_ns;      /* when the file must be written; 0: now; TIME_NEVER: it is current */
-    struct ranges deleted; /* recently: the application may still be at it */
+    struct ranges deleted; /* recently deleted: the application may still be removing them */
     uint64_t deleted_ns;
     bool has_save_failed;
     int tally; /* ring_tally.h; -1: none */
@@ -184,15 +184,15 @@ struct henge_transfers {
     uint64_t idle_until_ns; /* a poll before then has nothing to do, unless there is input */
     bool must_retake;       /* the last poll ran out of memory */
     uint64_t arrived;       /* as announced */
-    bool awaits_data;       /* the node was told to stay JOINING, or its configuration says so */
+    bool awaits_data;       /* the node was asked to stay JOINING, or is configured to */
     uint64_t settled_ns;    /* since when no data has to move; TIME_NEVER: some has to */
     uint64_t views_delayed; /* the node's counter at the last poll */
     uint64_t clear_ns;      /* when the marker began to say is_clear */
     bool may_fetch, may_delete;
-    enum { DRAIN_NONE = 0, DRAIN_DONE, DRAIN_TOLD } drain;
+    enum { DRAIN_NONE = 0, DRAIN_DONE, DRAIN_REPORTED } drain;
 };
 
-/* NULL: the node makes no ring for the role. */
+/* Returns NULL if the node builds no ring for the role. */
 static inline const struct henge_ring *ring_of(const struct henge_transfers *transfers,
                                                const struct henge_view *view,
                                                enum henge_ring_which which) {
@@ -264,7 +264,7 @@ void fetches_check_sources(struct henge_transfers *transfers);
 /* These return false if there is no event. */
 bool fetches_next_cancelled(struct henge_transfers *transfers, struct henge_transfer_event *event);
 bool fetches_next(struct henge_transfers *transfers, struct henge_transfer_event *event);
-/* NULL: there is no such fetch, or it was cancelled. */
+/* Returns NULL if there is no such fetch, or it was cancelled. */
 struct fetch *fetches_find(const struct henge_transfers *transfers, uint64_t id);
 void fetch_describe(struct henge_transfers *transfers, struct fetch *fetch,
                     struct henge_transfer_event *event);

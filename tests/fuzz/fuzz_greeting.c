@@ -3,14 +3,14 @@
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    struct greeting greeting, again;
-    uint8_t bytes[GREETING_PAYLOAD_BYTES_MAX];
-    if (greeting_read(data, size, &greeting)) {
-        ASSERT(memchr(greeting.name, 0, sizeof(greeting.name)) != NULL);
-        if (greeting.name[0] != '\0') {
-            ASSERT(greeting_read(bytes, greeting_write(&greeting, bytes), &again));
-            ASSERT(again.service == greeting.service && again.generation == greeting.generation &&
-                   strcmp(again.name, greeting.name) == 0);
+    struct hello hello, again;
+    uint8_t bytes[HELLO_PAYLOAD_BYTES_MAX];
+    if (hello_read(data, size, &hello)) {
+        ASSERT(memchr(hello.name, 0, sizeof(hello.name)) != NULL);
+        if (hello.name[0] != '\0') {
+            ASSERT(hello_read(bytes, hello_write(&hello, bytes), &again));
+            ASSERT(again.service == hello.service && again.generation == hello.generation &&
+                   strcmp(again.name, hello.name) == 0);
         }
     }
     return 0;

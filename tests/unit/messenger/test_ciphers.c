@@ -86,9 +86,9 @@ static enum handshake_result handshake_with(uint8_t flipped) {
                                 .generation = world.messengers[CLIENT]->generation};
     seal_offer_make(&client.offer);
     handshake_begin(world.messengers[SERVER], &server);
-    server.greeting_out[sizeof(uint16_t) + SEAL_HEADER_BYTES + FEATURES_OFFSET] ^= flipped;
-    client.in = server.greeting_out;
-    client.in_end = server.greeting_bytes;
+    server.hello_out[sizeof(uint16_t) + SEAL_HEADER_BYTES + FEATURES_OFFSET] ^= flipped;
+    client.in = server.hello_out;
+    client.in_end = server.hello_bytes;
     return handshake_receive(world.messengers[CLIENT], &client);
 }
 
@@ -152,8 +152,13 @@ static void exchange_split(size_t header_bytes, size_t value_bytes) {
 }
 
 static void exchange_all_splits(void) {
-    static const size_t sizes[] = {
-        0, 1, 13, 4096, RECORD_FULL_BYTES, RECORD_TEXT_MAX - MESSAGE_HEAD_BYTES, LARGEST / 2 - 1};
+    static const size_t sizes[] = {0,
+                                   1,
+                                   13,
+                                   4096,
+                                   RECORD_FULL_BYTES,
+                                   RECORD_TEXT_MAX - MESSENGER_HEADER_BYTES,
+                                   LARGEST / 2 - 1};
     enum { SIZES = sizeof(sizes) / sizeof(sizes[0]) };
     for (size_t i = 0; i < (size_t)SIZES * SIZES; i++) {
         exchange_split(sizes[i / SIZES], sizes[i % SIZES]);
@@ -217,7 +222,7 @@ Test(ciphers, a_request_that_is_written_directly_is_in_doubt_when_it_times_out) 
 }
 
 Test(ciphers, early_flush_bytes_holds_back_a_small_batch_of_requests) {
-    enum { REQUEST_BYTES = MESSAGE_HEAD_BYTES + 8, BATCH = 40 };
+    enum { REQUEST_BYTES = MESSENGER_HEADER_BYTES + 8, BATCH = 40 };
     const struct world_options options = {.messenger.early_flush_bytes =
                                               (uint64_t)BATCH * REQUEST_BYTES};
     world_begin(&world, 2, &options);

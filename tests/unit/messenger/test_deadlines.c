@@ -54,7 +54,7 @@ static void await_arrival(uint64_t received_before, uint64_t replies) {
     const struct connection *connection = LIST_ITEM(client->live.next, struct connection, live);
     const uint64_t until_ns = clock_monotonic_ns() + 30 * NS_PER_S;
     while (connection->received_bytes + stream_unread_bytes(client->transport, connection->stream) <
-           received_before + replies * (MESSAGE_HEAD_BYTES + REPLY_BYTES)) {
+           received_before + replies * (MESSENGER_HEADER_BYTES + REPLY_BYTES)) {
         cr_assert_lt(clock_monotonic_ns(), until_ns);
         poll_at(SERVER, 0);
     }

@@ -7,7 +7,7 @@
 #include <string.h>
 
 enum { SENDER = 0, RECEIVER = 1, BOTH = 3, MESSAGES = 128, RECORD_BYTES = 128 * 1024 };
-enum { TEXT_BYTES = RECORD_BYTES - RECORD_HEAD_BYTES - SEAL_RECORD_TAG_BYTES };
+enum { TEXT_BYTES = RECORD_BYTES - RECORD_HEADER_BYTES - SEAL_RECORD_TAG_BYTES };
 
 static struct world world;
 
@@ -28,13 +28,13 @@ static struct connection *connection_begin(void) {
 static void record_fill(uint8_t *record) {
     const uint32_t head[2] = {htole32(TEXT_BYTES), htole32(RECORD_WHOLE)};
     const uint32_t each = TEXT_BYTES / MESSAGES / 8 * 8;
-    uint32_t at = RECORD_HEAD_BYTES;
+    uint32_t at = RECORD_HEADER_BYTES;
     memcpy(record, head, sizeof(head));
     for (uint32_t i = 0; i < MESSAGES; i++) {
         const uint32_t bytes = i < MESSAGES - 1 ? each : TEXT_BYTES - (MESSAGES - 1) * each;
         const struct messenger_header message = {.kind = MESSAGE_PLAIN,
-                                                 .payload_bytes = bytes - MESSAGE_HEAD_BYTES};
-        message_head_write(&message, record + at);
+                                                 .payload_bytes = bytes - MESSENGER_HEADER_BYTES};
+        messenger_header_write(&message, record + at);
         at += bytes;
     }
 }
@@ -45,8 +45,8 @@ Test(messenger, the_largest_record_of_any_version_is_read, .timeout = WORLD_CASE
     world_begin(&world, 2, &options);
     struct connection *connection = connection_begin();
     record_fill(record);
-    seal_session_close(&connection->session, record, RECORD_HEAD_BYTES, record + RECORD_HEAD_BYTES,
-                       TEXT_BYTES);
+    seal_session_close(&connection->session, record, RECORD_HEADER_BYTES,
+                       record + RECORD_HEADER_BYTES, TEXT_BYTES);
     uint32_t written = 0;
     uint32_t received = 0;
     const uint64_t until_ns = clock_monotonic_ns() + 60 * NS_PER_S;

@@ -64,12 +64,13 @@ static uint32_t message_draw(uint8_t *to) {
                                     .number =
                                         draw(4) == 0 ? draw(UINT32_MAX) : (uint32_t)ids[draw(IDS)],
                                     .hash = draw(UINT32_MAX)};
-    const uint32_t bytes = message_head_bytes(&head) + (uint32_t)message_padded(head.payload_bytes);
+    const uint32_t bytes =
+        messenger_header_bytes(&head) + (uint32_t)message_padded(head.payload_bytes);
     if (draw(20) == 0) {
         head.payload_bytes = draw(2) == 0 ? draw(UINT32_MAX) : draw(1 << 18);
     }
-    message_head_write(&head, to);
-    memcpy(to + message_head_bytes(&head), owners[draw(4)], HENGE_NAME_BYTES);
+    messenger_header_write(&head, to);
+    memcpy(to + messenger_header_bytes(&head), owners[draw(4)], HENGE_NAME_BYTES);
     return bytes;
 }
 
@@ -77,10 +78,10 @@ static void record_add(struct henge_messenger *messenger, struct connection *con
     struct block *block =
         memory_alloc_zeroed(messenger->memory, sizeof(*block) + BLOCK_BYTES, HENGE_MEMORY_NET);
     cr_assert_not_null(block);
-    block->text_room = RECORD_TEXT_MAX;
+    block->text_capacity = RECORD_TEXT_MAX;
     messenger->used_blocks_count++;
     for (uint32_t messages = 1 + draw(5); messages > 0; messages--) {
-        block->text_bytes += message_draw(block->record + RECORD_HEAD_BYTES + block->text_bytes);
+        block->text_bytes += message_draw(block->record + RECORD_HEADER_BYTES + block->text_bytes);
     }
     if (draw(20) == 0) {
         block->text_bytes = draw(RECORD_TEXT_MAX);
@@ -100,7 +101,7 @@ static void record_add(struct henge_messenger *messenger, struct connection *con
 
 /* Of one side; NULL: none is open. */
 static struct connection *connection_draw(const struct henge_messenger *messenger) {
-    for (uint32_t slot = 0; slot < messenger->connections_room; slot++) {
+    for (uint32_t slot = 0; slot < messenger->connections_capacity; slot++) {
         struct connection *connection = messenger->connections[slot];
         if (connection != NULL && connection->state == CONNECTION_OPEN) {
             return connection;

@@ -148,7 +148,7 @@ Test(session_table, a_closed_session_has_no_event_also_if_its_place_is_used_agai
     struct henge_session_event event;
     open_at(world, 1, 2);
     world_fail(world, 1);
-    (void)session_table_turn(&world->table, world->ring, world->now_ns);
+    (void)session_table_poll(&world->table, world->ring, world->now_ns);
     const uint64_t old_id = world->sessions[0].id;
     session_table_close(&world->table, session_table_find(&world->table, old_id));
     world_open(world, 0, 17);
@@ -162,7 +162,7 @@ Test(session_table, a_closed_session_has_no_event_also_if_its_place_is_used_agai
 
 static enum henge_session_cause next_cause(struct world *world) {
     struct henge_session_event event;
-    (void)session_table_turn(&world->table, world->ring, world->now_ns);
+    (void)session_table_poll(&world->table, world->ring, world->now_ns);
     cr_assert_eq(session_table_next(&world->table, &event), HENGE_OK);
     cr_assert_eq(event.from, HENGE_NO_SLOT);
     return event.cause;

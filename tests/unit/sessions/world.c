@@ -40,9 +40,9 @@ static bool owns_keys(const struct world_member *member) {
     return member->is_listed && member->status <= HENGE_SUSPECT && member->weight > 0;
 }
 
-static struct owner_sight sight_of(const struct world *world, uint32_t slot) {
+static struct owner_observation sight_of(const struct world *world, uint32_t slot) {
     const struct world_member *member = &world->members[slot];
-    return (struct owner_sight){
+    return (struct owner_observation){
         .slot = slot,
         .process = {(uint32_t)henge_ring_hash(member->name, strlen(member->name)),
                     member->generation},
@@ -52,7 +52,7 @@ static struct owner_sight sight_of(const struct world *world, uint32_t slot) {
 
 void world_publish(struct world *world) {
     struct henge_ring_member members[WORLD_MEMBERS];
-    owners_look(&world->table.owners);
+    owners_scan_begin(&world->table.owners);
     for (uint32_t slot = 0; slot < WORLD_MEMBERS; slot++) {
         const struct world_member *member = &world->members[slot];
         members[slot] = (struct henge_ring_member){.size_bytes = sizeof(members[slot]),
@@ -61,8 +61,8 @@ void world_publish(struct world *world) {
                                                    .weight = owns_keys(member) ? member->weight : 0,
                                                    .ring_state = HENGE_RING_ACTIVE};
         if (member->is_listed) {
-            const struct owner_sight sight = sight_of(world, slot);
-            owners_see(&world->table.owners, &sight, world->now_ns);
+            const struct owner_observation sight = sight_of(world, slot);
+            owners_observe(&world->table.owners, &sight, world->now_ns);
         }
     }
     henge_ring_destroy(world->ring);
@@ -73,7 +73,7 @@ void world_publish(struct world *world) {
 
 void world_open(struct world *world, uint32_t index, uint64_t hash) {
     struct world_session *session = &world->sessions[index];
-    struct owner_sight owner = {.slot = henge_ring_owner_hash(world->ring, hash)};
+    struct owner_observation owner = {.slot = henge_ring_owner_hash(world->ring, hash)};
     if (owner.slot != HENGE_NO_SLOT) {
         owner = sight_of(world, owner.slot);
     }
@@ -102,7 +102,7 @@ void world_run_until(struct world *world, uint64_t until_ns) {
     struct henge_session_event event;
     while (world->next_ns <= until_ns) {
         world->now_ns = world->next_ns > world->now_ns ? world->next_ns : world->now_ns;
-        world->next_ns = session_table_turn(&world->table, world->ring, world->now_ns);
+        world->next_ns = session_table_poll(&world->table, world->ring, world->now_ns);
         while (session_table_next(&world->table, &event) == HENGE_OK) {
             check_event(world, &event);
         }

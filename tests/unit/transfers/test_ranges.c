@@ -30,7 +30,7 @@ static void expect_equals(const struct ranges *ranges, uint64_t bits) {
         const struct range end = {last_of(cell), last_of(cell)};
         cr_assert_eq(ranges_have(ranges, whole), is_in);
         cr_assert_eq(ranges_have(ranges, end), is_in);
-        cr_assert_eq(ranges_have_stretch(ranges, whole.first - 1, whole.last), is_in);
+        cr_assert_eq(ranges_have_interval(ranges, whole.first - 1, whole.last), is_in);
         runs += is_in && (cell == 0 || (bits >> (cell - 1) & 1) == 0);
     }
     cr_assert_eq(ranges->count, runs, "neighbours are merged");
@@ -108,14 +108,14 @@ Test(ranges, take_stretches_of_the_circle) {
     struct memory memory;
     struct ranges set = {0};
     memory_init(&memory, NULL);
-    cr_assert(ranges_add_stretch(&set, &memory, UINT64_MAX - 1, 5)); /* over the highest hash */
+    cr_assert(ranges_add_interval(&set, &memory, UINT64_MAX - 1, 5)); /* over the highest hash */
     cr_expect_eq(set.count, 2);
-    cr_expect(ranges_have_stretch(&set, UINT64_MAX - 1, 5));
-    cr_expect(ranges_have_stretch(&set, UINT64_MAX, 0));
-    cr_expect_not(ranges_have_stretch(&set, 5, 6));
-    cr_expect_not(ranges_have_stretch(&set, UINT64_MAX - 2, 0));
-    cr_expect_not(ranges_have_stretch(&set, 7, 7), "that is the whole circle");
-    cr_assert(ranges_add_stretch(&set, &memory, 7, 7));
-    cr_expect(ranges_have_stretch(&set, 7, 7));
+    cr_expect(ranges_have_interval(&set, UINT64_MAX - 1, 5));
+    cr_expect(ranges_have_interval(&set, UINT64_MAX, 0));
+    cr_expect_not(ranges_have_interval(&set, 5, 6));
+    cr_expect_not(ranges_have_interval(&set, UINT64_MAX - 2, 0));
+    cr_expect_not(ranges_have_interval(&set, 7, 7), "that is the whole circle");
+    cr_assert(ranges_add_interval(&set, &memory, 7, 7));
+    cr_expect(ranges_have_interval(&set, 7, 7));
     ranges_clear(&set, &memory);
 }
