@@ -8,6 +8,9 @@
  * A value is the set of writes that it contains. The model asserts that the values that clients see
  * form a chain in real-time order, and that any quorum of the latest epoch would recover them.
  *
+ * Only read leases involve time. It may pass between any two steps, which models pauses, and clocks
+ * drift in the worst direction: the holder's is 20% slower than those of the members that promised.
+ *
  * tests/model/check sets the bounds and the mutant through the environment. */
 
 #define MEMBERS 4
@@ -15,6 +18,11 @@
 #define ABC 7
 #define ABD 11
 #define D 3
+/* How long a member keeps a promise and its holder trusts it, and a tick on each one's clock. */
+#define LEASE 10
+#define TRUSTED (mutant == LEASE_WITHOUT_MARGIN -> LEASE : 8)
+#define FAST_TICK 5
+#define SLOW_TICK 4
 
 /* Each mutant removes one rule. */
 #define NO_FENCING 1
@@ -29,6 +37,11 @@
 #define EMPTY_DISK_VOTES 10
 #define NEW_DISK_NOT_FENCED 11
 #define TOKEN_FROM_SEEN_EPOCHS 12
+#define LEASE_NOT_AWAITED 13
+#define LEASE_RESTART_NOT_AWAITED 14
+#define LEASE_WITHOUT_MARGIN 15
+#define LEASE_COUNTED_FROM_ANSWER 16
+#define LEASE_USED_AFTER_RELEASE 17
 
 #define one(n) (1 << (n))
 #define has(set, n) (((set) >> (n)) & 1)
@@ -38,7 +51,7 @@
 
 byte mutant;
 /* How many more of each event may occur. */
-byte failovers, restarts, wipes, handovers, slow_writes, reads, primaries;
+byte failovers, restarts, wipes, handovers, slow_writes, reads, leases, primaries;
 
 /* The store. A failover stands for anything that gives the key another primary. */
 typedef record {
@@ -58,6 +71,9 @@ byte used_tokens; /* the process that held such a token has started its only ter
 /* A write that a replica has admitted and has yet to apply, under a pinned view. */
 byte pinned, pinned_by;
 
+/* The time left on each member's promise to adopt no later epoch, and on the holder's lease. */
+byte promise[MEMBERS], trust;
+
 byte seen; /* the writes that have been acknowledged or read */
 
 #define owners(e) (epochs[e].current | epochs[e].next)
@@ -69,7 +85,9 @@ byte seen; /* the writes that have been acknowledged or read */
 /* A new disk answers nothing until an epoch has recorded it, and then starts at that epoch. */
 #define is_recorded(n) (!has(wiped, n) || disk_epoch > 0)
 #define can_adopt(n, e) \
-    (is_recorded(n) && (view[n] >= (e) || !has(pinned, n) || mutant == NO_GRACE_PERIOD))
+    (is_recorded(n) && \
+     (view[n] >= (e) || ((!has(pinned, n) || mutant == NO_GRACE_PERIOD) && \
+                         (promise[n] == 0 || mutant == LEASE_NOT_AWAITED))))
 #define admits(n, e) \
     (has(owners(e), n) && can_adopt(n, epochs[e].token) && \
      (epochs[e].token >= epochs[view[n]].token || mutant == NO_FENCING))
@@ -134,7 +152,9 @@ inline respond() {
 #define WRITING 2
 #define SERVING 3
 #define CONFIRMING 4
-#define DONE 5
+#define LEASING 5
+#define LEASED 6
+#define DONE 7
 
 #define awaits(n) (!has(replies, n) && !is_quorum(epoch, replies) && admits(n, epoch))
 
@@ -160,6 +180,10 @@ inline respond() {
         pinned_by = 0 } \
     :: d_step { phase == CONFIRMING && awaits(n) -> \
         adopt(n, epochs[epoch].token); \
+        replies = replies | one(n) } \
+    :: d_step { phase == LEASING && awaits(n) && view[n] <= epoch && can_adopt(n, epoch) -> \
+        adopt(n, epoch); \
+        promise[n] = LEASE; \
         replies = replies | one(n) }
 
 /* A restarted process has lost its counter, so it needs a token that no process has used. */
@@ -193,6 +217,17 @@ end:
     :: d_step { phase == CONFIRMING &&
                 (is_quorum(epoch, replies) || mutant == READ_NOT_CONFIRMED) ->
         respond(); phase = DONE }
+    :: d_step { phase == SERVING && leases > 0 && write == 1 -> /* the other case is symmetric */
+        leases--; trust = TRUSTED; phase = LEASING }
+    :: d_step { phase == LEASING && is_quorum(epoch, replies) ->
+        trust = (mutant == LEASE_COUNTED_FROM_ANSWER -> TRUSTED : trust);
+        replies = 0; phase = LEASED }
+    :: d_step { phase == LEASED && trust > 0 ->
+        seen_before = seen; respond(); trust = 0; phase = DONE }
+    /* A holder that learns of a later epoch releases the promises. */
+    :: d_step { phase == LEASED && epoch < latest ->
+        promise[0] = 0; promise[1] = 0; promise[2] = 0; promise[3] = 0;
+        trust = (mutant == LEASE_USED_AFTER_RELEASE -> trust : 0) }
     od
 }
 
@@ -210,15 +245,19 @@ inline fetch(receiver, source, fetch_epoch) {
     merge(receiver, version[source], value[source])
 }
 
+#define elapse(left, tick) left = (left > tick -> left - tick : 0)
+
+/* A restarted member waits for a whole lease. A new disk does not know that it should. */
 #define MEMBER_STEPS(n) \
     :: d_step { restarts > 0 -> \
         restarts--; \
         view[n] = synced[n]; \
+        promise[n] = (promise[n] > 0 && mutant != LEASE_RESTART_NOT_AWAITED -> LEASE : 0); \
         pinned = pinned & ~one(n) } \
     :: d_step { wipes > 0 && n > 0 && has(owners(latest), n) -> \
         wipes--; \
         wiped = one(n); \
-        version[n] = 0; value[n] = 0; view[n] = 1; synced[n] = 1; \
+        version[n] = 0; value[n] = 0; view[n] = 1; synced[n] = 1; promise[n] = 0; \
         pinned = pinned & ~one(n) } \
     :: d_step { has(wiped, n) && disk_epoch == 0 -> \
         commit(mutant != NEW_DISK_NOT_FENCED); \
@@ -248,6 +287,10 @@ proctype cluster() {
 end:
     do
     MEMBER_STEPS(0) MEMBER_STEPS(1) MEMBER_STEPS(2) MEMBER_STEPS(3)
+    :: d_step { trust + promise[0] + promise[1] + promise[2] + promise[3] > 0 ->
+        elapse(trust, SLOW_TICK);
+        elapse(promise[0], FAST_TICK); elapse(promise[1], FAST_TICK);
+        elapse(promise[2], FAST_TICK); elapse(promise[3], FAST_TICK) }
     :: d_step { failovers > 0 ->
         failovers--; commit(true); epochs[latest].primary = 1 - epochs[latest].primary }
     :: d_step { epochs[latest].refilling != 0 &&
@@ -284,6 +327,7 @@ init {
             now.handovers = SETTING("HANDOVERS");
             now.slow_writes = SETTING("SLOW_WRITES");
             now.reads = SETTING("READS");
+            now.leases = SETTING("LEASES");
             now.primaries = SETTING("PRIMARIES");
         };
         epochs[1].token = 1;
