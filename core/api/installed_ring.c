@@ -1,6 +1,6 @@
 /* core/api/installed_ring.c - the public functions of henge/installed_ring.h. The application's
- * thread checks the members and writes them as bytes; the gossip thread installs these, as it does
- * with bytes from other nodes (core/node/gossip_installed.c). */
+ * thread validates and serializes the members. The gossip thread then installs the bytes, just as
+ * it does with those from other nodes (core/node/gossip_installed.c). */
 #include "henge/installed_ring.h"
 #include "core/runtime/maintenance.h"
 #include "core/runtime/registry.h"
@@ -9,33 +9,33 @@
 #include <stdio.h>
 
 static void explain(enum henge_status status, uint64_t version, uint64_t installed, char *reason,
-                    size_t room) {
+                    size_t capacity) {
     if (status == HENGE_STALE) {
-        snprintf(reason, room,
+        snprintf(reason, capacity,
                  "version %" PRIu64 ": version %" PRIu64 " is already installed; use a "
                  "higher version",
                  version, installed);
     } else if (status == HENGE_REFUSED) {
-        snprintf(reason, room,
+        snprintf(reason, capacity,
                  "version %" PRIu64 " is already installed with different members; use a higher "
                  "version",
                  version);
     } else if (status == HENGE_FULL) {
-        snprintf(reason, room,
+        snprintf(reason, capacity,
                  "the ring is too large: raise ring.installed_bytes_max on every node");
     } else {
-        snprintf(reason, room, "%s", henge_status_text(status));
+        snprintf(reason, capacity, "%s", henge_status_text(status));
     }
 }
 
 static enum henge_status install(struct henge_node *node, uint64_t version,
                                  const struct henge_ring_member *members, size_t count,
-                                 char *reason, size_t room) {
+                                 char *reason, size_t capacity) {
     struct memory *memory = &node->runtime->memory;
     struct control control = {.kind = CONTROL_INSTALL_RING, .ring_version = version};
     uint8_t *bytes = NULL;
     enum henge_status status =
-        member_list_write(memory, members, count, &bytes, &control.ring_size, reason, room);
+        member_list_write(memory, members, count, &bytes, &control.ring_size, reason, capacity);
     if (status != HENGE_OK) {
         return status;
     }
@@ -43,16 +43,16 @@ static enum henge_status install(struct henge_node *node, uint64_t version,
     status = node_control(node, &control);
     memory_release(memory, bytes, control.ring_size, HENGE_MEMORY_RING);
     if (status != HENGE_OK && control.is_managed) {
-        snprintf(reason, room,
+        snprintf(reason, capacity,
                  "cannot install a ring: the cluster has a managed topology; change it with "
                  "henge_topology_change or 'henge topology'");
         return status;
     }
     if (status != HENGE_OK) {
-        explain(status, version, control.ring_version, reason, room);
+        explain(status, version, control.ring_version, reason, capacity);
         return status;
     }
-    (void)maintenance_write(node); /* what cannot be written is logged */
+    (void)maintenance_write(node); /* write failures are logged */
     return HENGE_OK;
 }
 
@@ -61,17 +61,17 @@ enum henge_status henge_node_install_ring(struct henge_node *node, uint64_t vers
                                           char *reason_out, size_t reason_bytes) {
     char own_reason[HENGE_REASON_BYTES];
     char *reason = reason_out != NULL && reason_bytes > 0 ? reason_out : own_reason;
-    const size_t room = reason == reason_out ? reason_bytes : sizeof(own_reason);
+    const size_t capacity = reason == reason_out ? reason_bytes : sizeof(own_reason);
     reason[0] = '\0';
     if (version == 0) {
-        snprintf(reason, room, "version 0 is invalid: versions start at 1");
+        snprintf(reason, capacity, "version 0 is invalid: versions start at 1");
         return HENGE_INVALID;
     }
     if (!node_enter(node)) {
-        snprintf(reason, room, "%s", henge_status_text(HENGE_STOPPED));
+        snprintf(reason, capacity, "%s", henge_status_text(HENGE_STOPPED));
         return HENGE_STOPPED;
     }
-    const enum henge_status status = install(node, version, members, count, reason, room);
+    const enum henge_status status = install(node, version, members, count, reason, capacity);
     node_exit(node);
     return status;
 }

@@ -1,5 +1,5 @@
-/* core/api/keys.c - the public functions of henge/keys.h. The gossip thread does the rounds
- * (key_spread.h); the calling thread saves the keys between them. */
+/* core/api/keys.c - the public functions of henge/keys.h. The gossip thread runs the rounds
+ * (key_spread.h), and the calling thread saves the keys between them. */
 #include "henge/keys.h"
 #include "core/roles/key_spread.h"
 #include "core/runtime/maintenance.h"
@@ -21,8 +21,8 @@ uint8_t henge_key_id(const uint8_t key[32]) {
     return seal_key_id(henge_key_fingerprint(key));
 }
 
-/* After HENGE_OK the caller leaves by node_exit. In a forked child the lock of the keys may be
- * held. */
+/* After HENGE_OK, the caller must call node_exit. This fails in a forked child, where the keys'
+ * lock may be held forever. */
 static enum henge_status enter(struct henge_node *node) {
     if (!node_enter(node)) {
         return HENGE_STOPPED;
@@ -90,11 +90,11 @@ static const char *reason_of(enum henge_status status, enum key_change change) {
     }
 }
 
-/* `secret` is NULL unless a key is installed. */
+/* `secret` is NULL unless a key is being installed. */
 static enum henge_status run(struct henge_node *node, struct key_round *round,
                              const uint8_t *secret, unsigned timeout_ms, char *reason_out,
                              size_t reason_bytes) {
-    const size_t room = reason_out != NULL ? reason_bytes : 0;
+    const size_t capacity = reason_out != NULL ? reason_bytes : 0;
     enum henge_status status = enter(node);
     if (status == HENGE_OK) {
         const bool has_key =
@@ -105,13 +105,13 @@ static enum henge_status run(struct henge_node *node, struct key_round *round,
     explicit_bzero(&round->key, sizeof(round->key));
     if (status == HENGE_TIMEOUT && round->missing > 0) {
         snprintf(
-            reason_out, room,
+            reason_out, capacity,
             "%s has not confirmed the keys (%u unconfirmed in total): it is down, cannot write "
             "its data_dir, has exchange_keys = no, or runs a release without key rotation; fix or "
             "evict it, then repeat this step",
             round->first_missing, round->missing);
     } else {
-        snprintf(reason_out, room, "%s", reason_of(status, round->change));
+        snprintf(reason_out, capacity, "%s", reason_of(status, round->change));
     }
     return status;
 }

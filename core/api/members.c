@@ -1,4 +1,4 @@
-/* core/api/members.c - the public functions that look at members in a view. */
+/* core/api/members.c - the public functions that read the members of a view. */
 #include "core/api/members.h"
 #include "base/runtime_clock.h"
 #include "core/node/view.h"
@@ -184,18 +184,20 @@ enum henge_status henge_view_route_of_role(const struct henge_view *view, const 
                  route_out);
 }
 
-/* Views are handed out as const: what they show never changes, and pins are not shown. */
+/* Views are handed out as const because their visible contents never change. The pin count is not
+ * visible, so the cast is safe. */
 static _Atomic uint32_t *pins_of(const struct henge_view *view) {
     return &((struct henge_view *)(uintptr_t)view)->pins;
 }
 
-/* Relaxed: inside a section, or pinned already, the view cannot go. */
+/* Relaxed: the caller is in a read-side critical section or holds a pin, so the view cannot be
+ * freed. */
 void henge_view_pin(const struct henge_view *view) {
     atomic_fetch_add_explicit(pins_of(view), 1, memory_order_relaxed);
 }
 
-/* Release: pairs with release_entry (core/node/gossip_view.c), which may free the view: what this
- * thread has read of it was read before. */
+/* Release: pairs with release_entry (core/node/gossip_view.c), so that this thread's reads complete
+ * before the view is freed. */
 void henge_view_unpin(const struct henge_view *view) {
     atomic_fetch_sub_explicit(pins_of(view), 1, memory_order_release);
 }

@@ -6,8 +6,8 @@
 #include "henge/members.h"
 #include "membership/state/record.h"
 
-/* Returns the value of "role", "region", "zone" or a metadata key. NULL: the member does not have
- * the key. */
+/* Returns the value of "role", "region", "zone" or a metadata key, or NULL if the member has
+ * none. */
 const char *member_value(const struct record *record, const char *key);
 /* True if the view lists the member in this slot as LEFT because it was evicted. */
 bool member_is_evicted(const struct henge_view *view, uint32_t slot);

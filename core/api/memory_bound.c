@@ -1,8 +1,8 @@
-/* core/api/memory_bound.c - henge_memory_bound: the sum of everything that can fill.
+/* core/api/memory_bound.c - henge_memory_bound: the sum of every bounded structure at its limit.
  *
- * Each term is a limit times a size that is rounded up. Arrays that grow count twice, for the
- * moment in which the old and the new one exist. tests/unit/hosts/test_memory_bound.c fills all at
- * once. */
+ * Each term is a limit times a size, rounded up. Growable arrays count twice, because the old and
+ * the new array briefly coexist. tests/unit/hosts/test_memory_bound.c fills all of them
+ * together. */
 #include "core/config/config.h"
 #include "core/node/gossip_node.h"
 #include "core/runtime/io_admission.h"
@@ -19,30 +19,30 @@
 #define KIB UINT64_C(1024)
 
 enum {
-    /* Head, a pointer to each key and value, the encoding, and the texts. */
+    /* The header, a pointer to each key and value, the encoding, and the strings. */
     RECORD_BYTES = 256 + 2 * HENGE_METADATA_PAIRS_MAX * 8 + 2 * RECORD_ENCODED_BYTES_MAX,
-    /* Table, indexes, suspicion, gossip entry, peer of the detector, live status, broadcast
+    /* Table entry, indexes, suspicion, gossip entry, detector peer, live status, broadcast
      * window. */
     MEMBER_BYTES = 1024,
     DOWN_MEMBER_BYTES = 1024, /* entry, list, index, and three published copies */
     VIEW_MEMBER_BYTES = 64,
     TOMBSTONE_BYTES = 128,
-    SNAPSHOT_MEMBER_BYTES = MESSAGE_BYTES_MAX + 2, /* a message of its own */
+    SNAPSHOT_MEMBER_BYTES = MESSAGE_BYTES_MAX + 2, /* one message per member */
     SNAPSHOT_TOMBSTONE_BYTES = 64,
-    POINT_BYTES = 32,         /* itself, and its part of a cell that is half full */
-    COMPACT_POINT_BYTES = 10, /* cells are few */
+    POINT_BYTES = 32,         /* the point, and its share of a half-full cell */
+    COMPACT_POINT_BYTES = 10, /* compact rings have few cells */
     POINT_SCRATCH_BYTES = 32, /* to sort, change, or choose tokens */
     SLOT_BYTES = 96,          /* name, hash and zone in a ring */
-    SLOT_SCRATCH_BYTES = 256, /* to gather members, and to give them their slots */
+    SLOT_SCRATCH_BYTES = 256, /* to gather members and assign their slots */
     RECORD_GROWTH = 8,    /* per byte of a topology record: two copies, its lists and their index */
-    LISTED_BYTES_MIN = 11 /* of a member in an installed ring */
+    LISTED_BYTES_MIN = 11 /* per member of an installed ring */
 };
 
 static uint64_t least(uint64_t one, uint64_t other) {
     return one < other ? one : other;
 }
 
-/* Buffers, streams and queues. Each buffer has places in the queues, too. */
+/* Buffers, streams and queues. Each buffer also takes queue entries. */
 static uint64_t runtime_bytes(const struct henge_config *config) {
     const struct pool_sizes sizes = pool_sizes_of(config);
     const uint64_t buffers = (uint64_t)sizes.received + sizes.frames + UINT64_C(4) * sizes.sends;
@@ -58,7 +58,8 @@ static uint64_t runtime_bytes(const struct henge_config *config) {
     return bytes;
 }
 
-/* The table and each view may hold another record of every member, and each pending event one. */
+/* The table and each view may hold a different record of every member, and each pending event holds
+ * one more. */
 static uint64_t members_bytes(const struct henge_config *config) {
     const uint64_t members = config->members_max;
     const uint64_t views = config->live_views_max + UINT64_C(1); /* one is being built */
@@ -68,7 +69,7 @@ static uint64_t members_bytes(const struct henge_config *config) {
            least(2 * members, TOMBSTONES_MAX) * TOMBSTONE_BYTES;
 }
 
-/* What is being sent over streams: tables, or installed rings. */
+/* Payloads in flight on streams: member tables or installed rings. */
 static uint64_t payloads_bytes(const struct henge_config *config) {
     const uint64_t members = config->members_max;
     const uint64_t snapshot = members * SNAPSHOT_MEMBER_BYTES +
@@ -85,12 +86,12 @@ static uint64_t roles_count(const char *roles) {
     return count;
 }
 
-/* Each view, and the node itself, may have a current and a next ring of all and of each role, made
- * of another installed ring. Unused tables are reused before a new one is made, so they add
- * nothing. */
+/* Each view, and the node itself, may hold a current and a next ring for all members and for each
+ * role, built from a different installed ring. Unused tables are reused before a new one is
+ * allocated, so they add nothing. */
 static uint64_t rings_bytes(const struct henge_config *config) {
     const uint64_t holders = config->live_views_max + UINT64_C(1);
-    const uint64_t lists = holders + 2; /* the newest, and one that arrives */
+    const uint64_t lists = holders + 2; /* plus the newest, and one being received */
     const uint64_t list_bytes = config->ring_installed_bytes_max;
     const uint64_t listed = least(list_bytes / LISTED_BYTES_MIN, UINT16_MAX);
     const uint64_t slots = least(config->members_max + lists * listed, UINT16_MAX);
@@ -102,7 +103,7 @@ static uint64_t rings_bytes(const struct henge_config *config) {
     const uint64_t rings = holders * 2 * (1 + roles_count(config->ring_roles)) + 1;
     const uint64_t own_points =
         config->ring_token_choices > 1 ? (uint64_t)config->vnodes * RECORD_WEIGHT_MAX : 0;
-    const uint64_t copies = 2 + 5; /* a buffer that doubles while one arrives; those for its file */
+    const uint64_t copies = 2 + 5; /* a receive buffer that doubles, and the buffers for its file */
     return rings * ring + (points + own_points) * POINT_SCRATCH_BYTES + slots * SLOT_SCRATCH_BYTES +
            lists * (list_bytes + listed * sizeof(struct ring_member)) + copies * list_bytes;
 }

@@ -1,8 +1,8 @@
-/* core/api/node.c - how a node starts and ends: henge_node_create and henge_node_destroy.
+/* core/api/node.c - a node's lifecycle: henge_node_create and henge_node_destroy.
  *
- * The application's thread opens the files and the socket. Then the gossip thread makes the two
- * halves (CONTROL_ATTACH), and all three threads know the node. The end goes the other way round.
- */
+ * The application's thread opens the files and the socket. The gossip thread then creates the
+ * node's two halves (CONTROL_ATTACH) and announces it to the other two threads. Destruction
+ * reverses these steps. */
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/log.h"
@@ -20,10 +20,10 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Its start. */
+/* Creation. */
 
-/* Release: pairs with runtime_node. Acquire: pairs with registry_forget_node, so that the next node
- * of an id comes after all that was done with the last one. */
+/* Release: pairs with runtime_node. Acquire: pairs with registry_forget_node, so that an ID is
+ * reused only after all accesses to its previous node. */
 static bool id_take(struct henge_node *node) {
     struct henge_runtime *runtime = node->runtime;
     for (uint32_t id = 0; id < runtime->sizes.nodes; id++) {
@@ -41,9 +41,9 @@ void node_free(struct henge_node *node) {
     struct memory *memory = &node->runtime->memory;
     struct inboxes *inboxes = atomic_load_explicit(&node->inboxes, memory_order_relaxed);
     if (inboxes != NULL && inboxes_are_open(inboxes)) {
-        program_error("henge_node_destroy('%s'): the node still has a messenger; call "
-                      "henge_messenger_destroy first",
-                      node->config.name);
+        fatal_misuse("henge_node_destroy('%s'): the node still has a messenger; call "
+                     "henge_messenger_destroy first",
+                     node->config.name);
     }
     node_join_forget(node);
     health_report_free(node);
@@ -57,7 +57,7 @@ void node_free(struct henge_node *node) {
     memory_release(memory, node, sizeof(*node), HENGE_MEMORY_CORE);
 }
 
-/* All three threads have forgotten it. */
+/* Requires that none of the three threads references the node. */
 static void node_discard(struct henge_node *node) {
     registry_forget_node(node);
     node_free(node);
@@ -75,7 +75,7 @@ static enum henge_status node_allocate(struct henge_runtime *runtime,
     pthread_mutex_init(&node->maintenance_lock, NULL);
     config_copy(&node->config, config);
     explicit_bzero(node->config.key, sizeof(node->config.key));   /* the runtime's keyring has it */
-    (void)networks_parse(node->config.networks, &node->networks); /* it has been checked */
+    (void)networks_parse(node->config.networks, &node->networks); /* already validated */
     node->seeds = seed_names_create(memory);
     node->subscriptions =
         memory_alloc_zeroed(memory, sizeof(*node->subscriptions), HENGE_MEMORY_EVENT);
@@ -92,9 +92,10 @@ static enum henge_status node_allocate(struct henge_runtime *runtime,
     return HENGE_OK;
 }
 
-static enum henge_status node_prepare(struct henge_node *node, char *reason, size_t room) {
+static enum henge_status node_prepare(struct henge_node *node, char *reason, size_t capacity) {
     struct own_addresses own;
-    const enum henge_status status = node_check(node->runtime, &node->config, &own, reason, room);
+    const enum henge_status status =
+        node_check(node->runtime, &node->config, &own, reason, capacity);
     if (status != HENGE_OK) {
         return status;
     }
@@ -103,15 +104,15 @@ static enum henge_status node_prepare(struct henge_node *node, char *reason, siz
     const bool has_seed = node->config.random_seed != 0 ||
                           random_from_system(&node->random_seed, sizeof(node->random_seed));
     if (!has_seed || node_random_bytes(node, 2, node->boot_id, sizeof(node->boot_id)) != HENGE_OK) {
-        snprintf(reason, room, "cannot get random bytes from the operating system");
+        snprintf(reason, capacity, "cannot get random bytes from the operating system");
         return HENGE_SYSTEM;
     }
-    /* Joiners ask different seeds first. */
-    seed_names_turn(node->seeds, (uint32_t)node->random_seed);
+    /* Joining nodes start with different seeds, which spreads the load. */
+    seed_names_set_attempt(node->seeds, (uint32_t)node->random_seed);
     node->link = own.link;
     const enum henge_status opened = endpoint_open(node->runtime->transport, &own.bind, node->link,
-                                                   &node->endpoint, &node->bound, reason, room);
-    if (opened == HENGE_OK) { /* In a burst, clients that have yet to speak displace no others. */
+                                                   &node->endpoint, &node->bound, reason, capacity);
+    if (opened == HENGE_OK) { /* in a burst, silent clients then displace no others */
         endpoint_defer_accept(node->runtime->transport, node->endpoint);
     }
     node->address = own.advertised;
@@ -121,21 +122,21 @@ static enum henge_status node_prepare(struct henge_node *node, char *reason, siz
     return opened;
 }
 
-static enum henge_status node_attach(struct henge_node *node, char *reason, size_t room) {
+static enum henge_status node_attach(struct henge_node *node, char *reason, size_t capacity) {
     struct control control = {.kind = CONTROL_ATTACH};
     enum henge_status status = node_control(node, &control);
     if (status != HENGE_OK) {
-        snprintf(reason, room, "the node cannot start: %s", henge_status_text(status));
+        snprintf(reason, capacity, "the node cannot start: %s", henge_status_text(status));
     }
     return status;
 }
 
-/* With the sockets open; closes them again if it fails, unless the runtime has stopped. */
-static enum henge_status node_start(struct henge_node *node, char *reason, size_t room) {
+/* The sockets are open. A failure closes them, unless the runtime has stopped. */
+static enum henge_status node_start(struct henge_node *node, char *reason, size_t capacity) {
     struct henge_address former[PEERS_FILE_MAX];
     node->former_count = maintenance_peers(node, former);
     node->former = former;
-    const enum henge_status status = node_attach(node, reason, room);
+    const enum henge_status status = node_attach(node, reason, capacity);
     node->former = NULL;
     if (status != HENGE_OK && status != HENGE_STOPPED) {
         endpoint_discard(node->runtime->transport, node->endpoint);
@@ -145,10 +146,10 @@ static enum henge_status node_start(struct henge_node *node, char *reason, size_
 
 static enum henge_status node_create(struct henge_runtime *runtime,
                                      const struct henge_config *config,
-                                     struct henge_node **node_out, char *reason, size_t room) {
+                                     struct henge_node **node_out, char *reason, size_t capacity) {
     struct henge_node *node = NULL;
     if (!control_is_open(&runtime->controls)) {
-        snprintf(reason, room, "the runtime is not running");
+        snprintf(reason, capacity, "the runtime is not running");
         return HENGE_STOPPED;
     }
     enum henge_status status = node_allocate(runtime, config, &node);
@@ -156,17 +157,17 @@ static enum henge_status node_create(struct henge_runtime *runtime,
         return status;
     }
     if (!id_take(node)) {
-        snprintf(reason, room, "nodes_max: this runtime already has %u nodes; raise the limit",
+        snprintf(reason, capacity, "nodes_max: this runtime already has %u nodes; raise the limit",
                  runtime->sizes.nodes);
         node_free(node);
         return HENGE_FULL;
     }
-    status = node_prepare(node, reason, room);
+    status = node_prepare(node, reason, capacity);
     if (status == HENGE_OK) {
-        status = node_start(node, reason, room);
+        status = node_start(node, reason, capacity);
     }
     if (status == HENGE_STOPPED) {
-        /* The threads may have begun with the node, so it is freed with the runtime. */
+        /* The threads may already reference the node, so it is freed with the runtime. */
         return status;
     }
     if (status != HENGE_OK) {
@@ -185,29 +186,29 @@ enum henge_status henge_node_create(struct henge_runtime *runtime,
                                     char *reason_out, size_t reason_bytes) {
     char own_reason[HENGE_REASON_BYTES];
     char *reason = reason_out != NULL && reason_bytes > 0 ? reason_out : own_reason;
-    size_t room = reason == reason_out ? reason_bytes : sizeof(own_reason);
+    size_t capacity = reason == reason_out ? reason_bytes : sizeof(own_reason);
     reason[0] = '\0';
-    enum henge_status status = henge_config_validate(config, reason, room);
+    enum henge_status status = henge_config_validate(config, reason, capacity);
     if (status != HENGE_OK) {
         return status;
     }
     if (!runtime_enter(runtime)) {
-        snprintf(reason, room, "the runtime has been destroyed");
+        snprintf(reason, capacity, "the runtime has been destroyed");
         return HENGE_STOPPED;
     }
-    status = node_create(runtime, config, node_out, reason, room);
+    status = node_create(runtime, config, node_out, reason, capacity);
     runtime_exit(runtime);
     return status;
 }
 
-/* Its end. */
+/* Destruction. */
 
-/* The threads forget the node, and its views are freed. That a view is still held is a mistake
- * of the program; it may be about to end in another thread. */
+/* Detaches the node from the threads and frees its views. A view that is still held is an
+ * application bug, but another thread may be about to release it, so this waits before aborting. */
 static enum henge_status node_detach(struct henge_node *node) {
     char holder[128];
     const uint64_t begun_ns = runtime_now_ns(node->runtime);
-    struct control control = {.kind = CONTROL_DETACH, .deadline_ns = begun_ns + DESTROY_TELL_NS};
+    struct control control = {.kind = CONTROL_DETACH, .deadline_ns = begun_ns + DESTROY_LOG_NS};
     enum henge_status status = node_control(node, &control);
     if (status != HENGE_TIMEOUT) {
         return status;
@@ -220,24 +221,24 @@ static enum henge_status node_detach(struct henge_node *node) {
     status = node_control(node, &last);
     if (status == HENGE_TIMEOUT) {
         node_holder_describe(node, holder, sizeof(holder));
-        program_error("henge_node_destroy('%s'): %s", node->config.name, holder);
+        fatal_misuse("henge_node_destroy('%s'): %s", node->config.name, holder);
     }
     return status;
 }
 
 void henge_node_destroy(struct henge_node *node) {
     if (!node_end(node)) {
-        program_error("henge_node_destroy: no such node; it may already have been destroyed");
+        fatal_misuse("henge_node_destroy: no such node; it may already have been destroyed");
     }
     struct henge_runtime *runtime = node->runtime;
-    node_readers_bar(node);
+    node_readers_disable(node);
     maintenance_finish(node);
     enum henge_status status = node_detach(node);
     node_await_calls(node);
     if (status == HENGE_OK) {
-        node_readers_bar(node);
+        node_readers_disable(node);
         node_discard(node);
-    } else { /* the runtime has stopped: it frees what is left */
+    } else { /* the runtime has stopped, and will free the rest */
         subscriptions_orphan(node->subscriptions);
     }
     runtime_exit(runtime);

@@ -1,5 +1,5 @@
-/* core/api/node_calls.c - the other public functions of henge/node.h: leaving, and what an
- * operator changes. Each is a control call, carried out by gossip_control.c. */
+/* core/api/node_calls.c - the remaining functions of henge/node.h: leaving, and operator changes.
+ * Each is a control call, which gossip_control.c executes. */
 #include "base/clock.h"
 #include "core/runtime/maintenance.h"
 #include "core/runtime/registry.h"
@@ -75,7 +75,7 @@ enum henge_status henge_node_join_report(struct henge_node *node, char *text_out
     }
     text_out[0] = '\0';
     if (atomic_load_explicit(&node->is_unresolved, memory_order_relaxed)) {
-        /* What the gossip thread knows is about an earlier join. */
+        /* The gossip thread's report would describe an earlier join. */
         if (!node_enter(node)) {
             return HENGE_STOPPED;
         }
@@ -90,7 +90,7 @@ enum henge_status henge_node_join_report(struct henge_node *node, char *text_out
     return node_call(node, &control);
 }
 
-/* That it is this node's own name is found by the gossip thread. */
+/* The gossip thread rejects this node's own name. */
 enum henge_status henge_node_evict(struct henge_node *node, const char *name) {
     if (name == NULL || strlen(name) >= HENGE_NAME_BYTES) {
         return HENGE_INVALID;

@@ -122,7 +122,7 @@ static void warn_of_later_failures(const struct henge_runtime *runtime,
                   config->name, config->bind);
     }
     for (size_t i = 0; i < config->seeds_count; i++) {
-        struct seed_query query = {.turn = 0};
+        struct seed_query query = {.attempt = 0};
         seed_source_check(config->seeds[i], &query);
         if (query.problem[0] != '\0') {
             log_write(&runtime->log, HENGE_LOG_WARN, "%s: seed '%s': %s", config->name,

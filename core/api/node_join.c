@@ -8,19 +8,19 @@
 #include "henge/node.h"
 #include <stdio.h>
 
-/* A seed that is silent is resolved and asked again after this long. */
+/* A seed that does not answer is resolved and contacted again after this long. */
 #define JOIN_TRY_NS (3 * NS_PER_S)
 /* Seeds that cannot be resolved are looked up again after this long. */
 #define JOIN_PAUSE_NS (1 * NS_PER_S)
-/* The resolver has at least this long, even if the caller does not want to wait. */
+/* The resolver gets at least this long, even if the caller does not want to wait. */
 #define JOIN_RESOLVE_NS (250 * NS_PER_MS)
-/* A waiting join checks this often whether it is to end. */
-#define JOIN_LOOK_NS (20 * NS_PER_MS)
+/* A waiting join checks for cancellation this often. */
+#define JOIN_CANCEL_CHECK_NS (20 * NS_PER_MS)
 
-/* A pause of a join. */
+/* Sleeps between attempts, unless the join is cancelled. */
 static void pause_until(const struct henge_node *node, uint32_t leaves, uint64_t until_ns) {
     while (runtime_now_ns(node->runtime) < until_ns && !node_is_called_off(node, leaves)) {
-        program_pause(JOIN_LOOK_NS);
+        program_pause(JOIN_CANCEL_CHECK_NS);
     }
 }
 
@@ -29,15 +29,15 @@ static uint64_t time_left(const struct henge_node *node, uint64_t until_ns) {
     return until_ns > now_ns ? until_ns - now_ns : 0;
 }
 
-/* The seeds of a call of henge_node_join. Those of the configuration are read in every try, as they
- * may change meanwhile. */
+/* One call of henge_node_join. The configured seeds are reread for each attempt, because they may
+ * change. */
 struct join_call {
     const char *seeds[HENGE_SEEDS_MAX];
     size_t count;
     bool only_begins;
-    bool has_other_seeds;   /* not those of the configuration */
-    bool has_begun;         /* some seed had an address */
-    uint32_t leaves, joins; /* the node's counters when it was called */
+    bool has_other_seeds;   /* the caller has passed its own seeds */
+    bool has_begun;         /* at least one seed was resolved */
+    uint32_t leaves, joins; /* the node's counters at the time of the call */
     uint64_t until_ns;
 };
 
@@ -88,7 +88,7 @@ static enum henge_status join_seeds(struct henge_node *node, struct join_call *c
     return status;
 }
 
-/* Kept while no seed has an address. */
+/* Kept for as long as no seed can be resolved. */
 struct unresolved_join {
     struct join_call call;
     char seeds[HENGE_SEEDS_MAX][HENGE_ENDPOINT_BYTES]; /* call.seeds points here */
@@ -107,7 +107,7 @@ void node_join_forget(struct henge_node *node) {
     release(node, exchange(node, NULL));
 }
 
-/* The join is under way from now on, so an event tells how it ends. */
+/* Starts the join without an address, so that an event will report its result. */
 static enum henge_status begin_unresolved(struct henge_node *node, struct join_call *call) {
     const struct henge_address none = {0};
     struct unresolved_join *join =
@@ -121,14 +121,14 @@ static enum henge_status begin_unresolved(struct henge_node *node, struct join_c
         snprintf(join->seeds[index], HENGE_ENDPOINT_BYTES, "%s", call->seeds[index]);
         join->call.seeds[index] = join->seeds[index];
     }
-    /* Before the seeds are handed over, or this could undo a retry that has found an address. */
+    /* This must precede the exchange, or it could undo a retry that has found an address. */
     const enum henge_status status = ask(node, call, &none, 0);
     release(node, exchange(node, join));
     maintenance_request(node->runtime);
     return status;
 }
 
-void node_join_again(struct henge_node *node) {
+void node_join_retry(struct henge_node *node) {
     struct unresolved_join *join = exchange(node, NULL);
     struct unresolved_join *none = NULL;
     if (join == NULL) {
@@ -139,10 +139,10 @@ void node_join_again(struct henge_node *node) {
         release(node, join);
         return;
     }
-    join->call.until_ns = runtime_now_ns(node->runtime); /* one try */
+    join->call.until_ns = runtime_now_ns(node->runtime); /* a single attempt */
     const bool is_unresolved =
         join_seeds(node, &join->call) == HENGE_TIMEOUT && !join->call.has_begun;
-    /* Another thread may have called for a join meanwhile. */
+    /* Another thread may have started a join in the meantime. */
     if (!is_unresolved ||
         !atomic_compare_exchange_strong_explicit(&node->unresolved_join, &none, join,
                                                  memory_order_acq_rel, memory_order_relaxed)) {
@@ -168,7 +168,8 @@ enum henge_status henge_node_join(struct henge_node *node, const char *const *se
     }
     call.until_ns = runtime_now_ns(node->runtime) + timeout_ms * NS_PER_MS;
     call.leaves = atomic_load_explicit(&node->leaves, memory_order_relaxed);
-    /* In a forked child the lock of the seeds may be held for ever: join_seeds ends at once. */
+    /* In a forked child, the seeds' lock may be held forever. Skip it: join_seeds returns
+     * immediately. */
     bool is_valid = count > 0 || node_is_called_off(node, call.leaves) || has_configured(node);
     for (size_t index = 0; index < count; index++) {
         call.seeds[index] = seeds[index];

@@ -1,15 +1,16 @@
-/* core/api/node_join.h - henge_node_join: resolves seeds, and has the gossip thread ask them.
+/* core/api/node_join.h - henge_node_join: resolves the seeds and has the gossip thread contact
+ * them.
  *
- * If none of the names can be resolved, the join begins without seeds, and its names are kept.
- * Maintenance then looks them up again. */
+ * If no name can be resolved, the join starts without seeds and keeps the names, which maintenance
+ * then retries. */
 #ifndef CORE_API_NODE_JOIN_H
 #define CORE_API_NODE_JOIN_H
 
 #include "core/runtime/runtime_internal.h"
 
-/* Tries once to go on with a join whose seeds had no address. One thread at a time. */
-void node_join_again(struct henge_node *node);
-/* Frees the names of such a join. */
+/* Makes one attempt to continue a join whose seeds could not be resolved. One thread at a time. */
+void node_join_retry(struct henge_node *node);
+/* Frees the saved names of such a join. */
 void node_join_forget(struct henge_node *node);
 
 #endif

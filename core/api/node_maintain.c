@@ -13,8 +13,8 @@
 
 /* The caller has entered the node. */
 static enum henge_status maintain(struct henge_node *node) {
-    program_lock(&node->maintenance_lock);
-    node_join_again(node);
+    app_loop_lock(&node->maintenance_lock);
+    node_join_retry(node);
     const enum henge_status status = maintenance_run(node);
     pthread_mutex_unlock(&node->maintenance_lock);
     return status;

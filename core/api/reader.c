@@ -1,4 +1,5 @@
-/* core/api/reader.c - reader handles: registering, and the wait-free section. */
+/* core/api/reader.c - reader handles: registration, and the wait-free read-side critical
+ * section. */
 #include "base/log.h"
 #include "core/runtime/view_holders.h"
 #include "core/api/node_internal.h"
@@ -27,8 +28,7 @@ static const char *name_load(const struct henge_reader *reader, char name_out[RE
     return name_out;
 }
 
-/* Acquire: pairs with the release in reader_release, as of a lock: the last owner is done with it.
- */
+/* Acquire: pairs with the release in reader_release, as for a lock: the previous owner is done. */
 static struct henge_reader *reader_take(struct henge_runtime *runtime) {
     for (uint32_t index = 0; index < runtime->config.readers_max; index++) {
         struct henge_reader *reader = &runtime->readers[index];
@@ -41,8 +41,9 @@ static struct henge_reader *reader_take(struct henge_runtime *runtime) {
 
 _Static_assert(offsetof(struct henge_view, number) == 0, "henge/inline.h reads it there");
 
-/* For henge/inline.h. Without a layout it calls henge_reader_begin, which has the fence. */
-static void head_set(struct henge_reader *reader) {
+/* Sets up the fields for henge/inline.h. With layout 0, the inline code calls henge_reader_begin,
+ * which issues the fence. */
+static void header_init(struct henge_reader *reader) {
     struct epoch_reader *epoch = epoch_of(reader);
     reader->head.layout = epoch->needs_fence ? 0 : HENGE_INLINE_READER_LAYOUT;
     reader->head.announced = (uint64_t *)&epoch->announced;
@@ -50,13 +51,14 @@ static void head_set(struct henge_reader *reader) {
     reader->head.view = (const uint64_t *const *)(const void *)&reader->gossip->view;
 }
 
-/* False: the node has begun to end. Its gossip half may be looked at only if it has not. */
+/* Returns false if the node is being destroyed, in which case its gossip half must not be
+ * accessed. */
 static bool reader_bind(struct henge_reader *reader, struct henge_node *node) {
     registry_lock();
     const bool is_bound = !node_is_closing(node);
     if (is_bound) {
         reader->gossip = node->gossip;
-        head_set(reader);
+        header_init(reader);
         /* Release: pairs with node_next_reader, which then sees the other fields too. */
         atomic_store_explicit(&reader->node, node, memory_order_release);
     }
@@ -64,17 +66,17 @@ static bool reader_bind(struct henge_reader *reader, struct henge_node *node) {
     return is_bound;
 }
 
-/* With the registry's lock held, unless the reader is not bound to a node yet. */
+/* Requires the registry's lock, unless the reader is not bound to a node yet. */
 static void reader_release(struct henge_reader *reader) {
     atomic_store_explicit(&reader->node, NULL, memory_order_relaxed);
     epoch_reader_destroy(epoch_of(reader));
     atomic_store_explicit(&reader->in_use, 0, memory_order_release);
 }
 
-/* The first reader of a node has it build views. */
+/* A node starts building views when it gets its first reader. */
 static enum henge_status reader_create(struct henge_node *node, const char *name,
                                        struct henge_reader **reader_out) {
-    /* Acquire: pairs with read_begin (gossip_control.c). Without it there could be no view yet. */
+    /* Acquire: pairs with read_begin (gossip_control.c), so that the first view is visible. */
     if (!atomic_load_explicit(&node->is_read, memory_order_acquire)) {
         struct control control = {.kind = CONTROL_READ};
         enum henge_status status = node_control(node, &control);
@@ -114,10 +116,10 @@ enum henge_status henge_reader_create(struct henge_node *node, const char *name,
 void henge_reader_destroy(struct henge_reader *reader) {
     struct henge_runtime *runtime = runtime_enter_by_reader(reader);
     if (runtime == NULL) {
-        return; /* it went with its runtime */
+        return; /* it was freed with its runtime */
     }
     if (atomic_load_explicit(&reader->in_use, memory_order_relaxed) == 0) {
-        program_error("henge_reader_destroy: the reader has already been destroyed");
+        fatal_misuse("henge_reader_destroy: the reader has already been destroyed");
     }
     registry_lock();
     reader_release(reader);
@@ -140,37 +142,38 @@ void henge_reader_end(struct henge_reader *reader) {
     epoch_end(epoch_of(reader));
 }
 
-void node_holder_describe(const struct henge_node *node, char *text, size_t room) {
+void node_holder_describe(const struct henge_node *node, char *text, size_t capacity) {
     char name[READER_NAME_BYTES];
     const struct henge_reader *reader = node_reader_inside(node);
     if (reader != NULL) {
-        snprintf(text, room, "reader '%s' is inside a section (call henge_reader_end)",
+        snprintf(text, capacity, "reader '%s' is inside a section (call henge_reader_end)",
                  name_load(reader, name));
     } else {
-        snprintf(text, room, "a view is pinned (call henge_view_unpin)");
+        snprintf(text, capacity, "a view is pinned (call henge_view_unpin)");
     }
 }
 
-/* True: it was left, and outside of a section. It may be another node's by now. */
-static bool reader_bar(struct henge_reader *reader, const struct henge_node *node,
-                       char name_out[READER_NAME_BYTES]) {
+/* Disables a leftover reader and returns true, unless it is in a critical section or belongs to
+ * another node by now. */
+static bool reader_disable(struct henge_reader *reader, const struct henge_node *node,
+                           char name_out[READER_NAME_BYTES]) {
     registry_lock();
-    const bool is_barred = atomic_load_explicit(&reader->node, memory_order_relaxed) == node &&
-                           epoch_reader_disable(epoch_of(reader));
-    if (is_barred) {
+    const bool is_disabled = atomic_load_explicit(&reader->node, memory_order_relaxed) == node &&
+                             epoch_reader_disable(epoch_of(reader));
+    if (is_disabled) {
         atomic_store_explicit(&reader->node, NULL, memory_order_relaxed);
         (void)name_load(reader, name_out);
     }
     registry_unlock();
-    return is_barred;
+    return is_disabled;
 }
 
-void node_readers_bar(struct henge_node *node) {
+void node_readers_disable(struct henge_node *node) {
     uint32_t index = 0;
     char name[READER_NAME_BYTES];
     for (struct henge_reader *reader = node_next_reader(node, &index); reader != NULL;
          reader = node_next_reader(node, &index)) {
-        if (reader_bar(reader, node, name)) {
+        if (reader_disable(reader, node, name)) {
             log_write(&node->runtime->log, HENGE_LOG_ERROR,
                       "%s: reader '%s' was not destroyed; call henge_reader_destroy before "
                       "henge_node_destroy",

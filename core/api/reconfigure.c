@@ -1,8 +1,8 @@
 /* core/api/reconfigure.c - henge_node_reconfigure: settings that change while a node runs.
  *
- * The gossip thread puts them in force. node->config keeps them for the next call, and for joins,
- * which read the seeds there. It is written here only, under the lock of the seeds, and only where
- * the settings are that can change; so the others can be read without the lock. */
+ * The gossip thread applies them. node->config keeps them for the next call, and for joins, which
+ * read the seeds from it. Only this file writes node->config, under the seeds' lock, and it writes
+ * only the reloadable settings. The others can therefore be read without the lock. */
 #include "core/config/config.h"
 #include "core/runtime/maintenance.h"
 #include "core/runtime/registry.h"
@@ -10,8 +10,9 @@
 #include "henge/node.h"
 #include <string.h>
 
-/* The node has wiped the key that it was created with, and keeps what follows from it. Wipes the
- * wanted one, too, if it is the same or has been installed: then it needs no restart. */
+/* The node has wiped its configured key and keeps only the derived one. If the requested key is the
+ * same, or has been installed since, wipe it too, so that it compares equal and needs no
+ * restart. */
 static void key_compare(const struct henge_node *node, struct henge_config *wanted) {
     struct shared_keys *own = &node->runtime->keys;
     const bool is_keyed = wanted->has_key && !wanted->insecure;
@@ -35,7 +36,7 @@ static bool are_seeds_equal(const struct henge_config *one, const struct henge_c
     return are_equal;
 }
 
-/* With the lock held. */
+/* The caller holds the seeds' lock. */
 static enum henge_status change(struct henge_node *node, const struct henge_config *wanted) {
     struct henge_config changed = node->config;
     config_change(&changed, wanted);
@@ -61,9 +62,9 @@ enum henge_status henge_node_reconfigure(struct henge_node *node, const struct h
     }
     config_copy(&wanted, config);
     status = HENGE_STOPPED;
-    if (control_is_open(&node->runtime->controls)) { /* else the lock may be held for ever: fork */
+    if (control_is_open(&node->runtime->controls)) { /* after a fork the lock may be held */
         key_compare(node, &wanted);
-        program_lock(&node->seeds->lock);
+        app_loop_lock(&node->seeds->lock);
         status = change(node, &wanted);
         if (status == HENGE_OK) {
             config_restart_report(&node->config, &wanted, reason_out, reason_bytes);

@@ -1,8 +1,8 @@
-/* core/api/runtime.c - a runtime from its start to its end:
+/* core/api/runtime.c - a runtime's lifecycle:
  *
  *     henge_runtime_create     config -> runtime_parts_create (runtime_parts.c) -> registry
  *     henge_runtime_start      threads_start (thread.c)
- *     henge_runtime_stop       threads_stop; every call that waits is answered
+ *     henge_runtime_stop       threads_stop; all pending calls complete
  *     henge_runtime_destroy    stop -> last calls and views -> runtime_free
  *
  * henge_open and henge_close do the same for a runtime with one node. */
@@ -43,9 +43,9 @@ enum henge_status henge_runtime_create(const struct henge_config *config,
                                        size_t reason_bytes) {
     char own_reason[HENGE_REASON_BYTES];
     char *reason = reason_out != NULL && reason_bytes > 0 ? reason_out : own_reason;
-    size_t room = reason == reason_out ? reason_bytes : sizeof(own_reason);
+    size_t capacity = reason == reason_out ? reason_bytes : sizeof(own_reason);
     reason[0] = '\0';
-    enum henge_status status = henge_config_validate(config, reason, room);
+    enum henge_status status = henge_config_validate(config, reason, capacity);
     if (status != HENGE_OK) {
         return status;
     }
@@ -55,7 +55,7 @@ enum henge_status henge_runtime_create(const struct henge_config *config,
     }
     status = runtime_parts_create(runtime);
     if (status != HENGE_OK) {
-        snprintf(reason, room, "%s",
+        snprintf(reason, capacity, "%s",
                  runtime->transport_reason[0] ? runtime->transport_reason
                                               : henge_status_text(status));
         log_write(&runtime->log, HENGE_LOG_ERROR, "runtime: %s", reason);
@@ -72,7 +72,7 @@ enum henge_status henge_runtime_create(const struct henge_config *config,
     return HENGE_OK;
 }
 
-/* When it returns no thread runs, and every call that waited is answered. */
+/* On return, no thread is running and every pending call has completed. */
 static void halt(struct henge_runtime *runtime) {
     threads_stop(&runtime->threads);
     control_close(&runtime->controls, runtime->gossip->controls);
@@ -85,7 +85,7 @@ static enum henge_status start(struct henge_runtime *runtime) {
         return HENGE_INVALID;
     }
     control_open(&runtime->controls);
-    enum henge_status status = runtime->loop.thread != NULL ? program_loop_start(&runtime->loop)
+    enum henge_status status = runtime->loop.thread != NULL ? app_loop_start(&runtime->loop)
                                                             : threads_start(&runtime->threads);
     if (status != HENGE_OK) {
         halt(runtime);
@@ -106,13 +106,13 @@ enum henge_status henge_runtime_start(struct henge_runtime *runtime) {
     return status;
 }
 
-/* The first caller stops the threads; others wait until that is done. The transport may belong to
- * the thread that polls, and so may a round that is under way. */
+/* The first caller stops the threads, and any others wait for it. With `threads = 0`, only the
+ * polling thread may do this, because it owns the transport and may be in the middle of a poll. */
 static void stop(struct henge_runtime *runtime, const char *call) {
-    if (!runtime->is_inherited && program_loop_is_foreign(&runtime->loop)) {
-        program_error("%s: with threads = 0 it must be called on the thread that called "
-                      "henge_runtime_start",
-                      call);
+    if (!runtime->is_inherited && app_loop_is_foreign(&runtime->loop)) {
+        fatal_misuse("%s: with threads = 0 it must be called on the thread that called "
+                     "henge_runtime_start",
+                     call);
     }
     if (runtime_stop_begin(runtime)) {
         halt(runtime);
@@ -137,21 +137,21 @@ void henge_runtime_wake(struct henge_runtime *runtime) {
     runtime_exit(runtime);
 }
 
-/* The work of a runtime without threads. */
+/* Polling a runtime without threads. */
 
 int henge_runtime_fd(const struct henge_runtime *runtime) {
-    return program_loop_descriptor(&runtime->loop);
+    return app_loop_descriptor(&runtime->loop);
 }
 
-/* Why the calling thread cannot poll it. */
+/* Reports why the calling thread cannot poll the runtime. */
 static enum henge_status poll_refuse(struct henge_runtime *runtime) {
     if (!runtime_enter(runtime)) {
         return HENGE_STOPPED;
     }
     const bool has_threads = runtime->loop.thread == NULL;
-    if (control_is_open(&runtime->controls) && program_loop_is_foreign(&runtime->loop)) {
-        program_error("henge_runtime_poll: must be called on the thread that called "
-                      "henge_runtime_start");
+    if (control_is_open(&runtime->controls) && app_loop_is_foreign(&runtime->loop)) {
+        fatal_misuse("henge_runtime_poll: must be called on the thread that called "
+                     "henge_runtime_start");
     }
     runtime_exit(runtime);
     return has_threads ? HENGE_UNSUPPORTED : HENGE_STOPPED;
@@ -160,17 +160,17 @@ static enum henge_status poll_refuse(struct henge_runtime *runtime) {
 /* Only the owner can destroy the runtime, so the owner need not enter it (registry.h). */
 enum henge_status henge_runtime_poll(struct henge_runtime *runtime, uint64_t now_ns,
                                      uint64_t *next_ns_out) {
-    if (!program_loop_is_mine(&runtime->loop)) {
+    if (!app_loop_is_mine(&runtime->loop)) {
         return poll_refuse(runtime);
     }
     if (!control_is_open(&runtime->controls)) {
         return HENGE_STOPPED;
     }
-    *next_ns_out = program_loop_poll(&runtime->loop, now_ns);
+    *next_ns_out = app_loop_poll(&runtime->loop, now_ns);
     return HENGE_OK;
 }
 
-/* A node whose views the program still holds. */
+/* Returns a node of which the application still holds a view, or NULL. */
 static struct henge_node *node_held(const struct henge_runtime *runtime) {
     for (uint32_t id = 0; id < runtime->sizes.nodes; id++) {
         struct henge_node *node = runtime_node(runtime, id);
@@ -184,17 +184,17 @@ static struct henge_node *node_held(const struct henge_runtime *runtime) {
 /* See DESTROY_WAIT_NS. */
 static void views_await(struct henge_runtime *runtime) {
     const uint64_t begun_ns = clock_monotonic_ns();
-    bool is_told = false;
+    bool is_logged = false;
     struct henge_node *node;
     while ((node = node_held(runtime)) != NULL) {
         char holder[128];
         const uint64_t waited_ns = clock_monotonic_ns() - begun_ns;
         node_holder_describe(node, holder, sizeof(holder));
         if (waited_ns >= runtime->destroy_wait_ns) {
-            program_error("henge_runtime_destroy: node '%s': %s", node->config.name, holder);
+            fatal_misuse("henge_runtime_destroy: node '%s': %s", node->config.name, holder);
         }
-        if (!is_told && waited_ns >= DESTROY_TELL_NS) {
-            is_told = true;
+        if (!is_logged && waited_ns >= DESTROY_LOG_NS) {
+            is_logged = true;
             log_write(&runtime->log, HENGE_LOG_ERROR, "%s: henge_runtime_destroy is blocked: %s",
                       node->config.name, holder);
         }
@@ -202,9 +202,9 @@ static void views_await(struct henge_runtime *runtime) {
     }
 }
 
-/* In a forked child. The parent's threads may have been writing when it forked, so what they own is
- * not touched. */
-static void forsake(struct henge_runtime *runtime) {
+/* In a forked child. The parent's threads may have been in the middle of a write at the fork, so
+ * their data is left untouched. */
+static void abandon_in_child(struct henge_runtime *runtime) {
     for (uint32_t id = 0; id < runtime->sizes.nodes; id++) {
         struct henge_node *node = runtime_node(runtime, id);
         if (node != NULL) {
@@ -216,24 +216,24 @@ static void forsake(struct henge_runtime *runtime) {
 
 void henge_runtime_destroy(struct henge_runtime *runtime) {
     if (!runtime_end(runtime)) {
-        program_error("henge_runtime_destroy: no such runtime; it may already have been destroyed");
+        fatal_misuse("henge_runtime_destroy: no such runtime; it may already have been destroyed");
     }
     stop(runtime, "henge_runtime_destroy");
     if (runtime->is_inherited) {
-        forsake(runtime);
+        abandon_in_child(runtime);
         return;
     }
     runtime_await_calls(runtime);
     views_await(runtime);
     registry_forget(runtime);
-    runtime_await_calls(runtime); /* readers were destroyed until now */
-    program_loop_end(&runtime->loop);
+    runtime_await_calls(runtime); /* henge_reader_destroy could enter until now */
+    app_loop_end(&runtime->loop);
     runtime_free(runtime);
 }
 
 /* A runtime with one node. */
 
-/* Of a step that has no words of its own. */
+/* For a step that gives no reason itself. */
 static void reason_set(char *reason_out, size_t reason_bytes, const char *step,
                        enum henge_status status) {
     if (reason_out != NULL && reason_bytes > 0) {
@@ -277,13 +277,13 @@ enum henge_status henge_open(const struct henge_config *config,
 
 void henge_close(struct henge_node *node, unsigned leave_timeout_ms) {
     if (!node_enter(node)) {
-        program_error("henge_close: no such node; it may already have been closed");
+        fatal_misuse("henge_close: no such node; it may already have been closed");
     }
     struct henge_runtime *runtime = node->runtime;
     node_exit(node);
     if (leave_timeout_ms > 0) {
         enum henge_status status = henge_node_leave(node, leave_timeout_ms);
-        (void)status; /* unheard, it is detected as failed instead */
+        (void)status; /* if no member heard the leave, it is detected as a failure */
     }
     henge_node_destroy(node);
     henge_runtime_destroy(runtime);

@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The program's structs may be those of another version: base/caller_struct.h. */
+/* The application's structs may come from another version: see base/caller_struct.h. */
 static void options_take(struct henge_runtime *runtime,
                          const struct henge_runtime_options *options) {
     struct henge_runtime_options own = {0};
@@ -52,7 +52,7 @@ struct henge_runtime *runtime_allocate(const struct henge_config *config,
     memset((void *)runtime, 0, sizeof(*runtime));
     config_copy(&runtime->config, config);
     runtime->destroy_wait_ns = DESTROY_WAIT_NS;
-    program_loop_init(&runtime->loop);
+    app_loop_init(&runtime->loop);
     runtime->controls.loop = &runtime->loop;
     control_close(&runtime->controls, NULL); /* until it starts */
     options_take(runtime, options);
@@ -76,7 +76,7 @@ static enum henge_status keyring_create(struct henge_runtime *runtime) {
     const bool is_keyed = config->has_key && !config->insecure;
     const enum henge_status status =
         shared_keys_init(&runtime->keys, is_keyed ? config->key : NULL, config->label);
-    explicit_bzero(config->key, sizeof(config->key)); /* what is made of it stays */
+    explicit_bzero(config->key, sizeof(config->key)); /* only the derived key is kept */
     if (status != HENGE_OK) {
         snprintf(runtime->transport_reason, sizeof(runtime->transport_reason),
                  "cannot initialize libsodium");
@@ -106,7 +106,7 @@ static enum henge_status transport_open(struct henge_runtime *runtime) {
     return status;
 }
 
-/* What the nodes of the runtime share. */
+/* Creates the state that the runtime's nodes share. */
 static enum henge_status commons_create(struct henge_runtime *runtime) {
     struct memory *memory = &runtime->memory;
     const uint32_t readers = runtime->config.readers_max;
@@ -139,11 +139,12 @@ static enum henge_status roles_create(struct henge_runtime *runtime) {
                : HENGE_NO_MEMORY;
 }
 
-/* Spreads the roles over 1, 2 or 3 threads: {io, gossip, detector}, {io | gossip, detector} or one
- * each. With none, the program's own thread takes the place of the first. */
+/* Distributes the roles over 1, 2 or 3 threads: {io, gossip, detector}, {io | gossip, detector} or
+ * one each. With none, the application's thread takes the place of the first. */
 static enum henge_status threads_create(struct henge_runtime *runtime) {
     static const char *const names[ROLE_COUNT] = {"henge-io", "henge-gossip", "henge-detect"};
-    /* In this order a thread steps them: what io delivers the others handle in the same turn. */
+    /* A thread steps its roles in this order, so that what io delivers is handled in the same
+     * iteration. */
     const struct thread_role roles[] = {io_role_thread_role(runtime->io),
                                         detector_role_thread_role(runtime->detector),
                                         gossip_role_thread_role(runtime->gossip)};
@@ -190,7 +191,7 @@ enum henge_status runtime_parts_create(struct henge_runtime *runtime) {
     return status;
 }
 
-/* Their threads have ended. */
+/* The threads have exited. */
 static void nodes_free(struct henge_runtime *runtime) {
     for (uint32_t id = 0; runtime->nodes != NULL && id < runtime->sizes.nodes; id++) {
         struct henge_node *node = runtime_node(runtime, id);

@@ -1,16 +1,18 @@
-/* core/api/runtime_parts.h - makes and frees what a runtime consists of: keys, transport, roles
- * and threads. The application thread that creates or destroys the runtime; no other knows it. */
+/* core/api/runtime_parts.h - creates and frees the parts of a runtime: keys, transport, roles and
+ * threads. Called by the application thread that creates or destroys the runtime, while no other
+ * thread uses it. */
 #ifndef CORE_API_RUNTIME_PARTS_H
 #define CORE_API_RUNTIME_PARTS_H
 
 #include "core/runtime/runtime_internal.h"
 
-/* With its configuration and its options, and nothing else yet. NULL: no memory. */
+/* Allocates a runtime with only its configuration and options. Returns NULL if out of memory. */
 struct henge_runtime *runtime_allocate(const struct henge_config *config,
                                        const struct henge_runtime_options *options);
-/* If it fails, runtime->transport_reason may say why. What was made is freed by runtime_free. */
+/* On failure, runtime->transport_reason may give the cause, and runtime_free frees what was
+ * created. */
 enum henge_status runtime_parts_create(struct henge_runtime *runtime);
-/* When its threads have ended: frees its nodes, its parts and the runtime. */
+/* Frees the runtime with its nodes and parts. Its threads must have exited. */
 void runtime_free(struct henge_runtime *runtime);
 
 #endif

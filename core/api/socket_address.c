@@ -1,4 +1,4 @@
-/* core/api/socket_address.c - struct henge_address to the addresses of sockets and back. */
+/* core/api/socket_address.c - converts between struct henge_address and socket addresses. */
 #include "henge/address.h"
 #include "io/transport/socket.h"
 #include <netinet/in.h>
@@ -9,7 +9,7 @@ uint32_t henge_address_to_sockaddr(const struct henge_address *address,
     return sockaddr_of_address(address, 0, sockaddr_out);
 }
 
-/* "::ffff:10.0.0.5" to "10.0.0.5": a socket that serves both families reports the former. */
+/* Converts "::ffff:10.0.0.5", which a dual-stack socket reports, to "10.0.0.5". */
 static void unmap(struct henge_address *address) {
     static const uint8_t prefix[12] = {[10] = 0xff, [11] = 0xff};
     if (address->family == 6 && memcmp(address->bytes, prefix, sizeof(prefix)) == 0) {

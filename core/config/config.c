@@ -1,5 +1,5 @@
-/* core/config/config.c - the functions of henge/config.h, and the checks across settings. What
- * concerns one setting only is in its row and its type: setting.h. */
+/* core/config/config.c - the functions of henge/config.h, and the checks across settings. Checks of
+ * a single setting belong to its row and its type: see setting.h. */
 #include "base/caller_struct.h"
 #include "base/plain_text.h"
 #include "core/config/config.h"
@@ -8,7 +8,7 @@
 #include "henge/address.h"
 #include <string.h>
 
-/* ---- the program's struct, which may be smaller or larger than ours ---- */
+/* ---- the application's struct, which may be smaller or larger than ours ---- */
 
 enum { CONFIG_FIRST_BYTES = CALLER_STRUCT_FIRST_BYTES(struct henge_config, publish_window_max_ms) };
 
@@ -17,14 +17,15 @@ void henge_config_init_sized(struct henge_config *config, size_t size_bytes,
     struct henge_config defaults;
     memset(config, 0, size_bytes);
     if (size_bytes < CONFIG_FIRST_BYTES) {
-        return; /* no header has less; every other function refuses a config of zeros */
+        return; /* no release has a smaller struct; all other functions reject a zeroed config */
     }
     config->size_bytes = size_bytes;
     config_defaults(&defaults, preset);
     caller_struct_write(config, CONFIG_FIRST_BYTES, &defaults, sizeof(defaults));
 }
 
-/* The function behind the macro: programs of the first release call it, and know its size only. */
+/* The function behind the macro. Applications built with the first release call it, so it assumes
+ * that release's struct size. */
 void(henge_config_init)(struct henge_config *config, enum henge_preset preset) {
     henge_config_init_sized(config, CONFIG_FIRST_BYTES, preset);
 }
@@ -154,7 +155,7 @@ static void check_secrecy(const struct henge_config *config, struct report *repo
     }
 }
 
-/* Settings that must fit each other. Only reached when each is good by itself. */
+/* Checks settings against each other, once each is valid by itself. */
 static void check_relations(const struct henge_config *config, struct report *report) {
     struct host_port bound, advertised;
     (void)host_port_parse(config->bind, &bound);

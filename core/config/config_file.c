@@ -32,14 +32,14 @@ static bool is_comment(const char *line, const char *at) {
     return *at == '#' && (at == line || at[-1] == ' ' || at[-1] == '\t');
 }
 
-/* A quote closes a value if the line ends behind it, or a comment begins. */
+/* A quote closes a value if the end of the line or a comment follows it. */
 static bool is_value_end(const char *behind) {
     const char *next = behind + strspn(behind, " \t");
     return *next == '\0' || (next > behind && *next == '#');
 }
 
-/* Cuts the comment off: a '#' that begins the line or follows a blank, but is not in quotes.
- * Returns where the key ends: at '=', or ':' as in YAML. NULL: nowhere. */
+/* Strips a comment: an unquoted '#' at the start of the line or after a blank. Returns the end of
+ * the key, which is a '=' or a YAML-style ':', or NULL if there is none. */
 static char *cut_comment(char *line) {
     char *separator = NULL;
     for (char *at = line; *at != '\0'; at++) {
@@ -56,7 +56,8 @@ static char *cut_comment(char *line) {
     return separator;
 }
 
-/* What is wrong with a line that has no key. The line is not shown, as it may be a secret. */
+/* Describes what is wrong with a line that has no key. The line is not quoted, as it may be a
+ * secret. */
 static const char *explain_line(const char *line) {
     switch (*line) {
     case '{':
@@ -71,16 +72,16 @@ static const char *explain_line(const char *line) {
     }
 }
 
-/* False: the line is blank or a comment. */
+/* Returns false if the line is blank or a comment. */
 static bool split_line(char *text, struct config_line *line) {
     static const char export[] = "export ";
     char *separator = cut_comment(text);
     text = typed_trim(text);
-    /* ';' begins a comment of INI, and "---" a YAML file. */
+    /* ';' starts an INI comment, and "---" a YAML document. */
     if (*text == '\0' || *text == ';' || strcmp(text, "---") == 0) {
         return false;
     }
-    if (strncmp(text, export, sizeof(export) - 1) == 0) { /* a file that a shell reads as well */
+    if (strncmp(text, export, sizeof(export) - 1) == 0) { /* as in a shell script */
         text += sizeof(export) - 1;
     }
     const bool is_item = text[0] == '-' && text[1] != '-';

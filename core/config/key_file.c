@@ -1,14 +1,14 @@
 /* core/config/key_file.c - loads a key file. See setting.h.
  *
- * A key file has the cluster's key and its ring salt, each once, and nothing else. No reason ever
- * shows what may be a secret. */
+ * A key file contains the cluster key and the ring salt, each once, and nothing else. Error
+ * messages never show what may be a secret. */
 #include "core/config/config.h"
 #include "core/config/setting.h"
 #include <string.h>
 #include <sys/stat.h>
 
 struct key_file {
-    struct quoted path; /* for reasons */
+    struct quoted path; /* for error messages */
     bool has_key, has_salt;
 };
 

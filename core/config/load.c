@@ -1,7 +1,7 @@
-/* core/config/load.c - settings from a file and from the environment. See setting.h.
+/* core/config/load.c - loads settings from a file and from the environment. See setting.h.
  *
- * A file is read whole into a buffer of fixed size, split into lines, and applied: `preset` first,
- * wherever it stands, because it sets the defaults that other lines then change. */
+ * A file is read into a fixed-size buffer, split into lines, and applied. `preset` is applied
+ * first, wherever it appears, because it sets the defaults that other lines override. */
 #include "core/config/setting.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,10 +12,10 @@ enum { VARIABLE_BYTES = 64 };
 
 /* ---- applying the lines ---- */
 
-/* The file that settings come from, and the program that may keep settings of its own there. */
+/* The file being loaded, and the application's callback for any settings that it keeps there. */
 struct source {
     const char *path;
-    henge_config_take take; /* NULL: it keeps none */
+    henge_config_take take; /* NULL: it has none */
     void *context;
 };
 
@@ -23,31 +23,31 @@ static bool file_exists(const char *path) {
     return access(path, F_OK) == 0;
 }
 
-/* `key_file = value` in the file config_path: relative to the working directory if there is such a
- * file, else to the directory of config_path. */
+/* Applies `key_file = value` from the file config_path. The path is relative to the working
+ * directory if such a file exists, and otherwise to the directory of config_path. */
 static bool key_file_set_from(struct henge_config *config, const char *config_path,
                               const char *value, struct report *report) {
     char typed[HENGE_PATH_BYTES];
-    char beside[2 * HENGE_PATH_BYTES];
+    char sibling[2 * HENGE_PATH_BYTES];
     const char *slash = strrchr(config_path, '/');
     const int length = snprintf(typed, sizeof(typed), "%s", value);
     const char *path = typed_unquote(typed_trim(typed));
-    /* What has always worked goes first: a path from the working directory. */
+    /* For compatibility, try the working directory first. */
     if (path == NULL || length >= (int)sizeof(typed) || slash == NULL || path[0] == '/' ||
         path[0] == '\0' || file_exists(path)) {
         return config_set(config, "key_file", value, report);
     }
     const int directory_bytes = (int)(slash - config_path);
-    snprintf(beside, sizeof(beside), "%.*s/%s", directory_bytes, config_path, path);
-    if (!file_exists(beside)) {
+    snprintf(sibling, sizeof(sibling), "%.*s/%s", directory_bytes, config_path, path);
+    if (!file_exists(sibling)) {
         report_add(report, "key_file: \"%s\" was not found in the working directory or in \"%.*s\"",
                    quote(path).text, directory_bytes, config_path);
         return false;
     }
-    return config_set(config, "key_file", beside, report);
+    return config_set(config, "key_file", sibling, report);
 }
 
-/* Whether the setting is one of the program's own, be its value good or bad. */
+/* Returns whether the application claims the setting, even if its value is invalid. */
 static bool is_taken(const struct source *source, const struct config_line *line,
                      struct report *report) {
     char key[CONFIG_KEY_BYTES];
@@ -153,7 +153,7 @@ static void variable_name(const char *key, char name_out[VARIABLE_BYTES]) {
         if (*at == '.') {
             *at = '_';
         } else if (*at >= 'a' && *at <= 'z') {
-            *at = (char)(*at - 'a' + 'A'); /* toupper would ask the locale */
+            *at = (char)(*at - 'a' + 'A'); /* toupper depends on the locale */
         }
     }
 }

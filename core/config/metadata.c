@@ -39,7 +39,7 @@ static bool check_pair(const char *pair, size_t bytes, struct report *report) {
     return true;
 }
 
-/* Whether a pair before `pair` has the same key. All pairs up to there are good. */
+/* Returns whether a pair before `pair` has the same key. Those pairs are valid. */
 static bool is_key_repeated(const char *metadata, const char *pair) {
     const size_t key_bytes = key_bytes_of(pair);
     for (const char *at = metadata; at < pair; at = strchr(at, '\n') + 1) {
@@ -64,7 +64,7 @@ static bool check_metadata(const struct setting *setting, const char *metadata,
             return false;
         }
         pairs++;
-        sum += bytes - 1 + PAIR_OVERHEAD_BYTES; /* less its '=' */
+        sum += bytes - 1 + PAIR_OVERHEAD_BYTES; /* excluding its '=' */
         at += bytes + (at[bytes] == '\n');
     }
     if (pairs > HENGE_METADATA_PAIRS_MAX) {
@@ -94,7 +94,7 @@ static void remove_pair(char *metadata, const char *key, size_t key_bytes) {
     }
 }
 
-/* Adds "key=value", in place of the pair that has the same key. */
+/* Adds "key=value", replacing any pair with the same key. */
 static bool add_pair(struct henge_config *config, const char *pair, struct report *report) {
     const size_t bytes = strlen(pair);
     if (!check_pair(pair, bytes, report)) {
@@ -123,7 +123,7 @@ static bool add_pair(struct henge_config *config, const char *pair, struct repor
 
 static const char pair_separators[] = " \t,;";
 
-/* Whether a pair begins here: a word, which begins with a letter, and '='. */
+/* Returns whether a pair starts here: a word that starts with a letter, then '='. */
 static bool begins_pair(const char *at) {
     const size_t bytes = strspn(at, NAME_CHARACTERS "/");
     const bool is_word = bytes > 0 && strchr("0123456789.-/", *at) == NULL;
@@ -140,15 +140,15 @@ static char *pair_end(char *value) {
     return at;
 }
 
-/* A quote closes a value if the text ends behind it, or another pair begins. */
+/* A quote closes a value if the end of the text or another pair follows it. */
 static bool is_pair_end(const char *behind) {
     const char *next = behind + strspn(behind, pair_separators);
     return *next == '\0' || (next > behind && begins_pair(next));
 }
 
-/* `rack=r1, disk=ssd` is two pairs. `note=a, b, disk=ssd`, `url=x?a=1,b=2` and `cmd=run x=1` may as
- * well be one pair with a long value: they are, as in the first release. So a comma or semicolon
- * must follow the first value, and neither that nor a '=' be in it. */
+/* `rack=r1, disk=ssd` is two pairs. But `note=a, b, disk=ssd`, `url=x?a=1,b=2` and `cmd=run x=1`
+ * could each be one pair with a long value, and for compatibility they are. So a comma or semicolon
+ * must follow the first value, which may contain neither of them nor a '='. */
 static bool are_two_pairs(const char *value, const char *end) {
     const size_t between = strspn(end, pair_separators);
     return value + strcspn(value, ",;=") >= end && strcspn(end, ",;") < between;
@@ -173,7 +173,7 @@ static bool take_pair(struct henge_config *config, char **text, struct report *r
     *text = end + strspn(end, pair_separators);
     *end = '\0';
     value = is_quoted ? typed_unquote(value) : value;
-    /* Blanks and a quote may have been between the two: the key moves up to its value. */
+    /* Blanks and a quote may have separated the two, so move the key next to its value. */
     value[-1] = '=';
     memmove(value - 1 - key_bytes, key, key_bytes);
     return add_pair(config, value - 1 - key_bytes, report);
@@ -209,14 +209,14 @@ static bool metadata_parse(struct henge_config *config, const struct setting *se
 }
 
 /* The value gets quotes if metadata_parse would read it as something else. */
-static int print_pair(const char *pair, size_t bytes, bool is_first, char *out, size_t room) {
+static int print_pair(const char *pair, size_t bytes, bool is_first, char *out, size_t capacity) {
     char value[HENGE_METADATA_BYTES + 1];
     const size_t key_bytes = key_bytes_of(pair);
     snprintf(value, sizeof(value), "%.*s", (int)(bytes - key_bytes - 1), pair + key_bytes + 1);
     const bool is_plain = !typed_needs_quotes(value) && *pair_end(value) == '\0';
     const char *around = is_plain ? "" : strchr(value, '"') == NULL ? "\"" : "'";
-    return snprintf(out, room, "%s%.*s=%s%s%s", is_first ? "" : "\n", (int)key_bytes, pair, around,
-                    value, around);
+    return snprintf(out, capacity, "%s%.*s=%s%s%s", is_first ? "" : "\n", (int)key_bytes, pair,
+                    around, value, around);
 }
 
 static int metadata_print(const struct henge_config *config, const struct setting *setting,

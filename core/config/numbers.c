@@ -49,7 +49,7 @@ static bool parse_value(const struct setting *setting, const char *text, uint64_
     return ms % setting->unit_ms == 0;
 }
 
-/* Follows the limits in a reason. */
+/* The unit that follows the limits in an error message. */
 static const char *unit_text(const struct setting *setting) {
     switch (setting->unit_ms) {
     case 0:
@@ -109,7 +109,7 @@ const struct setting_type type_power_of_two = {
 
 enum { WORD_BYTES = 16 };
 
-/* Copies the word for `value` from "lan | wan | local". False: there is none. */
+/* Copies the word for `value` from "lan | wan | local". Returns false if there is none. */
 static bool choice_word(const struct setting *setting, uint64_t value, char word_out[WORD_BYTES]) {
     static const char between[] = " | ";
     const char *at = setting->shown.value_form;

@@ -23,11 +23,11 @@ void report_add(struct report *report, const char *format, ...) {
     va_start(arguments, format);
     vsnprintf(reason, sizeof(reason), format, arguments);
     va_end(arguments);
-    size_t room = report->bytes - report->used;
-    int length = snprintf(report->text + report->used, room, "%s%s%s", report->used > 0 ? "\n" : "",
-                          report->where, reason);
+    size_t available = report->bytes - report->used;
+    int length = snprintf(report->text + report->used, available, "%s%s%s",
+                          report->used > 0 ? "\n" : "", report->where, reason);
     if (length > 0) {
-        report->used += (size_t)length < room ? (size_t)length : room - 1;
+        report->used += (size_t)length < available ? (size_t)length : available - 1;
     }
 }
 
@@ -38,7 +38,7 @@ struct quoted quote(const char *value) {
     if (is_cut) {
         length = QUOTED_BYTES - 4;
         while (length > 0 && ((unsigned char)value[length] & 0xc0) == 0x80) {
-            length--; /* not in the middle of a character */
+            length--; /* do not split a UTF-8 character */
         }
     }
     const bool is_utf8 = plain_text_is_utf8(value, length);

@@ -57,7 +57,7 @@ static int secret_print(const struct henge_config *config, const struct setting 
     return snprintf(out, bytes, "%s", is_set ? "set" : "unset");
 }
 
-/* Any bytes will do. Whether there must be a key depends on other settings: config.c. */
+/* Any value is valid. Whether a key is required depends on other settings: see config.c. */
 static void secret_check(const struct henge_config *config, const struct setting *setting,
                          struct report *report) {
     (void)config;
@@ -70,7 +70,7 @@ const struct setting_type type_secret = {
 
 /* ---- key_file ---- */
 
-/* An empty path removes the file again, and with it the key that came from it. */
+/* An empty path unsets the file, along with the key that came from it. */
 static bool key_file_parse(struct henge_config *config, const struct setting *setting, char *path,
                            struct report *report) {
     if (path[0] != '\0') {

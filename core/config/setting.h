@@ -1,8 +1,9 @@
-/* core/config/setting.h - the table of settings, for the files of this folder only.
+/* core/config/setting.h - the settings table, private to this folder.
  *
- * One row of settings.c describes a setting: its key, type, field, limits, defaults and help. From
- * the rows follow reading and printing values, checks, presets, files, environment variables and
- * the flags of henged. A new setting is one row, and a field at the end of struct henge_config.
+ * One row of settings.c describes a setting: its key, type, field, limits, defaults and help.
+ * Parsing, printing, validation, presets, files, environment variables and henged's flags are all
+ * derived from the rows. To add a setting, add a row, and a field at the end of struct
+ * henge_config.
  *
  * Each file calls only the files below it.
  *
@@ -22,11 +23,11 @@
  *     host_port.c     parses and resolves HOST[:PORT]
  *     duration.c      parses durations
  *     config_file.c   splits a file into lines
- *     typed_text.c    what people type: keys in any spelling, quotes, blanks
+ *     typed_text.c    normalizes input: key spellings, quotes, blanks
  *     report.c        collects error messages
  *
- * A value is applied to a copy of the config, which replaces the config only if all of the value is
- * good. So a bad value changes nothing. */
+ * A value is applied to a copy of the config, which replaces the original only if the whole value
+ * is valid. An invalid value therefore changes nothing. */
 #ifndef CORE_CONFIG_SETTING_H
 #define CORE_CONFIG_SETTING_H
 
@@ -34,7 +35,7 @@
 #include "henge/config.h"
 #include <stdbool.h>
 
-/* ---- reports: what is wrong, one reason per line, cut at the caller's room ---- */
+/* ---- error reports: one reason per line, truncated to the caller's buffer ---- */
 
 enum { REPORT_WHERE_BYTES = 80, QUOTED_BYTES = 72 };
 
@@ -43,7 +44,7 @@ struct report {
     size_t bytes;
     size_t used;
     bool has_any;
-    char where[REPORT_WHERE_BYTES]; /* begins each reason: "line 3: ", "HENGE_NAME: " or nothing */
+    char where[REPORT_WHERE_BYTES]; /* prefix of each reason: "line 3: ", "HENGE_NAME: " or empty */
 };
 
 /* `text` may be NULL. */
@@ -51,7 +52,8 @@ void report_init(struct report *report, char *text, size_t bytes);
 void report_add(struct report *report, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* A value as a reason may show it: cut, control characters replaced. Not for secrets. */
+/* A value made safe for an error message: truncated, with control characters replaced. Not for
+ * secrets. */
 struct quoted {
     char text[QUOTED_BYTES];
 };
@@ -63,16 +65,17 @@ struct setting;
 
 /* What the settings of one type have in common. */
 struct setting_type {
-    /* Sets the field from `text`, which may be changed. False: the reason is in the report. */
+    /* Sets the field from `text`, which it may modify. On failure, adds the reason to the
+     * report. */
     bool (*parse)(struct henge_config *config, const struct setting *setting, char *text,
                   struct report *report);
-    /* The field as `parse` would take it. Returns the length as snprintf does. */
+    /* Prints the field in a form that `parse` accepts. Returns the length, like snprintf. */
     int (*print)(const struct henge_config *config, const struct setting *setting, char *out,
                  size_t bytes);
-    /* Checks a field that the program may have set without `parse`. */
+    /* Validates a field that the application may have set directly. */
     void (*check)(const struct henge_config *config, const struct setting *setting,
                   struct report *report);
-    /* Of a type whose field is a string: checks the content. */
+    /* For string types: validates the content. */
     bool (*check_text)(const struct setting *setting, const char *text, struct report *report);
     bool parses_quotes; /* `parse` gets the text with its quotes, as each item may have some */
 };
@@ -91,16 +94,16 @@ struct setting {
     const struct setting_type *type;
     size_t offset, bytes;            /* of the field in struct henge_config */
     uint64_t min, max;               /* of a number */
-    uint64_t unit_ms;                /* of a time: the milliseconds in 1; else 0 */
+    uint64_t unit_ms;                /* for a time, its unit in milliseconds; otherwise 0 */
     const char *text;                /* default of a string; NULL: empty */
     uint64_t numbers[PRESETS_COUNT]; /* default of a number or choice, by preset */
-    bool follows_preset;             /* setting `preset` sets it to its default again */
+    bool follows_preset;             /* setting `preset` resets it to its default */
     bool can_change;                 /* while a node runs: henge_node_reconfigure */
 };
 
-/* In the order of the table; NULL after the last. */
+/* Returns the settings in table order, and NULL past the last. */
 const struct setting *setting_at(size_t index);
-/* By its key in any spelling. NULL: there is none. */
+/* Finds a setting by any spelling of its key. Returns NULL if there is none. */
 const struct setting *setting_find(const char *typed);
 /* Parses a value, with its blanks and quotes, into the field of one setting. On failure `config`
  * may be partly changed. */
@@ -112,17 +115,17 @@ uint64_t setting_number(const struct henge_config *config, const struct setting 
 void setting_put_number(struct henge_config *config, const struct setting *setting, uint64_t value);
 
 void config_defaults(struct henge_config *config, enum henge_preset preset);
-/* The defaults of the settings that follow the preset; the others keep their values. */
+/* Resets the settings that follow the preset to their defaults. The others keep their values. */
 void config_apply_preset(struct henge_config *config, enum henge_preset preset);
 
-/* Copies a config of the program that has not been checked: see config_copy. False, with the
- * reason: henge_config_init did not fill it, or it has a setting of a later version. */
+/* Like config_copy, but for a config that has not been validated. Fails, with a reason, if it was
+ * not initialized by henge_config_init or uses a setting from a later version. */
 bool config_read(struct henge_config *own, const struct henge_config *caller,
                  struct report *report);
-/* Copies ours back to the program's. */
+/* Copies our struct back to the application's. */
 void config_write(struct henge_config *caller, const struct henge_config *own);
 
-/* henge_config_set into a report. False: nothing was changed. */
+/* Like henge_config_set, but with a report. On failure, nothing is changed. */
 bool config_set(struct henge_config *config, const char *key, const char *value,
                 struct report *report);
 
@@ -135,11 +138,11 @@ int text_print(const struct henge_config *config, const struct setting *setting,
                size_t bytes);
 void text_check(const struct henge_config *config, const struct setting *setting,
                 struct report *report);
-/* No control characters: values go to logs, listings and JSON. */
+/* Control characters are not allowed, because values appear in logs, listings and JSON. */
 bool text_has_control_bytes(const char *text, size_t bytes);
 bool text_check_plain(const struct setting *setting, const char *text, struct report *report);
 
-/* What names of members and hosts consist of. */
+/* The characters allowed in member and host names. */
 #define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
 
 /* Checks the node's own addresses against the other settings. An address is NULL while it is a name
@@ -150,23 +153,24 @@ void addresses_check(const struct henge_config *config, const struct henge_addre
 /* How many CPUs `affinity` names: 0 for auto and none, -1 if it is malformed. */
 int affinity_cpus(const char *affinity);
 
-/* ---- what people type ---- */
+/* ---- normalizing input ---- */
 
 enum {
     CONFIG_KEY_BYTES = 48,    /* no key is longer */
-    CONFIG_VALUE_BYTES = 8192 /* HENGE_SEEDS_MAX seeds, or metadata, with room for quotes */
+    CONFIG_VALUE_BYTES = 8192 /* HENGE_SEEDS_MAX seeds, or metadata, plus quotes */
 };
 
-/* Equal but for case, and for dots, dashes and underscores. */
+/* Compares while ignoring case, dots, dashes and underscores. */
 bool typed_is_word(const char *typed, const char *word);
-/* In small letters and underscores, without "--" or "HENGE_" in front; cut if it is too long. */
+/* Converts a key to lowercase and underscores, without a "--" or "HENGE_" prefix. Truncates it if
+ * it is too long. */
 void typed_key_fold(const char *key, char folded_out[CONFIG_KEY_BYTES]);
-/* Cuts blanks at both ends, in place. */
+/* Trims blanks at both ends, in place. */
 char *typed_trim(char *text);
-/* If `text` begins with a quote: the end of the quoted part, behind the first closing quote for
- * which is_end is true. NULL: no quote begins or none ends it. */
+/* Returns the end of the quoted part at the start of `text`: just past the first closing quote for
+ * which is_end is true. Returns NULL if there is no opening or no closing quote. */
 char *typed_quote_end(char *text, bool (*is_end)(const char *behind));
-/* Removes the quotes around the whole text, in place. NULL: the first one is never closed. */
+/* Removes the quotes around the whole text, in place. Returns NULL if the quote is never closed. */
 char *typed_unquote(char *text);
 /* Whether typed_trim or typed_unquote would change the text. */
 bool typed_needs_quotes(const char *text);
@@ -176,7 +180,7 @@ bool typed_needs_quotes(const char *text);
 enum { CONFIG_FILE_BYTES = 16384, CONFIG_FILE_LINES = 256 };
 
 struct config_line {
-    const char *key;   /* NULL: the line is bad, and `value` says why */
+    const char *key;   /* NULL: the line is invalid, and `value` is the reason */
     const char *value; /* with its blanks and quotes */
     unsigned number;
 };

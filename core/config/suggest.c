@@ -7,8 +7,8 @@ _Static_assert(CONFIG_KEY_BYTES - 1 <= EDIT_DISTANCE_BYTES_MAX, "every key can b
 
 enum { UNLIKE = 1000, PART_BYTES_MIN = 4 };
 
-/* How unlike a key is to what was typed. Up to a third of the letters may be wrong. A part of a key
- * ("period_ms") or a longer word ("metadata") counts too, but less than a typing error. */
+/* Scores how much a key differs from the input. Up to a third of the letters may be wrong. Part of
+ * a key ("period_ms") or a longer word ("metadata") also matches, but ranks below a typo. */
 static unsigned difference(const char *folded, const char *key) {
     char other[CONFIG_KEY_BYTES];
     typed_key_fold(key, other);

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* ---- what they share ---- */
+/* ---- shared functions ---- */
 
 const char *setting_text(const struct henge_config *config, const struct setting *setting) {
     return (const char *)config + setting->offset;
@@ -29,7 +29,7 @@ bool text_parse(struct henge_config *config, const struct setting *setting, char
     return true;
 }
 
-/* With quotes where `parse` would remove something. */
+/* Adds quotes if `parse` would otherwise strip something. */
 int text_print(const struct henge_config *config, const struct setting *setting, char *out,
                size_t bytes) {
     const char *text = setting_text(config, setting);
@@ -47,7 +47,7 @@ void text_check(const struct henge_config *config, const struct setting *setting
     }
 }
 
-/* Bytes of UTF-8 are none. */
+/* UTF-8 multibyte sequences are not control characters. */
 bool text_has_control_bytes(const char *text, size_t bytes) {
     for (size_t i = 0; i < bytes; i++) {
         if ((unsigned char)text[i] < ' ' || text[i] == 0x7f) {
@@ -96,7 +96,7 @@ static bool list_parse(struct henge_config *config, const struct setting *settin
     char *to = text;
     for (const char *from = text; *from != '\0'; from++) {
         const char *next = from + strspn(from, " \t");
-        if (*next == ',') { /* blanks beside a comma are no part of the items */
+        if (*next == ',') { /* blanks around a comma are not part of the items */
             from = next + strspn(next + 1, " \t");
             *to++ = ',';
         } else {
@@ -107,7 +107,7 @@ static bool list_parse(struct henge_config *config, const struct setting *settin
     return text_parse(config, setting, text, report);
 }
 
-/* Whether one of the roles before `role`, which has `bytes` bytes, is the same. */
+/* Returns whether an earlier role equals `role`, whose length is `bytes`. */
 static bool is_repeated(const char *roles, const char *role, size_t bytes) {
     for (const char *at = roles; at < role; at += strcspn(at, ",") + 1) {
         if (strcspn(at, ",") == bytes && memcmp(at, role, bytes) == 0) {

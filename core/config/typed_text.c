@@ -6,7 +6,7 @@
 
 static char fold(char byte) {
     if (byte >= 'A' && byte <= 'Z') {
-        return (char)(byte - 'A' + 'a'); /* tolower would ask the locale */
+        return (char)(byte - 'A' + 'a'); /* tolower depends on the locale */
     }
     return byte == '-' || byte == '.' ? '_' : byte;
 }
@@ -34,7 +34,7 @@ void typed_key_fold(const char *key, char folded_out[CONFIG_KEY_BYTES]) {
 
 /* ---- values: blanks and quotes around them ---- */
 
-/* Text copied from a web page has it. */
+/* Common in text copied from a web page. */
 static const char no_break_space[] = "\xc2\xa0";
 
 static size_t blank_bytes(const char *at) {

@@ -25,8 +25,8 @@ static int compare_addresses(const void *left, const void *right) {
     return memcmp(left, right, sizeof(struct henge_address));
 }
 
-/* Sorted, since name servers return the addresses in another order each time. A caller that asks a
- * few of them at each try then gets round to all. */
+/* The addresses are sorted, because name servers shuffle them. A caller that contacts a few per
+ * attempt then eventually covers all of them. */
 static void answer(struct lookup *lookup) {
     const size_t count =
         resolve_seed(lookup->endpoint, lookup->addresses, LOOKUP_ADDRESSES_MAX, &lookup->query);
@@ -48,7 +48,7 @@ static void *lookup_main(void *argument) {
     return NULL;
 }
 
-/* The thread blocks all signals: they belong to the embedding program. */
+/* The thread blocks all signals, because they belong to the application. */
 static bool thread_start(struct lookup *lookup) {
     pthread_t thread;
     sigset_t all;
@@ -63,8 +63,8 @@ static bool thread_start(struct lookup *lookup) {
     return is_started;
 }
 
-/* Plain malloc: the embedder's allocator may be gone when the answer comes. */
-struct lookup *lookup_start(const char *endpoint, const struct lookup *previous, uint32_t turn,
+/* Plain malloc: the application's allocator may be gone by the time the answer arrives. */
+struct lookup *lookup_start(const char *endpoint, const struct lookup *previous, uint32_t attempt,
                             bool in_thread) {
     struct lookup *lookup = calloc(1, sizeof(*lookup));
     if (lookup == NULL) {
@@ -72,7 +72,7 @@ struct lookup *lookup_start(const char *endpoint, const struct lookup *previous,
     }
     snprintf(lookup->endpoint, sizeof(lookup->endpoint), "%s", endpoint);
     lookup->started_ns = clock_monotonic_ns();
-    lookup->query.turn = turn;
+    lookup->query.attempt = attempt;
     if (previous != NULL) {
         lookup->query.known_digest = previous->query.digest;
         lookup->resolved_ns = previous->resolved_ns;

@@ -20,30 +20,30 @@
 #include <unistd.h>
 
 enum {
-    TEXT_BYTES_MAX = 64 * 1024, /* of a file or a program; what follows is ignored */
+    TEXT_BYTES_MAX = 64 * 1024, /* of a file or a command's output; the rest is ignored */
     SHOWN_BYTES = 72,           /* of an invalid seed in a message */
-    LOOK_MS = 10                /* how often a program is looked after that prints nothing */
+    EXIT_CHECK_MS = 10          /* how often a silent command is checked for exit */
 };
 
-#define PROGRAM_NS_MAX (10 * NS_PER_S) /* one that takes longer is ended */
+#define COMMAND_NS_MAX (10 * NS_PER_S) /* a command that takes longer is killed */
 
 /* ---- text ---- */
 
 struct text {
     size_t bytes;
-    bool is_cut;              /* more was to come */
+    bool is_cut;              /* the input was truncated */
     int read_error;           /* errno, or 0 */
-    char all[TEXT_BYTES_MAX]; /* ends with a NUL, as all of it is zero in the beginning */
+    char all[TEXT_BYTES_MAX]; /* NUL-terminated, because it starts out zeroed */
 };
 
-/* Half of "host:port" may name another port. */
+/* A truncated "host:port" could name the wrong port. */
 static void unfinished_drop(struct text *text) {
     while (text->bytes > 0 && strchr(" \t,;\r\n", text->all[text->bytes - 1]) == NULL) {
         text->all[--text->bytes] = '\0';
     }
 }
 
-/* Where the seeds of a file or program go. With a capacity of 0, only their syntax is checked. */
+/* Receives the seeds of a file or command. With a capacity of 0, only their syntax is checked. */
 struct output {
     struct henge_address *addresses;
     size_t count, capacity;
@@ -127,14 +127,14 @@ static void text_resolve(struct text *text, struct output *out) {
     }
 }
 
-/* Adds what comes within `wait_ms`. False: nothing, the end, or there is no room. */
+/* Appends what arrives within `wait_ms`. Returns false on a timeout, end of file or full buffer. */
 static bool text_add(struct text *text, int fd, int wait_ms) {
-    const size_t room = sizeof(text->all) - 1 - text->bytes;
+    const size_t available = sizeof(text->all) - 1 - text->bytes;
     struct pollfd input = {.fd = fd, .events = POLLIN};
-    if (room == 0 || poll(&input, 1, wait_ms) <= 0) {
+    if (available == 0 || poll(&input, 1, wait_ms) <= 0) {
         return false;
     }
-    const ssize_t bytes = read(fd, text->all + text->bytes, room);
+    const ssize_t bytes = read(fd, text->all + text->bytes, available);
     text->read_error = bytes < 0 ? errno : 0;
     text->bytes += bytes > 0 ? (size_t)bytes : 0;
     return bytes > 0;
@@ -157,10 +157,10 @@ static void file_resolve(const char *path, struct output *out) {
     text_resolve(&text, out);
 }
 
-/* ---- programs ---- */
+/* ---- commands ---- */
 
-/* What the embedding program does with signals is not for its child: one that ignores SIGPIPE could
- * print for ever. A group of its own, so that its own children can be ended with it. */
+/* The child must not inherit the application's signal settings: one that ignores SIGPIPE could
+ * print forever. It gets a new process group, so that its own children can be killed with it. */
 static bool attributes_set(posix_spawnattr_t *attributes) {
     sigset_t none;
     sigset_t usual;
@@ -175,7 +175,7 @@ static bool attributes_set(posix_spawnattr_t *attributes) {
                                                     POSIX_SPAWN_SETPGROUP) == 0;
 }
 
-/* Without glibc: those that are open now, as far as /proc tells. */
+/* Without glibc, closes the descriptors that /proc currently lists. */
 static bool others_close(posix_spawn_file_actions_t *actions) {
 #ifdef __GLIBC__
     return posix_spawn_file_actions_addclosefrom_np(actions, STDERR_FILENO + 1) == 0;
@@ -193,11 +193,10 @@ static bool others_close(posix_spawn_file_actions_t *actions) {
 #endif
 }
 
-/* Starts the program with its output in `output_fd`, and no descriptor of this process but standard
- * error: not every embedding program opens its files and sockets with O_CLOEXEC. Returns an
- * errno. */
-static int program_start(const char *path, int output_fd, pid_t *pid_out) {
-    char *const arguments[] = {(char *)(uintptr_t)path, NULL}; /* which nobody writes to */
+/* Starts the command with its output on `output_fd`. It inherits only standard error, because not
+ * every application opens its files and sockets with O_CLOEXEC. Returns an errno. */
+static int command_start(const char *path, int output_fd, pid_t *pid_out) {
+    char *const arguments[] = {(char *)(uintptr_t)path, NULL}; /* never modified */
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
     if (posix_spawn_file_actions_init(&actions) != 0) {
@@ -219,26 +218,25 @@ static int program_start(const char *path, int output_fd, pid_t *pid_out) {
     return error;
 }
 
-/* Reads until the program ends; false if it does not. Its output may end later, if this process has
- * forked meanwhile, or earlier, if the program closes it. An embedding program that waits for all
- * its children, or ignores SIGCHLD, leaves an ECHILD here. */
-static bool program_read(pid_t pid, int fd, struct text *text, int *status_out) {
-    const uint64_t until_ns = clock_monotonic_ns() + PROGRAM_NS_MAX;
+/* Reads until the command exits, and returns false if it does not. Its output may stay open longer,
+ * if this process has forked in the meantime, or be closed earlier by the command. If the
+ * application reaps all its children or ignores SIGCHLD, the wait fails with ECHILD. */
+static bool command_read(pid_t pid, int fd, struct text *text, int *status_out) {
+    const uint64_t until_ns = clock_monotonic_ns() + COMMAND_NS_MAX;
     bool has_ended = false;
     while (!has_ended && text->bytes < sizeof(text->all) - 1 && clock_monotonic_ns() < until_ns) {
         has_ended = waitpid(pid, status_out, WNOHANG) != 0;
-        while (text_add(text, fd, has_ended ? 0 : LOOK_MS)) {
+        while (text_add(text, fd, has_ended ? 0 : EXIT_CHECK_MS)) {
         }
         if (!has_ended) {
-            (void)poll(NULL, 0, 1); /* a program ends a moment after its output */
+            (void)poll(NULL, 0, 1); /* a command exits shortly after closing its output */
         }
     }
     return has_ended;
 }
 
-/* What a program prints before it fails or is ended may be half of a list, which is better than
- * none. */
-static void program_resolve(const char *path, struct output *out) {
+/* A command that fails or is killed may have printed a partial list, which is better than none. */
+static void command_resolve(const char *path, struct output *out) {
     struct text text = {0};
     int output[2];
     int status = 0;
@@ -247,11 +245,11 @@ static void program_resolve(const char *path, struct output *out) {
         seed_query_problem(out->query, "cannot run the program: %s", strerror(errno));
         return;
     }
-    const int error = program_start(path, output[1], &pid);
+    const int error = command_start(path, output[1], &pid);
     close(output[1]);
     if (error != 0) {
         seed_query_problem(out->query, "cannot run the program: %s", strerror(error));
-    } else if (!program_read(pid, output[0], &text, &status)) {
+    } else if (!command_read(pid, output[0], &text, &status)) {
         seed_query_problem(out->query, "the program was killed for exceeding 10 s or 64 KiB");
         text.is_cut = true;
         (void)kill(-pid, SIGKILL);
@@ -299,7 +297,7 @@ size_t resolve_seed(const char *seed, struct henge_address *addresses_out, size_
     } else if (seed[0] == 'f') {
         file_resolve(seed + strlen("file:"), &out);
     } else {
-        program_resolve(seed + strlen("exec:"), &out);
+        command_resolve(seed + strlen("exec:"), &out);
     }
     append_problem_count(query);
     return out.count;

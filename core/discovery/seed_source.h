@@ -1,5 +1,6 @@
-/* core/discovery/seed_source.h - from what `join` takes to addresses (henge/config.h has the
- * forms). All calls block: for the resolver, or until a program has ended. resolve.h does not. */
+/* core/discovery/seed_source.h - resolves a `join` seed to addresses (henge/config.h lists the
+ * forms). All calls block, in the resolver or until a command has exited. resolve.h is the
+ * non-blocking interface. */
 #ifndef CORE_DISCOVERY_SEED_SOURCE_H
 #define CORE_DISCOVERY_SEED_SOURCE_H
 
@@ -12,7 +13,7 @@
 size_t resolve_seed(const char *seed, struct henge_address *addresses_out, size_t capacity,
                     struct seed_query *query);
 
-/* Finds the problems that show without querying DNS or running a program. */
+/* Finds the problems that are detectable without querying DNS or running a command. */
 void seed_source_check(const char *seed, struct seed_query *query);
 
 #endif

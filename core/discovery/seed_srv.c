@@ -95,8 +95,9 @@ static size_t targets_resolve(struct answer first, struct henge_address *address
     if (targets == 0 || seed_query_is_unchanged(query)) {
         return 0;
     }
-    /* Each attempt starts at a different target and wraps around, so all of them get a turn. */
-    for (size_t skip = hash64_pair(query->turn, 0) % targets; skip > 0; skip--) {
+    /* Each attempt starts at a different target and wraps around, so all of them are eventually
+     * tried. */
+    for (size_t skip = hash64_pair(query->attempt, 0) % targets; skip > 0; skip--) {
         (void)answer_next(&answer, &target);
     }
     for (size_t i = 0; i < targets && resolved < HENGE_SEEDS_MAX && count < capacity; i++) {

@@ -14,7 +14,7 @@
 /* The output buffer. After the first overflow, nothing more is appended. */
 struct text {
     char *start;
-    size_t used, room;
+    size_t used, capacity;
     bool is_full;
 };
 
@@ -22,14 +22,14 @@ __attribute__((format(printf, 2, 3))) static void text_add(struct text *text, co
                                                            ...) {
     va_list arguments;
     va_start(arguments, format);
-    const size_t room = text->room - text->used;
-    const int bytes = vsnprintf(text->start + text->used, room, format, arguments);
+    const size_t capacity = text->capacity - text->used;
+    const int bytes = vsnprintf(text->start + text->used, capacity, format, arguments);
     va_end(arguments);
-    text->is_full |= bytes < 0 || (size_t)bytes >= room;
+    text->is_full |= bytes < 0 || (size_t)bytes >= capacity;
     text->used += text->is_full ? 0 : (size_t)bytes;
 }
 
-/* "0.00025", "1", "2.5": printf would write the comma of some locales. */
+/* Formats "0.00025", "1" or "2.5". printf would use a decimal comma in some locales. */
 static const char *seconds_text(uint64_t duration_us, char text_out[32]) {
     int bytes = snprintf(text_out, 32, "%" PRIu64 ".%06" PRIu64, duration_us / 1000000,
                          duration_us % 1000000);
@@ -97,9 +97,9 @@ static bool newer_conditions_insert(struct text *text, size_t offset, const stru
             continue;
         }
         char line[256] = "";
-        struct text sample = {.start = line, .room = sizeof(line)};
+        struct text sample = {.start = line, .capacity = sizeof(line)};
         condition_add(&sample, node, &condition, is_active);
-        if (sample.used >= text->room - text->used) {
+        if (sample.used >= text->capacity - text->used) {
             return false;
         }
         memmove(text->start + offset + sample.used, text->start + offset, text->used - offset);
@@ -179,7 +179,7 @@ enum henge_status henge_stats_prometheus(const struct henge_node *node, char *te
     if (status != HENGE_OK) {
         return status;
     }
-    struct text text = {.start = text_out, .room = text_bytes};
+    struct text text = {.start = text_out, .capacity = text_bytes};
     if (!group_add(&text, METRICS_REQUIRED, &stats, node)) {
         return HENGE_FULL;
     }

@@ -38,7 +38,7 @@ static uint64_t wakes_count(const struct henge_runtime *runtime) {
     return count;
 }
 
-/* A view without sections and pins is reclaimed sooner. */
+/* A view that no reader or pin holds is reclaimed sooner than this. */
 #define PIN_SHOWN_NS (500 * NS_PER_MS)
 
 /* Returns the age of the oldest replaced view that is still held, and stores its reader's name. */
@@ -62,7 +62,7 @@ static uint64_t oldest_section_ms(const struct henge_node *node, struct henge_st
         to->oldest_section_reader[sizeof(to->oldest_section_reader) - 1] = '\0';
         return now_ns > retired_ns ? (now_ns - retired_ns) / NS_PER_MS : 0;
     }
-    if (number != 0 && now_ns > retired_ns + PIN_SHOWN_NS) { /* no section, and not just replaced */
+    if (number != 0 && now_ns > retired_ns + PIN_SHOWN_NS) { /* no reader, so a pin holds it */
         memcpy(to->oldest_section_reader, "(pinned)", sizeof("(pinned)"));
         return (now_ns - retired_ns) / NS_PER_MS;
     }
@@ -103,7 +103,7 @@ enum henge_status henge_stats_get(const struct henge_node *node, struct henge_st
     }
     memset(&all, 0, sizeof(all));
     stats_gather(node, &all);
-    memset(stats_out, 0, size_bytes); /* a later header has counters that are not known here */
+    memset(stats_out, 0, size_bytes); /* the caller's struct may have newer fields */
     stats_out->size_bytes = size_bytes;
     caller_struct_write(stats_out, sizeof(size_bytes), &all, sizeof(all));
     return HENGE_OK;

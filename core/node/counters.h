@@ -1,7 +1,7 @@
-/* core/node/counters.h - counts that other threads may read while their owner counts on.
+/* core/node/counters.h - counters that other threads may read while their owner updates them.
  *
- * Each field has one writer thread; a reader sees each field whole, but not all
- * fields as of one instant. */
+ * Each counter has a single writer. A reader never sees a torn value, but does not get an atomic
+ * snapshot of several counters. */
 #ifndef CORE_NODE_COUNTERS_H
 #define CORE_NODE_COUNTERS_H
 
@@ -24,7 +24,7 @@ static inline uint64_t counter_get(const counter *count) {
     return atomic_load_explicit((counter *)(uintptr_t)count, memory_order_relaxed);
 }
 
-/* The same for all fields of a struct that has only uint64_t: one counter for each. */
+/* The same for a struct that contains only uint64_t fields, with one counter per field. */
 #define COUNTERS_OF(type) (sizeof(type) / sizeof(uint64_t))
 
 static inline void counters_set(counter *counts, const void *values, size_t bytes) {

@@ -17,7 +17,7 @@ static void on_contact(void *context, uint32_t slot, uint64_t now_ns, uint32_t r
 /* A slow answer is reported only if the two before it were in time, or came from the same member.
  * Otherwise the cause is likely this node or the whole network, and reports would add to the
  * load. */
-static void judge_round_trip(struct detector_node *node, uint32_t slot, uint64_t round_trip_ns) {
+static void check_round_trip(struct detector_node *node, uint32_t slot, uint64_t round_trip_ns) {
     const bool is_slow = node->slow_ns > 0 && round_trip_ns > node->slow_ns;
     uint32_t *before = node->slow_slots;
     if (is_slow && (before[0] == 0 || before[0] == slot) && (before[1] == 0 || before[1] == slot)) {
@@ -30,7 +30,7 @@ static void judge_round_trip(struct detector_node *node, uint32_t slot, uint64_t
 
 static void on_round_trip(void *context, uint32_t slot, uint64_t round_trip_ns) {
     struct detector_node *node = context;
-    judge_round_trip(node, slot, round_trip_ns);
+    check_round_trip(node, slot, round_trip_ns);
     if (node->hooks.on_round_trip != NULL) {
         node->hooks.on_round_trip(node->hooks.context, round_trip_ns);
     }
@@ -83,7 +83,7 @@ void detector_node_message(struct detector_node *node, const struct role_message
     case ROLE_CONTACTED:
         detector_contacted(detector);
         break;
-    case ROLE_ACCUSED:
+    case ROLE_SUSPECTED:
         detector_suspected(detector, message->as.incarnation.generation,
                            message->as.incarnation.version);
         break;

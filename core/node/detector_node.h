@@ -1,4 +1,5 @@
-/* core/node/detector_node.h - the detector role's part of a node. No thread, no clock. */
+/* core/node/detector_node.h - the detector half of a node. A sans-I/O state machine, owned by the
+ * detector thread. */
 #ifndef CORE_NODE_DETECTOR_NODE_H
 #define CORE_NODE_DETECTOR_NODE_H
 
@@ -10,7 +11,7 @@
 
 struct detector_node_hooks {
     void *context;
-    /* False when gossip's queue is full: the detector offers it again. */
+    /* Returns false if the gossip queue is full, in which case the detector retries later. */
     bool (*to_gossip)(void *context, const struct role_message *message);
     void (*on_round_trip)(void *context, uint64_t round_trip_ns); /* of a probe; may be NULL */
 };
@@ -22,7 +23,7 @@ struct detector_node {
     struct live_status *live_status;
     struct detector *detector;
     uint64_t slow_ns;
-    uint32_t slow_slots[2]; /* of the last two answers; 0: it came in time */
+    uint32_t slow_slots[2]; /* of the last two answers; 0: it was not slow */
     counter counters[COUNTERS_OF(struct detector_counters)]; /* detector_node_counters */
 };
 
@@ -31,10 +32,10 @@ struct detector_node *detector_node_create(const struct detector_settings *setti
                                            struct live_status *live_status,
                                            struct peer_interning *peer_interning,
                                            struct memory *memory, uint64_t now_ns);
-/* detector_destroy says which thread. */
+/* See detector_destroy for which thread may call this. */
 void detector_node_destroy(struct detector_node *node);
 
-/* PEER_SET, PEER_REMOVE, ACCUSED, GENERATION, FINGERPRINT, VERIFY, CONTACTED and
+/* Handles PEER_SET, PEER_REMOVE, SUSPECTED, GENERATION, FINGERPRINT, VERIFY, CONTACTED and
  * STREAM_PAYLOAD_DONE. */
 void detector_node_message(struct detector_node *node, const struct role_message *message);
 void detector_node_step(struct detector_node *node, uint64_t now_ns, uint64_t watermark_ns,

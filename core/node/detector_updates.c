@@ -1,14 +1,14 @@
-/* core/node/detector_updates.c - tells the detector what it has to know of the member table.
+/* core/node/detector_updates.c - sends changes of the member table to the detector.
  *
- * Each slot that has changed has a mark. Its newest state is offered until the queue takes it, so
- * no change is lost. Marked slots are also in a short list. Only a snapshot marks more at once;
- * then all marks are looked through. */
+ * Each changed slot is marked dirty, and its latest state is offered until the queue accepts it, so
+ * no change is lost. Dirty slots are also kept in a short list. Only a snapshot overflows that
+ * list, and then all marks are scanned. */
 #include "core/node/gossip_node.h"
 
-/* NEW: another process than before, so earlier contact says nothing about it. */
+/* NEW: a different process, so earlier contact says nothing about it. */
 enum { PEER_DIRTY_CHANGED = 1, PEER_DIRTY_NEW = 2, MARK_BITS = 2, MARKS_PER_BYTE = 4 };
 
-#define MARK 3U /* its bits */
+#define MARK 3U /* the mask of one mark */
 
 static size_t marks_bytes(const struct gossip_node *node) {
     return node->settings.membership.members_max / MARKS_PER_BYTE + 1;
@@ -51,7 +51,7 @@ void gossip_node_detector_updates_mark(struct gossip_node *node,
                                        const struct member_change *change) {
     uint32_t slot = change->slot;
     if (slot == 0) {
-        return; /* of this node the detector is told by GENERATION */
+        return; /* GENERATION reports changes of this node */
     }
     uint32_t mark = mark_of(node, slot);
     if (mark == 0) {
@@ -62,7 +62,7 @@ void gossip_node_detector_updates_mark(struct gossip_node *node,
     mark_set(node, slot, mark | (is_other ? PEER_DIRTY_NEW : PEER_DIRTY_CHANGED));
 }
 
-/* The detector had no memory for a peer, and does not say for which. */
+/* Called when the detector ran out of memory for a peer. It does not say which one. */
 void gossip_node_detector_updates_mark_all(struct gossip_node *node) {
     for (uint32_t slot = 1; slot < membership_slots(node->membership); slot++) {
         if (membership_member(node->membership, slot)->record != NULL && mark_of(node, slot) == 0) {
@@ -92,7 +92,7 @@ static bool offer(struct gossip_node *node, uint32_t slot) {
     return node->hooks.to_detector(node->hooks.context, &message);
 }
 
-static bool tell_slot(struct gossip_node *node, uint32_t slot) {
+static bool send_slot(struct gossip_node *node, uint32_t slot) {
     if (!offer(node, slot)) {
         return false;
     }
@@ -101,10 +101,10 @@ static bool tell_slot(struct gossip_node *node, uint32_t slot) {
     return true;
 }
 
-/* Whatever is marked when the list is empty is not listed. */
-static bool tell_slots(struct gossip_node *node) {
+/* Once the list is empty, the remaining marks are the unlisted ones. */
+static bool send_slots(struct gossip_node *node) {
     while (node->dirty_count > node->dirty_unlisted) {
-        if (!tell_slot(node, node->dirty_slots[node->dirty_count - node->dirty_unlisted - 1])) {
+        if (!send_slot(node, node->dirty_slots[node->dirty_count - node->dirty_unlisted - 1])) {
             return false;
         }
     }
@@ -112,7 +112,7 @@ static bool tell_slots(struct gossip_node *node) {
         if (mark_of(node, slot) == 0) {
             continue;
         }
-        if (!tell_slot(node, slot)) {
+        if (!send_slot(node, slot)) {
             return false;
         }
         node->dirty_unlisted--;
@@ -120,14 +120,14 @@ static bool tell_slots(struct gossip_node *node) {
     return true;
 }
 
-static bool tell_generation(struct gossip_node *node) {
+static bool send_generation(struct gossip_node *node) {
     struct role_message message = {.kind = ROLE_GENERATION, .node = node->settings.id};
     message.as.incarnation.generation = member_generation(membership_member(node->membership, 0));
     message.flag = node->is_silent;
     return node->hooks.to_detector(node->hooks.context, &message);
 }
 
-static bool tell_fingerprint(struct gossip_node *node, uint64_t fingerprint) {
+static bool send_fingerprint(struct gossip_node *node, uint64_t fingerprint) {
     struct role_message message = {.kind = ROLE_FINGERPRINT, .node = node->settings.id};
     message.as.fingerprint.fingerprint = fingerprint;
     message.as.fingerprint.since_ns = membership_fingerprint_since(node->membership);
@@ -138,17 +138,17 @@ static bool tell_fingerprint(struct gossip_node *node, uint64_t fingerprint) {
 
 bool gossip_node_detector_updates(struct gossip_node *node) {
     if (node->generation_dirty) {
-        if (!tell_generation(node)) {
+        if (!send_generation(node)) {
             return false;
         }
         node->generation_dirty = false;
     }
-    if (!tell_slots(node)) {
+    if (!send_slots(node)) {
         return false;
     }
     uint64_t fingerprint = membership_fingerprint(node->membership);
     if (fingerprint != node->fingerprint_told || node->checksums_dirty) {
-        if (!tell_fingerprint(node, fingerprint)) {
+        if (!send_fingerprint(node, fingerprint)) {
             return false;
         }
         node->fingerprint_told = fingerprint;

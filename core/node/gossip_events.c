@@ -1,5 +1,5 @@
-/* core/node/gossip_events.c - makes events of changes of members, and holds them back until the
- * view that shows the change is published.
+/* core/node/gossip_events.c - converts member changes to events, and holds them back until the view
+ * that shows the change is published.
  *
  * Per member: (joined (updated | suspected | recovered)* (left | failed | evicted))*. */
 #include "core/node/gossip_node.h"
@@ -48,8 +48,8 @@ static bool resize(struct gossip_node *node, uint32_t capacity) {
     return events != NULL;
 }
 
-/* Storms are rare, so the room for one is borrowed. */
-static bool has_room(struct gossip_node *node) {
+/* Event bursts are rare, so the array grows for one and shrinks afterwards. */
+static bool reserve_event(struct gossip_node *node) {
     uint32_t more = 4 * node->events_capacity;
     return node->events_count < node->events_capacity ||
            (node->events_capacity < GOSSIP_NODE_EVENTS_PENDING &&
@@ -57,7 +57,7 @@ static bool has_room(struct gossip_node *node) {
 }
 
 static struct pending_event *event_next(struct gossip_node *node, enum henge_event_type type) {
-    if (!has_room(node)) {
+    if (!reserve_event(node)) {
         gossip_node_events_flush(node);
     }
     struct pending_event *event = &node->events[node->events_count++];
@@ -104,7 +104,7 @@ static void event_end(struct gossip_node *node, const struct member_change *chan
     }
 }
 
-/* Where one update has several changes, the first of these is named. */
+/* If one update contains several changes, the first in this order is reported. */
 static enum henge_event_cause update_cause(const struct gossip_node *node,
                                            const struct member_change *change) {
     const struct record *record = membership_member(node->membership, change->slot)->record;
@@ -112,7 +112,7 @@ static enum henge_event_cause update_cause(const struct gossip_node *node,
     if (before == NULL) {
         return HENGE_CAUSE_UNKNOWN;
     }
-    /* A generation can rise without a restart; a process has one boot id. */
+    /* A generation can increase without a restart, but a process keeps its boot ID. */
     if (change->generation_changed &&
         memcmp(record_boot_id(before), record_boot_id(record), RECORD_BOOT_BYTES) != 0) {
         return HENGE_CAUSE_RESTARTED;
@@ -160,7 +160,7 @@ void gossip_node_event_change(struct gossip_node *node, const struct member_chan
 }
 
 void gossip_node_event_topology(struct gossip_node *node, uint64_t old_version) {
-    struct pending_event *event = event_next(node, HENGE_TOPOLOGY_CHANGED);
+    struct pending_event *event = event_next(node, HENGE_RING_CHANGED);
     event->ring.version_old = old_version;
     event->ring.version_new = node->ring_version;
     event->ring.fingerprint = node->ring_fingerprint;
@@ -216,7 +216,8 @@ void gossip_node_event_conflict(struct gossip_node *node, uint32_t slot,
     }
 }
 
-static void tell(struct gossip_node *node, const struct pending_event *pending, uint64_t number) {
+static void deliver(struct gossip_node *node, const struct pending_event *pending,
+                    uint64_t number) {
     struct henge_event event = {.type = pending->type,
                                 .number = number,
                                 .slot = HENGE_NO_SLOT,
@@ -230,7 +231,7 @@ static void tell(struct gossip_node *node, const struct pending_event *pending, 
         event.generation = pending->member.generation;
         event.version = pending->member.version;
         event.slot = gossip_node_shown_slot(node, pending->slot);
-    } else if (pending->type == HENGE_TOPOLOGY_CHANGED || pending->type == HENGE_EPOCH_CHANGED) {
+    } else if (pending->type == HENGE_RING_CHANGED || pending->type == HENGE_EPOCH_CHANGED) {
         event.ring_version_old = pending->ring.version_old;
         event.ring_version_new = pending->ring.version_new;
         event.ring_fingerprint = pending->ring.fingerprint;
@@ -243,7 +244,7 @@ void gossip_node_events_flush(struct gossip_node *node) {
         if (index + RECORDS_AHEAD < node->events_count) {
             record_prefetch(node->events[index + RECORDS_AHEAD].record);
         }
-        tell(node, &node->events[index], node->event_number + index + 1);
+        deliver(node, &node->events[index], node->event_number + index + 1);
     }
     gossip_node_events_drop(node);
 }

@@ -34,15 +34,15 @@ static void note_publication(struct gossip_node *node, const struct member_chang
         publication_generation_changed(&node->publication);
     }
     if (node->installed != NULL) {
-        return; /* the ring does not follow the members */
+        return; /* the ring does not follow the membership */
     }
     if (change->is_redated || (change->is_new && change->status == HENGE_DEAD)) {
         node->removal_ns = node->now_ns; /* rebuilds the ring, and finds the next removal */
         return;
     }
     const bool is_other = is_other_in_ring(node, change);
-    /* A dead member is still in the ring, so what is new about it is shown there. Its next
-     * generation stays for the whole delay again, from its own death on. */
+    /* A dead member is still in the ring, so its updates must show there. A later generation stays
+     * for the whole delay again, counted from its own death. */
     bool is_shown_dead = node->settings.ring_removal_delay_ns > 0 && change->status == HENGE_DEAD &&
                          (is_other || change->generation_changed);
     if (is_shown_dead) {
@@ -94,7 +94,7 @@ static void on_change(void *context, const struct member_change *change) {
 
 static bool on_suspected(void *context, uint64_t generation, uint32_t version) {
     struct gossip_node *node = context;
-    struct role_message message = {.kind = ROLE_ACCUSED, .node = node->settings.id};
+    struct role_message message = {.kind = ROLE_SUSPECTED, .node = node->settings.id};
     message.as.incarnation.generation = generation;
     message.as.incarnation.version = version;
     return node->hooks.to_detector(node->hooks.context, &message);
@@ -125,7 +125,8 @@ static void on_conflict(void *context, uint32_t slot, const struct henge_address
     }
 }
 
-/* The detector has to know first that the member is a suspect: it tells it so with the probe. */
+/* The detector must first learn that the member is suspected, because its probe tells the member
+ * so. */
 static bool on_verify(void *context, uint32_t slot, bool reports_failure) {
     struct gossip_node *node = context;
     if (!gossip_node_detector_updates(node)) {
@@ -168,7 +169,7 @@ static void on_convergence(void *context, uint64_t apart_ns) {
     }
 }
 
-/* What only views need. */
+/* Frees the state that only views need. */
 static void read_destroy(struct gossip_node *node) {
     memory_release(node->memory, node->slots_waiting,
                    node->slots_waiting_capacity * sizeof(*node->slots_waiting),
@@ -251,7 +252,7 @@ struct gossip_node *gossip_node_create(const struct gossip_node_settings *settin
         node->membership =
             membership_create(&settings->membership, &observer, node->store, memory, now_ns);
     }
-    node->settings.ring_roles = NULL; /* lent for creation only, all of them */
+    node->settings.ring_roles = NULL; /* these were only borrowed for creation */
     node->settings.membership.self = NULL;
     node->settings.membership.former = NULL;
     node->settings.membership.former_count = 0;
@@ -267,7 +268,7 @@ struct gossip_node *gossip_node_create(const struct gossip_node_settings *settin
     return node;
 }
 
-/* Acquire: pairs with henge_view_unpin, whose reads are over then. */
+/* Acquire: pairs with henge_view_unpin, so that thread's reads have completed. */
 bool gossip_node_is_reclaimed(const struct gossip_node *node) {
     const struct henge_view *view = atomic_load_explicit(&node->view, memory_order_relaxed);
     return node->retired_count == 0 &&
@@ -329,7 +330,7 @@ void gossip_node_step(struct gossip_node *node, uint64_t now_ns, uint64_t waterm
     if (now_ns > node->deadline_ns && now_ns - node->deadline_ns > guard_ns &&
         !MUTANT(WAKES_BLIND)) {
         membership_paused(node->membership, now_ns - node->deadline_ns, now_ns);
-        node->deadline_ns = TIME_NEVER; /* one gap counts once, however many steps follow */
+        node->deadline_ns = TIME_NEVER; /* a pause counts once, however many steps follow */
     }
     membership_step(node->membership, now_ns, watermark_ns, outbox);
     const uint64_t conflict_epoch = membership_topology_diagnosis(node->membership)->conflict_epoch;
@@ -358,8 +359,8 @@ uint64_t gossip_node_deadline(struct gossip_node *node) {
         uint64_t retry_ns = node->now_ns + NS_PER_MS;
         deadline_ns = deadline_ns < retry_ns ? deadline_ns : retry_ns;
     }
-    /* What is due at once is due since the last call, not since the beginning of time: the next
-     * step would take itself to be late by as much. */
+    /* Work that is due immediately counts as due since the last call, not since time 0. Otherwise
+     * the next step would conclude that the node had been paused for that long. */
     node->deadline_ns = deadline_ns > node->now_ns ? deadline_ns : node->now_ns;
     return node->deadline_ns;
 }

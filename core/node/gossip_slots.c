@@ -1,9 +1,10 @@
 /* core/node/gossip_slots.c - the slots that views, rings and events show for a node's members, and
- * when a slot may be given to another member.
+ * when a slot may be reused.
  *
- * Each member has one slot that is the same for all nodes of the thread (ring_cache.h), from its
- * first view on. A member that is forgotten keeps both its slots until no view and no ring names
- * them: else a reader of an old view would take the next member for it. */
+ * From its first view on, each member has a shown slot that is the same for all nodes of the thread
+ * (ring_cache.h). A forgotten member keeps both its local and its shown slot until no view or ring
+ * references them. Otherwise a reader of an old view would confuse it with the slot's next
+ * member. */
 #include "base/mutant.h"
 #include "core/node/gossip_node.h"
 
@@ -19,7 +20,7 @@ static void slot_release(struct gossip_node *node, uint32_t slot) {
     }
 }
 
-/* Before the member is in any view: not up before it is shown. */
+/* Called before the member is in any view. It is not marked up until a view shows it. */
 static bool slot_take(struct gossip_node *node, uint32_t slot) {
     const struct member *member = membership_member(node->membership, slot);
     if (!live_status_hold(node->live_status, node->memory, slot)) {
@@ -65,7 +66,7 @@ void gossip_node_slots_release(struct gossip_node *node) {
     node->shown_slots_capacity = 0;
 }
 
-/* No view and no ring names the slot any more. */
+/* Returns true once no view or ring references the slot. */
 static bool is_over(const struct gossip_node *node, const struct slot_wait *wait) {
     uint64_t oldest = node->retired_count > 0 ? node->retired[0]->number : node->view_number;
     return wait->view_number < oldest && node->ring_publications >= wait->ring_publication &&
@@ -114,7 +115,7 @@ void gossip_node_slots_ring_published(struct gossip_node *node) {
     }
 }
 
-/* A ring that was to be published, and could not be, may have it still. */
+/* A ring whose replacement could not be published may still contain it. */
 static bool is_in_a_ring(const struct gossip_node *node, uint32_t shown_slot) {
     bool is_named = henge_ring_name(node->ring->ring, shown_slot) != NULL ||
                     henge_ring_name(node->ring_next->ring, shown_slot) != NULL;
@@ -128,7 +129,7 @@ static bool is_in_a_ring(const struct gossip_node *node, uint32_t shown_slot) {
 
 void gossip_node_slot_forgotten(struct gossip_node *node, uint32_t slot) {
     if (node->settings.is_unread) {
-        node->has_forgotten = true; /* no view names it: free as soon as this call is over */
+        node->has_forgotten = true; /* no view references it, so it is freed after this call */
         return;
     }
     const bool is_named = is_in_a_ring(node, gossip_node_shown_slot(node, slot));
@@ -145,7 +146,7 @@ void gossip_node_slot_forgotten(struct gossip_node *node, uint32_t slot) {
     } else {
         node->has_forgotten = true;
     }
-    /* When this one's wait is over, so is that of all others. */
+    /* When this wait ends, so have all others. */
     const uint64_t others = node->forgotten_last.ring_publication;
     node->forgotten_last = wait;
     node->forgotten_last.ring_publication =

@@ -1,10 +1,10 @@
-/* core/node/gossip_view.c - publishing and retiring views of a node; view_build.c has their
- * members.
+/* core/node/gossip_view.c - publishes and retires a node's views. view_build.c builds their member
+ * lists.
  *
- * The view is complete before the release store that readers' acquire load pairs with;
- * without the pair a reader could see the pointer before the members. The old view is retired
- * through the epoch domain and released when no section can hold it any more. The writer never
- * waits. */
+ * A view is complete before the release store that publishes it, which pairs with the readers'
+ * acquire load. Otherwise a reader could see the pointer before the members. The old view is
+ * retired through the epoch domain, and freed once no read-side critical section can hold it. The
+ * writer never waits. */
 #include "core/node/gossip_node.h"
 #include "core/node/ring_policy.h"
 #include "membership/state/table.h"
@@ -29,7 +29,7 @@ static void rings_take(struct henge_view *view, const struct gossip_node *node) 
     }
 }
 
-/* NULL: no memory. `before`: the last view, or NULL. */
+/* `before` is the last view, or NULL. Returns NULL if out of memory. */
 static struct henge_view *view_build(struct gossip_node *node, const struct henge_view *before) {
     struct henge_view *view = gossip_node_view_build(node, before);
     if (view == NULL) {
@@ -64,7 +64,7 @@ static void retired_drop(struct gossip_node *node, const struct henge_view *view
     }
 }
 
-/* Gives back members, rings and memory. */
+/* Releases the view's members, rings and memory. */
 static void view_release(struct henge_view *view) {
     struct gossip_node *node = view->node;
     retired_drop(node, view);
@@ -78,14 +78,14 @@ static void view_release(struct henge_view *view) {
     gossip_node_view_free(node, view);
 }
 
-/* No section holds the view any more, so only a thread that has pinned it can pin it again.
- * Acquire: pairs with the release in henge_view_unpin. Without it the view could be freed before
- * the last reads of that thread. */
+/* No critical section holds the view any more, so only a thread that has pinned it can pin it
+ * again. Acquire: pairs with the release in henge_view_unpin, so that the view is not freed before
+ * that thread's last reads. */
 static void release_entry(struct epoch_entry *entry) {
     struct henge_view *view =
         (struct henge_view *)(void *)((char *)entry - offsetof(struct henge_view, entry));
     if (atomic_load_explicit(&view->pins, memory_order_acquire) > 0) {
-        epoch_retire(view->node->epochs, entry, release_entry); /* asked again */
+        epoch_retire(view->node->epochs, entry, release_entry); /* check again later */
     } else {
         view_release(view);
     }
@@ -118,7 +118,7 @@ static void refusal_count(struct gossip_node *node, bool with_ring) {
     counter_add(&node->counters.rings_refused, with_ring && node->is_ring_refused);
 }
 
-static void published_tell(const struct gossip_node *node, bool with_ring) {
+static void report_published(const struct gossip_node *node, bool with_ring) {
     const struct publication *publication = &node->publication;
     const bool is_ring_shown = with_ring && publication->ring_dirty && !node->is_ring_refused;
     const uint64_t ring_ns = is_ring_shown ? publication->ring_first_ns : TIME_NEVER;
@@ -139,7 +139,7 @@ static void announce_epoch(struct gossip_node *node) {
     }
 }
 
-/* Numbers and fingerprints as if there were a view. */
+/* Advances the numbers and fingerprints as if a view were published. */
 static void publish_unread(struct gossip_node *node, uint64_t now_ns, bool with_ring) {
     if (with_ring) {
         gossip_node_ring_renew_unread(node, now_ns);
@@ -159,7 +159,7 @@ static bool view_publish(struct gossip_node *node, uint64_t now_ns, bool with_ri
     }
     struct henge_view *old = atomic_load_explicit(&node->view, memory_order_relaxed);
     if (node->retired_count + 1 >= node->settings.live_views_max) {
-        (void)epoch_poll(node->epochs); /* they may only wait for the next look */
+        (void)epoch_poll(node->epochs); /* they may merely be awaiting the next reclamation pass */
     }
     if (node->retired_count + 1 >= node->settings.live_views_max) {
         counter_add(&node->counters.views_delayed, 1);
@@ -180,7 +180,7 @@ static bool view_publish(struct gossip_node *node, uint64_t now_ns, bool with_ri
         gossip_node_slots_ring_published(node);
     }
     node->view_number = view->number;
-    /* A thread that sees these members sees both, too. */
+    /* A thread that sees the new view also sees these two counters. */
     counter_set(&node->counters.view_number, view->number);
     if (view->is_ring_pending) {
         counter_set(&node->counters.is_ring_pending, 1);
@@ -188,7 +188,7 @@ static bool view_publish(struct gossip_node *node, uint64_t now_ns, bool with_ri
     /* Release: pairs with henge_reader_begin. */
     atomic_store_explicit(&node->view, view, memory_order_release);
     unshown_show(node, view);
-    published_tell(node, with_ring);
+    report_published(node, with_ring);
     if (old != NULL) {
         old->retired_ns = now_ns;
         node->retired[node->retired_count++] = old;
@@ -234,7 +234,7 @@ static uint64_t ring_due(const struct gossip_node *node) {
     return due_ns > node->ring_not_before_ns ? due_ns : node->ring_not_before_ns;
 }
 
-/* A node that has to wait for the budget of the rings asks again. */
+/* A node that has to wait for the ring budget retries later. */
 static bool may_make_ring(struct gossip_node *node, uint64_t now_ns) {
     if (node->settings.is_unread || gossip_node_ring_is_affordable(node, now_ns)) {
         return true;
@@ -275,7 +275,7 @@ void gossip_node_publish_due(struct gossip_node *node, uint64_t now_ns) {
         !view_publish(node, now_ns, false)) {
         node->publish_not_before_ns = now_ns + PUBLICATION_RETRY_NS;
     }
-    /* A view of half of the new members would be replaced before long. */
+    /* A view with only some of the new members would soon be replaced. */
     if (now_ns < node->publish_not_before_ns || membership_is_catching_up(node->membership)) {
         return;
     }
@@ -288,7 +288,7 @@ void gossip_node_publish_due(struct gossip_node *node, uint64_t now_ns) {
     if (ring_is_due || publication_members_due(&node->publication) <= now_ns) {
         if (!view_publish(node, now_ns, ring_is_due)) {
             node->publish_not_before_ns = now_ns + PUBLICATION_RETRY_NS;
-            if (ring_is_due) { /* there may be memory for a view, and not for a ring */
+            if (ring_is_due) { /* there may be enough memory for a view without a ring */
                 members_publish(node, now_ns);
             }
         }

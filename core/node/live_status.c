@@ -37,8 +37,7 @@ bool live_status_open(struct live_status *live_status, struct memory *memory) {
     return live_status->up != NULL;
 }
 
-/* Acquire: pairs with the release in live_status_hold. Without it a reader could see the part
- * before its zeros. */
+/* Acquire: pairs with the release in live_status_hold, so that a reader sees the chunk zeroed. */
 static struct live_status_part *part_of(const struct live_status *live_status, uint32_t slot) {
     return slot < live_status->slots
                ? atomic_load_explicit(&live_status->parts[slot / LIVE_STATUS_PART_SLOTS],

@@ -1,13 +1,15 @@
-/* core/node/live_status.h - what changes too often to be in a view: liveness, last contact and
- * round trips of the members.
+/* core/node/live_status.h - member state that changes too often to be in a view: liveness, last
+ * contact and round-trip time.
  *
- * `state` names the generation that it is about. So the reader of an older view sees whether the
- * state is about the member of that view or about a later one in the same slot (live_status_is_of).
+ * `state` includes the generation that it describes. The reader of an older view can therefore
+ * check whether it describes that view's member or a later one in the same slot
+ * (live_status_is_of).
  *
- * `up` is by the slot that rings show (ring_cache.h), all else by the node's own slot, in parts
- * that exist once somebody reads. Relaxed atomics with one writer per field: `up` and `state`
- * belong to the gossip thread, `last_seen` and `rtt` to the detector thread. Any thread reads. The
- * memory is kept as long as the node, so rings and views point into it. */
+ * `up` is indexed by shown slot (ring_cache.h). Everything else is indexed by node-local slot, in
+ * chunks that are allocated once the node has readers. All fields are relaxed atomics with a single
+ * writer: the gossip thread for `up` and `state`, and the detector thread for `last_seen` and
+ * `rtt`. Any thread may read them. The memory lasts as long as the node, so rings and views can
+ * point into it. */
 #ifndef CORE_NODE_LIVE_STATUS_H
 #define CORE_NODE_LIVE_STATUS_H
 
@@ -21,16 +23,17 @@ struct runtime_clock;
 enum { LIVE_STATUS_PART_SLOTS = 256 };
 
 struct live_status_part {
-    _Atomic uint64_t state[LIVE_STATUS_PART_SLOTS]; /* see live_status_status and its neighbours */
+    /* See live_status_status and the functions after it. */
+    _Atomic uint64_t state[LIVE_STATUS_PART_SLOTS];
     _Atomic uint64_t last_seen_ns[LIVE_STATUS_PART_SLOTS]; /* monotonic, 0 = never */
     _Atomic uint32_t rtt_us[LIVE_STATUS_PART_SLOTS];       /* 0 = not measured */
 };
 
 struct live_status {
-    _Atomic uint8_t *up; /* a bit each (ring/ring.h): ALIVE, at the newest view's address */
+    _Atomic uint8_t *up; /* a bitmap (ring/ring.h): ALIVE, at the newest view's address */
     _Atomic(struct live_status_part *) *parts;
-    uint32_t slots;                    /* that there may be */
-    const struct runtime_clock *clock; /* of last_seen_ns; NULL: the system's monotonic one */
+    uint32_t slots;                    /* the maximum number */
+    const struct runtime_clock *clock; /* for last_seen_ns; NULL: the system's monotonic clock */
 
     /* Managed topology. The topology service writes these, which are 0 without one. */
     _Atomic uint64_t ready_epoch; /* synced to disk, names this disk, and no older view is held */
@@ -48,17 +51,17 @@ static inline uint8_t live_status_status(uint64_t state) {
 static inline uint32_t live_status_version(uint64_t state) {
     return (uint32_t)(state >> 8);
 }
-/* Two generations of one name that look alike here are 2^24 ms apart to the millisecond. */
+/* Two generations of one name collide here only if they are an exact multiple of 2^24 ms apart. */
 static inline bool live_status_is_of(uint64_t state, uint64_t generation) {
     return state >> 40 == (generation & 0xffffff);
 }
 
-/* Nothing is kept, and writing does nothing, before live_status_open and live_status_hold. */
+/* Writes have no effect until live_status_open and live_status_hold have allocated the storage. */
 bool live_status_init(struct live_status *live_status, struct memory *memory, uint32_t slots);
 void live_status_deinit(struct live_status *live_status, struct memory *memory);
-/* Gossip thread. From now on there are readers; false: no memory. */
+/* Gossip thread. Called when the node gets its first reader. Returns false if out of memory. */
 bool live_status_open(struct live_status *live_status, struct memory *memory);
-/* Gossip thread. This slot is kept from now on. False: no memory. */
+/* Gossip thread. Allocates the storage for this slot. Returns false if out of memory. */
 bool live_status_hold(struct live_status *live_status, struct memory *memory, uint32_t slot);
 /* Gossip thread. */
 void live_status_set(struct live_status *live_status, uint32_t slot, uint8_t status,
@@ -67,17 +70,17 @@ void live_status_set(struct live_status *live_status, uint32_t slot, uint8_t sta
 void live_status_set_firm(struct live_status *live_status, uint32_t slot);
 /* Gossip thread. `number`: the slot in rings, or HENGE_NO_SLOT. */
 void live_status_up_set(struct live_status *live_status, uint32_t number, bool is_up);
-/* Detector thread. rtt_us 0 leaves the measured one. */
+/* Detector thread. An rtt_us of 0 keeps the previous measurement. */
 void live_status_contact(struct live_status *live_status, uint32_t slot, uint64_t now_ns,
                          uint32_t rtt_us);
-/* Detector thread. Two stages (base/prefetch.h) of loading what live_status_contact writes. */
+/* Detector thread. Prefetches what live_status_contact writes, in two stages (base/prefetch.h). */
 void live_status_contact_prefetch(const struct live_status *live_status, uint32_t slot,
                                   bool is_second_stage);
-/* A slot is given to a new member: what the detector wrote about the last one is void. Called by
- * the detector thread when it hears of the peer. */
+/* Clears the detector's data when a slot is reassigned. The detector thread calls it when it learns
+ * of the new peer. */
 void live_status_contact_reset(struct live_status *live_status, uint32_t slot);
 
-/* Any thread; zeros where nothing is kept. */
+/* Any thread. Zero for a slot that has no storage. */
 struct live_status_entry {
     uint64_t state;
     uint64_t last_seen_ns;

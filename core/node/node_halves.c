@@ -92,10 +92,10 @@ void node_settings_detector(const struct henge_config *config,
 void node_settings_change(struct gossip_node *gossip, const struct henge_config *config,
                           uint64_t now_ns) {
     struct gossip_node_settings wanted;
-    node_settings_gossip(config, 0, &wanted); /* the size of packets is not taken over */
+    node_settings_gossip(config, 0, &wanted); /* the packet size is not reloadable */
     if (gossip->settings.ring_removal_delay_ns != wanted.ring_removal_delay_ns) {
         gossip->settings.ring_removal_delay_ns = wanted.ring_removal_delay_ns;
-        gossip->removal_ns = now_ns; /* looks at once who leaves the ring, and when */
+        gossip->removal_ns = now_ns; /* immediately re-evaluates who leaves the ring, and when */
     }
     gossip->settings.publish_window_ns = wanted.publish_window_ns;
     gossip->settings.publish_window_max_ns = wanted.publish_window_max_ns;

@@ -1,8 +1,8 @@
-/* core/node/node_halves.h - makes the two halves of a node, gossip_node.h and detector_node.h, from
- * its configuration, and says when they want to be stepped. The runtime and the simulator both do
- * it here, so that they run the same node.
+/* core/node/node_halves.h - creates the two halves of a node, gossip_node.h and detector_node.h,
+ * from its configuration, and reports when each needs its next step. The runtime and the simulator
+ * both use this, so that they run the same node.
  *
- * A half belongs to the thread of its role; both are made and freed on the gossip thread. */
+ * Each half is owned by its role's thread, but both are created and freed on the gossip thread. */
 #ifndef CORE_NODE_NODE_HALVES_H
 #define CORE_NODE_NODE_HALVES_H
 
@@ -10,7 +10,7 @@
 #include "core/node/gossip_node.h"
 #include "henge/config.h"
 
-/* What follows from a configuration. The rest is the caller's to fill in:
+/* Derives the settings from a configuration. The caller fills in the rest:
  *
  *     gossip      id; is_unread; membership: self, former, random_seed, wall_ms, one_way and
  *                 leave_secret, slots_expected
@@ -20,11 +20,12 @@ void node_settings_gossip(const struct henge_config *config, uint32_t packet_ove
 void node_settings_detector(const struct henge_config *config,
                             struct detector_settings *settings_out);
 
-/* Takes over those settings of a running node that can change. Gossip thread. */
+/* Applies the reloadable settings to a running node. Gossip thread. */
 void node_settings_change(struct gossip_node *gossip, const struct henge_config *config,
                           uint64_t now_ns);
 
-/* All that is pointed to is lent, but for `live_status` and what the halves share. */
+/* All pointers are borrowed for the call, except `live_status` and the state that the halves
+ * share. */
 struct node_start {
     struct gossip_node_settings gossip;
     struct detector_settings detector;
@@ -35,14 +36,14 @@ struct node_start {
     struct peer_interning *peer_interning;
 };
 
-/* False: no memory, and nothing was made. */
+/* Returns false, with nothing created, if out of memory. */
 bool node_halves_create(const struct node_start *start, uint64_t now_ns,
                         struct gossip_node **gossip_out, struct detector_node **detector_out);
 
-/* When a half wants to be stepped next. Asked after each step. */
+/* When a half needs its next step. Queried after each step. */
 struct node_timer {
     uint64_t deadline_ns;
-    bool wants_watermark; /* it decides nothing before the answer */
+    bool wants_watermark; /* it makes no decision until the watermark arrives */
 };
 
 static inline struct node_timer gossip_node_timer(struct gossip_node *node) {
@@ -55,8 +56,8 @@ static inline struct node_timer detector_node_timer(const struct detector_node *
                                detector_wants_watermark(node->detector)};
 }
 
-/* A half that waits for the watermark is stepped when that comes. Without an answer it asks again
- * after this long. */
+/* A half that waits for the watermark is stepped when it arrives, and otherwise asks again after
+ * this long. */
 #define WATERMARK_RETRY_NS (20 * NS_PER_MS)
 static inline uint64_t node_timer_due_ns(struct node_timer timer, uint64_t now_ns) {
     const uint64_t retry_ns = now_ns + WATERMARK_RETRY_NS;

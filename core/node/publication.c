@@ -1,11 +1,11 @@
 /* core/node/publication.c - see publication.h. */
 #include "core/node/publication.h"
 
-/* How many shortest suspicions a ring waits for further deaths. One is too few: of ten members that
- * crashed together, the last is probed a few periods after the first. */
+/* How many minimum suspicion timeouts a ring waits for further deaths. One is too few: of ten
+ * members that crashed together, the last is probed a few periods after the first. */
 enum { CUT_SUSPICIONS = 2 };
 
-/* Views take at most one part in so many of the thread's time. */
+/* Views take at most 1 / VIEWS_SHARE of the thread's time. */
 enum { VIEWS_SHARE = 10 };
 
 void publication_init(struct publication *publication, uint64_t window_ns, uint64_t window_max_ns,

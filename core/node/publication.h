@@ -1,16 +1,16 @@
-/* core/node/publication.h - when a changed view is to be published. A calculation.
+/* core/node/publication.h - decides when to publish a changed view. A sans-I/O state machine.
  *
- * Members are published at once, then at most every PUBLICATION_MEMBERS_NS. While changes go on
- * that interval doubles each time, up to PUBLICATION_STORM_NS: a thousand members that join are
- * shown in some tens of views, not in hundreds. Where thousands of nodes share a thread it grows
- * further, so that their views take a tenth of its time. A new generation of a member is published
- * within PUBLICATION_GENERATION_NS, as its old address is of no use.
+ * Member changes are published immediately, and then at most every PUBLICATION_MEMBERS_NS. While
+ * changes continue, that interval doubles each time, up to PUBLICATION_STORM_NS, so a thousand
+ * joins take tens of views instead of hundreds. If thousands of nodes share a thread, it grows
+ * further, to limit their views to a tenth of the thread's time. A member's new generation is
+ * published within PUBLICATION_GENERATION_NS, because its old address is useless.
  *
- * A new ring costs its users more. The first change after a quiet time is published at once.
- * Further ones are gathered until none has come for `window`, at most for `window_max`. A death
- * waits while other members are suspected, at most two shortest suspicions: ten crashes make one
- * ring version, not ten (batching by cut, after Suresh et al., Rapid, USENIX ATC 2018, section 4).
- */
+ * A new ring is more expensive for the application. The first change after an idle period is
+ * published immediately. Later ones are batched until none has arrived for `window`, but for at
+ * most `window_max`. A death waits while other members are suspected, for at most twice the minimum
+ * suspicion timeout, so that ten crashes produce one ring version instead of ten (batching by cut,
+ * after Suresh et al., Rapid, USENIX ATC 2018, section 4). */
 #ifndef CORE_NODE_PUBLICATION_H
 #define CORE_NODE_PUBLICATION_H
 
@@ -20,7 +20,7 @@
 
 #define PUBLICATION_MEMBERS_NS (10 * NS_PER_MS)
 #define PUBLICATION_STORM_NS (16 * PUBLICATION_MEMBERS_NS)
-#define PUBLICATION_VIEW_NS 20 /* for each member that it shows */
+#define PUBLICATION_VIEW_NS 20 /* the cost of a view, per member */
 #define PUBLICATION_GENERATION_NS (1 * NS_PER_MS)
 #define PUBLICATION_AFFORD_NS (250 * NS_PER_MS)         /* no budget for a ring: ring_cache.h */
 #define PUBLICATION_AFFORD_OVERLOADED_NS (2 * NS_PER_S) /* thousands of nodes may be asking */
@@ -36,7 +36,7 @@ struct publication {
     uint64_t ring_first_ns; /* first change not yet published */
     uint64_t ring_last_ns;
     uint64_t death_ns; /* first death not yet published, TIME_NEVER = none */
-    bool is_batched;   /* else each change of the ring is due at once (profile.h) */
+    bool is_batched;   /* otherwise each ring change is due immediately (profile.h) */
     bool members_dirty;
     bool generation_dirty;
     bool ring_dirty;
@@ -49,20 +49,20 @@ void publication_init(struct publication *publication, uint64_t window_ns, uint6
 void publication_members_changed(struct publication *publication);
 void publication_generation_changed(struct publication *publication);
 void publication_ring_changed(struct publication *publication, uint64_t now_ns, bool is_death);
-/* The application has changed the ring through this node: it is published when that call is done.
- */
+/* The application has changed the ring through this node, so it is published before that call
+ * returns. */
 void publication_ring_ordered(struct publication *publication);
-/* A ring was installed, or released: there is nothing to wait for. */
+/* A ring was installed or released, so there is nothing to wait for. */
 void publication_ring_installed(struct publication *publication, uint64_t now_ns);
 /* TIME_NEVER when there is nothing to publish. */
 uint64_t publication_members_due(const struct publication *publication);
 uint64_t publication_ring_due(const struct publication *publication, bool is_suspecting,
                               uint64_t suspicion_min_ns);
 void publication_done(struct publication *publication, uint64_t now_ns, bool with_ring);
-/* How many members all views of the thread show together. */
+/* Sets the total number of members in the views of all nodes of the thread. */
 void publication_shown(struct publication *publication, uint64_t members);
-/* The next view waits for the longest interval. An overloaded thread publishes too late for its
- * changes to look like a storm. */
+/* Makes the next view wait for the longest interval. An overloaded thread publishes so late that
+ * its changes would not be recognized as a burst. */
 void publication_slow_down(struct publication *publication);
 
 #endif

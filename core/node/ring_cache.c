@@ -104,9 +104,9 @@ static bool has_table(const struct ring_cache *cache, uint64_t members_fingerpri
     return false;
 }
 
-/* Counts a question. True: many nodes have asked for these members. */
+/* Counts a request. Returns true if many nodes have asked for these members. */
 static bool vote(struct ring_cache *cache, uint64_t members_fingerprint) {
-    const uint32_t enough = 1 + cache->nodes / RING_CACHE_CROWD;
+    const uint32_t enough = 1 + cache->nodes / RING_CACHE_NODES_PER_VOTE;
     if (cache->wanted_lead == 0) {
         cache->wanted_fingerprint = members_fingerprint;
     }
@@ -134,7 +134,7 @@ static void pay(struct ring_cache *cache, size_t members, uint64_t member_ns) {
     cache->paid_until_ns = time_later(cache->paid_until_ns, cache->now_ns) + price_ns;
     if (cache->is_rare) {
         const uint64_t rare_ns =
-            cache->paid_until_ns + price_ns * (cache->nodes / RING_CACHE_CROWD);
+            cache->paid_until_ns + price_ns * (cache->nodes / RING_CACHE_NODES_PER_VOTE);
         cache->rare_from_ns = time_later(cache->rare_from_ns, rare_ns);
     }
 }
@@ -143,7 +143,7 @@ static bool is_of_salt(const struct ring_table *table, const struct ring_request
     return memcmp(table->salt, request->parameters->salt, sizeof(table->salt)) == 0;
 }
 
-/* The unused table that was released last, brought up to date, if that can be. */
+/* Updates and returns the most recently released table, if possible. */
 static struct ring_table *unused_take(struct ring_cache *cache,
                                       const struct ring_request *request) {
     struct ring_table *table = unused_pop(cache);
@@ -156,8 +156,8 @@ static struct ring_table *unused_take(struct ring_cache *cache,
     return table;
 }
 
-/* The better start for a copy, of the node's own last ring and the newest of all: a node that was
- * cut off has a ring of itself alone. */
+/* Chooses the better base for a copy: the node's own last ring, or the newest of all. A node that
+ * was partitioned has a ring that contains only itself. */
 static const struct ring_table *nearest(const struct ring_cache *cache,
                                         const struct ring_request *request,
                                         const struct ring_table *like) {

@@ -1,19 +1,19 @@
-/* core/node/role_message.h - the messages between the three roles: one cache line each, copied into
- * and out of a queue.
+/* core/node/role_message.h - the messages between the three roles. Each is one cache line, copied
+ * into and out of a queue.
  *
  *     io -> both           PACKET, WATERMARK, STREAM_PAYLOAD_DONE, STREAM_ENDED
  *     io -> detector       REFUSED
  *     io -> gossip         ATTACHED, DETACHED
  *     both -> io           SEND, FLUSH, STREAM_REQUEST, STREAM_ANSWER
  *     detector -> io       ATTACH, DETACH
- *     gossip -> detector   PEER_SET, PEER_REMOVE, ACCUSED, GENERATION, FINGERPRINT, VERIFY, ATTACH,
- *                          DETACH, CONTACTED
+ *     gossip -> detector   PEER_SET, PEER_REMOVE, SUSPECTED, GENERATION, FINGERPRINT, VERIFY,
+ *                          ATTACH, DETACH, CONTACTED
  *     detector -> gossip   REPORT
  *
- * ATTACH and DETACH go round: gossip -> detector -> io -> gossip. So no role gets a message about a
- * node that it does not know yet. When a node is detached, messages about it may still be in the
- * other queues: io waits for them (struct io_detach), and the other two recognize them as older
- * than the next node of that id (role_loop_take). */
+ * ATTACH and DETACH make a round trip, gossip -> detector -> io -> gossip, so no role gets a
+ * message about a node that it does not know yet. When a node is detached, messages about it may
+ * remain in the other queues. The io role waits for them (struct io_detach), and the other two
+ * recognize that they predate the next node with that ID (role_loop_take). */
 #ifndef CORE_NODE_ROLE_MESSAGE_H
 #define CORE_NODE_ROLE_MESSAGE_H
 
@@ -38,7 +38,7 @@ enum role_message_kind {
     ROLE_STREAM_ANSWER,
     ROLE_PEER_SET,
     ROLE_PEER_REMOVE,
-    ROLE_ACCUSED,
+    ROLE_SUSPECTED,
     ROLE_GENERATION,
     ROLE_FINGERPRINT,
     ROLE_VERIFY,
@@ -49,14 +49,15 @@ enum role_message_kind {
 
 struct role_message {
     uint8_t kind; /* enum role_message_kind */
-    uint8_t flag; /* STREAM_ENDED: failed; GENERATION: the node is silent; PEER_SET: it is another
-                     process than before; VERIFY: as a witness */
+    /* STREAM_ENDED: failed. GENERATION: silent. PEER_SET: a new process. VERIFY: report a
+     * failure. */
+    uint8_t flag;
     uint16_t zero;
     uint32_t node; /* id of the node in its runtime */
     union {
-        struct henge_address address; /* REFUSED: nobody listens there */
-        struct buffer *buffer;        /* PACKET, SEND: ownership moves */
-        uint64_t time_ns;             /* WATERMARK: all received before it was handed over */
+        struct henge_address address; /* REFUSED: the port is closed */
+        struct buffer *buffer;        /* PACKET, SEND: transfers ownership */
+        uint64_t time_ns;             /* WATERMARK: all earlier packets have been delivered */
         uint64_t token; /* STREAM_PAYLOAD_DONE: the payload; STREAM_ENDED: the request */
         struct {
             struct henge_address address;
@@ -81,7 +82,7 @@ struct role_message {
             uint32_t slot;
             uint32_t version;
             uint64_t generation;
-        } incarnation; /* ACCUSED, GENERATION, VERIFY */
+        } incarnation; /* SUSPECTED, GENERATION, VERIFY */
         struct {
             uint64_t fingerprint;
             uint64_t since_ns;
@@ -93,12 +94,12 @@ struct role_message {
 
 _Static_assert(sizeof(struct role_message) == 64, "a role message is one cache line");
 
-/* Messages that may wait between gossip and detector. They are state, offered again when the queue
- * is full. */
+/* The capacity of the queues between gossip and detector. The messages carry state, so they are
+ * simply offered again if the queue is full. */
 enum { GOSSIP_DETECTOR_CAPACITY = 1024 };
 
-/* Of `received` datagrams so many may wait for a role: half for gossip, the rest but an eighth for
- * the detector. So a gossip thread that stands still leaves the detector its own share. */
+/* How many of the `received` datagrams may be queued for a role: half for gossip, and three eighths
+ * for the detector. A stalled gossip thread therefore cannot starve the detector. */
 static inline uint32_t gossip_quota(uint32_t received) {
     return received / 2;
 }

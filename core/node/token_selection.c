@@ -1,35 +1,36 @@
-/* core/node/token_selection.c - a node that joins chooses its tokens before it is ACTIVE.
+/* core/node/token_selection.c - chooses a joining node's tokens before it becomes ACTIVE.
  *
- * A choice is good in the ring that it was made for (ring/token_choice.c): members that choose at
- * the same time aim at the same gaps. So members that join together take turns, in the order of
- * their name hashes. Once joined, a node waits until all others should know of it, and it of them.
- * Then it chooses as soon as no member is before it. That takes one round of gossip per member.
+ * A choice is only good for the ring that it was made for (ring/token_choice.c), and members that
+ * choose concurrently aim at the same gaps. Members that join together therefore choose one at a
+ * time, in the order of their name hashes. After joining, a node waits until it and all others
+ * should know of each other, and then chooses as soon as no member is ahead of it. That takes one
+ * round of gossip per member.
  *
- * The wait has an end. Where too many join at once, or where the end has come and more than a
- * quarter of the owners have not chosen, a node keeps the first candidate of each virtual node:
- * many choices made side by side are worse than none. */
+ * The wait is bounded. If too many members join together, or if the wait ends while the number that
+ * have not chosen exceeds a quarter of the owners, the node keeps the first candidate of each
+ * virtual node: many concurrent choices are worse than none. */
 #include "base/clock.h"
 #include "core/node/gossip_node.h"
 #include "core/node/ring_policy.h"
 
 enum {
-    AHEAD_MAX = 64,  /* members that it is worth waiting for */
-    CROWD_PART = 4,  /* of the owners may choose side by side */
-    WAIT_BOUNDS = 8, /* times that gossip needs to reach all */
-    RETRY_MS = 100   /* without memory */
+    AHEAD_MAX = 64,         /* the most members that are worth waiting for */
+    CONCURRENT_DIVISOR = 4, /* up to owners / this may choose concurrently */
+    WAIT_BOUNDS = 8,        /* the longest wait, in gossip dissemination times */
+    RETRY_MS = 100          /* after running out of memory */
 };
 
-/* Members that join now and have not chosen. */
-struct crowd {
+/* The members that are joining and have not chosen their tokens. */
+struct joiners {
     uint32_t owners;
     uint32_t others;
-    uint32_t ahead; /* of these: before this node */
+    uint32_t ahead; /* those of `others` that precede this node */
 };
 
-static struct crowd crowd_of(const struct gossip_node *node) {
+static struct joiners count_joiners(const struct gossip_node *node) {
     const struct membership *membership = node->membership;
     const uint64_t own_hash = membership_member(membership, 0)->record->name_hash;
-    struct crowd crowd = {0};
+    struct joiners joiners = {0};
     uint32_t slots = membership_slots(membership);
     for (uint32_t slot = 1; slot < slots; slot++) {
         const struct member *member = membership_member(membership, slot);
@@ -37,16 +38,17 @@ static struct crowd crowd_of(const struct gossip_node *node) {
             continue;
         }
         if (member->record->ring_state != HENGE_RING_JOINING) {
-            crowd.owners++;
+            joiners.owners++;
         } else if (member->record->choices_bytes == 0) {
-            crowd.others++;
-            crowd.ahead += member->record->name_hash < own_hash;
+            joiners.others++;
+            joiners.ahead += member->record->name_hash < own_hash;
         }
     }
-    return crowd;
+    return joiners;
 }
 
-/* With these choices. If they make the record too large, with the present ones. */
+/* Sets the payload with these choices, or with the existing ones if they make the record too
+ * large. */
 static enum henge_status set_payload(struct gossip_node *node, const struct record_fields *fields,
                                      const uint8_t *choices, uint8_t choices_bytes,
                                      uint64_t now_ns) {
@@ -68,8 +70,8 @@ static enum henge_status make_active(struct gossip_node *node, const uint8_t *ch
     return set_payload(node, &fields, choices, choices_bytes, now_ns);
 }
 
-/* In the ring of the members as they are known now, which may not be published yet. `members` has
- * room for all of them. */
+/* Chooses in the ring of the currently known members, which may not be published yet. `members` is
+ * sized for all of them. */
 static enum henge_status choose_among(const struct gossip_node *node, struct ring_member *members,
                                       const struct ring_member *self, uint32_t kept,
                                       uint64_t now_ns, uint8_t *choices_out) {
@@ -99,7 +101,7 @@ static enum henge_status choose_among(const struct gossip_node *node, struct rin
     return status;
 }
 
-/* *bytes_out is without what is 0 at the end, as records have it. */
+/* *bytes_out excludes trailing zeros, as in records. */
 static enum henge_status choose(const struct gossip_node *node, const struct ring_member *self,
                                 uint32_t kept, uint64_t now_ns, uint8_t *choices_out,
                                 uint8_t *bytes_out) {
@@ -160,7 +162,7 @@ bool gossip_node_token_selection_of(const struct gossip_node *node, const uint8_
            node->has_joined;
 }
 
-/* Chooses if the time has come; else sets tokens_due_ns. */
+/* Chooses if that is due, and otherwise sets tokens_due_ns. */
 static enum henge_status select_tokens(struct gossip_node *node, enum membership_join_state state,
                                        uint64_t now_ns) {
     bool is_over = now_ns >= node->tokens_until_ns || state == JOIN_REFUSED;
@@ -169,14 +171,14 @@ static enum henge_status select_tokens(struct gossip_node *node, enum membership
             now_ns < node->tokens_from_ns ? node->tokens_from_ns : node->tokens_until_ns;
         return HENGE_OK;
     }
-    const struct crowd crowd = crowd_of(node);
-    if (!is_over && crowd.ahead > 0 && crowd.ahead <= AHEAD_MAX) {
+    const struct joiners joiners = count_joiners(node);
+    if (!is_over && joiners.ahead > 0 && joiners.ahead <= AHEAD_MAX) {
         node->tokens_due_ns = node->tokens_until_ns;
         return HENGE_OK;
     }
-    bool is_crowded = crowd.ahead > 0 && crowd.others > crowd.owners / CROWD_PART;
-    return is_crowded || state != JOIN_DONE ? make_active(node, NULL, 0, now_ns)
-                                            : choose_and_be_active(node, now_ns);
+    bool is_join_burst = joiners.ahead > 0 && joiners.others > joiners.owners / CONCURRENT_DIVISOR;
+    return is_join_burst || state != JOIN_DONE ? make_active(node, NULL, 0, now_ns)
+                                               : choose_and_be_active(node, now_ns);
 }
 
 void gossip_node_token_selection(struct gossip_node *node, uint64_t now_ns) {

@@ -1,7 +1,8 @@
-/* core/node/view.h - the published object: members and ring, immutable.
+/* core/node/view.h - the published view: an immutable snapshot of the members and rings.
  *
- * Built and retired by the gossip thread (gossip_view.c), read inside reader sections. A ring is
- * shared by all views between two changes of it and counted by the gossip thread. */
+ * The gossip thread builds and retires views (gossip_view.c), and readers use them inside read-side
+ * critical sections. Consecutive views share a ring until it changes, and the gossip thread counts
+ * its references. */
 #ifndef CORE_NODE_VIEW_H
 #define CORE_NODE_VIEW_H
 
@@ -14,45 +15,45 @@
 
 struct gossip_node;
 
-/* A ring of a node and the views that hold it. Gossip thread only, but for the ring and the
- * installed version, which do not change. */
+/* A ring, shared by a node and its views. Gossip thread only, except for the ring and the installed
+ * version, which are immutable. */
 struct shared_ring {
-    struct henge_ring *ring; /* the head: version and live status are the node's */
+    struct henge_ring *ring; /* the per-node header: version and live status */
     struct ring_table *table;
     uint32_t references;
-    uint64_t installed_version;          /* 0: the ring follows the members */
-    struct installed_members *installed; /* the same: NULL. Holds the slots of its names */
+    uint64_t installed_version;          /* 0: the ring follows the membership */
+    struct installed_members *installed; /* NULL in that case. Holds the slots of its names */
 };
 
 /* The rings of the members of one role. Both are NULL where there is no such role. */
 struct role_rings {
-    const char *role; /* the node's */
+    const char *role; /* owned by the node */
     struct shared_ring *current;
     struct shared_ring *next;
-    uint64_t version; /* counts the current ones; of the node only */
+    uint64_t version; /* of the current ring; node-local */
 };
 
-/* The member when the view was built. That holds when the live status is about a later generation
- * than record->held_generation. */
+/* A member as of when the view was built. These values apply if the live status describes a later
+ * generation than record->held_generation. */
 struct view_member {
     struct record *record; /* one reference */
     uint32_t version;
-    uint16_t slot; /* the node's own */
+    uint16_t slot; /* node-local */
     uint8_t status;
     bool is_evicted; /* LEFT by an operator's decision */
 };
 
-/* A view has its members in parts. Views share the parts in which nothing has changed, so a change
- * of one member of ten thousand costs a part and not a view. */
+/* A view stores its members in chunks, and views share unchanged chunks. A change to one member in
+ * ten thousand therefore copies one chunk instead of the whole view. */
 enum { VIEW_PART_MEMBERS = 64 };
 
-/* Which member has which slot: the same for all views between two that show other members. */
+/* Maps between slots and members. Consecutive views share it until the set of members changes. */
 struct view_slots {
     uint32_t references; /* gossip thread */
     uint32_t slots;      /* length of index_by_slot */
     uint32_t count;
     uint16_t *shown_slots;    /* by index */
-    uint16_t index_by_slot[]; /* slots as shown -> index of the member + 1; 0 = not there */
+    uint16_t index_by_slot[]; /* shown slot -> index of the member + 1; 0 = absent */
 };
 
 struct henge_view {
@@ -68,12 +69,12 @@ struct henge_view {
     struct primary_lookup primaries;
     struct role_rings role_rings[HENGE_RING_ROLES_MAX];
     struct gossip_node *node;
-    bool is_ring_pending; /* the members make another ring, which is not there yet */
+    bool is_ring_pending; /* the members imply a newer ring, which has not been built yet */
     uint32_t absences;    /* membership_absences; a change always publishes a new view */
     uint32_t count;
     uint32_t self_slot;
-    uint32_t slots;                /* those of view_slots, one step nearer */
-    const uint16_t *index_by_slot; /* the same */
+    uint32_t slots;                /* copied from view_slots, to save an indirection */
+    const uint16_t *index_by_slot; /* likewise */
     struct view_slots *view_slots;
     struct view_member *parts[]; /* members, ordered by name */
 };

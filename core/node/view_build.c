@@ -1,5 +1,5 @@
-/* core/node/view_build.c - the members of a view: built from the table, or taken from the last view
- * with what has changed since. */
+/* core/node/view_build.c - builds the member list of a view, either from the table or from the last
+ * view and the changes since. */
 #include "base/assert.h"
 #include "core/node/gossip_node.h"
 #include "membership/rules/limits.h"
@@ -31,8 +31,8 @@ static bool has_part(const struct henge_view *other, const struct henge_view *vi
            other->parts[part] == view->parts[part];
 }
 
-/* A node has few views, and they are compared. A count of references in each part would be a cache
- * miss for each part and change. */
+/* A node has few views, so they are simply compared. A reference count in each chunk would cost a
+ * cache miss per chunk and change. */
 static bool is_shared(const struct gossip_node *node, const struct henge_view *view,
                       uint32_t part) {
     bool is_found = has_part(atomic_load_explicit(&node->view, memory_order_relaxed), view, part);
@@ -74,7 +74,7 @@ void gossip_node_view_changed(struct gossip_node *node, const struct member_chan
     }
 }
 
-/* With a reference to its record. */
+/* Takes a reference to the member's record. */
 static struct view_member shown(const struct gossip_node *node, uint32_t slot) {
     const struct member *member = membership_member(node->membership, slot);
     record_retain(member->record);
@@ -85,9 +85,9 @@ static struct view_member shown(const struct gossip_node *node, uint32_t slot) {
                                 .is_evicted = membership_is_evicted(node->membership, slot)};
 }
 
-/* The last view with other contents: the slots that have changed since hold the same members. */
+/* Incremental builds, which apply when every changed slot still holds the same member. */
 
-/* Gives the view a copy of a part that it shares. False: no memory. */
+/* Gives the view a private copy of a shared chunk. Returns false if out of memory. */
 static bool part_copy(struct gossip_node *node, struct henge_view *view, uint32_t part) {
     struct view_member *own =
         memory_alloc(node->memory, part_bytes(view, part), HENGE_MEMORY_MEMBER);
@@ -136,9 +136,9 @@ static struct henge_view *view_renewed(struct gossip_node *node, const struct he
     return view;
 }
 
-/* A view from scratch. */
+/* Full builds. */
 
-/* How many members there are, and one more than the highest slot that is shown. */
+/* Counts the members, and finds the highest shown slot plus one. */
 static void measure(const struct gossip_node *node, uint32_t *count_out, uint32_t *slots_out) {
     *count_out = 0;
     *slots_out = 0;
@@ -151,7 +151,7 @@ static void measure(const struct gossip_node *node, uint32_t *count_out, uint32_
     }
 }
 
-/* With all its parts, which have no members yet. */
+/* Allocates a view and all its chunks, which are left empty. */
 static struct henge_view *view_allocate(struct gossip_node *node) {
     uint32_t count, slots;
     measure(node, &count, &slots);
@@ -190,7 +190,8 @@ static void member_put(const struct gossip_node *node, struct henge_view *view, 
     view->view_slots->index_by_slot[shown_slot] = (uint16_t)(index + 1);
 }
 
-/* The store sorts the records once for all nodes. Each node takes those that it holds. */
+/* The record store sorts the records once for all nodes. Each node picks out those that it
+ * holds. */
 static struct henge_view *view_from_scratch(struct gossip_node *node) {
     struct henge_view *view = view_allocate(node);
     if (view == NULL) {

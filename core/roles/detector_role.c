@@ -47,7 +47,7 @@ static void on_refused(struct detector_role *role, struct henge_node *node,
     }
 }
 
-/* ATTACH and DETACH go on to io. The queue has room for one of each per node: role_queues. */
+/* Forwards ATTACH and DETACH to io. The queue is sized for one of each per node: role_queues. */
 static void pass_on(struct detector_role *role, const struct role_message *message) {
     bool pushed = queue_push(role->loop.to_io, message);
     ASSERT(pushed);
@@ -99,7 +99,7 @@ static void on_io_message(struct detector_role *role, struct henge_node *node,
         }
         break;
     case ROLE_STREAM_ENDED:
-        break; /* a stream probe that fails is one that is not answered */
+        break; /* a failed stream probe is treated as unanswered */
     default:
         ASSERT(false && "unexpected message from the I/O role to the detector role");
     }
@@ -109,8 +109,8 @@ static void drain(struct detector_role *role, uint64_t now_ns) {
     struct role_queues *queues = &role->loop.runtime->queues;
     struct role_message message;
     (void)role_loop_collect(&role->loop);
-    /* All that waits now: a peer takes far less time than a packet, and the gossip role brings
-     * up to sixty with each of its packets. */
+    /* Drain everything that is queued now. A peer update takes far less time than a packet, and
+     * each gossip packet can produce up to sixty. */
     for (uint32_t left = queue_count(queues->gossip_to_detector);
          left > 0 && queue_pop(queues->gossip_to_detector, &message); left--) {
         on_gossip_message(role, &message);
@@ -130,8 +130,8 @@ static void take_hints(struct role_loop *loop, uint64_t now_ns) {
     }
 }
 
-/* Is this thread late, or its inbox full? Looked at before acks are missed for that reason. */
-static void look_at_self(struct detector_role *role, uint64_t now_ns) {
+/* Measures this thread's lateness and queue occupancy, before either causes acks to be missed. */
+static void measure_load(struct detector_role *role, uint64_t now_ns) {
     struct role_loop *loop = &role->loop;
     uint64_t due_ns = heap_deadline(&loop->timers);
     uint32_t waiting = (uint32_t)queue_count(loop->runtime->queues.io_to_detector);
@@ -148,7 +148,7 @@ static void look_at_self(struct detector_role *role, uint64_t now_ns) {
     }
 }
 
-static void strain_tell(const struct detector_role *role, struct henge_node *node) {
+static void report_strain(const struct detector_role *role, struct henge_node *node) {
     uint64_t drops = counter_get(&node->io.dropped_kernel);
     detector_strain(node->detector->detector, role->lateness_ns, role->inbox_permille,
                     drops - node->drops_told);
@@ -158,7 +158,7 @@ static void strain_tell(const struct detector_role *role, struct henge_node *nod
 static void step(void *context, uint64_t now_ns) {
     struct detector_role *role = context;
     struct role_loop *loop = &role->loop;
-    look_at_self(role, now_ns);
+    measure_load(role, now_ns);
     drain(role, now_ns);
     take_hints(loop, now_ns);
     role_loop_touch_due(loop, now_ns);
@@ -167,7 +167,7 @@ static void step(void *context, uint64_t now_ns) {
         if (node == NULL) {
             continue;
         }
-        strain_tell(role, node);
+        report_strain(role, node);
         detector_backlog(node->detector->detector, role->backlog_ns);
         detector_node_step(node->detector, now_ns, loop->watermark_ns, &loop->outbox);
         role_loop_timer(loop, node->id, detector_node_timer(node->detector), now_ns);

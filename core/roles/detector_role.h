@@ -1,5 +1,5 @@
 /* core/roles/detector_role.h - the detector role: the detector halves of all nodes of a runtime.
- * Nothing that gossip or the application does can hold it up. Detector thread only. */
+ * Neither gossip nor the application can block it. Detector thread only. */
 #ifndef CORE_ROLES_DETECTOR_ROLE_H
 #define CORE_ROLES_DETECTOR_ROLE_H
 
@@ -7,9 +7,9 @@
 
 struct detector_role {
     struct role_loop loop;
-    uint32_t inbox_permille; /* of this turn, before it was emptied */
-    uint64_t lateness_ns;    /* of this turn, against its earliest deadline */
-    uint64_t backlog_ns;     /* for so long io has not taken all that had come */
+    uint32_t inbox_permille; /* queue occupancy at the start of this iteration */
+    uint64_t lateness_ns;    /* of this iteration, relative to its earliest deadline */
+    uint64_t backlog_ns;     /* how long io has been behind with its input */
 };
 
 struct detector_role *detector_role_create(struct henge_runtime *runtime);

@@ -1,9 +1,8 @@
-/* core/roles/gossip_control.c - the application's control calls, carried out on the gossip
- * thread.
+/* core/roles/gossip_control.c - executes the application's control calls on the gossip thread.
  *
- * Most calls are answered at once. ATTACH, DETACH, JOIN and LEAVE are begun once and then looked at
- * in every turn until they are finished. Each function here returns false while its call goes on.
- */
+ * Most calls complete immediately. ATTACH, DETACH, JOIN and LEAVE are started once, and then
+ * checked in every loop iteration until they finish. Each function here returns false while its
+ * call is still in progress. */
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/hash.h"
@@ -27,34 +26,34 @@
 #include <stdio.h>
 #include <string.h>
 
-/* While the program holds live_views_max views, no new view can show the members of a join that is
- * done. The join waits for it at most so long. */
+/* While the application holds live_views_max views, no new view can show the members found by a
+ * join. The join waits at most this long for one. */
 #define JOIN_SHOW_NS (200 * NS_PER_MS)
 
-/* While the program still holds a view that is waited for. */
+/* The retry interval while the application holds a view that a call is waiting for. */
 #define HELD_RETRY_NS (10 * NS_PER_MS)
 
-/* A leave that no call waits for tries so long to reach other members. */
+/* How long an asynchronous leave tries to reach other members. */
 #define LEAVE_ALONE_NS (5 * NS_PER_S)
 
-/* Without an answer for so long, a join that no call waits for is logged. */
+/* An asynchronous join is logged after this long without an answer. */
 #define JOIN_LOG_NS (3 * NS_PER_S)
 
-/* After the detector's queue was full. */
+/* The retry interval when the detector's queue is full. */
 #define ROUND_RETRY_NS (1 * NS_PER_MS)
 
-static void look_again(struct gossip_role *role, uint64_t when_ns) {
+static void recheck_at(struct gossip_role *role, uint64_t when_ns) {
     role->controls_due_ns = when_ns < role->controls_due_ns ? when_ns : role->controls_due_ns;
 }
 
-/* Passes ATTACH or DETACH to the next in the round. */
+/* Sends ATTACH or DETACH to the detector, which starts its round trip. */
 static bool start_round(struct gossip_role *role, struct henge_node *node, uint8_t kind,
                         uint64_t now_ns) {
     struct role_message message = {.kind = kind, .node = node->id};
     role->loop.wakes |= 1u << ROLE_DETECTOR;
     bool has_begun = queue_push(role->loop.runtime->queues.gossip_to_detector, &message);
     if (!has_begun) {
-        look_again(role, now_ns + ROUND_RETRY_NS);
+        recheck_at(role, now_ns + ROUND_RETRY_NS);
     }
     return has_begun;
 }
@@ -70,7 +69,7 @@ static bool attach(struct gossip_role *role, struct control *control, uint64_t n
             return true;
         }
     }
-    role_loop_attach(&role->loop, node); /* before the detector can say anything about it */
+    role_loop_attach(&role->loop, node); /* before the detector can send any message about it */
     control->has_begun = start_round(role, node, ROLE_ATTACH, now_ns);
     if (control->has_begun) {
         role_loop_touch(&role->loop, node->id);
@@ -78,14 +77,14 @@ static bool attach(struct gossip_role *role, struct control *control, uint64_t n
     return false;
 }
 
-/* Other calls of this node that are under way end too: control_step. */
+/* The node's other pending calls complete too: see control_step. */
 static bool detach(struct gossip_role *role, struct control *control, uint64_t now_ns) {
     struct henge_node *node = control->node;
     if (!node->is_detaching) {
         node->is_detaching = start_round(role, node, ROLE_DETACH, now_ns);
         if (node->is_detaching) {
             role_loop_timer_clear(&role->loop, node->id);
-            look_again(role, now_ns);
+            recheck_at(role, now_ns);
         }
         return false;
     }
@@ -94,7 +93,7 @@ static bool detach(struct gossip_role *role, struct control *control, uint64_t n
     }
     if (!gossip_node_is_reclaimed(node->gossip) || node_is_held(node)) {
         control->result = HENGE_TIMEOUT;
-        look_again(role, now_ns + HELD_RETRY_NS);
+        recheck_at(role, now_ns + HELD_RETRY_NS);
         return now_ns >= control->deadline_ns;
     }
     role->loop.nodes[node->id].node = NULL;
@@ -104,7 +103,7 @@ static bool detach(struct gossip_role *role, struct control *control, uint64_t n
     return true;
 }
 
-/* A view is given back when no section and no pin holds it. */
+/* A view is reclaimed once no reader or pin holds it. */
 static bool await_readers(struct gossip_role *role, struct control *control, uint64_t now_ns) {
     const struct gossip_node *gossip = control->node->gossip;
     if (control->view_number > gossip->view_number) {
@@ -114,14 +113,14 @@ static bool await_readers(struct gossip_role *role, struct control *control, uin
     const bool is_over =
         gossip->retired_count == 0 || gossip->retired[0]->number >= control->view_number;
     control->result = is_over ? HENGE_OK : HENGE_TIMEOUT;
-    look_again(role, time_earlier(control->deadline_ns, now_ns + HELD_RETRY_NS));
+    recheck_at(role, time_earlier(control->deadline_ns, now_ns + HELD_RETRY_NS));
     return is_over || now_ns >= control->deadline_ns;
 }
 
 static void join_begin(struct gossip_role *role, const struct control *control, uint64_t now_ns) {
     struct henge_node *node = control->node;
     struct membership *membership = node->gossip->membership;
-    /* The machine may have slept. */
+    /* The machine may have been suspended. */
     membership_wall_set(membership, runtime_wall_ms(node->runtime), now_ns);
     membership_join(membership, control->seeds, control->seeds_count, now_ns);
     if (control->has_other_seeds || counter_get(&node->gossip->counters.is_joined) != 0) {
@@ -130,7 +129,7 @@ static void join_begin(struct gossip_role *role, const struct control *control, 
     node->join_told = JOIN_IN_PROGRESS;
     node->conditions.inputs.has_requested_join |= control->has_other_seeds;
     const bool is_logged =
-        control->only_begins && control->seeds_count > 0; /* else: seed_names.c */
+        control->only_begins && control->seeds_count > 0; /* otherwise seed_names.c logs it */
     node->join_log_ns = is_logged ? now_ns + JOIN_LOG_NS : TIME_NEVER;
     node->named_seeds_count = control->has_other_seeds ? control->seeds_count : 0;
     memcpy(node->named_seeds, control->seeds, node->named_seeds_count * sizeof(control->seeds[0]));
@@ -151,7 +150,7 @@ static bool join_show(struct gossip_role *role, struct control *control, uint64_
         control->has_joined = true;
         control->deadline_ns = until_ns < control->deadline_ns ? until_ns : control->deadline_ns;
     }
-    look_again(role, control->deadline_ns);
+    recheck_at(role, control->deadline_ns);
     return now_ns >= control->deadline_ns;
 }
 
@@ -173,7 +172,7 @@ static bool join(struct gossip_role *role, struct control *control, uint64_t now
     }
     const bool is_refused = control->has_begun && state == JOIN_REFUSED;
     if (!is_refused && now_ns < control->deadline_ns) {
-        look_again(role, control->deadline_ns);
+        recheck_at(role, control->deadline_ns);
         return false;
     }
     if (!control->only_begins) {
@@ -200,10 +199,10 @@ static bool leave(struct gossip_role *role, struct control *control, uint64_t no
         membership_leave(membership, now_ns,
                          control->only_begins ? now_ns + LEAVE_ALONE_NS : control->deadline_ns);
         role_loop_touch(&role->loop, node->id);
-        look_again(role, now_ns); /* joins end by it */
+        recheck_at(role, now_ns); /* it cancels pending joins */
     }
     if (membership_leave_state(membership) == LEAVE_IN_PROGRESS && now_ns < control->deadline_ns) {
-        look_again(role, control->deadline_ns);
+        recheck_at(role, control->deadline_ns);
         return false;
     }
     gossip_node_publish_ordered(node->gossip, now_ns);
@@ -214,22 +213,22 @@ static bool leave(struct gossip_role *role, struct control *control, uint64_t no
 /* A join that all seeds have refused can still succeed: one of them may change its answer. */
 static void join_outcome(struct henge_node *node, uint64_t now_ns) {
     const enum membership_join_state state = membership_join_state(node->gossip->membership);
-    const enum membership_join_state told = node->join_told;
+    const enum membership_join_state reported = node->join_told;
     if (state == JOIN_IN_PROGRESS && now_ns >= node->join_log_ns) {
         node->join_log_ns = now_ns + JOIN_LOG_NS;
         node_log_not_joined(&node->log, node->gossip, false, now_ns);
     }
-    if (state == JOIN_IN_PROGRESS || state == told) {
+    if (state == JOIN_IN_PROGRESS || state == reported) {
         return;
     }
     node->join_told = state;
     if (state == JOIN_DONE) {
         node_log_joined(&node->log);
-        node_event_tell(node, HENGE_JOIN_ENDED, HENGE_OK, now_ns);
+        node_event_emit(node, HENGE_JOIN_ENDED, HENGE_OK, now_ns);
     } else if (state == JOIN_REFUSED) {
-        node_event_tell(node, HENGE_JOIN_ENDED, HENGE_REFUSED, now_ns);
-    } else if (told == JOIN_IN_PROGRESS) {
-        node_event_tell(node, HENGE_JOIN_ENDED, HENGE_STOPPED, now_ns);
+        node_event_emit(node, HENGE_JOIN_ENDED, HENGE_REFUSED, now_ns);
+    } else if (reported == JOIN_IN_PROGRESS) {
+        node_event_emit(node, HENGE_JOIN_ENDED, HENGE_STOPPED, now_ns);
     }
 }
 
@@ -238,7 +237,7 @@ void gossip_role_outcomes(struct henge_node *node, uint64_t now_ns) {
     if (node->is_leave_open &&
         membership_leave_state(node->gossip->membership) != LEAVE_IN_PROGRESS) {
         node->is_leave_open = false;
-        node_event_tell(node, HENGE_LEAVE_ENDED, leave_result(node), now_ns);
+        node_event_emit(node, HENGE_LEAVE_ENDED, leave_result(node), now_ns);
     }
 }
 
@@ -306,7 +305,8 @@ static enum henge_status install_ring(struct control *control, uint64_t now_ns) 
     return status;
 }
 
-/* While a join with seeds of its own is under way, these are asked beside the configured ones. */
+/* While a join with explicit seeds is in progress, they are contacted along with the configured
+ * ones. */
 static enum henge_status maintain(const struct control *control) {
     const struct henge_node *node = control->node;
     struct membership *membership = node->gossip->membership;
@@ -332,15 +332,15 @@ static enum henge_status read_begin(struct henge_node *node, uint64_t now_ns) {
     return HENGE_OK;
 }
 
-/* A line for each seed. */
+/* Writes one line per seed. */
 static enum henge_status join_report(const struct control *control) {
     const struct membership *membership = control->node->gossip->membership;
     char *text = control->text_out;
-    size_t room = control->text_bytes;
-    int used = snprintf(text, room, "%s", membership_join_reason(membership));
-    for (uint32_t i = 0; used >= 0 && (size_t)used + 1 < room; i++) {
+    size_t capacity = control->text_bytes;
+    int used = snprintf(text, capacity, "%s", membership_join_reason(membership));
+    for (uint32_t i = 0; used >= 0 && (size_t)used + 1 < capacity; i++) {
         const size_t line = (size_t)used + (used > 0);
-        if (!membership_join_report(membership, i, text + line, room - line)) {
+        if (!membership_join_report(membership, i, text + line, capacity - line)) {
             text[used] = '\0';
             break;
         }
@@ -352,7 +352,7 @@ static enum henge_status join_report(const struct control *control) {
     return HENGE_OK;
 }
 
-/* Calls that are answered at once and change nothing that other members see. */
+/* Calls that complete immediately and change nothing that other members see. */
 static enum henge_status serve(const struct control *control, uint64_t now_ns) {
     struct henge_node *node = control->node;
     switch (control->kind) {
@@ -362,8 +362,8 @@ static enum henge_status serve(const struct control *control, uint64_t now_ns) {
         return maintain(control);
     case CONTROL_JOIN_REPORT:
         return join_report(control);
-    case CONTROL_BROADCASTS_TAKE:
-        broadcast_taker_add(node, control->taker);
+    case CONTROL_BROADCASTS_SUBSCRIBE:
+        broadcast_subscriber_add(node, control->subscriber);
         return HENGE_OK;
     default:
         ASSERT(control->kind == CONTROL_SUBSCRIBE);
@@ -375,7 +375,7 @@ static void reconfigure(const struct control *control, uint64_t now_ns) {
     struct gossip_node *gossip = control->node->gossip;
     node_settings_change(gossip, control->config, now_ns);
     condition_inputs_configure(control->node, control->config);
-    if (control->config->seeds_count == 0) { /* others are resolved first: seed_names_again */
+    if (control->config->seeds_count == 0) { /* else seed_names_refresh sets them */
         membership_seeds_forget(gossip->membership);
     }
 }
@@ -390,8 +390,8 @@ static enum henge_status adopt_topology(struct henge_node *node, const struct co
     return status;
 }
 
-/* Calls that are answered at once and change the record of this node, its settings or the ring, or
- * evict a member. */
+/* Calls that complete immediately and change this node's record, its settings or the ring, or evict
+ * a member. */
 static enum henge_status change(struct gossip_role *role, struct control *control,
                                 uint64_t now_ns) {
     struct henge_node *node = control->node;
@@ -460,7 +460,7 @@ static enum henge_status delegate(struct control *control, uint64_t now_ns) {
     }
 }
 
-/* True when the call is finished; control->result is the answer. */
+/* Returns true when the call has finished, with its status in control->result. */
 static bool control_step(struct gossip_role *role, struct control *control, uint64_t now_ns) {
     struct henge_node *node = control->node;
     role->loop.current = node;
@@ -478,8 +478,8 @@ static bool control_step(struct gossip_role *role, struct control *control, uint
         control->result = HENGE_OK;
         return true;
     }
-    if (control->kind == CONTROL_BROADCASTS_LEAVE) {
-        broadcast_taker_remove(node, control->taker);
+    if (control->kind == CONTROL_BROADCASTS_UNSUBSCRIBE) {
+        broadcast_subscriber_remove(node, control->subscriber);
         control->result = HENGE_OK;
         return true;
     }
@@ -500,20 +500,20 @@ static bool control_step(struct gossip_role *role, struct control *control, uint
         return true;
     }
     const bool is_command = control->kind != CONTROL_SUBSCRIBE && control->kind != CONTROL_READ &&
-                            control->kind != CONTROL_BROADCASTS_TAKE;
+                            control->kind != CONTROL_BROADCASTS_SUBSCRIBE;
     if (is_command && has_lost_name(node)) {
         control->result = HENGE_CONFLICT;
         return true;
     }
     if (control->kind == CONTROL_KEYS) {
         const bool is_over = key_spread_round(&role->keys, control, now_ns);
-        look_again(role, time_earlier(control->round->ask_ns, control->deadline_ns));
+        recheck_at(role, time_earlier(control->round->ask_ns, control->deadline_ns));
         return is_over;
     }
     if (control->kind == CONTROL_JOIN || control->kind == CONTROL_LEAVE) {
         const bool is_over = control->kind == CONTROL_JOIN ? join(role, control, now_ns)
                                                            : leave(role, control, now_ns);
-        gossip_role_outcomes(node, now_ns); /* the event is there when the call returns */
+        gossip_role_outcomes(node, now_ns); /* the event is queued before the call returns */
         if (is_over) {
             conditions_refresh(node, now_ns);
             role_loop_touch(&role->loop, node->id);
@@ -526,7 +526,7 @@ static bool control_step(struct gossip_role *role, struct control *control, uint
     return true;
 }
 
-/* Appends the new calls to those that are under way. */
+/* Appends the new calls to those in progress. */
 static void controls_gather(struct gossip_role *role) {
     struct control **link = &role->controls;
     while (*link != NULL) {

@@ -1,5 +1,5 @@
-/* core/roles/io_receive.c - what comes in: the callbacks of the transport and of the stream hub.
- */
+/* core/roles/io_receive.c - the receive path: the callbacks of the transport and of the stream
+ * hub. */
 #include "base/assert.h"
 #include "base/prefetch.h"
 #include "core/roles/io_role.h"
@@ -16,7 +16,7 @@ static void packet_hand_over(struct io_role *role, struct henge_node *node, stru
     struct role_message message = {.kind = ROLE_PACKET, .node = node->id};
     buffer->holder = (uint8_t)holder;
     message.as.buffer = buffer;
-    io_role_tell(role, holder, &message);
+    io_role_notify(role, holder, &message);
 }
 
 /* The role that a channel belongs to; BUFFER_HOLDER_IO = none. */
@@ -30,7 +30,7 @@ static enum buffer_holder holder_of(uint8_t channel) {
 static const char unknown_channel_text[] =
     "their type is unknown to this version of henge; the sender runs a newer one";
 
-/* Each connection comes from another port, so for a stream only the host is named. */
+/* Each connection comes from a different port, so for a stream only the host is logged. */
 static void log_refused(struct io_role *role, const struct henge_node *node,
                         struct henge_address sender, bool is_stream, const char *why) {
     sender.port = is_stream ? 0 : sender.port;
@@ -43,13 +43,15 @@ static void refuse(struct io_role *role, struct henge_node *node, struct henge_a
     log_refused(role, node, sender, is_stream, seal_refusal_text(refusal));
 }
 
-/* Counts the verdict. A packet for another node is not logged: each restart leaves some. */
-static enum admission_verdict judge(struct io_role *role, struct henge_node *node,
-                                    const struct buffer *buffer, const struct seal_opened *opened) {
+/* Runs the admission check and counts its result. A packet for another node is not logged, because
+ * every restart causes some. */
+static enum admission_result check_admission(struct io_role *role, struct henge_node *node,
+                                             const struct buffer *buffer,
+                                             const struct seal_opened *opened) {
     const bool is_frame = buffer->stream != 0;
-    const enum admission_verdict verdict =
-        admission_judge(&node->admission, opened, is_frame, role->now_ns + role->sender.ahead_ns);
-    switch (verdict) {
+    const enum admission_result result =
+        admission_check(&node->admission, opened, is_frame, role->now_ns + role->sender.ahead_ns);
+    switch (result) {
     case ADMISSION_UNPROTECTED:
         counter_add(&node->io.unprotected, 1);
         break;
@@ -71,17 +73,17 @@ static enum admission_verdict judge(struct io_role *role, struct henge_node *nod
     default:
         break;
     }
-    return verdict;
+    return result;
 }
 
 static bool datagram_open(struct io_role *role, struct henge_node *node, struct buffer *buffer) {
     struct seal_opened opened;
-    /* These arrive while the packet is decrypted. */
+    /* These loads overlap with decrypting the packet. */
     PREFETCH_FIELDS(node, id, id);
     PREFETCH_FIELDS(node, networks.count, networks.count);
     replay_window_prefetch(&node->admission.window,
                            seal_claimed_run(buffer->packet, buffer->packet_bytes));
-    role->endpoints[buffer->endpoint].unlooked++;
+    role->endpoints[buffer->endpoint].unchecked++;
     counter_add(&node->io.packets_received, 1);
     counter_add(&node->io.bytes_received, buffer->packet_bytes);
     if (!networks_contain(&node->networks, &buffer->peer)) {
@@ -95,20 +97,20 @@ static bool datagram_open(struct io_role *role, struct henge_node *node, struct 
     }
     buffer_opened(buffer, &opened);
     buffer->stream = 0;
-    const enum admission_verdict verdict = judge(role, node, buffer, &opened);
-    if (!admission_is_new(verdict)) {
+    const enum admission_result result = check_admission(role, node, buffer, &opened);
+    if (!admission_is_new(result)) {
         return false;
     }
     transport_trust(role->runtime->transport, buffer);
     heard_runs_note(&role->heard, buffer, role->now_ns);
     /* The gossip role sends these back, since it has the buffers for that. */
-    if (verdict == ADMISSION_CHALLENGE || verdict == ADMISSION_REPEAT) {
-        const bool is_challenge = verdict == ADMISSION_CHALLENGE;
+    if (result == ADMISSION_CHALLENGE || result == ADMISSION_REPEAT) {
+        const bool is_challenge = result == ADMISSION_CHALLENGE;
         buffer->is_returned = true;
         buffer->channel = is_challenge ? CHANNEL_CHALLENGE : CHANNEL_GOSSIP;
         buffer->destination_generation = is_challenge ? opened.counter : 0;
     }
-    return verdict != ADMISSION_LATE;
+    return result != ADMISSION_LATE;
 }
 
 static void on_datagram(void *context, struct buffer *buffer) {
@@ -146,7 +148,7 @@ static void connection_hand_over(struct io_role *role, struct henge_node *node,
     struct transport *transport = role->runtime->transport;
     const bool is_shared = runtime_has_loop(role->runtime);
     const bool has_capacity = !is_shared || io_role_has_messenger_stream(role);
-    /* Acquire: pairs with the exchange that has put it there (services/messenger/messenger.c). */
+    /* Acquire: pairs with the exchange that published it (services/messenger/messenger.c). */
     struct inboxes *inboxes = atomic_load_explicit(&node->inboxes, memory_order_acquire);
     struct inbox_connection connection = {.peer = buffer->peer,
                                           .key_id = buffer->key_id,
@@ -174,7 +176,7 @@ static bool admits(void *context, const struct buffer *buffer, const struct seal
         return false;
     }
     const struct seal_opened frame = admission_readdress(&node->admission, buffer, opened);
-    return admission_is_new(judge(role, node, buffer, &frame));
+    return admission_is_new(check_admission(role, node, buffer, &frame));
 }
 
 static bool on_frame(void *context, struct buffer *buffer) {
@@ -224,15 +226,15 @@ static void on_sent(void *context, struct buffer *buffer, int error) {
     io_role_return_sent(role, buffer);
 }
 
-/* Only a hint, so it is dropped when the detector does not keep up. At most IO_REFUSALS_MAX of them
- * wait, and packets always find room. */
+/* This is only a hint, so it is dropped if the detector falls behind. At most IO_REFUSALS_MAX are
+ * queued, which always leaves space for packets. */
 static void on_refused(void *context, uint32_t endpoint, const struct henge_address *peer) {
     struct io_role *role = context;
     struct henge_node *node = node_of(role, endpoint);
     if (node != NULL && queue_count(role->runtime->queues.io_to_detector) < IO_REFUSALS_MAX) {
         struct role_message message = {.kind = ROLE_REFUSED, .node = node->id};
         message.as.address = *peer;
-        io_role_tell(role, BUFFER_HOLDER_DETECTOR, &message);
+        io_role_notify(role, BUFFER_HOLDER_DETECTOR, &message);
     }
 }
 
@@ -250,7 +252,7 @@ static void on_accepted(void *context, uint32_t endpoint, uint32_t stream,
     }
 }
 
-/* The messenger that has the stream, or NULL: it is the hub's. */
+/* Returns the sink of the messenger that owns the stream, or NULL if the hub does. */
 static const struct transport_sink *sink_of(const struct io_role *role, uint32_t stream) {
     return role->stream_sinks[stream_id_slot(stream)];
 }
@@ -304,7 +306,7 @@ static void on_closed(void *context, uint32_t stream) {
     sink->on_closed(sink->context, stream);
 }
 
-/* Nothing is under way for it any more. From now on the endpoint may belong to another node. */
+/* The endpoint has no I/O in flight any more, and may now be reused by another node. */
 static void on_endpoint_closed(void *context, uint32_t endpoint) {
     struct io_role *role = context;
     const struct henge_node *node = node_of(role, endpoint);
@@ -318,7 +320,7 @@ static void on_stream_payload_done(void *context, uint32_t endpoint, uint8_t cha
                                    uint64_t stream_payload_token) {
     struct io_role *role = context;
     struct henge_node *node = node_of(role, endpoint);
-    ASSERT(node); /* a node stays until no stream of it is left */
+    ASSERT(node); /* a node stays attached until all its streams have closed */
     io_role_payload_done(role, holder_of(channel), node->id, stream_payload_token);
 }
 
@@ -338,7 +340,8 @@ static void on_stream_ended(void *context, uint32_t endpoint, uint32_t stream, u
     }
 }
 
-/* Reads the clock: streams are also written after a sleep, when the time of the turn is old. */
+/* Reads the clock, because streams are also written after a sleep, when the loop's timestamp is
+ * stale. */
 static struct seal_sender *sender_of(void *context) {
     struct io_role *role = context;
     return runtime_sender(role->runtime, &role->sender, runtime_now_ns(role->runtime));

@@ -1,5 +1,5 @@
-/* core/roles/io_role.c - see io_role.h: its turn, and what the other two roles have asked for.
- * io_receive.c has what comes in. */
+/* core/roles/io_role.c - see io_role.h. This file has the event loop and the requests from the
+ * other two roles, and io_receive.c has the receive path. */
 #include "core/roles/io_role.h"
 #include "base/assert.h"
 #include "core/roles/io_role_internal.h"
@@ -8,21 +8,22 @@
 #include <string.h>
 
 enum {
-    BATCH = 256, /* messages of each queue per turn: else sends starve receives */
-    /* A watermark is granted after a turn that has left nothing. Where traffic goes on no turn may
-     * be like that: then after so many, each of which takes 32 datagrams of a socket and more. */
-    WATERMARK_TURNS = 128,
-    /* Turns that all bring so much, beside what was sent, are of a thread that does not catch up.
-     */
-    TURN_FULL = 16,
-    /* Before a queue of RECEIVE_QUEUE_BYTES overflows it holds far more than so many packets, all
-     * of which arrive: no need to ask about a socket that was calm. */
-    DROPS_LOOK_PACKETS = 32
+    BATCH = 256, /* messages per queue and iteration, so that sends cannot starve receives */
+    /* A watermark is granted after a poll that has drained all sockets. Under constant traffic that
+     * may never happen, so it is also granted after this many polls, each of which takes at least
+     * 32 datagrams per socket. */
+    WATERMARK_POLLS = 128,
+    /* If every poll delivers this many events, not counting completed sends, the thread is falling
+     * behind. */
+    POLL_FULL = 16,
+    /* A socket buffer of RECEIVE_QUEUE_BYTES holds far more packets than this before it overflows,
+     * and all of those are delivered. A quieter socket therefore need not be checked for drops. */
+    DROPS_CHECK_PACKETS = 32
 };
 
-#define DROPS_LOOK_NS (1 * NS_PER_S)
+#define DROPS_CHECK_NS (1 * NS_PER_S)
 
-/* What they have asked for. */
+/* Requests from the other roles. */
 
 static bool may_send_to(struct io_role *role, struct henge_node *node,
                         const struct henge_address *address) {
@@ -45,7 +46,7 @@ static bool may_send_to(struct io_role *role, struct henge_node *node,
 static void send_datagram(struct io_role *role, const struct role_message *message) {
     struct buffer *buffer = message->as.buffer;
     struct henge_node *node = role->nodes[message->node];
-    /* NULL: its ATTACH is still on the way. */
+    /* NULL: its ATTACH has not arrived yet. */
     if (node == NULL || !may_send_to(role, node, &buffer->peer)) {
         io_role_return_sent(role, buffer);
         return;
@@ -78,7 +79,7 @@ static void request_stream(struct io_role *role, enum buffer_holder from,
     const struct henge_address *address = &message->as.request.address;
     const uint64_t generation = message->as.request.generation;
     const uint64_t request_token = message->as.request.request_token;
-    ASSERT(node); /* only an attached node's halves ask */
+    ASSERT(node); /* only an attached node makes requests */
     const struct seal_envelope envelope = {
         .channel = channel_of(from),
         .receiver = from == BUFFER_HOLDER_DETECTOR /* a PING: see admission_receiver_of */
@@ -118,7 +119,7 @@ static void attach(struct io_role *role, uint32_t id) {
     role->endpoints[node->endpoint] = (struct io_endpoint){.node = node};
     endpoint_attach(runtime->transport, node->endpoint);
     struct role_message message = {.kind = ROLE_ATTACHED, .node = id};
-    io_role_tell(role, BUFFER_HOLDER_GOSSIP, &message);
+    io_role_notify(role, BUFFER_HOLDER_GOSSIP, &message);
 }
 
 static void detach(struct io_role *role, uint32_t id) {
@@ -138,7 +139,7 @@ static void detaches_step(struct io_role *role) {
             struct role_message message = {.kind = ROLE_DETACHED, .node = id};
             detach->stage = DETACH_NONE;
             role->detaches_count--;
-            io_role_tell(role, BUFFER_HOLDER_GOSSIP, &message);
+            io_role_notify(role, BUFFER_HOLDER_GOSSIP, &message);
         }
     }
 }
@@ -151,7 +152,7 @@ static void on_message(struct io_role *role, enum buffer_holder from,
         break;
     case ROLE_FLUSH:
         role->watermark_wanted[from] = true;
-        role->watermark_turns = 0;
+        role->watermark_polls = 0;
         break;
     case ROLE_STREAM_REQUEST:
         request_stream(role, from, message);
@@ -183,29 +184,29 @@ static void take_back(struct io_role *role, struct queue *returns, enum buffer_h
     }
 }
 
-/* The hub does not say for which role the refused frame was, so room for either will do. */
-static bool has_frames_room(const struct io_role *role) {
+/* The hub does not say which role the rejected frame was for, so capacity in either is enough. */
+static bool has_frame_capacity(const struct io_role *role) {
     const uint32_t *quota = role->runtime->sizes.frames_quota;
     return role->frames_held[BUFFER_HOLDER_GOSSIP] < quota[BUFFER_HOLDER_GOSSIP] ||
            role->frames_held[BUFFER_HOLDER_DETECTOR] < quota[BUFFER_HOLDER_DETECTOR];
 }
 
-/* Copies the counters of the transport and of the kernel. Needs no deadline: where nothing arrives,
- * nothing is dropped. */
-static void drops_look(struct io_role *role) {
+/* Copies the transport's and the kernel's counters. It needs no timer, because nothing is dropped
+ * unless something arrives. */
+static void drops_check(struct io_role *role) {
     if (role->now_ns < role->drops_due_ns) {
         return;
     }
-    role->drops_due_ns = role->now_ns + DROPS_LOOK_NS;
+    role->drops_due_ns = role->now_ns + DROPS_CHECK_NS;
     struct transport_counters transport;
     transport_counters_get(role->runtime->transport, &transport);
     counter_set(&role->runtime->receive_stalls, transport.receive_stalls);
     counter_set(&role->runtime->streams_refused, transport.streams_refused);
     for (uint32_t id = 0; id < role->runtime->sizes.nodes; id++) {
         struct io_endpoint *endpoint = &role->endpoints[id];
-        if (endpoint->unlooked >= DROPS_LOOK_PACKETS &&
+        if (endpoint->unchecked >= DROPS_CHECK_PACKETS &&
             role->detaches[endpoint->node->id].stage == DETACH_NONE) {
-            endpoint->unlooked = 0;
+            endpoint->unchecked = 0;
             counter_set(&endpoint->node->io.dropped_kernel,
                         endpoint_drops(role->runtime->transport, id));
         }
@@ -227,15 +228,15 @@ static void step(void *context, uint64_t now_ns) {
         role->gossip_taken++;
         on_message(role, BUFFER_HOLDER_GOSSIP, &message);
     }
-    if (role->frames_refused && has_frames_room(role)) {
+    if (role->frames_refused && has_frame_capacity(role)) {
         role->frames_refused = false;
         stream_hub_resume(role->hub);
     }
     stream_hub_step(role->hub, now_ns);
     detaches_step(role);
-    drops_look(role);
-    if (now_ns >= role->tidy_ns) {
-        role->tidy_ns = now_ns + BUFFERS_TRIM_NS;
+    drops_check(role);
+    if (now_ns >= role->trim_ns) {
+        role->trim_ns = now_ns + BUFFERS_TRIM_NS;
         role_queues_tidy(queues, BUFFER_HOLDER_IO);
     }
     roles_wake(role->runtime, ROLE_IO, &role->wakes);
@@ -245,15 +246,16 @@ static uint64_t deadline(const void *context) {
     return stream_hub_deadline(((const struct io_role *)context)->hub);
 }
 
-/* Not while another role waits for the watermark, nor while io may be behind: the next turn
- * decides. */
+/* Io must not sleep while another role waits for the watermark, or while it may be behind. The next
+ * poll decides both. */
 static bool may_sleep(const struct io_role *role) {
     return !role->watermark_wanted[BUFFER_HOLDER_GOSSIP] &&
            !role->watermark_wanted[BUFFER_HOLDER_DETECTOR] &&
            counter_get(&role->runtime->backlog_since_ns) == 0;
 }
 
-/* Returned buffers wake io in groups. But if a stream waits for a frame buffer, one is enough. */
+/* Returned buffers wake io in batches, but one is enough if a stream is waiting for a frame
+ * buffer. */
 static bool has_returns(const struct io_role *role, const struct queue *returns,
                         enum buffer_holder holder) {
     bool is_waited_for = role->frames_refused || stream_hub_is_short(role->hub);
@@ -270,16 +272,16 @@ static bool has_input(const void *context) {
            has_returns(role, queues->detector_returns, BUFFER_HOLDER_DETECTOR);
 }
 
-/* Tells the roles that asked: all that was received before this time is in their queues. */
+/* Notifies the roles that asked that everything received before this time is in their queues. */
 static void watermark_grant(struct io_role *role, uint64_t now_ns, bool is_all) {
     bool *wanted = role->watermark_wanted;
     if (!wanted[BUFFER_HOLDER_GOSSIP] && !wanted[BUFFER_HOLDER_DETECTOR]) {
         return;
     }
-    if (role->watermark_turns++ == 0) {
+    if (role->watermark_polls++ == 0) {
         role->watermark_from_ns = now_ns;
     }
-    if (!is_all && role->watermark_turns < WATERMARK_TURNS) {
+    if (!is_all && role->watermark_polls < WATERMARK_POLLS) {
         return;
     }
     struct role_message message = {.kind = ROLE_WATERMARK};
@@ -287,13 +289,13 @@ static void watermark_grant(struct io_role *role, uint64_t now_ns, bool is_all) 
     for (int holder = BUFFER_HOLDER_GOSSIP; holder <= BUFFER_HOLDER_DETECTOR; holder++) {
         if (wanted[holder]) {
             wanted[holder] = false;
-            io_role_tell(role, (enum buffer_holder)holder, &message);
+            io_role_notify(role, (enum buffer_holder)holder, &message);
         }
     }
-    role->watermark_turns = 0;
+    role->watermark_polls = 0;
 }
 
-/* Written only when it changes, as the other threads read it in each turn. */
+/* Written only when it changes, because the other threads read it in every iteration. */
 static void backlog_note(struct io_role *role, bool is_full) {
     counter *since_ns = &role->runtime->backlog_since_ns;
     if (is_full != (counter_get(since_ns) != 0)) {
@@ -301,7 +303,7 @@ static void backlog_note(struct io_role *role, bool is_full) {
     }
 }
 
-/* One turn of the transport: hands over what arrives, and sends what was written. */
+/* Polls the transport once: delivers what has arrived, and sends what was written. */
 static void wait_for_packets(void *context, uint64_t now_ns, uint64_t timeout_ns) {
     struct io_role *role = context;
     struct transport *transport = role->runtime->transport;
@@ -309,15 +311,15 @@ static void wait_for_packets(void *context, uint64_t now_ns, uint64_t timeout_ns
     role->sent = 0;
     const uint32_t delivered = transport_poll(transport, now_ns, timeout_ns);
     watermark_grant(role, now_ns, !transport_is_behind(transport));
-    role->has_news = delivered > role->sent;
-    backlog_note(role, delivered - role->sent >= TURN_FULL);
+    role->has_delivered = delivered > role->sent;
+    backlog_note(role, delivered - role->sent >= POLL_FULL);
     roles_wake(role->runtime, ROLE_IO, &role->wakes);
 }
 
-/* What the last turn has brought may be something for the next step: an endpoint that is closed. */
+/* The last poll may have left work for the next step, such as a closed endpoint. */
 static uint64_t due(void *context) {
     const struct io_role *role = context;
-    return role->has_news ? 0 : transport_due(role->runtime->transport);
+    return role->has_delivered ? 0 : transport_due(role->runtime->transport);
 }
 
 static bool begin(void *context) {

@@ -1,5 +1,5 @@
-/* core/roles/io_role.h - the io role: sockets, sealing, and the way of packets to and from the
- * other two roles. It knows no protocol: an opened packet goes where its channel byte says. */
+/* core/roles/io_role.h - the io role: sockets, encryption, and the routing of packets to and from
+ * the other two roles. It knows no protocol: a decrypted packet is routed by its channel byte. */
 #ifndef CORE_ROLES_IO_ROLE_H
 #define CORE_ROLES_IO_ROLE_H
 

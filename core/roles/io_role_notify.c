@@ -3,8 +3,8 @@
 #include "base/assert.h"
 #include "core/roles/io_role_internal.h"
 
-void io_role_tell(struct io_role *role, enum buffer_holder holder,
-                  const struct role_message *message) {
+void io_role_notify(struct io_role *role, enum buffer_holder holder,
+                    const struct role_message *message) {
     const struct role_queues *queues = &role->runtime->queues;
     const bool is_gossip = holder == BUFFER_HOLDER_GOSSIP;
     bool pushed = queue_push(is_gossip ? queues->io_to_gossip : queues->io_to_detector, message);
@@ -24,12 +24,12 @@ void io_role_payload_done(struct io_role *role, enum buffer_holder holder, uint3
                           uint64_t stream_payload_token) {
     struct role_message message = {.kind = ROLE_STREAM_PAYLOAD_DONE, .node = node};
     message.as.token = stream_payload_token;
-    io_role_tell(role, holder, &message);
+    io_role_notify(role, holder, &message);
 }
 
 void io_role_stream_ended(struct io_role *role, enum buffer_holder holder, uint32_t node,
                           uint64_t request_token, bool failed) {
     struct role_message message = {.kind = ROLE_STREAM_ENDED, .node = node, .flag = failed};
     message.as.token = request_token;
-    io_role_tell(role, holder, &message);
+    io_role_notify(role, holder, &message);
 }

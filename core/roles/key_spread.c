@@ -20,13 +20,13 @@
 enum { KEYS_ASKS = 1, KEYS_UNSAVED = 2, KEYS_HAS_SET = 4 }; /* flags */
 enum {
     BOX_BYTES = KEY_SET_BYTES + SEAL_BOX_OVERHEAD_BYTES,
-    ANSWERS_PER_S = 2000, /* one with the set costs two X25519 */
-    ASKED_AT_ONCE = 64
+    ANSWERS_PER_S = 2000, /* an answer with the set costs two X25519 operations */
+    QUERY_BATCH = 64
 };
 
 #define ASK_NEXT_NS (10 * NS_PER_MS)
 #define ASK_AGAIN_NS (50 * NS_PER_MS)
-/* What was sent under a key has so long to arrive before the key is removed. */
+/* Packets sent under a key have this long to arrive before the key is removed. */
 #define REMOVE_AFTER_NS NS_PER_S
 
 struct keys_message {
@@ -39,7 +39,7 @@ struct keys_message {
 
 void key_spread_init(struct key_spread *spread, struct role_loop *loop) {
     spread->loop = loop;
-    spread->answers = token_bucket_of(ANSWERS_PER_S, 2 * ASKED_AT_ONCE);
+    spread->answers = token_bucket_of(ANSWERS_PER_S, 2 * QUERY_BATCH);
     seal_offer_make(&spread->offer);
 }
 
@@ -58,9 +58,9 @@ static bool is_exchanging(const struct key_spread *spread) {
 
 /* Sending. */
 
-/* `box` may be NULL. False: no buffer. */
-static bool tell(struct key_spread *spread, const struct henge_address *address, uint8_t flags,
-                 const uint8_t *box) {
+/* `box` may be NULL. Returns false if there is no buffer. */
+static bool send_keys(struct key_spread *spread, const struct henge_address *address, uint8_t flags,
+                      const uint8_t *box) {
     const struct outbox *outbox = &spread->loop->outbox;
     const struct henge_node *node = spread->loop->current;
     const struct key_set_id id = key_set_id_of(held(spread));
@@ -69,12 +69,12 @@ static bool tell(struct key_spread *spread, const struct henge_address *address,
         .type = MESSAGE_KEYS,
         .source_name_hash = hash64_text(node->config.name),
         .source_generation = member_generation(membership_member(node->gossip->membership, 0))};
-    size_t room;
-    uint8_t *bytes = outbox->begin(outbox->context, &room);
+    size_t capacity;
+    uint8_t *bytes = outbox->begin(outbox->context, &capacity);
     if (bytes == NULL) {
         return false;
     }
-    struct bytes_writer writer = bytes_writer_of(bytes, room);
+    struct bytes_writer writer = bytes_writer_of(bytes, capacity);
     message_header_put(&writer, &head);
     bytes_put_u8(&writer, node_files_lack_keys(&node->files, id) ? flags | KEYS_UNSAVED : flags);
     bytes_put_u64(&writer, id.version);
@@ -87,8 +87,8 @@ static bool tell(struct key_spread *spread, const struct henge_address *address,
     return true;
 }
 
-/* Only to a member that has not left, and only at the address under which it is listed: whoever
- * wants new keys for an old one has to show up in the cluster. */
+/* Sends the set only to a member that has not left, and only to its listed address. Anyone who
+ * wants to trade an old key for the new ones must therefore appear in the cluster. */
 static void give(struct key_spread *spread, const struct keys_message *asking, uint8_t key_id) {
     const struct membership *membership = spread->loop->current->gossip->membership;
     const uint32_t slot = membership_find(membership, asking->head.source_name_hash);
@@ -99,14 +99,14 @@ static void give(struct key_spread *spread, const struct keys_message *asking, u
     key_set_write(held(spread), text);
     if (seal_box_close(asking->public_key, text, sizeof(text), box)) {
         spread->loop->key_id = key_id; /* it may have asked from another of its addresses */
-        (void)tell(spread, &membership_member(membership, slot)->record->address, KEYS_HAS_SET,
-                   box);
+        (void)send_keys(spread, &membership_member(membership, slot)->record->address, KEYS_HAS_SET,
+                        box);
         spread->loop->key_id = 0;
     }
     explicit_bzero(text, sizeof(text));
 }
 
-/* A node that has nobody to talk to may have missed a change, so it tries all its keys. */
+/* A node that knows no live member may have missed a rotation, so it tries all its keys. */
 uint8_t key_spread_key_id(struct key_spread *spread, uint64_t now_ns) {
     const struct seal_keyring *keyring = &held(spread)->keyring;
     if (keyring->count == 1 || !is_exchanging(spread) ||
@@ -130,7 +130,7 @@ static void adopt(struct key_spread *spread, const struct key_set *set, uint64_t
               set->keyring.keys[0].fingerprint);
     for (uint32_t id = 0; id < loop->runtime->sizes.nodes; id++) {
         if (loop->nodes[id].node != NULL && !loop->nodes[id].node->is_detaching) {
-            node_event_tell(loop->nodes[id].node, HENGE_KEYS_CHANGED, HENGE_OK, now_ns);
+            node_event_emit(loop->nodes[id].node, HENGE_KEYS_CHANGED, HENGE_OK, now_ns);
             placement_writer_request(loop->nodes[id].node);
         }
     }
@@ -205,7 +205,7 @@ void key_spread_receive(struct key_spread *spread, const struct buffer *buffer,
     if (order < 0) {
         give(spread, &message, buffer->key_id);
     } else if (message.box == NULL || take(spread, &message, now_ns)) {
-        (void)tell(spread, &buffer->peer, 0, NULL);
+        (void)send_keys(spread, &buffer->peer, 0, NULL);
     }
 }
 
@@ -222,13 +222,13 @@ void key_spread_notice(struct key_spread *spread, const struct buffer *buffer, u
          buffer->key_id != set->keyring.keys[0].id) &&
         is_for(spread->loop->current, buffer) && !is_out(spread->loop->current) &&
         token_bucket_take(&spread->answers, now_ns)) {
-        (void)tell(spread, &buffer->peer, 0, NULL);
+        (void)send_keys(spread, &buffer->peer, 0, NULL);
     }
 }
 
 /* Rounds. */
 
-/* NULL: the slot has no live member, or it has confirmed. */
+/* Returns NULL if the slot has no live member, or if that member has confirmed. */
 static const struct record *missing_at(const struct membership *membership,
                                        const struct key_round *round, uint32_t slot) {
     const struct member *member = membership_member(membership, slot);
@@ -241,7 +241,7 @@ static void ask_some(struct key_spread *spread, struct key_round *round, uint64_
     for (uint32_t asked = 0; round->next_slot < membership_slots(membership); round->next_slot++) {
         const struct record *record = missing_at(membership, round, round->next_slot);
         if (record != NULL &&
-            (asked++ == ASKED_AT_ONCE || !tell(spread, &record->address, KEYS_ASKS, NULL))) {
+            (asked++ == QUERY_BATCH || !send_keys(spread, &record->address, KEYS_ASKS, NULL))) {
             round->ask_ns = now_ns + ASK_NEXT_NS;
             return;
         }
@@ -260,7 +260,7 @@ static void missing_count(const struct membership *membership, struct key_round 
     }
 }
 
-/* HENGE_TIMEOUT: not yet. */
+/* Returns HENGE_TIMEOUT if it is too early. */
 static enum henge_status change(struct key_spread *spread, struct key_round *round,
                                 uint64_t now_ns) {
     struct key_set set = *held(spread);
@@ -283,14 +283,15 @@ bool key_spread_round(struct key_spread *spread, struct control *control, uint64
     if (now_ns < round->ask_ns && now_ns < control->deadline_ns) {
         return false;
     }
-    /* Also without its cluster, so that the operator can undo a step that came too early. */
+    /* This works even while the node is isolated, so that the operator can undo a premature
+     * step. */
     if (!is_exchanging(spread)) {
         round->id = key_set_id_of(held(spread));
         round->ask_ns = now_ns + ASK_AGAIN_NS;
         control->result = change(spread, round, now_ns);
         return control->result != HENGE_TIMEOUT || now_ns >= control->deadline_ns;
     }
-    /* A node that changes the keys without its cluster could never return to it. */
+    /* A node that changed its keys while isolated could never rejoin its cluster. */
     if (is_out(control->node) || membership_join_state(gossip->membership) == JOIN_IN_PROGRESS ||
         gossip_node_is_isolated(gossip)) {
         control->result = HENGE_REFUSED;

@@ -1,4 +1,4 @@
-/* core/roles/key_spread.h - brings the greatest set of keys to every member. Gossip thread only.
+/* core/roles/key_spread.h - propagates the highest key set to every member. Gossip thread only.
  *
  *     A holds version 2                      B holds version 1
  *     |--- KEYS: I hold 2, and you? ------->|
@@ -6,11 +6,12 @@
  *     |--- KEYS: the set, for you only ---->|
  *     |<-- KEYS: I hold 2 ------------------|
  *
- * The node on which an operator changes the keys asks every live member, until each has confirmed.
- * Members that were away are told when they send a JOIN, a SYNC, or anything under another key than
- * the one in use. They can read it, since an answer has the key of its question (role_loop.h).
+ * The node on which an operator changes the keys queries every live member until each has
+ * confirmed. A member that was away is notified when it sends a JOIN, a SYNC, or any packet under a
+ * key other than the active one. It can decrypt the notice, because a reply uses the key of its
+ * request (role_loop.h).
  *
- * Nothing is sent before the first change. With exchange_keys = no, nothing is sent or taken. */
+ * Nothing is sent before the first change. With exchange_keys = no, nothing is sent or accepted. */
 #ifndef CORE_ROLES_KEY_SPREAD_H
 #define CORE_ROLES_KEY_SPREAD_H
 
@@ -18,42 +19,43 @@
 #include "io/crypto/seal_session.h"
 #include "membership/rules/token_bucket.h"
 
-/* One round of a call of henge/keys.h: waits until all live members hold this node's set, and then
+/* One round of a call in henge/keys.h: waits until all live members hold this node's set, and then
  * makes the change. */
 struct key_round {
     /* Set by the caller. */
     enum key_change change;
     struct seal_key key;
     struct key_set_id id; /* of the set that it has saved */
-    /* For the caller. */
+    /* Results. */
     bool is_again;    /* the set has changed: save it, and begin another round */
     uint32_t missing; /* members that have not confirmed */
     char first_missing[HENGE_NAME_BYTES];
 
-    uint32_t next_slot; /* to be asked */
+    uint32_t next_slot; /* the next to query */
     uint64_t ask_ns;
-    uint8_t confirmed[(UINT16_MAX + 1) / 8]; /* a bit for each slot */
+    uint8_t confirmed[(UINT16_MAX + 1) / 8]; /* one bit per slot */
 };
 
 struct key_spread {
     struct role_loop *loop;
     struct keys_copy keys;
-    struct seal_offer offer; /* for the sets that this process gets */
+    struct seal_offer offer; /* the key pair with which this process receives sets */
     struct token_bucket answers;
     uint64_t changed_ns;
 };
 
 void key_spread_init(struct key_spread *spread, struct role_loop *loop);
-/* Is the packet for key_spread_receive, and not for the membership? */
+/* Returns true if the packet is for key_spread_receive instead of the membership. */
 bool key_spread_takes(const struct key_spread *spread, const struct buffer *buffer);
-/* `controls` are the calls under way. The node of these functions is loop->current. */
+/* `controls` are the calls in progress. These functions act on the node loop->current. */
 void key_spread_receive(struct key_spread *spread, const struct buffer *buffer,
                         const struct control *controls, uint64_t now_ns);
-/* After any other packet. */
+/* Call it after any other packet. */
 void key_spread_notice(struct key_spread *spread, const struct buffer *buffer, uint64_t now_ns);
-/* The key for what the node sends by itself; 0: the one in use. */
+/* Returns the key for packets that are not replies, or 0 for the active key. */
 uint8_t key_spread_key_id(struct key_spread *spread, uint64_t now_ns);
-/* True: the round is over, with control->result. Else it goes on at its ask_ns. */
+/* Returns true when the round has finished, with control->result. Otherwise it continues at its
+ * ask_ns. */
 bool key_spread_round(struct key_spread *spread, struct control *control, uint64_t now_ns);
 
 #endif

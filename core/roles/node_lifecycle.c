@@ -39,13 +39,13 @@ enum {
 
 static void on_event(void *context, const struct henge_event *event) {
     struct henge_node *node = context;
-    /* Acquire: pairs with the exchange that has put it there (services/messenger/messenger.c). */
+    /* Acquire: pairs with the exchange that published it (services/messenger/messenger.c). */
     struct inboxes *inboxes = atomic_load_explicit(&node->inboxes, memory_order_acquire);
     struct henge_event stamped = *event;
     stamped.time_ms = runtime_wall_ms(node->runtime);
     subscriptions_publish(node->subscriptions, &stamped);
     if (inboxes != NULL && (1u << event->type & MEMBER_MAY_BE_GONE) != 0) {
-        inboxes_tell(inboxes);
+        inboxes_notify(inboxes);
     }
 }
 
@@ -100,7 +100,8 @@ enum henge_status node_random_bytes(const struct henge_node *node, uint64_t purp
     return HENGE_OK;
 }
 
-/* What the configuration says of this node, and what was set while it ran before (data_file.h). */
+/* Builds the node's record from its configuration and from the changes saved by its previous
+ * process (data_file.h). */
 static enum henge_status self_describe(const struct henge_node *node,
                                        struct record_fields *self_out) {
     const struct ring_settings *ring = &node->files.ring;
@@ -151,7 +152,7 @@ enum henge_status node_begin(struct henge_node *node, uint64_t now_ns) {
     node_settings_gossip(&node->config, SEAL_OVERHEAD_BYTES, &start.gossip);
     node_settings_detector(&node->config, &start.detector);
     start.gossip.id = node->id;
-    start.gossip.is_unread = true; /* until somebody reads: CONTROL_READ */
+    start.gossip.is_unread = true; /* until the first reader: CONTROL_READ */
     start.detector.random_seed = hash64_pair(node->random_seed, 1);
     membership->random_seed = node->random_seed;
     membership->self = &self;

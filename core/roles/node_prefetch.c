@@ -7,7 +7,7 @@
  * than the membership. */
 enum { HALF_STAGES = 2, STAGES = HALF_STAGES + DETECTOR_PREFETCH_STAGES };
 
-/* The name hash of a packet's sender; 0: it is no packet. */
+/* Returns the name hash of a packet's sender, or 0 if the message is not a packet. */
 static uint64_t sender_of(const struct role_message *message) {
     if (message->kind != ROLE_PACKET) {
         return 0;

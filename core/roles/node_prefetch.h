@@ -1,15 +1,15 @@
-/* core/roles/node_prefetch.h - loads the state of several nodes at once, before a role works on
- * them one by one. On the thread of that role.
+/* core/roles/node_prefetch.h - prefetches the state of several nodes together, before a role
+ * processes them one by one. Runs on that role's thread.
  *
- * In a runtime of thousands of nodes each has a packet twice a second, and by then its state has
- * left the caches. A ping follows some twenty pointers, and waiting for each in turn costs more
- * than all the computing. base/prefetch.h explains the stages. */
+ * In a runtime with thousands of nodes, each gets a packet twice a second, by which time its state
+ * has left the CPU caches. Handling a ping follows about twenty pointers, and waiting for each miss
+ * in sequence costs more than all the computation. base/prefetch.h explains the stages. */
 #ifndef CORE_ROLES_NODE_PREFETCH_H
 #define CORE_ROLES_NODE_PREFETCH_H
 
 #include "core/runtime/runtime_internal.h"
 
-/* The state of a group has to fit into the first-level cache. */
+/* The state of a group must fit in the L1 cache. */
 enum { PREFETCH_GROUP = 16 };
 
 struct node_work {

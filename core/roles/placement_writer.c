@@ -63,7 +63,7 @@ static bool writer_start(struct henge_runtime *runtime) {
     return is_started;
 }
 
-/* 0: there is nothing to save. */
+/* Returns 0 if there is nothing to save. */
 static uint64_t placement_hash(const struct gossip_node *gossip) {
     const struct installed_ring *ring = membership_installed_ring(gossip->membership);
     const uint8_t *choices;

@@ -7,9 +7,9 @@
 
 enum { COALESCE_PART = 8 };
 
-/* Readings further apart say nothing: this thread was away between them. */
+/* Readings further apart than this are ignored, because the thread was preempted between them. */
 #define SUSPEND_READ_MAX_NS (1 * NS_PER_MS)
-/* Below this it is the clocks' own grain. */
+/* Smaller gaps are within the clocks' resolution. */
 #define SUSPEND_GAP_MIN_NS (10 * NS_PER_MS)
 
 /* The outbox. */
@@ -51,8 +51,8 @@ static void outbox_commit(void *context, const struct packet_target *target, siz
     loop->wakes |= 1u << ROLE_IO;
 }
 
-/* Sends, ATTACH and DETACH must never be refused, and one FLUSH has to find room. Streams take only
- * what these leave. */
+/* SEND, ATTACH, DETACH and one FLUSH must always fit in the queue. Streams use only the remaining
+ * space. */
 static bool stream_push(struct role_loop *loop, const struct role_message *message) {
     const uint32_t rounds =
         loop->holder == BUFFER_HOLDER_DETECTOR ? 2 * loop->runtime->sizes.nodes : 0;
@@ -130,7 +130,7 @@ void role_loop_attach(struct role_loop *loop, struct henge_node *node) {
     loop->nodes[node->id].attached_at = loop->taken + queue_count(loop->inbox);
 }
 
-/* The node that a message of the inbox is about; NULL: it was detached. */
+/* Returns the node that an inbox message concerns, or NULL if it was detached. */
 static struct henge_node *node_of(const struct role_loop *loop, const struct role_message *message,
                                   uint64_t number) {
     const struct role_loop_node *entry = &loop->nodes[message->node];
@@ -208,7 +208,7 @@ uint32_t role_loop_collect(struct role_loop *loop) {
 }
 
 void role_loop_return(struct role_loop *loop, struct buffer *buffer) {
-    const bool is_frame = buffer->stream != 0; /* asked before: io's from the push on */
+    const bool is_frame = buffer->stream != 0; /* read first: the push hands the buffer to io */
     loop->received = NULL;
     bool pushed = queue_push(loop->returns, &buffer);
     ASSERT(pushed); /* as large as all received buffers: role_queues */
@@ -231,10 +231,10 @@ void role_loop_send_back(struct role_loop *loop) {
     const struct packet_target target = {.address = buffer->peer,
                                          .generation = buffer->destination_generation,
                                          .channel = buffer->channel};
-    size_t capacity; /* of its own datagrams; the buffer holds whatever has arrived */
-    uint8_t *room = outbox_begin(loop, &capacity);
-    if (room != NULL) {
-        memcpy(room, buffer->packet + SEAL_HEADER_BYTES, buffer->payload_bytes);
+    size_t capacity; /* ignored: the buffer can hold any received datagram */
+    uint8_t *payload = outbox_begin(loop, &capacity);
+    if (payload != NULL) {
+        memcpy(payload, buffer->packet + SEAL_HEADER_BYTES, buffer->payload_bytes);
         outbox_commit(loop, &target, buffer->payload_bytes);
     }
 }
@@ -272,7 +272,7 @@ void role_loop_timer(struct role_loop *loop, uint32_t node, struct node_timer ti
         watermark_ask(loop, node, now_ns);
     }
     if (deadline_ns == loop->nodes[node].deadline_ns) {
-        return; /* from nearer it would have less slack, and meet fewer others */
+        return; /* recomputing it later would leave less slack for coalescing */
     }
     const bool is_alone = loop->timers.count <= 1;
     loop->nodes[node].deadline_ns = deadline_ns;

@@ -185,7 +185,8 @@ bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t
 
 /* --- The node's record --- */
 
-/* Released members know one pair per node, so it speaks for all stores of the first one's role. */
+/* Older releases know only one pair per node, so it covers all stores that have the first one's
+ * role. */
 static uint64_t common_arrived(const struct henge_node *node) {
     const struct store_link *first = node->store_links;
     ASSERT(first != NULL);
@@ -300,7 +301,7 @@ static void report_stall(struct henge_node *node) {
 
 /* --- Calls --- */
 
-/* The default is 0, which keeps the usual marker short. */
+/* The default maps to 0, which keeps a typical marker short. */
 static uint32_t id_of(const char *text, const char *default_text) {
     return (uint32_t)(hash64_text(text) ^ hash64_text(default_text));
 }

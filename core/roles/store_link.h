@@ -45,7 +45,7 @@ struct store_notes {
     uint32_t count;
 };
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 struct store_note *store_note_create(struct memory *memory, enum store_note_kind kind,
                                      const void *bytes, size_t size);
 void store_notes_append(struct store_notes *notes, struct store_note *note);

@@ -7,29 +7,31 @@
 
 _Static_assert((int)BROADCAST_BYTES_MAX == (int)HENGE_BROADCAST_BYTES_MAX, "one limit");
 
-void broadcast_taker_add(struct henge_node *node, struct broadcast_taker *taker) {
-    taker->next = node->broadcast_takers;
-    node->broadcast_takers = taker;
+void broadcast_subscriber_add(struct henge_node *node, struct broadcast_taker *subscriber) {
+    subscriber->next = node->broadcast_takers;
+    node->broadcast_takers = subscriber;
 }
 
-void broadcast_taker_remove(struct henge_node *node, const struct broadcast_taker *taker) {
+void broadcast_subscriber_remove(struct henge_node *node,
+                                 const struct broadcast_taker *subscriber) {
     struct broadcast_taker **link = &node->broadcast_takers;
-    while (*link != NULL && *link != taker) {
+    while (*link != NULL && *link != subscriber) {
         link = &(*link)->next;
     }
     if (*link != NULL) {
-        *link = taker->next;
+        *link = subscriber->next;
     }
 }
 
-/* Only this thread raises `missed`, and only the messenger sets it to 0. Release and acquire pair
- * with broadcast_take, which then finds all that was pushed before the loss. */
-static void offer(struct broadcast_taker *taker, const struct broadcast_item *item) {
-    if (atomic_load_explicit(&taker->missed, memory_order_acquire) > 0 ||
-        queue_count(taker->queue) >= taker->waiting_max || !queue_push(taker->queue, item)) {
-        atomic_fetch_add_explicit(&taker->missed, 1, memory_order_release);
+/* Only this thread increments `missed`, and only the messenger resets it. Release and acquire pair
+ * with broadcast_take, which then sees everything pushed before the loss. */
+static void offer(struct broadcast_taker *subscriber, const struct broadcast_item *item) {
+    if (atomic_load_explicit(&subscriber->missed, memory_order_acquire) > 0 ||
+        queue_count(subscriber->queue) >= subscriber->waiting_max ||
+        !queue_push(subscriber->queue, item)) {
+        atomic_fetch_add_explicit(&subscriber->missed, 1, memory_order_release);
     }
-    inbox_tell(taker->inbox);
+    inbox_notify(subscriber->inbox);
 }
 
 void broadcasts_publish(void *context, const struct broadcast_message *message) {
@@ -39,32 +41,32 @@ void broadcasts_publish(void *context, const struct broadcast_message *message) 
     if (message->payload_bytes > 0) {
         memcpy(item.payload, message->payload, message->payload_bytes);
     }
-    for (struct broadcast_taker *taker = node->broadcast_takers; taker != NULL;
-         taker = taker->next) {
-        offer(taker, &item);
+    for (struct broadcast_taker *subscriber = node->broadcast_takers; subscriber != NULL;
+         subscriber = subscriber->next) {
+        offer(subscriber, &item);
     }
 }
 
-bool broadcast_take(struct broadcast_taker *taker, struct broadcast_item *item_out,
+bool broadcast_take(struct broadcast_taker *subscriber, struct broadcast_item *item_out,
                     uint64_t *missed_out) {
-    /* Looked at before the queue: see offer. */
-    const bool has_missed = atomic_load_explicit(&taker->missed, memory_order_acquire) > 0;
+    /* Must be read before the queue: see offer. */
+    const bool has_missed = atomic_load_explicit(&subscriber->missed, memory_order_acquire) > 0;
     *missed_out = 0;
-    if (queue_pop(taker->queue, item_out)) {
+    if (queue_pop(subscriber->queue, item_out)) {
         return true;
     }
     if (has_missed) {
-        *missed_out = atomic_exchange_explicit(&taker->missed, 0, memory_order_acq_rel);
+        *missed_out = atomic_exchange_explicit(&subscriber->missed, 0, memory_order_acq_rel);
     }
     return has_missed;
 }
 
-bool broadcast_is_waiting(const struct broadcast_taker *taker) {
-    return queue_count(taker->queue) > 0 ||
-           atomic_load_explicit(&taker->missed, memory_order_relaxed) > 0;
+bool broadcast_is_waiting(const struct broadcast_taker *subscriber) {
+    return queue_count(subscriber->queue) > 0 ||
+           atomic_load_explicit(&subscriber->missed, memory_order_relaxed) > 0;
 }
 
-/* The time stamp of a token bucket is all of its state, so several threads can share it. */
+/* A token bucket's only state is its timestamp, so threads can share it by compare-and-swap. */
 bool broadcast_rate_take(struct henge_node *node, uint64_t now_ns) {
     struct token_bucket bucket = token_bucket_of(BROADCASTS_PER_S, BROADCASTS_BURST);
     uint64_t full_ns = atomic_load_explicit(&node->broadcasts_full_ns, memory_order_relaxed);
@@ -82,6 +84,6 @@ bool broadcast_rate_take(struct henge_node *node, uint64_t now_ns) {
 size_t broadcast_payload_max(const struct henge_node *node) {
     const size_t others = SEAL_OVERHEAD_BYTES + MESSAGE_HEADER_BYTES + WIRE_COUNT_BYTES +
                           (size_t)WIRE_BROADCAST_BYTES;
-    const size_t room = node->config.datagram_bytes - others;
-    return room < BROADCAST_BYTES_MAX ? room : BROADCAST_BYTES_MAX;
+    const size_t available = node->config.datagram_bytes - others;
+    return available < BROADCAST_BYTES_MAX ? available : BROADCAST_BYTES_MAX;
 }

@@ -5,15 +5,15 @@
 /* The first element of a closed list. */
 static struct control closed;
 
-/* Sequentially consistent: a thread that goes to sleep looks at the list after it has announced its
- * sleep (waker.h). With less, that look could come first, and a call would wait for the next
+/* Sequentially consistent: a thread checks the list after announcing that it will sleep (waker.h).
+ * With weaker ordering, the check could come first, and a call would wait until the next
  * deadline. */
 static struct control *first_of(const struct control_list *list) {
     return atomic_load_explicit((_Atomic(struct control *) *)(uintptr_t)&list->first,
                                 memory_order_seq_cst);
 }
 
-/* Release: pairs with the acquire in first_of, of a thread that calls before the start is over. */
+/* Release: pairs with the acquire in first_of, in a thread that makes a call during startup. */
 void control_open(struct control_list *list) {
     atomic_store_explicit(&list->first, NULL, memory_order_release);
 }
@@ -22,10 +22,9 @@ bool control_is_open(const struct control_list *list) {
     return first_of(list) != &closed;
 }
 
-/* Release: pairs with the acquire in control_take. Without the pair the gossip thread could read a
- * call before it is written. Acquire: pairs with the release in control_close. Without it a caller
- * that is told HENGE_STOPPED could read what the gossip thread wrote last as it was before. False:
- * closed. */
+/* Returns false if the list is closed. Release: pairs with the acquire in control_take, so that the
+ * gossip thread sees the whole call. Acquire: pairs with the release in control_close, so that a
+ * caller that gets HENGE_STOPPED sees the gossip thread's last writes. */
 static bool push(struct control_list *list, struct control *control) {
     struct control *first = atomic_load_explicit(&list->first, memory_order_acquire);
     do {
@@ -46,10 +45,10 @@ enum henge_status control_begin(struct control_list *list, struct control *contr
     return HENGE_OK;
 }
 
-/* Acquire: pairs with control_finish, which comes after the result was written. */
+/* Acquire: pairs with control_finish, which follows the write of the result. */
 void control_await(const struct control_list *list, struct control *control) {
     while (atomic_load_explicit(&control->is_done, memory_order_acquire) == 0) {
-        program_wait_word(list->loop, &control->is_done);
+        app_loop_wait_word(list->loop, &control->is_done);
     }
 }
 
@@ -62,7 +61,7 @@ enum henge_status control_run(struct control_list *list, struct control *control
     return control->result;
 }
 
-/* The list has the newest first. */
+/* The list is stored newest first. */
 static struct control *reversed(struct control *first) {
     struct control *oldest = NULL;
     while (first != NULL && first != &closed) {
@@ -85,8 +84,8 @@ bool control_is_waiting(const struct control_list *list) {
     return first_of(list) != NULL;
 }
 
-/* The caller may return as soon as it sees the store. The kernel wakes whoever waits at that
- * address; nothing is read or written there. */
+/* The caller may return as soon as it sees the store. The wake-up is still safe, because the kernel
+ * only uses the address as a key. */
 void control_finish(struct control *control) {
     atomic_store_explicit(&control->is_done, 1, memory_order_release);
     futex_wake_all(&control->is_done);

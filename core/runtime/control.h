@@ -1,10 +1,11 @@
-/* core/runtime/control.h - calls of application threads, carried out by the gossip thread.
+/* core/runtime/control.h - control calls, which application threads make and the gossip thread
+ * executes.
  *
  * A call is a struct on the caller's stack. The caller pushes it onto a list and waits. The gossip
- * thread takes the whole list at once and carries the calls out in order (gossip_control.c). It
- * keeps those that take longer, a join or a leave, so any number may be under way. Every call is
- * answered: by the gossip thread, at its deadline at the latest, or with HENGE_STOPPED when the
- * threads have ended. Then the list is closed. */
+ * thread takes the whole list and executes the calls in order (gossip_control.c). It keeps the
+ * long-running ones, such as joins and leaves, so any number can be in progress. Every call
+ * completes: on the gossip thread, by its deadline at the latest, or with HENGE_STOPPED once the
+ * threads have exited. The list is then closed. */
 #ifndef CORE_RUNTIME_CONTROL_H
 #define CORE_RUNTIME_CONTROL_H
 
@@ -41,12 +42,12 @@ enum control_kind {
     CONTROL_INSTALL_RING,
     CONTROL_ADOPT_TOPOLOGY,
     CONTROL_AWAIT_READERS,
-    CONTROL_READ, /* build views from now on */
+    CONTROL_READ, /* start building views */
     CONTROL_SUBSCRIBE,
     CONTROL_UNSUBSCRIBE,
     CONTROL_BROADCAST,
-    CONTROL_BROADCASTS_TAKE, /* this messenger gets them from now on */
-    CONTROL_BROADCASTS_LEAVE,
+    CONTROL_BROADCASTS_SUBSCRIBE, /* subscribe this messenger */
+    CONTROL_BROADCASTS_UNSUBSCRIBE,
     CONTROL_RECONFIGURE,
     CONTROL_KEYS,
     CONTROL_CENSUS, /* node_census.h */
@@ -55,19 +56,20 @@ enum control_kind {
 
 enum { CONTROL_KEY_BYTES = 256 };
 
-/* The caller owns the call, and all that it points to, again when the call has been answered. */
+/* Ownership of the call, and of everything that it points to, returns to the caller on
+ * completion. */
 struct control {
     enum control_kind kind;
-    /* Of JOIN, LEAVE, DETACH, KEYS and AWAIT_READERS, which are answered then at the latest. */
+    /* JOIN, LEAVE, DETACH, KEYS and AWAIT_READERS complete by this time. */
     uint64_t deadline_ns;
     const struct henge_address *seeds;
     size_t seeds_count;
-    bool only_begins;     /* JOIN, LEAVE: the caller does not wait for the end */
-    bool has_other_seeds; /* JOIN: not those of the configuration */
+    bool only_begins;     /* JOIN, LEAVE: the caller does not wait for the result */
+    bool has_other_seeds; /* JOIN: the caller has passed its own seeds */
     uint32_t leaves;      /* JOIN: node->leaves when henge_node_join was called */
     const char *key, *value;
     uint64_t view_number;
-    /* INSTALL_RING: the version becomes that of the ring which is installed then. */
+    /* INSTALL_RING: on completion, the version of the ring that is installed. */
     uint64_t ring_version;
     const uint8_t *ring_bytes;
     size_t ring_size;
@@ -79,7 +81,7 @@ struct control {
     struct node_census *census; /* to begin; NULL ends the one in progress */
     const struct conditions_call *conditions;
     struct henge_events *events;
-    struct broadcast_taker *taker;
+    struct broadcast_taker *subscriber;
     const struct henge_config *config; /* RECONFIGURE */
     const void *payload;               /* BROADCAST, ADOPT_TOPOLOGY */
     size_t payload_bytes;
@@ -93,7 +95,7 @@ struct control {
     /* Set by control_run and the gossip thread. */
     struct control *next;
     bool has_begun;
-    bool has_joined; /* JOIN: only the view that shows it is still to come */
+    bool has_joined; /* JOIN: only waiting for the view that shows the result */
     enum henge_status result;
     _Atomic uint32_t is_done;
 };
@@ -104,24 +106,25 @@ struct control_list {
     const struct program_loop *loop;
 };
 
-/* Pushes the call, wakes the gossip thread, and waits for the answer. The caller has entered the
- * node (registry.h). HENGE_STOPPED: the list is closed. */
+/* Pushes the call, wakes the gossip thread, and waits for completion. The caller has entered the
+ * node (registry.h). Returns HENGE_STOPPED if the list is closed. */
 enum henge_status control_run(struct control_list *list, struct control *control);
-/* The two halves of control_run, for a caller that goes on meanwhile. HENGE_STOPPED: the list is
- * closed, and no answer follows. */
+/* The two halves of control_run, for a caller that continues in the meantime. After HENGE_STOPPED,
+ * the list is closed and the call must not be awaited. */
 enum henge_status control_begin(struct control_list *list, struct control *control);
 void control_await(const struct control_list *list, struct control *control);
 
-/* Before the threads start: calls are taken from now on. */
+/* Starts accepting calls. Called before the threads start. */
 void control_open(struct control_list *list);
 bool control_is_open(const struct control_list *list);
-/* Gossip thread: the calls that are new, oldest first. */
+/* Gossip thread: returns the new calls, oldest first. */
 struct control *control_take(struct control_list *list);
 bool control_is_waiting(const struct control_list *list);
-/* Gossip thread: answers with control->result. The call's memory is the caller's again. */
+/* Gossip thread: completes the call with control->result. Its memory then belongs to the caller
+ * again. */
 void control_finish(struct control *control);
-/* When the threads have ended: answers the calls of `begun`, those that nobody took, and every
- * later one with HENGE_STOPPED. */
+/* Once the threads have exited, fails the calls in `begun`, those still queued, and all later ones
+ * with HENGE_STOPPED. */
 void control_close(struct control_list *list, struct control *begun);
 
 #endif

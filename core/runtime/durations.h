@@ -1,5 +1,5 @@
 /* core/runtime/durations.h - a histogram of durations that other threads may read while its owner
- * counts on, as counters.h has it for single numbers. */
+ * updates it, like the counters of counters.h. */
 #ifndef CORE_RUNTIME_DURATIONS_H
 #define CORE_RUNTIME_DURATIONS_H
 
@@ -16,7 +16,7 @@ static inline void durations_add(struct durations *durations, uint64_t duration_
     static const uint64_t bounds_us[] = {HENGE_DURATION_BOUNDS_US};
     _Static_assert(sizeof(bounds_us) / sizeof(bounds_us[0]) == HENGE_DURATION_BUCKETS - 1,
                    "the last bucket has no bound");
-    uint64_t bucket = 0; /* all bounds are compared: no branch can be predicted wrongly */
+    uint64_t bucket = 0; /* comparing with all bounds avoids branch mispredictions */
     for (uint32_t i = 0; i < HENGE_DURATION_BUCKETS - 1; i++) {
         bucket += duration_ns > bounds_us[i] * NS_PER_US;
     }

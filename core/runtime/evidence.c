@@ -134,9 +134,9 @@ static void series_extend(const struct evidence *evidence, _Atomic uint64_t *tab
         return;
     }
     const uint64_t tick = tick_of(evidence);
-    const uint64_t head =
+    const uint64_t prefix =
         entry != 0 ? entry >> TICK_BITS : (slot + UINT64_C(1)) << TICK_BITS | tick;
-    entry_replace(link, entry, head << TICK_BITS | tick);
+    entry_replace(link, entry, prefix << TICK_BITS | tick);
 }
 
 static struct failing_link series_read(const struct evidence *evidence, _Atomic uint64_t *link) {

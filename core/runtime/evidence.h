@@ -61,7 +61,7 @@ static inline bool evidence_is_watched(const struct evidence *evidence) {
 
 void evidence_init(struct evidence *evidence, const struct runtime_clock *clock, uint32_t stall_ms);
 void evidence_deinit(struct evidence *evidence, struct memory *memory);
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 struct henge_watchdog *evidence_add_watchdog(struct evidence *evidence, struct memory *memory);
 /* The first of the application's watchdogs, including destroyed ones, which are idle. */
 struct henge_watchdog *evidence_watchdogs(const struct evidence *evidence);

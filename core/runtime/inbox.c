@@ -64,13 +64,13 @@ bool inboxes_are_open(const struct inboxes *inboxes) {
     return false;
 }
 
-/* The descriptor stays open until the node ends: a thread of the runtime may be about to write it.
- */
+/* The descriptor stays open until the node is freed, because a runtime thread may be about to write
+ * it. */
 struct inbox *inbox_open(struct inboxes *inboxes) {
     for (uint32_t index = 0; index < INBOXES_MAX; index++) {
         struct inbox *inbox = &inboxes->all[index];
         uint32_t free_state = INBOX_FREE;
-        /* Acquire: pairs with inbox_close, of the last owner. */
+        /* Acquire: pairs with the previous owner's inbox_close. */
         if (!atomic_compare_exchange_strong_explicit(&inbox->state, &free_state, INBOX_CHANGING,
                                                      memory_order_acquire, memory_order_relaxed)) {
             continue;
@@ -84,7 +84,7 @@ struct inbox *inbox_open(struct inboxes *inboxes) {
             inbox->owner_id = (uint16_t)index;
         }
         const bool is_open = inbox->all != NULL;
-        /* Release: pairs with inboxes_tell, which uses the descriptor. */
+        /* Release: pairs with inboxes_notify, which uses the descriptor. */
         atomic_store_explicit(&inbox->state, is_open ? INBOX_CLIENT : INBOX_FREE,
                               memory_order_release);
         return is_open ? inbox : NULL;
@@ -102,9 +102,9 @@ void inbox_set_open_count(struct inbox *inbox, uint32_t count) {
     atomic_store_explicit(&inbox->open_count, count, memory_order_relaxed);
 }
 
-/* Either the io thread sees that the inbox is closed and discards its connection, or its
- * connection is seen here: both stores are followed by a load of what the other side has stored, in
- * the single order of sequentially consistent operations. */
+/* Either the io thread sees that the inbox is closed and discards its connection, or the connection
+ * is seen here. Each side stores and then loads what the other stores, and all four operations are
+ * sequentially consistent. */
 void inbox_close(struct inbox *inbox, struct transport *transport) {
     atomic_store_explicit(&inbox->state, INBOX_CHANGING, memory_order_seq_cst);
     discard_all(inbox, transport);
@@ -155,7 +155,7 @@ static bool has_capacity(const struct inbox *inbox) {
            atomic_load_explicit(&inbox->pending_max, memory_order_relaxed);
 }
 
-/* Inboxes are chosen by lowest rank: in turn, but those of full messengers last. A full one is
+/* The inbox with the lowest rank is chosen: round-robin, with full messengers last. A full one is
  * still eligible, because it may have closed a connection by the time it polls. */
 static uint64_t rank_of(const struct inbox *inbox) {
     const bool is_full = atomic_load_explicit(&inbox->pending_count, memory_order_relaxed) +
@@ -164,8 +164,8 @@ static uint64_t rank_of(const struct inbox *inbox) {
     return (uint64_t)is_full << 63 | inbox->last_given;
 }
 
-/* The inbox that the client asks for, or else the one with the lowest rank. NULL: none can take the
- * connection. */
+/* Returns the inbox that the client asks for, or else the one with the lowest rank, or NULL if none
+ * can take the connection. */
 static struct inbox *choose(struct inboxes *inboxes, uint32_t service, uint32_t wanted) {
     struct inbox *chosen = NULL;
     for (uint32_t index = 0; index < INBOXES_MAX; index++) {
@@ -207,31 +207,31 @@ bool inboxes_give(struct inboxes *inboxes, struct transport *transport,
     return true;
 }
 
-/* Acquire: pairs with inboxes_tell. The view that the news are about is seen after this. */
+/* Acquire: pairs with inbox_notify, so that the view that caused the notification is visible. */
 void inbox_read_news(struct inbox *inbox) {
-    if (atomic_load_explicit(&inbox->has_news, memory_order_relaxed) != 0) {
-        (void)atomic_exchange_explicit(&inbox->has_news, 0, memory_order_acquire);
+    if (atomic_load_explicit(&inbox->is_notified, memory_order_relaxed) != 0) {
+        (void)atomic_exchange_explicit(&inbox->is_notified, 0, memory_order_acquire);
     }
 }
 
 bool inbox_has_work(const struct inbox *inbox) {
     return atomic_load_explicit(&inbox->pending, memory_order_relaxed) != NULL ||
-           atomic_load_explicit(&inbox->has_news, memory_order_relaxed) != 0;
+           atomic_load_explicit(&inbox->is_notified, memory_order_relaxed) != 0;
 }
 
-/* Release: pairs with the owner's exchange, which is followed by a look at the view. */
-void inbox_tell(struct inbox *inbox) {
-    if (atomic_exchange_explicit(&inbox->has_news, 1, memory_order_acq_rel) == 0) {
+/* Release: pairs with the owner's exchange, after which it reads the view. */
+void inbox_notify(struct inbox *inbox) {
+    if (atomic_exchange_explicit(&inbox->is_notified, 1, memory_order_acq_rel) == 0) {
         wake(inbox);
     }
 }
 
-void inboxes_tell(struct inboxes *inboxes) {
+void inboxes_notify(struct inboxes *inboxes) {
     for (uint32_t index = 0; index < INBOXES_MAX; index++) {
         struct inbox *inbox = &inboxes->all[index];
         const uint32_t state = atomic_load_explicit(&inbox->state, memory_order_acquire);
         if (state == INBOX_CLIENT || state == INBOX_SERVER) {
-            inbox_tell(inbox);
+            inbox_notify(inbox);
         }
     }
 }

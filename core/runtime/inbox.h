@@ -1,14 +1,14 @@
-/* core/runtime/inbox.h - what the runtime's threads leave for the messengers of a node: connections
- * from other members, and news that members have changed.
+/* core/runtime/inbox.h - what the runtime's threads hand to a node's messengers: incoming
+ * connections, and notifications that members have changed.
  *
- * The io thread accepts a connection and reads its first frame. If that is an authentic hello to
- * a messenger, the io thread puts the connection into an inbox and wakes its owner. From then on
- * the io thread has nothing to do with it.
+ * The io thread accepts a connection and reads its first frame. If that is an authentic hello for a
+ * messenger, the io thread puts the connection in an inbox and wakes its owner. It does not touch
+ * the connection again.
  *
  * An inbox belongs to its node and outlives its messengers, so the runtime's threads may write to
  * it at any time. Pending connections are on a lock-free stack, and the thread that exchanges the
- * stack for NULL owns all of them. So nothing is left behind when a messenger is destroyed in the
- * middle of a hand-over, and no thread waits. */
+ * stack for NULL owns all of them. Nothing leaks if a messenger is destroyed during a handover, and
+ * no thread waits. */
 #ifndef CORE_RUNTIME_INBOX_H
 #define CORE_RUNTIME_INBOX_H
 
@@ -24,38 +24,38 @@ enum { INBOXES_MAX = 192, INBOX_OWNER_STRIDE = 256, HELLO_BYTES_MAX = 128 };
 /* A connection whose hello has been received, and nothing else. */
 struct inbox_connection {
     struct inbox_connection *next;
-    /* The socket, for a transport of the messenger's own. -1: the messenger uses the runtime's
-     * transport, where the connection is this stream. */
+    /* The socket, for the messenger's dedicated transport. If it is -1, the messenger shares the
+     * runtime's transport, and the connection is `stream`. */
     int descriptor;
     uint32_t stream;
     struct henge_address peer;
     uint64_t destination_generation; /* the hello is for this generation */
-    uint8_t key_id;                  /* under which it came */
+    uint8_t key_id;                  /* the key that encrypted it */
     uint32_t hello_bytes;
     uint8_t hello[HELLO_BYTES_MAX]; /* its payload: services/messenger/message.h */
 };
 
-/* CHANGING: its owner opens or closes it. */
+/* CHANGING: its owner is opening or closing it. */
 enum inbox_state { INBOX_FREE = 0, INBOX_CHANGING, INBOX_CLIENT, INBOX_SERVER };
 
 struct inbox {
     _Atomic uint32_t state; /* enum inbox_state; only a SERVER gets connections */
-    /* Of a SERVER; stored before its state. */
+    /* Valid for a SERVER, and stored before its state. */
     _Atomic uint32_t service;
     _Atomic uint32_t pending_max;
     _Atomic(struct inbox_connection *) pending; /* newest first */
     _Atomic uint32_t pending_count;
     _Atomic uint32_t open_count; /* the owner's connections, which also count against pending_max */
-    uint64_t last_given;         /* io thread: the number of its last connection */
-    /* Members may have gone. Set by the gossip thread, reset by the owner. */
-    _Atomic uint32_t has_news;
+    uint64_t last_given;         /* io thread: the sequence number of its last connection */
+    /* Members may have gone. Set by the gossip thread, and cleared by the owner. */
+    _Atomic uint32_t is_notified;
     /* Identifies the owner among the node's messengers: index + the stride * earlier owners. */
     uint16_t owner_id;
-    struct inboxes *all; /* NULL: the inbox was never open, and its memory never written */
+    struct inboxes *all; /* NULL: the inbox has never been opened, so its memory is untouched */
     int wake_descriptor; /* an eventfd; -1 with `threads = 0` */
 };
 
-/* Of one node; NULL until its first messenger. */
+/* A node's inboxes, created with its first messenger. */
 struct inboxes {
     struct inbox all[INBOXES_MAX];
     uint64_t given; /* io thread: counts connections */
@@ -63,44 +63,46 @@ struct inboxes {
     bool *wake_flag; /* with `threads = 0`: set instead of writing to a descriptor */
 };
 
-/* Closes a connection, which makes the client try again. The transport is the runtime's. */
+/* Closes a connection, which makes the client retry. The transport is the runtime's. */
 void inbox_connection_discard(struct transport *transport,
                               const struct inbox_connection *connection);
-/* The same, but first tells the client that it is refused (services/messenger/message.h). */
+/* The same, but first sends the client a refusal (services/messenger/message.h). */
 void inbox_connection_refuse(struct transport *transport,
                              const struct inbox_connection *connection);
 
 /* `wake_flag` is NULL unless the runtime has `threads = 0`. */
 struct inboxes *inboxes_create(struct memory *memory, bool *wake_flag);
-/* Closes what is left in them. The runtime's threads have forgotten the node. */
+/* Closes any pending connections. The runtime's threads must no longer reference the node. */
 void inboxes_destroy(struct inboxes *inboxes, struct transport *transport, struct memory *memory);
 
-/* Does a messenger use one of them? */
+/* Returns whether a messenger is using any of them. */
 bool inboxes_are_open(const struct inboxes *inboxes);
 
-/* Application threads. NULL: all are in use, or there is no descriptor. */
+/* Application threads. Returns NULL if all are in use, or if no descriptor is available. */
 struct inbox *inbox_open(struct inboxes *inboxes);
-/* The owner. From now on the inbox gets the connections for this service. */
+/* The owner. Starts receiving the connections for this service. */
 void inbox_serve(struct inbox *inbox, uint16_t service, uint32_t pending_max);
 /* The owner, whenever it opens or closes a connection. */
 void inbox_set_open_count(struct inbox *inbox, uint32_t count);
-/* Connections that have not been taken are closed. */
+/* Closes any pending connections. */
 void inbox_close(struct inbox *inbox, struct transport *transport);
-/* The owner, before it looks at the view: later news wake it again. */
+/* The owner calls this before reading the view, so that later notifications wake it again. */
 void inbox_read_news(struct inbox *inbox);
 /* The owner. Returns the pending connections as a list, oldest first, or NULL. */
 struct inbox_connection *inbox_take_all(struct inbox *inbox);
 /* Frees the first element of such a list and returns the rest. */
 struct inbox_connection *inbox_release(struct inbox *inbox, struct inbox_connection *connection);
 
-/* Io thread. False: no messenger takes it, and it stays the caller's. */
+/* Io thread. Returns false if no messenger accepts the connection, which the caller then still
+ * owns. */
 bool inboxes_give(struct inboxes *inboxes, struct transport *transport,
                   const struct inbox_connection *connection);
-/* Gossip thread. Wakes all owners, or one, unless it has been told and has not looked yet. */
-void inboxes_tell(struct inboxes *inboxes);
-void inbox_tell(struct inbox *inbox);
-/* The owner. True if connections are pending, or news have come since inbox_read_news. The wake-up
- * is edge-triggered and any turn of the transport consumes it, so check this after the turn. */
+/* Gossip thread. Wakes all owners, or one, unless a notification is already pending. */
+void inboxes_notify(struct inboxes *inboxes);
+void inbox_notify(struct inbox *inbox);
+/* The owner. Returns true if connections are pending, or there has been a notification since
+ * inbox_clear_notification. The wake-up is edge-triggered and any poll of the transport consumes
+ * it, so check this after polling. */
 bool inbox_has_work(const struct inbox *inbox);
 
 #endif

@@ -34,41 +34,40 @@ uint64_t admission_bytes_max(uint32_t members_max) {
 
 /* Receiving. */
 
-/* With the address goes a generation. The role that gets the packet checks that. */
+/* An address needs a generation, which the role that receives the packet checks. */
 static bool is_named(const struct admission *admission, const struct seal_envelope *envelope) {
     return envelope->receiver == admission->run.tag ||
            (envelope->receiver == admission->address_tag && envelope->generation != 0);
 }
 
-enum admission_verdict admission_judge(struct admission *admission,
-                                       const struct seal_opened *opened, bool is_frame,
-                                       uint64_t own_counter) {
+enum admission_result admission_check(struct admission *admission, const struct seal_opened *opened,
+                                      bool is_frame, uint64_t own_counter) {
     const struct seal_envelope *envelope = &opened->envelope;
-    /* Without a key anybody can make new packets. */
+    /* Without encryption, anyone can forge new packets, so there is nothing to protect. */
     if (envelope->key_id == 0) {
         return ADMISSION_ACCEPTED;
     }
     if (envelope->run == 0) {
         return admission->is_strict ? ADMISSION_OLD_VERSION : ADMISSION_UNPROTECTED;
     }
-    const bool is_for_anybody =
+    const bool is_unaddressed =
         envelope->receiver == 0 && envelope->channel == CHANNEL_GOSSIP && !is_frame;
-    if (!is_for_anybody && !is_named(admission, envelope)) {
+    if (!is_unaddressed && !is_named(admission, envelope)) {
         return ADMISSION_MISDIRECTED;
     }
-    /* A node hears itself only when it is among its own seeds, and then at once. */
+    /* A node receives its own packets only if it is among its seeds, and then without delay. */
     if (seal_run_tag(envelope->run) == admission->run.tag &&
         opened->counter + CHALLENGE_NS < own_counter) {
         return ADMISSION_REPLAYED;
     }
-    /* Also of a packet for anybody, so that it gets one challenge and no more. */
-    const enum replay_result verdict = replay_window_take(
+    /* This includes unaddressed packets, so that each gets only one challenge. */
+    const enum replay_result replay = replay_window_take(
         &admission->window, envelope->run | (is_frame ? SENDER_OF_STREAMS : 0), opened->counter);
-    if (verdict != REPLAY_NEW) {
-        return verdict == REPLAY_SEEN ? ADMISSION_REPLAYED : ADMISSION_NO_MEMORY;
+    if (replay != REPLAY_NEW) {
+        return replay == REPLAY_SEEN ? ADMISSION_REPLAYED : ADMISSION_NO_MEMORY;
     }
     if (envelope->channel != CHANNEL_CHALLENGE || is_frame) {
-        return is_for_anybody ? ADMISSION_CHALLENGE : ADMISSION_ACCEPTED;
+        return is_unaddressed ? ADMISSION_CHALLENGE : ADMISSION_ACCEPTED;
     }
     /* An old packet may have been replayed to the challenger. */
     return envelope->generation + CHALLENGE_NS >= own_counter ? ADMISSION_REPEAT : ADMISSION_LATE;
@@ -89,21 +88,22 @@ void heard_runs_note(struct heard_runs *heard, const struct buffer *buffer, uint
     struct bytes_reader reader =
         bytes_reader_of(buffer->packet + SEAL_HEADER_BYTES, buffer->payload_bytes);
     struct message_header head;
-    /* The head in a challenge is that of its receiver. */
-    const bool has_head =
+    /* The message header in a challenge is the receiver's own. */
+    const bool has_header =
         buffer->channel != CHANNEL_CHALLENGE && message_header_get(&reader, &head);
     const uint32_t address_tag = seal_address_tag(&buffer->peer);
     struct heard_run *run = &heard->cells[address_tag % HEARD_RUNS];
     if (run->address_tag != address_tag || run->run_tag != buffer->run_tag) {
         *run = (struct heard_run){.address_tag = address_tag, .run_tag = buffer->run_tag};
     }
-    run->generation = has_head ? head.source_generation : run->generation;
+    run->generation = has_header ? head.source_generation : run->generation;
     run->until_ns = now_ns + HEARD_NS;
 }
 
 /* Sending. */
 
-/* The run comes first: a node does not know its name in an address that it does not advertise. */
+/* Prefer the run ID, because a node does not recognize an address tag that it does not
+ * advertise. */
 uint32_t admission_receiver(const struct heard_runs *heard, const struct henge_address *address,
                             uint64_t generation, uint64_t now_ns) {
     const uint32_t address_tag = seal_address_tag(address);
@@ -119,15 +119,17 @@ uint32_t admission_receiver(const struct heard_runs *heard, const struct henge_a
 
 uint32_t admission_receiver_of(const struct admission *admission, const struct heard_runs *heard,
                                const struct buffer *buffer, uint64_t now_ns) {
-    /* A NOT_ME ends a member at once. So only the process at the address may be able to answer a
-     * PING, whatever was heard from there: source addresses can be forged. */
+    /* A NOT_ME declares a member dead immediately. Only the process at the address may therefore be
+     * able to answer a PING, whatever was heard from there, since source addresses can be
+     * forged. */
     if (buffer->channel == CHANNEL_DETECTOR && buffer->packet[SEAL_HEADER_BYTES] == MESSAGE_PING) {
         return seal_address_tag(&buffer->peer);
     }
     if (buffer->run_tag != 0) {
         return buffer->run_tag;
     }
-    /* With verify_members silence ends a member. The challenge shows who is at the address now. */
+    /* With verify_members, silence gets a member declared dead. The challenge shows who is at the
+     * address now. */
     if (admission->run.is_private && buffer->channel == CHANNEL_GOSSIP &&
         buffer->packet[SEAL_HEADER_BYTES] == MESSAGE_IDENTITY_QUERY) {
         return 0;

@@ -1,15 +1,15 @@
 /* core/runtime/io_admission.h - replay protection: which authentic packets a node accepts, and how
- * its own packets name their receivers. Io thread only. docs/protocol.md has the bytes.
+ * its own packets name their receivers. Io thread only. docs/protocol.md specifies the format.
  *
  * A node accepts a packet that names it and whose counter it has not seen from that sender. A
- * recording is therefore of no use: its receiver has seen it, and nobody else is named in it.
+ * recorded packet is therefore useless: its receiver has seen it, and it names no other node.
  *
- * A packet names its receiver by address and generation, which the member table has. Or it names
- * the receiver's random run id, which each packet of that node carries. A JOIN to a seed can do
- * neither. The seed returns it as a challenge, and keeps no state but the counter:
+ * A packet names its receiver either by address and generation, which are in the member table, or
+ * by the receiver's random run ID, which each of that node's packets carries. A JOIN to a seed can
+ * do neither. The seed returns it as a challenge, and keeps no state except the counter:
  *
  *     joining node                              seed
- *          |-- JOIN, for nobody, counter c ------>|
+ *          |-- JOIN, unaddressed, counter c ----->|
  *          |<- the same bytes and c, from run r --|    c is less than 2 s old, so:
  *          |-- JOIN, for run r ------------------>|    accepted */
 #ifndef CORE_RUNTIME_IO_ADMISSION_H
@@ -19,7 +19,7 @@
 #include "io/crypto/replay_window.h"
 #include "io/crypto/seal.h"
 
-/* Of one node. */
+/* Per node. */
 struct admission {
     struct seal_run run;
     uint32_t address_tag; /* of the advertised address */
@@ -29,56 +29,56 @@ struct admission {
 
 enum { HEARD_RUNS = 256 };
 
-/* The runs that were last heard from some addresses, for all nodes of a runtime. A miss costs a
- * challenge where the generation is not known. It costs the packet where the address is not the
- * advertised one; only requests that are repeated go there. Begins zeroed. */
+/* The run IDs last heard from recent addresses, shared by all nodes of a runtime. A miss costs a
+ * challenge if the generation is unknown. It costs the packet if the address is not the advertised
+ * one, but only requests that are retried go to such addresses. Starts zeroed. */
 struct heard_runs {
     struct heard_run {
         uint32_t address_tag, run_tag;
         uint64_t generation;
-        uint64_t until_ns; /* then another process may have the address */
+        uint64_t until_ns; /* after this, another process may have the address */
     } cells[HEARD_RUNS];
 };
 
 /* `address` is the advertised one. Allocates nothing. */
 void admission_init(struct admission *admission, const struct henge_config *config,
                     const struct henge_address *address, struct memory *memory);
-/* Any thread, when the io thread has done with the node. Also of one that is all zero. */
+/* Any thread, once the io thread is done with the node. It also accepts a zeroed struct. */
 void admission_deinit(struct admission *admission);
 uint64_t admission_bytes_max(uint32_t members_max);
 
-enum admission_verdict {
+enum admission_result {
     ADMISSION_ACCEPTED = 0,
-    ADMISSION_UNPROTECTED, /* accepted, of a version without replay protection */
+    ADMISSION_UNPROTECTED, /* accepted, from a version without replay protection */
     ADMISSION_CHALLENGE,   /* to be returned to its sender as a challenge */
-    ADMISSION_REPEAT,      /* a challenge: its message is to be sent again */
-    ADMISSION_LATE,        /* a challenge of an old packet: it only tells the challenger's run */
-    ADMISSION_REPLAYED,    /* from here on the packet is refused */
+    ADMISSION_REPEAT,      /* a challenge: resend its message */
+    ADMISSION_LATE,     /* a challenge of an old packet, which only reveals the challenger's run */
+    ADMISSION_REPLAYED, /* this and the following results reject the packet */
     ADMISSION_MISDIRECTED,
     ADMISSION_OLD_VERSION,
     ADMISSION_NO_MEMORY
 };
 
-static inline bool admission_is_new(enum admission_verdict verdict) {
-    return verdict < ADMISSION_REPLAYED;
+static inline bool admission_is_new(enum admission_result result) {
+    return result < ADMISSION_REPLAYED;
 }
 
-/* Judges an authentic datagram, or a frame of a request. `own_counter` is that of a packet which
- * this runtime would send now. */
-enum admission_verdict admission_judge(struct admission *admission,
-                                       const struct seal_opened *opened, bool is_frame,
-                                       uint64_t own_counter);
+/* Checks an authentic datagram, or a frame of a request. `own_counter` is the counter that this
+ * runtime would put in a packet now. */
+enum admission_result admission_check(struct admission *admission, const struct seal_opened *opened,
+                                      bool is_frame, uint64_t own_counter);
 
 /* A LOCATE on a stream is accepted whichever receiver it names, since its sender cannot know who is
- * behind a load balancer, and it changes nothing. Returns what to judge in place of `opened`. */
+ * behind a load balancer, and it changes nothing. Returns what to check in place of `opened`. */
 struct seal_opened admission_readdress(const struct admission *admission,
                                        const struct buffer *buffer,
                                        const struct seal_opened *opened);
 
-/* After a datagram was found to be new. */
+/* Call it for each datagram that is not a replay. */
 void heard_runs_note(struct heard_runs *heard, const struct buffer *buffer, uint64_t now_ns);
 
-/* How a packet to this incarnation at this address names it. 0: it cannot. */
+/* Returns the receiver tag for a packet to this generation at this address, or 0 if there is
+ * none. */
 uint32_t admission_receiver(const struct heard_runs *heard, const struct henge_address *address,
                             uint64_t generation, uint64_t now_ns);
 /* The same for a datagram that is about to be sealed. */

@@ -75,7 +75,7 @@ void maintenance_collect(struct gossip_node *gossip, struct node_facts *facts) {
     facts->installed = installed_copy(gossip, facts->installed_written);
 }
 
-/* Hands the gossip thread what the resolver found, and asks what the files are to say. */
+/* Passes the resolved seeds to the gossip thread, and collects the state to save. */
 static enum henge_status ask(struct henge_node *node, const struct henge_address *seeds,
                              size_t seeds_count, struct node_facts *facts_out) {
     struct control control = {
@@ -83,17 +83,17 @@ static enum henge_status ask(struct henge_node *node, const struct henge_address
     return node_control(node, &control);
 }
 
-/* Not after the runtime has stopped: in a forked child, a lock that a thread of the parent held is
- * never released. */
+/* Do not call this after the runtime has stopped: in a forked child, a lock held by one of the
+ * parent's threads is never released. */
 static enum henge_status maintain(struct henge_node *node, bool is_last) {
     struct node_files *files = &node->files;
     struct henge_address seeds[HENGE_SEEDS_MAX];
     struct node_facts facts = {.peers_count = 0};
-    const size_t seeds_count = is_last ? 0 : seed_names_again(node, seeds);
+    const size_t seeds_count = is_last ? 0 : seed_names_refresh(node, seeds);
     if (!has_files(node)) {
         return seeds_count == 0 ? HENGE_OK : ask(node, seeds, seeds_count, &facts);
     }
-    program_lock(&files->lock);
+    app_loop_lock(&files->lock);
     const struct ring_id written =
         files->installed != NULL ? files->installed->id : (struct ring_id){0};
     facts.installed_written = &written;
@@ -115,7 +115,7 @@ enum henge_status maintenance_keep_ring_settings(struct henge_node *node) {
     if (!control_is_open(&node->runtime->controls)) {
         return HENGE_STOPPED;
     }
-    program_lock(&files->lock);
+    app_loop_lock(&files->lock);
     enum henge_status status = ask(node, facts.peers, 0, &facts);
     if (status == HENGE_OK) {
         status = node_files_keep_ring(files, &facts);
@@ -137,12 +137,12 @@ enum henge_status maintenance_keep_keys(struct henge_node *node) {
     if (!has_files(node)) {
         return HENGE_OK;
     }
-    program_lock(&node->files.lock);
+    app_loop_lock(&node->files.lock);
     const enum henge_status status = node_files_keep_keys(&node->files);
     pthread_mutex_unlock(&node->files.lock);
     return status;
 }
 
 void maintenance_finish(struct henge_node *node) {
-    (void)maintenance_write(node); /* what cannot be written is logged */
+    (void)maintenance_write(node); /* write failures are logged */
 }

@@ -1,19 +1,19 @@
-/* core/runtime/maintenance.h - periodic work of a node that blocks, so its own threads must not do
- * it: resolving the names of seeds again, and writing the files of data_dir. The maintenance
- * thread (core/api/node_maintain.h) or a caller of henge_node_maintain does it, and asks the gossip
- * thread by a control call. */
+/* core/runtime/maintenance.h - a node's periodic blocking work, which its event loops must not do:
+ * re-resolving seed names and writing the files in data_dir. It runs on the maintenance thread
+ * (core/api/node_maintain.h) or in a caller of henge_node_maintain, and reaches the gossip thread
+ * through control calls. */
 #ifndef CORE_RUNTIME_MAINTENANCE_H
 #define CORE_RUNTIME_MAINTENANCE_H
 
 #include "core/runtime/runtime_internal.h"
 
-/* When a node is created: opens its files and sets its first generation, above all earlier ones. */
+/* At node creation: opens its files, and sets its first generation above all earlier ones. */
 void maintenance_open(struct henge_node *node);
-/* When a node is created: the members that it knew before. */
+/* At node creation: returns the members that it knew before the restart. */
 uint32_t maintenance_peers(struct henge_node *node, struct henge_address peers_out[PEERS_FILE_MAX]);
-/* Gossip thread, when the node begins: installs the ring that it had before. */
+/* Gossip thread, at node creation: reinstalls the ring that was saved. */
 void maintenance_install(struct henge_node *node, uint64_t now_ns);
-/* Gossip thread: what the files are to say. */
+/* Gossip thread: collects the state to save in the files. */
 void maintenance_collect(struct gossip_node *gossip, struct node_facts *facts);
 /* Resolves seed names again and writes the files that are due. One thread at a time. */
 enum henge_status maintenance_run(struct henge_node *node);
@@ -24,11 +24,11 @@ static inline void maintenance_request(struct henge_runtime *runtime) {
 }
 /* Saves the current weight and ring state, so that they survive a restart. */
 enum henge_status maintenance_keep_ring_settings(struct henge_node *node);
-/* Writes all that has changed, at once. Does nothing without a data_dir. */
+/* Immediately writes everything that has changed. Does nothing without a data_dir. */
 enum henge_status maintenance_write(struct henge_node *node);
 /* Before the node is destroyed: writes the files once more. */
 void maintenance_finish(struct henge_node *node);
-/* Writes the keys, if they have changed. The runtime runs. */
+/* Writes the keys, if they have changed. The runtime must be running. */
 enum henge_status maintenance_keep_keys(struct henge_node *node);
 
 #endif

@@ -2,7 +2,7 @@
 #include "core/runtime/node_event.h"
 #include <stdio.h>
 
-void node_event_tell(struct henge_node *node, enum henge_event_type type, enum henge_status result,
+void node_event_emit(struct henge_node *node, enum henge_event_type type, enum henge_status result,
                      uint64_t now_ns) {
     struct gossip_node *gossip = node->gossip;
     const struct member *self = membership_member(gossip->membership, 0);

@@ -7,13 +7,13 @@
 
 enum {
     LAN_ROUND_TRIP_MS =
-        250, /* above, the LAN preset has no room for a second ping in its timeout */
+        250, /* above this, a second ping does not fit in the LAN preset's timeout */
     JOIN_REPORT_BYTES = 512
 };
 
-/* The membership of this node. */
+/* This node's membership. */
 
-static void tell_full(struct node_log *log, const struct gossip_node *node, uint64_t now_ns) {
+static void log_table_full(struct node_log *log, const struct gossip_node *node, uint64_t now_ns) {
     const uint64_t refused = gossip_node_membership(node).members_refused;
     const bool is_new = refused != log->members_refused;
     uint32_t withheld;
@@ -26,9 +26,9 @@ static void tell_full(struct node_log *log, const struct gossip_node *node, uint
     }
 }
 
-/* Two nodes were given different rings as one version. */
-static void tell_ring_conflict(struct node_log *log, const struct gossip_node *node,
-                               uint64_t now_ns) {
+/* Two nodes were given different rings with the same version. */
+static void log_ring_conflict(struct node_log *log, const struct gossip_node *node,
+                              uint64_t now_ns) {
     const uint64_t conflicts = gossip_node_membership(node).ring_conflicts;
     const struct installed_ring *ring = membership_installed_ring(node->membership);
     uint32_t withheld;
@@ -78,7 +78,7 @@ static void log_topology_problem(struct node_log *log, const struct gossip_node 
     }
 }
 
-static void tell_ring_refused(struct node_log *log, const struct gossip_node *node) {
+static void log_ring_refused(struct node_log *log, const struct gossip_node *node) {
     if (log->is_ring_refused == node->is_ring_refused) {
         return;
     }
@@ -93,7 +93,7 @@ static void tell_ring_refused(struct node_log *log, const struct gossip_node *no
     }
 }
 
-static void tell_evicted(const struct node_log *log, const struct gossip_node *node) {
+static void log_evicted(const struct node_log *log, const struct gossip_node *node) {
     const char *by = NULL;
     if (node->evicted_by < membership_slots(node->membership)) {
         const struct record *record = membership_member(node->membership, node->evicted_by)->record;
@@ -106,8 +106,8 @@ static void tell_evicted(const struct node_log *log, const struct gossip_node *n
               log->config->name, by != NULL ? " on " : "", by != NULL ? by : "");
 }
 
-static void tell_eviction_undone(struct node_log *log, const struct gossip_node *node,
-                                 uint64_t now_ns) {
+static void log_eviction_undone(struct node_log *log, const struct gossip_node *node,
+                                uint64_t now_ns) {
     uint64_t evictor;
     uint32_t withheld;
     const uint64_t generation = membership_eviction_undone(node->membership, &evictor);
@@ -128,7 +128,7 @@ static void tell_eviction_undone(struct node_log *log, const struct gossip_node 
     }
 }
 
-static void tell_dispute(struct node_log *log, const struct gossip_node *node, uint64_t now_ns) {
+static void log_dispute(struct node_log *log, const struct gossip_node *node, uint64_t now_ns) {
     const uint64_t disputes = gossip_node_membership(node).name_disputes;
     uint32_t withheld;
     if (disputes == log->name_disputes) {
@@ -143,7 +143,7 @@ static void tell_dispute(struct node_log *log, const struct gossip_node *node, u
     }
 }
 
-static void tell_name_taken(const struct node_log *log, const struct gossip_node *node) {
+static void log_name_taken(const struct node_log *log, const struct gossip_node *node) {
     char address[HENGE_ADDRESS_TEXT_BYTES];
     log_write(log->log, HENGE_LOG_ERROR,
               "%s: name conflict: another process at %s has this name, so this node is no longer "
@@ -151,23 +151,23 @@ static void tell_name_taken(const struct node_log *log, const struct gossip_node
               log->config->name, henge_address_format(&node->name_taken_at, address));
 }
 
-/* What ends a node's part in its cluster, though its owner has not asked for it. */
-static void tell_silent(struct node_log *log, const struct gossip_node *node) {
+/* Logs why a node has involuntarily dropped out of its cluster. */
+static void log_silent(struct node_log *log, const struct gossip_node *node) {
     if (log->is_silent == node->is_silent) {
         return;
     }
     log->is_silent = node->is_silent;
     if (node->is_silent && node->is_evicted) {
-        tell_evicted(log, node);
+        log_evicted(log, node);
     } else if (node->is_silent) {
-        tell_name_taken(log, node);
+        log_name_taken(log, node);
     }
 }
 
-/* The network around it. */
+/* The network. */
 
-static void tell_self_unreachable(struct node_log *log, const struct gossip_node *node,
-                                  uint64_t now_ns) {
+static void log_self_unreachable(struct node_log *log, const struct gossip_node *node,
+                                 uint64_t now_ns) {
     const bool is_reachable = membership_is_self_reachable(node->membership);
     char address[HENGE_ADDRESS_TEXT_BYTES];
     uint32_t withheld = 0;
@@ -208,15 +208,15 @@ static void log_merge(struct node_log *log, const struct gossip_node *node, uint
 }
 
 void node_log_step(struct node_log *log, const struct gossip_node *node, uint64_t now_ns) {
-    tell_full(log, node, now_ns);
-    tell_ring_refused(log, node);
-    tell_ring_conflict(log, node, now_ns);
+    log_table_full(log, node, now_ns);
+    log_ring_refused(log, node);
+    log_ring_conflict(log, node, now_ns);
     log_topology_problem(log, node, now_ns);
-    tell_silent(log, node);
-    tell_eviction_undone(log, node, now_ns);
-    tell_dispute(log, node, now_ns);
+    log_silent(log, node);
+    log_eviction_undone(log, node, now_ns);
+    log_dispute(log, node, now_ns);
     log_merge(log, node, now_ns);
-    tell_self_unreachable(log, node, now_ns);
+    log_self_unreachable(log, node, now_ns);
 }
 
 static struct log_pace *pace_of_peer(struct node_log *log, uint64_t name_hash, uint64_t now_ns) {
@@ -224,18 +224,18 @@ static struct log_pace *pace_of_peer(struct node_log *log, uint64_t name_hash, u
     for (uint32_t i = 0; i < NODE_LOG_PEERS; i++) {
         struct node_log_peer *peer = &log->peers[i];
         if (peer->name_hash == name_hash) {
-            peer->told_ns = now_ns;
+            peer->logged_ns = now_ns;
             return &peer->pace;
         }
-        if (peer->told_ns < oldest->told_ns) {
+        if (peer->logged_ns < oldest->logged_ns) {
             oldest = peer;
         }
     }
-    *oldest = (struct node_log_peer){.name_hash = name_hash, .told_ns = now_ns};
+    *oldest = (struct node_log_peer){.name_hash = name_hash, .logged_ns = now_ns};
     return &oldest->pace;
 }
 
-static void tell_unreachable(struct node_log *log, const struct record *record, uint64_t now_ns) {
+static void log_unreachable(struct node_log *log, const struct record *record, uint64_t now_ns) {
     struct log_pace *pace = pace_of_peer(log, record->name_hash, now_ns);
     char address[HENGE_ADDRESS_TEXT_BYTES];
     uint32_t withheld = 0;
@@ -248,8 +248,8 @@ static void tell_unreachable(struct node_log *log, const struct record *record, 
     }
 }
 
-static void tell_far(struct node_log *log, const struct record *record, uint32_t round_trip_ms,
-                     uint64_t now_ns) {
+static void log_far(struct node_log *log, const struct record *record, uint32_t round_trip_ms,
+                    uint64_t now_ns) {
     const enum henge_preset preset = log->config->preset;
     uint32_t withheld = 0;
     if (preset == HENGE_PRESET_WAN || !log_pace_is_due(&log->far, "far", now_ns, &withheld)) {
@@ -275,17 +275,16 @@ void node_log_detector_message(struct node_log *log, const struct gossip_node *n
         return;
     }
     if (is_unreachable) {
-        tell_unreachable(log, member->record, now_ns);
+        log_unreachable(log, member->record, now_ns);
     } else {
-        tell_far(log, member->record, report->number, now_ns);
+        log_far(log, member->record, report->number, now_ns);
     }
 }
 
 /* Joining. */
 
-/* How each seed has failed, and what to do about it. */
-static void tell_seeds(const struct node_log *log, const struct gossip_node *node,
-                       bool is_refused) {
+/* Logs how each seed has failed, and what to do about it. */
+static void log_seeds(const struct node_log *log, const struct gossip_node *node, bool is_refused) {
     const char *reason = membership_join_reason(node->membership);
     const bool is_joined = counter_get(&node->counters.is_joined) != 0;
     char report[JOIN_REPORT_BYTES];
@@ -298,11 +297,11 @@ static void tell_seeds(const struct node_log *log, const struct gossip_node *nod
     }
 }
 
-/* A daemon whose seeds are down tries every two seconds. So the seeds are logged when one of them
- * fails in a way that is new, and after that one line at growing intervals. */
+/* A daemon whose seeds are down retries every two seconds. The seeds are therefore logged only when
+ * one of them fails in a new way, followed by a single line at growing intervals. */
 void node_log_not_joined(struct node_log *log, const struct gossip_node *node, bool is_refused,
                          uint64_t now_ns) {
-    const uint32_t told = log->join_outcomes;
+    const uint32_t logged = log->join_outcomes;
     char outcomes[16];
     char report[JOIN_REPORT_BYTES] = "";
     uint32_t withheld;
@@ -311,8 +310,8 @@ void node_log_not_joined(struct node_log *log, const struct gossip_node *node, b
     if (!log_pace_is_due(&log->join, outcomes, now_ns, &withheld)) {
         return;
     }
-    if (log->join_outcomes != told || withheld == 0) {
-        tell_seeds(log, node, is_refused);
+    if (log->join_outcomes != logged || withheld == 0) {
+        log_seeds(log, node, is_refused);
         return;
     }
     (void)membership_join_report(node->membership, 0, report, sizeof(report));
@@ -325,11 +324,11 @@ void node_log_joined(struct node_log *log) {
     log->join_outcomes = 0;
 }
 
-/* Refused packets. */
+/* Rejected packets. */
 
 #define LINE_COST_NS (60 * NS_PER_S)
 
-/* The entry of this address, else a blank one in place of the sender that was silent longest. */
+/* Returns the entry for this address, or else replaces the least recently heard sender. */
 static struct refused_sender *sender_find(struct refusal_log *refusals,
                                           const struct henge_address *address) {
     struct refused_sender *oldest = &refusals->senders[0];

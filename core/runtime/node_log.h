@@ -1,8 +1,7 @@
-/* core/runtime/node_log.h - what a node tells the log: that it is out of its cluster, that its
- * table or its ring is full, what is wrong with the network around it, and who sends packets that
- * it refuses.
+/* core/runtime/node_log.h - a node's log messages: that it is out of its cluster, that its table or
+ * ring is full, what is wrong with the network, and who sends the packets that it rejects.
  *
- * Each line names the remedy. It is written when the condition is new, and comes again at growing
+ * Each line names the remedy. It is written when the condition appears, and repeated at growing
  * intervals while it lasts (base/log_pace.h). No memory is allocated. */
 #ifndef CORE_RUNTIME_NODE_LOG_H
 #define CORE_RUNTIME_NODE_LOG_H
@@ -12,9 +11,9 @@
 #include "core/node/gossip_node.h"
 #include "henge/config.h"
 
-enum { NODE_LOG_PEERS = 8 }; /* unreachable ones that are told apart */
+enum { NODE_LOG_PEERS = 8 }; /* unreachable peers that are tracked individually */
 
-/* Gossip thread. Says what has been logged already. */
+/* Gossip thread. Records what has been logged so far. */
 struct node_log {
     const struct henge_log *log;
     const struct henge_config *config;
@@ -31,7 +30,7 @@ struct node_log {
     struct log_pace full, join, far, unreachable, conflict, evicted, dispute;
     struct node_log_peer {
         uint64_t name_hash;
-        uint64_t told_ns; /* the one told longest ago makes room */
+        uint64_t logged_ns; /* the least recently logged entry is replaced */
         struct log_pace pace;
     } peers[NODE_LOG_PEERS];
 };
@@ -41,19 +40,19 @@ void node_log_detector_message(struct node_log *log, const struct gossip_node *n
                                const struct role_message *message, uint64_t now_ns);
 /* After each step of the node. */
 void node_log_step(struct node_log *log, const struct gossip_node *node, uint64_t now_ns);
-/* A try to join has ended without success, or with it. */
+/* Called when a join attempt has failed or succeeded, respectively. */
 void node_log_not_joined(struct node_log *log, const struct gossip_node *node, bool is_refused,
                          uint64_t now_ns);
 void node_log_joined(struct node_log *log);
 
 enum {
-    REFUSAL_SENDERS = 16, /* remembered; a new one replaces the one that was silent longest */
+    REFUSAL_SENDERS = 16, /* tracked; a new one replaces the least recently heard */
     REFUSAL_LINES = 10
 };
 
-/* Io thread. Which host sends packets that a node refuses, and why: without it a wrong key or label
- * looks like a dead network on both sides. A flood is cheap and makes few lines: all senders
- * together get REFUSAL_LINES lines at once and one more a minute. */
+/* Io thread. Logs which host sends packets that a node rejects, and why. Without this, a wrong key
+ * or label looks like a dead network on both sides. A flood is cheap and produces few lines: all
+ * senders share a burst of REFUSAL_LINES lines, and one more per minute. */
 struct refusal_log {
     const struct henge_log *log;
     struct refused_sender {
@@ -61,11 +60,11 @@ struct refusal_log {
         uint64_t heard_ns;
         struct log_pace pace;
     } senders[REFUSAL_SENDERS];
-    uint64_t spent_until_ns; /* each line moves it on by a minute: at most REFUSAL_LINES ahead */
+    uint64_t spent_until_ns; /* each line adds a minute; at most REFUSAL_LINES minutes ahead */
 };
 
-/* `sender` with port 0 is a host whose port says nothing, as with streams. `why` completes the
- * sentence "packets from HOST are refused: ". */
+/* A `sender` with port 0 is a host whose port is meaningless, as with streams. `why` completes the
+ * sentence "dropping packets from HOST: ". */
 void refusal_log_write(struct refusal_log *refusals, const char *node_name,
                        const struct henge_address *sender, const char *why, uint64_t now_ns);
 

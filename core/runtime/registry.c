@@ -5,10 +5,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CALLS_LOOK_NS (1 * NS_PER_MS)
+#define CALLS_CHECK_NS (1 * NS_PER_MS)
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static pthread_cond_t changed = PTHREAD_COND_INITIALIZER; /* a phase, or a call has left */
+/* Signals a phase change or a returned call. */
+static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
 static struct henge_runtime *runtimes;
 _Atomic uint32_t registry_forks_count;
 
@@ -24,13 +25,14 @@ static void nodes_inherit(struct henge_runtime *runtime) {
     for (uint32_t id = 0; runtime->nodes != NULL && id < runtime->sizes.nodes; id++) {
         struct henge_node *node = atomic_load_explicit(&runtime->nodes[id], memory_order_relaxed);
         if (node != NULL) {
-            node->calls = 0; /* they were in threads that the child does not have */
+            node->calls = 0; /* they were on threads that the child does not have */
         }
     }
 }
 
 /* A runtime that had not been started can be started in the child. Any other belongs to the parent,
- * even if it had stopped: threads that the child does not have may be inside a section of it. */
+ * even if it had stopped, because threads that the child does not have may be in a read-side
+ * critical section. */
 static void fork_child(void) {
     for (struct henge_runtime *runtime = runtimes; runtime != NULL; runtime = runtime->next) {
         runtime->calls = 0;
@@ -39,12 +41,12 @@ static void fork_child(void) {
             runtime->phase = RUNTIME_STOPPED;
             runtime->is_inherited = true;
             atomic_store_explicit(&runtime->threads.stop, 1, memory_order_relaxed);
-            control_open(&runtime->controls); /* calls of the parent are not answered here */
+            control_open(&runtime->controls); /* drops the parent's calls without completing them */
             control_close(&runtime->controls, NULL);
         }
     }
     atomic_fetch_add_explicit(&registry_forks_count, 1, memory_order_relaxed);
-    changed = (pthread_cond_t)PTHREAD_COND_INITIALIZER; /* nobody waits here */
+    changed = (pthread_cond_t)PTHREAD_COND_INITIALIZER; /* the child has no waiters */
     pthread_mutex_unlock(&lock);
 }
 
@@ -61,8 +63,8 @@ void registry_add(struct henge_runtime *runtime) {
     pthread_mutex_unlock(&lock);
 }
 
-/* With the lock held, as all that follow. The link that points to it; it holds NULL if none does.
- */
+/* This and the next function require the lock. Returns the link that points to the runtime, or a
+ * link that holds NULL. */
 static struct henge_runtime **runtime_find(const struct henge_runtime *runtime) {
     struct henge_runtime **link = &runtimes;
     while (*link != NULL && *link != runtime) {
@@ -71,7 +73,7 @@ static struct henge_runtime **runtime_find(const struct henge_runtime *runtime) 
     return link;
 }
 
-/* Does not look into the node, which may have been freed. */
+/* Does not dereference the node, which may have been freed. */
 static bool is_node(const struct henge_node *node) {
     for (struct henge_runtime *runtime = runtimes; runtime != NULL; runtime = runtime->next) {
         for (uint32_t id = 0; runtime->nodes != NULL && id < runtime->sizes.nodes; id++) {
@@ -212,13 +214,13 @@ bool runtime_end(struct henge_runtime *runtime) {
     return is_first;
 }
 
-/* The calls may be waiting for the calling thread: program_loop.h. */
+/* The calls may be waiting for the calling thread: see app_loop.h. */
 static void calls_await(const uint32_t *calls) {
     pthread_mutex_lock(&lock);
     while (*calls > 1) {
-        if (program_has_loops()) {
+        if (app_loop_owns_any()) {
             pthread_mutex_unlock(&lock);
-            program_pause(CALLS_LOOK_NS);
+            program_pause(CALLS_CHECK_NS);
             pthread_mutex_lock(&lock);
         } else {
             pthread_cond_wait(&changed, &lock);
@@ -249,7 +251,7 @@ void registry_forget(struct henge_runtime *runtime) {
     pthread_mutex_unlock(&lock);
 }
 
-_Noreturn void program_error(const char *format, ...) {
+_Noreturn void fatal_misuse(const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
     fputs("henge: ", stderr);

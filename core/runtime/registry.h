@@ -1,12 +1,13 @@
-/* core/runtime/registry.h - the runtimes and nodes of this process, and the calls inside them.
+/* core/runtime/registry.h - tracks this process's runtimes and nodes, and the calls in progress on
+ * them.
  *
- * A call that may block begins with node_enter and ends with node_exit. So a call on a destroyed
- * node is answered instead of reading freed memory, and nothing is freed before the last call has
- * returned. The process has one lock for this. Only application threads take it, for a moment; the
- * threads of a runtime never do.
+ * A call that may block is bracketed by node_enter and node_exit. A call on a destroyed node
+ * therefore fails instead of reading freed memory, and nothing is freed until the last call has
+ * returned. One process-wide lock protects the registry. Only application threads take it, and only
+ * briefly; a runtime's event loops never do.
  *
- * After fork the child has the runtimes of its parent, but not their threads. For the child they
- * have stopped: `is_inherited`. */
+ * After a fork, the child has its parent's runtimes but not their threads, so it treats them as
+ * stopped (`is_inherited`). */
 #ifndef CORE_RUNTIME_REGISTRY_H
 #define CORE_RUNTIME_REGISTRY_H
 
@@ -14,41 +15,43 @@
 
 void registry_add(struct henge_runtime *runtime);
 
-/* False: it does not exist, or is being destroyed. */
+/* Returns false if the runtime does not exist, or is being destroyed. */
 bool runtime_enter(struct henge_runtime *runtime);
 void runtime_exit(struct henge_runtime *runtime);
-/* The runtime of the reader; NULL: it has been destroyed. */
+/* Enters the reader's runtime. Returns NULL if that has been destroyed. */
 struct henge_runtime *runtime_enter_by_reader(const struct henge_reader *reader);
-/* Readers are created, destroyed and disabled under the registry's lock. So a node that ends finds
- * every reader of it, and a new reader finds that the node ends. Nothing is called under the lock
- * that takes another lock or logs. */
+/* Readers are created, destroyed and disabled under the registry's lock. A node that is being
+ * destroyed therefore finds all its readers, and a new reader sees that the node is being
+ * destroyed. Code that holds the lock must not take another lock or log. */
 void registry_lock(void);
 void registry_unlock(void);
-/* With the lock held: henge_node_destroy or henge_runtime_destroy has begun. */
+/* Requires the lock. Returns true once henge_node_destroy or henge_runtime_destroy has begun. */
 bool node_is_closing(const struct henge_node *node);
 /* Enters its runtime too. */
 bool node_enter(struct henge_node *node);
-/* Enters the node with this id. NULL: there is none, or it is being created or destroyed. */
+/* Enters the node with this ID. Returns NULL if there is none, or it is being created or
+ * destroyed. */
 struct henge_node *node_enter_by_id(struct henge_runtime *runtime, uint32_t id);
 void node_exit(struct henge_node *node);
-/* Enters the node, has the gossip thread carry the call out, and exits. HENGE_STOPPED: the node
+/* Enters the node, runs the call on the gossip thread, and exits. Returns HENGE_STOPPED if the node
  * does not exist, or its runtime has stopped. */
 enum henge_status node_call(struct henge_node *node, struct control *control);
 
-/* The caller has entered the runtime. False: it is not in the phase `from`. */
+/* The caller has entered the runtime. Returns false if it is not in the phase `from`. */
 bool runtime_phase_change(struct henge_runtime *runtime, enum runtime_phase from,
                           enum runtime_phase to);
-/* Waits while another thread starts or stops it. True: it runs, and the caller has to stop it. */
+/* Waits while another thread starts or stops the runtime. Returns true if it is running, in which
+ * case the caller must stop it. */
 bool runtime_stop_begin(struct henge_runtime *runtime);
 
-/* No further call enters; those inside are to end soon. False: it does not exist, or somebody
- * destroys it already. */
+/* Rejects new calls, and asks those in progress to finish. Returns false if the object does not
+ * exist, or is already being destroyed. */
 bool node_end(struct henge_node *node);
 bool runtime_end(struct henge_runtime *runtime);
-/* Waits until all calls but the caller's own have left. */
+/* Waits until all calls except the caller's own have returned. */
 void node_await_calls(struct henge_node *node);
 void runtime_await_calls(struct henge_runtime *runtime);
-/* Takes the node out of its runtime. */
+/* Removes the node from its runtime. */
 void registry_forget_node(struct henge_node *node);
 void registry_forget(struct henge_runtime *runtime);
 
@@ -58,7 +61,7 @@ static inline uint32_t registry_forks(void) {
     return atomic_load_explicit(&registry_forks_count, memory_order_relaxed);
 }
 
-/* A mistake of the program that cannot be answered by a status: says which, and aborts. */
-_Noreturn void program_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Prints a message and aborts. For API misuse that cannot be reported with a status. */
+_Noreturn void fatal_misuse(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 #endif

@@ -13,11 +13,11 @@ enum {
     STREAMS_MAX = 1024,
     MESSENGER_STREAMS_PER_NODE = 16384, /* the default of connections_max */
     MESSENGER_STREAMS_MAX = 32768,
-    /* One turn of the gossip role can learn of thousands of members, from the tables of many
-     * nodes. A node that finds the queue full has to try again and again. */
+    /* One iteration of the gossip role can learn of thousands of members, from the tables of many
+     * nodes. A node that finds the queue full has to keep retrying. */
     PEERS_PER_NODE = 32,
     PEERS_MAX = 16384,
-    RETURNS_WAKE_MAX = 32 /* a wake-up for each would cost more than the packet */
+    RETURNS_WAKE_MAX = 32 /* a wake-up per buffer would cost more than the packet */
 };
 
 static uint32_t clamp(uint32_t value, uint32_t low, uint32_t high) {
@@ -27,7 +27,7 @@ static uint32_t clamp(uint32_t value, uint32_t low, uint32_t high) {
     return value > high ? high : value;
 }
 
-/* The least power of two, from 4 on, that holds so many. */
+/* Returns the smallest power of two that is at least `value`, and at least 4. */
 static uint32_t power_of_two(uint32_t value) {
     uint32_t power = 4;
     while (power < value) {
@@ -50,7 +50,7 @@ struct pool_sizes pool_sizes_of(const struct henge_config *config) {
     }
     sizes.frames_quota[BUFFER_HOLDER_GOSSIP] = sizes.streams;
     sizes.frames_quota[BUFFER_HOLDER_DETECTOR] = sizes.streams / 8;
-    /* whole frames on their way to a role and back */
+    /* Complete frames that a role holds or is returning. */
     sizes.frames = sizes.streams + sizes.streams / 8;
     sizes.received_quota[BUFFER_HOLDER_GOSSIP] = gossip_quota(received);
     sizes.received_quota[BUFFER_HOLDER_DETECTOR] = detector_quota(received);
@@ -60,13 +60,13 @@ struct pool_sizes pool_sizes_of(const struct henge_config *config) {
     return sizes;
 }
 
-/* Holds `elements`: a queue has one less than its capacity. */
+/* Creates a queue that holds `elements`. A queue's usable capacity is one less than its size. */
 static struct queue *queue_for(uint32_t elements, uint32_t element_bytes, struct memory *memory) {
     return queue_create(memory, power_of_two(elements + 1), element_bytes);
 }
 
-/* As large as the number of messages that can be under way, by their kinds. So a push never finds
- * the queue full where an ASSERT says so. */
+/* Each queue is sized for all the messages that can be in flight, by kind. A push that is followed
+ * by an ASSERT therefore never finds it full. */
 bool role_queues_create(struct role_queues *queues, const struct pool_sizes *sizes,
                         struct memory *memory) {
     const uint32_t pointer = sizeof(struct buffer *);

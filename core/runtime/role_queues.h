@@ -1,11 +1,11 @@
-/* core/runtime/role_queues.h - the queues between the three roles, and how much may wait in them.
+/* core/runtime/role_queues.h - the queues between the three roles, and their sizes.
  *
- * Each pair of roles has one queue of messages each way, and io has one each way for buffers that
- * it and the other two exchange. A queue of buffers is never full: it is as large as the pools that
- * feed it.
+ * Each pair of roles has one message queue in each direction. Io also has one queue in each
+ * direction for the buffers that it exchanges with each of the other two. A buffer queue is never
+ * full, because it is as large as the pools that feed it.
  *
- * Gossip may hold half of the received datagrams, the detector the rest but an eighth, which io
- * keeps. So a gossip thread that stands still leaves the detector its own share. */
+ * Gossip may hold half of the received datagrams and the detector three eighths, and io keeps the
+ * rest. A stalled gossip thread therefore cannot starve the detector. */
 #ifndef CORE_RUNTIME_ROLE_QUEUES_H
 #define CORE_RUNTIME_ROLE_QUEUES_H
 
@@ -15,20 +15,20 @@
 #include "io/transport/buffers.h"
 #include <stdint.h>
 
-/* Refusals (ICMP) that may wait for the detector; further ones are dropped. */
+/* How many ICMP errors may be queued for the detector. Further ones are dropped. */
 enum { IO_REFUSALS_MAX = 64 };
 
-/* Follow from the configuration; do not change while the runtime exists. */
+/* Derived from the configuration, and constant for the lifetime of the runtime. */
 struct pool_sizes {
     uint32_t nodes;
-    uint32_t sends;                               /* send buffers of each of gossip and detector */
+    uint32_t sends;                               /* send buffers for each of gossip and detector */
     uint32_t streams;                             /* concurrent; gossip and the detector */
     uint32_t messenger_streams;                   /* in addition, with `threads = 0` */
     uint32_t frames;                              /* stream frame buffers */
     uint32_t received;                            /* datagrams that may wait in this process */
     uint32_t received_quota[BUFFER_HOLDER_COUNT]; /* received buffers that a role may hold */
     uint32_t frames_quota[BUFFER_HOLDER_COUNT];   /* frames that a role may hold */
-    uint32_t returns_wake[BUFFER_HOLDER_COUNT];   /* so many returned buffers wake io */
+    uint32_t returns_wake[BUFFER_HOLDER_COUNT];   /* this many returned buffers wake io */
 };
 
 struct pool_sizes pool_sizes_of(const struct henge_config *config);
@@ -46,7 +46,7 @@ struct role_queues {
     struct queue *gossip_sent, *detector_sent;       /* send buffers, back from io */
 };
 
-/* False: no memory. What was made is freed by role_queues_destroy in any case. */
+/* Returns false if out of memory. Call role_queues_destroy in either case. */
 bool role_queues_create(struct role_queues *queues, const struct pool_sizes *sizes,
                         struct memory *memory);
 void role_queues_destroy(struct role_queues *queues);

@@ -11,17 +11,17 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A waiting caller looks this often whether it is called off. */
-#define LOOK_NS (20 * NS_PER_MS)
-/* The other names are waited for so long when there is an address to ask. */
+/* A waiting caller checks for cancellation this often. */
+#define CANCEL_CHECK_NS (20 * NS_PER_MS)
+/* How long to wait for the other names once there is an address to contact. */
 #define OTHERS_NS (500 * NS_PER_MS)
-/* Without an answer for so long a name cannot be resolved, says the log. */
+/* A lookup that takes longer than this is logged. */
 #define SLOW_NS (5 * NS_PER_S)
-/* An answer that came after its caller had given up is used for so long. */
+/* An answer that arrived after its caller gave up stays usable for this long. */
 #define LATE_NS (120 * NS_PER_S)
 
 #define AGAIN_NS (60 * NS_PER_S)
-/* Until the node has joined: the seeds that have an address may be down, or the node itself. */
+/* Until the node has joined. The seeds that resolved may be down, or may be this node itself. */
 #define AGAIN_UNJOINED_NS (3 * NS_PER_S)
 #define AGAIN_WAIT_NS (1 * NS_PER_S)
 /* In a healthy cluster, the targets of unchanged SRV records are resolved only this often. */
@@ -56,8 +56,8 @@ void seed_names_destroy(struct seed_names *names, struct memory *memory) {
     memory_release(memory, names, sizeof(*names), HENGE_MEMORY_CORE);
 }
 
-void seed_names_turn(struct seed_names *names, uint32_t turn) {
-    names->turn = turn;
+void seed_names_set_attempt(struct seed_names *names, uint32_t attempt) {
+    names->attempt = attempt;
 }
 
 static bool is_named(const char *seed) {
@@ -65,14 +65,14 @@ static bool is_named(const char *seed) {
     return host_port_parse(seed, &parsed) != NULL || !parsed.is_numeric;
 }
 
-/* One seed of a try. */
+/* One seed of an attempt. */
 struct seed {
     char text[HENGE_ENDPOINT_BYTES];
     struct lookup **srv_result;     /* its entry in srv_results; NULL outside a periodic refresh */
     bool may_reuse;                 /* the addresses in that entry */
-    struct henge_address address;   /* of a numeric one */
-    struct lookup *lookup;          /* of a name; NULL: none could be begun */
-    struct seed_addresses resolved; /* what there is to ask */
+    struct henge_address address;   /* for a numeric seed */
+    struct lookup *lookup;          /* for a name; NULL if no lookup could be started */
+    struct seed_addresses resolved; /* the addresses to contact */
 };
 
 static const struct lookup *reusable_result(const struct seed *seed, uint64_t now_ns) {
@@ -82,9 +82,9 @@ static const struct lookup *reusable_result(const struct seed *seed, uint64_t no
     return is_usable ? result : NULL;
 }
 
-/* One that is under way, or was answered late, is used; so a resolver that hangs has at most
- * HENGE_SEEDS_MAX threads of a node. Late answers make room for other names. NULL: too many are
- * under way, or there is no memory. */
+/* Reuses a lookup that is in progress or finished late, so a hanging resolver ties up at most
+ * HENGE_SEEDS_MAX threads per node. Late answers are evicted in favor of other names. Returns NULL
+ * if too many lookups are in progress, or if out of memory. */
 static struct lookup *lookup_of(const struct henge_node *node, const struct seed *seed,
                                 uint64_t now_ns) {
     struct seed_names *names = node->seeds;
@@ -108,12 +108,12 @@ static struct lookup *lookup_of(const struct henge_node *node, const struct seed
         return NULL;
     }
     lookup_drop(entry);
-    *entry = lookup_start(seed->text, reusable_result(seed, now_ns), names->turn,
+    *entry = lookup_start(seed->text, reusable_result(seed, now_ns), names->attempt,
                           node->runtime->config.threads > 0);
     return *entry == NULL ? NULL : lookup_retain(*entry);
 }
 
-/* The next try looks it up anew. */
+/* The next attempt will resolve the name again. */
 static void lookup_forget(struct seed_names *names, const struct lookup *lookup) {
     for (size_t i = 0; i < HENGE_SEEDS_MAX; i++) {
         if (names->lookups[i] == lookup) {
@@ -141,12 +141,12 @@ static void seeds_await(const struct henge_node *node, const struct seed *seeds,
             return;
         }
         const uint64_t left_ns = until_ns - now_ns;
-        (void)lookup_await(open, left_ns < LOOK_NS ? left_ns : LOOK_NS);
+        (void)lookup_await(open, left_ns < CANCEL_CHECK_NS ? left_ns : CANCEL_CHECK_NS);
         program_pause(0);
     }
 }
 
-/* The pace of this name; else a free one, or that which is due first. */
+/* Returns this name's rate limiter, or else a free one, or the one that is due first. */
 static struct log_pace *pace_of(struct seed_names *names, const char *seed) {
     const uint64_t hash = hash64_text(seed) | 1;
     struct log_pace *best = &names->unresolved[0];
@@ -160,7 +160,7 @@ static struct log_pace *pace_of(struct seed_names *names, const char *seed) {
     return best;
 }
 
-void seed_names_tell(struct henge_node *node, const char *seed, const char *why, uint64_t now_ns) {
+void seed_names_log(struct henge_node *node, const char *seed, const char *why, uint64_t now_ns) {
     struct seed_names *names = node->seeds;
     struct log_pace *pace = pace_of(names, seed);
     uint64_t *logged_hash = &names->problem_hashes[pace - names->unresolved];
@@ -184,20 +184,21 @@ void seed_names_tell(struct henge_node *node, const char *seed, const char *why,
 }
 
 void seed_names_report(struct henge_node *node, char *text_out, size_t text_bytes) {
-    program_lock(&node->seeds->lock);
+    app_loop_lock(&node->seeds->lock);
     snprintf(text_out, text_bytes, "%s", node->seeds->report);
     pthread_mutex_unlock(&node->seeds->lock);
 }
 
-/* A name that can be resolved now and then is not logged more often than one that never can. */
-static void tell_resolved(struct henge_node *node, const char *seed, uint64_t now_ns) {
+/* A name that resolves intermittently is not logged more often than one that never does. */
+static void note_resolved(struct henge_node *node, const char *seed, uint64_t now_ns) {
     struct log_pace *pace = pace_of(node->seeds, seed);
     if (pace->text_hash == (hash64_text(seed) | 1) && now_ns >= pace->due_ns) {
         log_pace_end(pace);
     }
 }
 
-/* A seed may name the interface of link-local addresses. False: this host has no such interface. */
+/* A seed may name the interface for link-local addresses. Returns false if this host has no such
+ * interface. */
 static bool link_learn(struct henge_node *node, const char *seed) {
     uint32_t link = 0;
     if (!address_link(seed, &link)) {
@@ -209,23 +210,23 @@ static bool link_learn(struct henge_node *node, const char *seed) {
     return true;
 }
 
-/* With the lock held. */
+/* The caller holds the lock. */
 static void seed_begin(struct henge_node *node, struct seed *seed) {
     const uint64_t now_ns = clock_monotonic_ns();
     if (henge_address_parse(seed->text, &seed->address) == HENGE_OK) {
         seed->resolved = (struct seed_addresses){&seed->address, 1};
         if (!link_learn(node, seed->text)) {
-            seed_names_tell(node, seed->text, "this host has no such interface", now_ns);
+            seed_names_log(node, seed->text, "this host has no such interface", now_ns);
         }
         return;
     }
     seed->lookup = lookup_of(node, seed, now_ns);
     if (seed->lookup == NULL) {
-        seed_names_tell(node, seed->text, "no thread or memory is available to resolve it", now_ns);
+        seed_names_log(node, seed->text, "no thread or memory is available to resolve it", now_ns);
     }
 }
 
-/* With the lock held. */
+/* The caller holds the lock. */
 static void seed_finish(struct henge_node *node, struct seed *seed) {
     struct lookup *lookup = seed->lookup;
     const uint64_t now_ns = clock_monotonic_ns();
@@ -234,7 +235,7 @@ static void seed_finish(struct henge_node *node, struct seed *seed) {
     }
     if (!lookup_is_done(lookup)) {
         if (now_ns > lookup->started_ns + SLOW_NS) {
-            seed_names_tell(node, seed->text, "the lookup has not finished after 5 s", now_ns);
+            seed_names_log(node, seed->text, "the lookup has not finished after 5 s", now_ns);
         }
         return;
     }
@@ -245,18 +246,18 @@ static void seed_finish(struct henge_node *node, struct seed *seed) {
         *seed->srv_result = lookup_retain(lookup);
     }
     if (lookup->query.problems > 0) {
-        seed_names_tell(node, seed->text, lookup->query.problem, now_ns);
+        seed_names_log(node, seed->text, lookup->query.problem, now_ns);
     } else {
-        tell_resolved(node, seed->text, now_ns);
+        note_resolved(node, seed->text, now_ns);
     }
 }
 
-size_t seed_names_share(const struct seed_addresses *seeds, size_t count, uint32_t turn,
+size_t seed_names_share(const struct seed_addresses *seeds, size_t count, uint32_t attempt,
                         struct henge_address addresses[HENGE_SEEDS_MAX]) {
     size_t shares[HENGE_SEEDS_MAX] = {0};
     size_t shared = 0;
     size_t before = SIZE_MAX;
-    while (shared != before) { /* each round: one address more of each seed that has more */
+    while (shared != before) { /* each round takes one more address from every seed */
         before = shared;
         for (size_t i = 0; i < count && shared < HENGE_SEEDS_MAX; i++) {
             const size_t more = shares[i] < seeds[i].count;
@@ -267,7 +268,7 @@ size_t seed_names_share(const struct seed_addresses *seeds, size_t count, uint32
     size_t found = 0;
     for (size_t i = 0; i < count; i++) {
         for (size_t n = 0; n < shares[i]; n++) {
-            const size_t index = ((size_t)turn * shares[i] + n) % seeds[i].count;
+            const size_t index = ((size_t)attempt * shares[i] + n) % seeds[i].count;
             addresses[found++] = seeds[i].addresses[index];
         }
     }
@@ -279,19 +280,19 @@ static size_t seeds_resolve(struct henge_node *node, struct seed *seeds, size_t 
                             struct henge_address addresses[HENGE_SEEDS_MAX]) {
     struct seed_names *names = node->seeds;
     struct seed_addresses resolved[HENGE_SEEDS_MAX] = {{.count = 0}};
-    program_lock(&names->lock);
+    app_loop_lock(&names->lock);
     names->report[0] = '\0';
     for (size_t i = 0; i < count; i++) {
         seed_begin(node, &seeds[i]);
     }
     pthread_mutex_unlock(&names->lock);
     seeds_await(node, seeds, count, leaves, until_ns);
-    program_lock(&names->lock);
+    app_loop_lock(&names->lock);
     for (size_t i = 0; i < count; i++) {
         seed_finish(node, &seeds[i]);
         resolved[i] = seeds[i].resolved;
     }
-    const size_t found = seed_names_share(resolved, count, names->turn++, addresses);
+    const size_t found = seed_names_share(resolved, count, names->attempt++, addresses);
     pthread_mutex_unlock(&names->lock);
     for (size_t i = 0; i < count; i++) {
         if (seeds[i].lookup != NULL) {
@@ -313,7 +314,7 @@ size_t seed_names_resolve(struct henge_node *node, const char *const *texts, siz
 
 void seed_names_configured(struct henge_node *node, struct configured_seeds *seeds_out) {
     struct seed_names *names = node->seeds;
-    program_lock(&names->lock);
+    app_loop_lock(&names->lock);
     seeds_out->version = names->version;
     seeds_out->count = node->config.seeds_count;
     memcpy(seeds_out->texts, node->config.seeds, sizeof(seeds_out->texts));
@@ -341,7 +342,8 @@ static enum standing standing_of(struct henge_node *node) {
     return standing;
 }
 
-size_t seed_names_again(struct henge_node *node, struct henge_address addresses[HENGE_SEEDS_MAX]) {
+size_t seed_names_refresh(struct henge_node *node,
+                          struct henge_address addresses[HENGE_SEEDS_MAX]) {
     struct seed_names *names = node->seeds;
     struct configured_seeds configured;
     const uint64_t now_ns = clock_monotonic_ns();

@@ -23,16 +23,16 @@ void subscriptions_remove(struct subscriptions *subscriptions, struct henge_even
     }
 }
 
-/* The thread that turns `is_signalled` to 1 writes the descriptor, and it is 0 again only after
- * that was read. So at most one write is under way, and a descriptor that stays readable will be
- * read. Acquire and release: pairs with the exchange in signal_read. Either this one finds 0 and
- * writes, or that one comes later and sees what was pushed before. With less, an event could wait
- * without a signal. */
+/* The thread that sets `is_signalled` writes the descriptor, and the flag is cleared only after
+ * that has been read. At most one write is therefore in flight, and a readable descriptor will be
+ * read. Acquire and release: pairs with the exchange in signal_read. Either this exchange finds 0
+ * and writes, or that one comes later and sees what was pushed. With weaker ordering, an event
+ * could be left without a signal. */
 void subscription_signal(struct henge_events *events) {
     if (atomic_exchange_explicit(&events->is_signalled, 1, memory_order_acq_rel) == 0) {
         uint64_t one = 1;
         ssize_t written = write(events->fd, &one, sizeof(one));
-        (void)written; /* an eventfd of 1 takes it always */
+        (void)written; /* cannot fail: the eventfd's count is at most 1 */
     }
 }
 
@@ -41,16 +41,16 @@ void subscriptions_orphan(struct subscriptions *subscriptions) {
         struct henge_events *events = subscriptions->all[index];
         /* Release: pairs with henge_events_next, which then finds the last event too. */
         atomic_store_explicit(&events->has_ended, true, memory_order_release);
-        if (events->forks == registry_forks()) { /* a child's descriptor is the parent's too */
+        if (events->forks == registry_forks()) { /* a child shares the descriptor with its parent */
             subscription_signal(events);
         }
-        /* Release: the last that this side does with it; pairs with henge_events_unsubscribe. */
+        /* Release: this is the node's last access. Pairs with henge_events_unsubscribe. */
         atomic_store_explicit(&events->node, NULL, memory_order_release);
     }
     subscriptions->count = 0;
 }
 
-/* Only this thread raises `lost`. Only the subscriber sets it to 0, when its queue is empty.
+/* Only this thread increments `lost`, and only the subscriber resets it, when its queue is empty.
  * Release and acquire pair with henge_events_next and resync_next: a subscriber that sees a loss
  * also sees every event that was pushed before it, so the RESYNC comes after them. */
 static void offer(struct subscriptions *subscriptions, struct henge_events *events,
@@ -119,7 +119,7 @@ static uint32_t capacity_of(size_t wanted) {
     return capacity;
 }
 
-/* A queue holds one element less than it is large. */
+/* A queue's usable capacity is one less than its size. */
 static struct henge_events *events_make(const struct memory *runtime_memory, uint32_t mask,
                                         size_t capacity) {
     struct memory first;
@@ -177,8 +177,8 @@ static enum henge_status resync_next(struct henge_events *events, struct henge_e
     return HENGE_OK;
 }
 
-/* If there is nothing to read yet, the write is under way, and a later call reads it. The exchange
- * pairs with that in subscription_signal. */
+/* If there is nothing to read yet, the write is in flight and a later call will read it. The
+ * exchange pairs with the one in subscription_signal. */
 static void signal_read(struct henge_events *events) {
     uint64_t count;
     if (atomic_load_explicit(&events->is_signalled, memory_order_relaxed) != 0 &&
@@ -192,16 +192,15 @@ enum henge_status henge_events_next(struct henge_events *events, struct henge_ev
         return HENGE_OK;
     }
     if (events->forks != registry_forks()) {
-        return HENGE_STOPPED; /* the descriptor is the parent's too */
+        return HENGE_STOPPED; /* the descriptor is shared with the parent */
     }
     signal_read(events);
-    /* Looked at before the queue, with acquire: pairs with subscriptions_orphan and offer. An end
-     * comes after all events, and events that were lost by now came after all that are in the
-     * queue. */
+    /* Read before the queue, with acquire: pairs with subscriptions_orphan and offer. The end then
+     * follows all events, and the events lost so far follow all those in the queue. */
     const bool has_ended = atomic_load_explicit(&events->has_ended, memory_order_acquire);
     const bool has_lost = atomic_load_explicit(&events->lost, memory_order_acquire) > 0;
     if (queue_pop(events->queue, event_out)) {
-        subscription_signal(events); /* more may have come with it, before the signal was read */
+        subscription_signal(events); /* more events may have arrived before the signal was read */
         return HENGE_OK;
     }
     if (has_ended) {
@@ -210,7 +209,7 @@ enum henge_status henge_events_next(struct henge_events *events, struct henge_ev
     return has_lost ? resync_next(events, event_out) : has_ended ? HENGE_STOPPED : HENGE_EMPTY;
 }
 
-/* No thread runs any more. */
+/* For use once the runtime's threads have exited. */
 static void remove_alone(struct henge_events *events, struct henge_node *node) {
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     pthread_mutex_lock(&lock);
@@ -220,8 +219,8 @@ static void remove_alone(struct henge_events *events, struct henge_node *node) {
 
 void henge_events_unsubscribe(struct henge_events *events) {
     struct henge_node *node;
-    /* Acquire: pairs with the last store of subscriptions_orphan, after which the memory is free.
-     */
+    /* Acquire: pairs with the last store of subscriptions_orphan, after which the memory can be
+     * freed. */
     while ((node = atomic_load_explicit(&events->node, memory_order_acquire)) != NULL) {
         if (node_enter(node)) {
             struct control control = {.kind = CONTROL_UNSUBSCRIBE, .events = events};
@@ -232,7 +231,7 @@ void henge_events_unsubscribe(struct henge_events *events) {
             break;
         }
         program_pause(
-            NS_PER_MS); /* another thread destroys the node, and will have set this to NULL soon */
+            NS_PER_MS); /* another thread is destroying the node, and will soon clear the pointer */
     }
     events_free(events);
 }

@@ -1,9 +1,9 @@
-/* core/runtime/subscriptions.h - event queues of the application: one SPSC queue per subscription,
- * with a descriptor that turns readable. The gossip thread pushes, one application thread pops.
+/* core/runtime/subscriptions.h - the application's event queues: one SPSC queue per subscription,
+ * with a pollable descriptor. The gossip thread pushes, and one application thread pops.
  *
- * When a queue is full, further events are only counted, in `lost`, until the subscriber has
- * emptied the queue. Then it gets the count as one RESYNC event. So no newer event comes before
- * that. */
+ * Once a queue is full, further events are only counted, in `lost`, until the subscriber has
+ * emptied it. The subscriber then gets the count as a single RESYNC event, before any newer
+ * event. */
 #ifndef CORE_RUNTIME_SUBSCRIPTIONS_H
 #define CORE_RUNTIME_SUBSCRIPTIONS_H
 
@@ -14,33 +14,33 @@
 
 enum { SUBSCRIPTIONS_MAX = 64, SUBSCRIPTION_CAPACITY_MIN = 16, SUBSCRIPTION_CAPACITY_MAX = 65536 };
 
-/* Has memory of its own and may exist longer than its node: until henge_events_unsubscribe. */
+/* Has a separate allocator, because it may outlive its node until henge_events_unsubscribe. */
 struct henge_events {
     struct memory memory;
     struct henge_clock clock;
     uint32_t forks; /* registry_forks of its process */
     _Atomic(struct henge_node *)
-        node;               /* NULL: the node is gone, and does not touch this any more */
-    _Atomic bool has_ended; /* no event comes any more */
+        node;               /* NULL: the node is gone, and no longer accesses this struct */
+    _Atomic bool has_ended; /* no more events will arrive */
     _Atomic bool wants_firm_suspicions; /* relaxed; only the topology service sets it */
     struct queue *queue;
     uint32_t mask;
     int fd;                        /* eventfd */
     _Atomic uint32_t is_signalled; /* the descriptor has been made readable and not yet read */
-    _Atomic uint64_t lost;         /* not taken since the last RESYNC */
+    _Atomic uint64_t lost;         /* dropped since the last RESYNC */
 };
 
-/* Gossip thread, or any when it has ended. */
+/* Gossip thread, or any thread once it has exited. */
 struct subscriptions {
     struct henge_events *all[SUBSCRIPTIONS_MAX];
     uint32_t count;
-    counter lost; /* ever */
+    counter lost; /* in total */
 };
 
 enum henge_status subscriptions_add(struct subscriptions *subscriptions,
                                     struct henge_events *events);
 void subscriptions_remove(struct subscriptions *subscriptions, struct henge_events *events);
-/* The node goes: its subscriptions get nothing more. */
+/* Called when the node is destroyed. Its subscriptions get no more events. */
 void subscriptions_orphan(struct subscriptions *subscriptions);
 void subscriptions_publish(struct subscriptions *subscriptions, const struct henge_event *event);
 /* Sends a HENGE_MEMBER_SUSPECTED without a member to those that want firm suspicions. */

@@ -1,4 +1,4 @@
-/* core/runtime/versions.h - what the nodes of this library tell other members about it. */
+/* core/runtime/versions.h - the version and features that this library's nodes advertise. */
 #ifndef CORE_RUNTIME_VERSIONS_H
 #define CORE_RUNTIME_VERSIONS_H
 

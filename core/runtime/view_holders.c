@@ -13,7 +13,8 @@ struct henge_reader *node_next_reader(const struct henge_node *node, uint32_t *i
     return NULL;
 }
 
-/* Not by held_view, which is set after a section has begun and taken back before it is over. */
+/* held_view is not reliable here: it is set after a critical section begins, and cleared before it
+ * ends. */
 const struct henge_reader *node_reader_inside(const struct henge_node *node) {
     uint32_t index = 0;
     const struct henge_reader *reader = node_next_reader(node, &index);
@@ -23,7 +24,7 @@ const struct henge_reader *node_reader_inside(const struct henge_node *node) {
     return reader;
 }
 
-/* Acquire: pairs with henge_view_unpin, whose reads are over then. */
+/* Acquire: pairs with henge_view_unpin, so that thread's reads have completed. */
 static bool is_pinned(const struct henge_view *view) {
     return view != NULL && atomic_load_explicit(&view->pins, memory_order_acquire) > 0;
 }

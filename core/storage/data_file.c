@@ -17,7 +17,7 @@ const char *data_file_path(const struct data_file *file, char path_out[DATA_PATH
     return path_out;
 }
 
-static enum henge_status read_text(int fd, char *text_out, size_t room) {
+static enum henge_status read_text(int fd, char *text_out, size_t capacity) {
     struct stat info;
     size_t used = 0;
     if (fstat(fd, &info) != 0) {
@@ -26,27 +26,27 @@ static enum henge_status read_text(int fd, char *text_out, size_t room) {
     if (!S_ISREG(info.st_mode)) {
         return HENGE_CORRUPT;
     }
-    for (ssize_t got = 1; got > 0 && used < room; used += (size_t)got) {
-        got = read(fd, text_out + used, room - used);
+    for (ssize_t got = 1; got > 0 && used < capacity; used += (size_t)got) {
+        got = read(fd, text_out + used, capacity - used);
         if (got < 0) {
             return HENGE_SYSTEM;
         }
     }
-    if (used == room || memchr(text_out, '\0', used) != NULL) {
+    if (used == capacity || memchr(text_out, '\0', used) != NULL) {
         return HENGE_CORRUPT;
     }
     text_out[used] = '\0';
     return HENGE_OK;
 }
 
-enum henge_status data_file_read(const struct data_file *file, char *text_out, size_t room) {
+enum henge_status data_file_read(const struct data_file *file, char *text_out, size_t capacity) {
     char path[DATA_PATH_BYTES];
-    /* Not blocking: a FIFO without a writer must not hold up the start. */
+    /* Non-blocking, so that a FIFO without a writer cannot hang the startup. */
     const int fd = open(data_file_path(file, path), O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
     if (fd < 0) {
         return errno == ENOENT ? HENGE_NOT_FOUND : HENGE_SYSTEM;
     }
-    const enum henge_status status = read_text(fd, text_out, room);
+    const enum henge_status status = read_text(fd, text_out, capacity);
     const int reason = errno;
     close(fd);
     errno = reason;
@@ -59,7 +59,7 @@ size_t data_file_size(const struct data_file *file) {
     return stat(data_file_path(file, path), &info) == 0 ? (size_t)info.st_size : 0;
 }
 
-/* Where the file is: one that is kept elsewhere, behind a link, stays there. */
+/* Resolves symbolic links, so that a file that is kept elsewhere is replaced there. */
 static void target_find(const char *path, char target_out[PATH_MAX]) {
     struct stat info;
     if (stat(path, &info) != 0 || !S_ISREG(info.st_mode) || realpath(path, target_out) == NULL) {
@@ -98,7 +98,7 @@ bool data_file_set_aside(const struct data_file *file) {
 
 static const char digits[] = "0123456789abcdef";
 
-/* -1: no digit. */
+/* Returns -1 if the character is not a digit. */
 static int digit_of(char character) {
     const char *digit = character == '\0' ? NULL : strchr(digits, character);
     return digit != NULL ? (int)(digit - digits) : -1;
@@ -130,7 +130,7 @@ static const char accepted_word[] = "accepted ";
 
 enum { GENERATION_TEXT_BYTES = 128 };
 
-/* A line of nothing but a number. */
+/* Parses a line that contains only a number. */
 static bool number_take(const char *text, uint64_t *number_out) {
     char *end;
     errno = 0;
@@ -155,7 +155,8 @@ enum henge_status generation_file_read(const char *directory, const char *name,
     const char *second = strchr(text, '\n');
     if (second == NULL || strncmp(second + 1, accepted_word, strlen(accepted_word)) != 0 ||
         !number_take(second + 1 + strlen(accepted_word), &generations.accepted)) {
-        generations.accepted = generations.latest; /* not known: a member may have accepted it */
+        /* Unknown, so assume that a member has accepted it. */
+        generations.accepted = generations.latest;
     }
     *generations_out = generations;
     return HENGE_OK;
@@ -170,11 +171,11 @@ enum henge_status generation_file_write(const char *directory, const char *name,
     return data_file_write(&file, text, (size_t)bytes);
 }
 
-/* If only the latest is too far ahead to be believed, the clock was wrong when it was made. If the
- * accepted one is as well, the clock is wrong now. */
+/* If only the latest generation is implausibly far ahead, the clock was wrong when it was created.
+ * If the accepted one is too, the clock is wrong now. */
 uint64_t generation_next(const struct generations *before, uint64_t clock_ms) {
-    const uint64_t believed_ms = clock_ms + GENERATION_AHEAD_MAX_MS;
-    const bool is_dropped = before->latest > believed_ms && before->accepted <= believed_ms;
+    const uint64_t plausible_ms = clock_ms + GENERATION_AHEAD_MAX_MS;
+    const bool is_dropped = before->latest > plausible_ms && before->accepted <= plausible_ms;
     const uint64_t above = is_dropped ? before->accepted : before->latest;
     return clock_ms > above ? clock_ms : above + 1;
 }
@@ -183,8 +184,8 @@ uint64_t generation_next(const struct generations *before, uint64_t clock_ms) {
 
 enum { TOKEN_TEXT_BYTES = 2 * HENGE_RING_CHOICES_BYTES + 1 /* newline */ };
 
-/* One line of whole bytes, and nothing behind it. A record says 0 at the end of choices by silence.
- */
+/* Expects exactly one line of whole bytes. Trailing zero bytes are invalid, because records omit
+ * them. */
 static bool tokens_parse(const char *text, size_t bytes, struct tokens *tokens) {
     if (bytes == 0 || text[bytes - 1] != '\n' || bytes % 2 == 0 ||
         !data_hex_read(text, bytes / 2, tokens->choices)) {
@@ -222,11 +223,11 @@ enum henge_status token_file_write(const char *directory, const char *name,
 
 /* NAME.peers */
 
-static const char peers_head[] = "# henge peers\n";
+static const char peers_header[] = "# henge peers\n";
 
-enum { PEERS_TEXT_BYTES = (int)sizeof(peers_head) + PEERS_FILE_MAX * HENGE_ADDRESS_TEXT_BYTES };
+enum { PEERS_TEXT_BYTES = (int)sizeof(peers_header) + PEERS_FILE_MAX * HENGE_ADDRESS_TEXT_BYTES };
 
-/* Cuts the line off the text; NULL when no whole one is left. */
+/* Splits off the next line. Returns NULL if no complete line is left. */
 static char *line_next(char **text) {
     char *line = *text;
     char *end = strchr(line, '\n');
@@ -238,13 +239,13 @@ static char *line_next(char **text) {
     return line;
 }
 
-/* Every line an address, every address with a port, and nothing after the last newline. */
+/* Each line must be an address with a port, and nothing may follow the last newline. */
 static bool peers_parse(char *text, struct henge_address *peers, uint32_t *count_out) {
     uint32_t count = 0;
-    if (strncmp(text, peers_head, sizeof(peers_head) - 1) != 0) {
+    if (strncmp(text, peers_header, sizeof(peers_header) - 1) != 0) {
         return false;
     }
-    text += sizeof(peers_head) - 1;
+    text += sizeof(peers_header) - 1;
     for (char *line; (line = line_next(&text)) != NULL; count++) {
         if (count == PEERS_FILE_MAX || henge_address_parse(line, &peers[count]) != HENGE_OK ||
             peers[count].port == 0) {
@@ -272,7 +273,7 @@ enum henge_status peers_file_write(const char *directory, const char *name,
                                    const struct henge_address *peers, uint32_t count) {
     const struct data_file file = {.directory = directory, .name = name, .suffix = "peers"};
     char text[PEERS_TEXT_BYTES + 1];
-    size_t used = (size_t)snprintf(text, sizeof(text), "%s", peers_head);
+    size_t used = (size_t)snprintf(text, sizeof(text), "%s", peers_header);
     for (uint32_t index = 0; index < count && index < PEERS_FILE_MAX; index++) {
         char address[HENGE_ADDRESS_TEXT_BYTES];
         used += (size_t)snprintf(text + used, sizeof(text) - used, "%s\n",
@@ -283,14 +284,14 @@ enum henge_status peers_file_write(const char *directory, const char *name,
 
 /* NAME.ring */
 
-static const char ring_head[] = "# henge ring settings\n";
+static const char ring_header[] = "# henge ring settings\n";
 static const char draining_line[] = "draining = yes\n";
 static const char weight_word[] = "weight = ";
 static const char configured_word[] = "weight_configured = ";
 
 enum { RING_TEXT_BYTES = 256, WEIGHT_MAX = 100 };
 
-/* Steps over a text that is next. */
+/* Consumes `text` if it comes next. */
 static bool text_take(const char **at, const char *text) {
     const size_t bytes = strlen(text);
     const bool is_next = strncmp(*at, text, bytes) == 0;
@@ -310,7 +311,7 @@ static bool weight_line_take(const char **at, const char *word, uint32_t *weight
 }
 
 static bool ring_parse(const char *at, struct ring_settings *settings) {
-    if (!text_take(&at, ring_head)) {
+    if (!text_take(&at, ring_header)) {
         return false;
     }
     settings->is_draining = text_take(&at, draining_line);
@@ -341,8 +342,8 @@ enum henge_status ring_settings_file_write(const char *directory, const char *na
                                            const struct ring_settings *settings) {
     const struct data_file file = {.directory = directory, .name = name, .suffix = "ring"};
     char text[RING_TEXT_BYTES];
-    int bytes =
-        snprintf(text, sizeof(text), "%s%s", ring_head, settings->is_draining ? draining_line : "");
+    int bytes = snprintf(text, sizeof(text), "%s%s", ring_header,
+                         settings->is_draining ? draining_line : "");
     if (settings->has_weight) {
         bytes += snprintf(text + bytes, sizeof(text) - (size_t)bytes, "%s%u\n%s%u\n", weight_word,
                           settings->weight, configured_word, settings->weight_configured);

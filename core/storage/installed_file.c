@@ -7,14 +7,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { HEAD_BYTES_MAX = 128 };
+enum { HEADER_BYTES_MAX = 128 };
 
 static const char version_word[] = "# henge installed ring\nversion = ";
 static const char members_word[] = "\nmembers = ";
 
-/* All that comes before the members. Returns its length. */
-static size_t head_write(const struct ring_id *id, char head_out[HEAD_BYTES_MAX]) {
-    return (size_t)snprintf(head_out, HEAD_BYTES_MAX, "%s%" PRIu64 "\nhash = %016" PRIx64 "%s",
+/* Writes everything that precedes the members, and returns its length. */
+static size_t header_write(const struct ring_id *id, char header_out[HEADER_BYTES_MAX]) {
+    return (size_t)snprintf(header_out, HEADER_BYTES_MAX, "%s%" PRIu64 "\nhash = %016" PRIx64 "%s",
                             version_word, id->version, id->hash, members_word);
 }
 
@@ -22,7 +22,7 @@ static struct data_file file_of(const char *directory, const char *name) {
     return (struct data_file){.directory = directory, .name = name, .suffix = "installed"};
 }
 
-/* One line of whole bytes. NULL: it is something else, or no memory. */
+/* Expects one line of whole bytes. Returns NULL if it is malformed, or if out of memory. */
 static struct installed_ring *members_parse(struct memory *memory, uint64_t version,
                                             const char *line) {
     const size_t digits = strcspn(line, "\n");
@@ -36,10 +36,10 @@ static struct installed_ring *members_parse(struct memory *memory, uint64_t vers
     return ring;
 }
 
-/* There is one way to write a ring, so the head must be what would be written for it. */
+/* The format is canonical, so the header must match what would be written for this ring. */
 static struct installed_ring *parse(struct memory *memory, const char *text) {
     const char *members = strstr(text, members_word);
-    char head[HEAD_BYTES_MAX];
+    char head[HEADER_BYTES_MAX];
     if (strncmp(text, version_word, strlen(version_word)) != 0 || members == NULL) {
         return NULL;
     }
@@ -49,9 +49,9 @@ static struct installed_ring *parse(struct memory *memory, const char *text) {
     if (ring == NULL) {
         return NULL;
     }
-    const size_t head_bytes = head_write(&ring->id, head);
-    if (version == 0 || head_bytes != (size_t)(members - text) ||
-        memcmp(text, head, head_bytes) != 0) {
+    const size_t header_bytes = header_write(&ring->id, head);
+    if (version == 0 || header_bytes != (size_t)(members - text) ||
+        memcmp(text, head, header_bytes) != 0) {
         installed_ring_release(memory, ring);
         return NULL;
     }
@@ -61,22 +61,22 @@ static struct installed_ring *parse(struct memory *memory, const char *text) {
 enum henge_status installed_file_read(struct memory *memory, const char *directory,
                                       const char *name, struct installed_ring **ring_out) {
     const struct data_file file = file_of(directory, name);
-    const size_t room = data_file_size(&file) + 1;
+    const size_t capacity = data_file_size(&file) + 1;
     *ring_out = NULL;
-    if (room > HEAD_BYTES_MAX + 2 * (size_t)RING_BYTES_MAX) {
+    if (capacity > HEADER_BYTES_MAX + 2 * (size_t)RING_BYTES_MAX) {
         return HENGE_CORRUPT;
     }
-    char *text = memory_alloc(memory, room, HENGE_MEMORY_RING);
+    char *text = memory_alloc(memory, capacity, HENGE_MEMORY_RING);
     if (text == NULL) {
         return HENGE_NO_MEMORY;
     }
-    enum henge_status status = data_file_read(&file, text, room);
+    enum henge_status status = data_file_read(&file, text, capacity);
     if (status == HENGE_OK) {
         *ring_out = parse(memory, text);
         status = *ring_out != NULL ? HENGE_OK : HENGE_CORRUPT;
     }
     const int reason = errno;
-    memory_release(memory, text, room, HENGE_MEMORY_RING);
+    memory_release(memory, text, capacity, HENGE_MEMORY_RING);
     errno = reason;
     return status == HENGE_NOT_FOUND ? HENGE_OK : status;
 }
@@ -84,17 +84,17 @@ enum henge_status installed_file_read(struct memory *memory, const char *directo
 enum henge_status installed_file_write(struct memory *memory, const char *directory,
                                        const char *name, const struct installed_ring *ring) {
     const struct data_file file = file_of(directory, name);
-    const size_t room = HEAD_BYTES_MAX + 2 * ring->size + 1;
-    char *text = memory_alloc(memory, room, HENGE_MEMORY_RING);
+    const size_t capacity = HEADER_BYTES_MAX + 2 * ring->size + 1;
+    char *text = memory_alloc(memory, capacity, HENGE_MEMORY_RING);
     if (text == NULL) {
         errno = ENOMEM;
         return HENGE_SYSTEM;
     }
-    char *end = data_hex_write(ring->bytes, ring->size, text + head_write(&ring->id, text));
+    char *end = data_hex_write(ring->bytes, ring->size, text + header_write(&ring->id, text));
     *end++ = '\n';
     const enum henge_status status = data_file_write(&file, text, (size_t)(end - text));
     const int reason = errno;
-    memory_release(memory, text, room, HENGE_MEMORY_RING);
+    memory_release(memory, text, capacity, HENGE_MEMORY_RING);
     errno = reason;
     return status;
 }

@@ -47,7 +47,7 @@ bool key_set_read(struct key_set *set, const uint8_t bytes[KEY_SET_BYTES]) {
     struct seal_key key;
     set->version = bytes_get_u64(&reader);
     const uint8_t count = bytes_get_u8(&reader);
-    bool is_good = count > 0 && set->version <= INT64_MAX; /* it can still rise */
+    bool is_good = count > 0 && set->version <= INT64_MAX; /* it must not be able to wrap around */
     explicit_bzero(set->keyring.keys, sizeof(set->keyring.keys));
     set->keyring.count = 0;
     for (uint32_t i = 0; is_good && i < count; i++) {
@@ -97,7 +97,7 @@ enum henge_status key_set_change(struct key_set *set, enum key_change change,
     return HENGE_OK;
 }
 
-/* Between threads. */
+/* Sharing between threads. */
 
 enum henge_status shared_keys_init(struct shared_keys *shared, const uint8_t key[32],
                                    const char *label) {

@@ -13,7 +13,10 @@ struct content {
     uint8_t hash[8];
 };
 
-enum { HEAD_BYTES = sizeof(head) - 1, TEXT_BYTES = HEAD_BYTES + 2 * sizeof(struct content) + 1 };
+enum {
+    HEADER_BYTES = sizeof(head) - 1,
+    TEXT_BYTES = HEADER_BYTES + 2 * sizeof(struct content) + 1
+};
 
 static struct data_file file_of(const char *directory, const char *name) {
     return (struct data_file){
@@ -28,8 +31,8 @@ static enum henge_status parse(const char *text, struct content *content,
                                const struct seal_key *configured, struct key_set *set) {
     struct bytes_reader hash = bytes_reader_of(content->hash, sizeof(content->hash));
     uint8_t present[sizeof(content->configured)];
-    if (strncmp(text, head, HEAD_BYTES) != 0 ||
-        !data_hex_read(text + HEAD_BYTES, sizeof(*content), (uint8_t *)content) ||
+    if (strncmp(text, head, HEADER_BYTES) != 0 ||
+        !data_hex_read(text + HEADER_BYTES, sizeof(*content), (uint8_t *)content) ||
         bytes_get_u64(&hash) != hash_of(content) || !key_set_read(set, content->set)) {
         return HENGE_CORRUPT;
     }
@@ -62,7 +65,7 @@ enum henge_status keys_file_write(const char *directory, const char *name,
     seal_one_way(configured->secret, content.configured);
     bytes_put_u64(&hash, hash_of(&content));
     memcpy(text, head, sizeof(head));
-    *data_hex_write((const uint8_t *)&content, sizeof(content), text + HEAD_BYTES) = '\n';
+    *data_hex_write((const uint8_t *)&content, sizeof(content), text + HEADER_BYTES) = '\n';
     const enum henge_status status = data_file_write(&file, text, sizeof(text));
     explicit_bzero(text, sizeof(text));
     explicit_bzero(&content, sizeof(content));

@@ -42,7 +42,7 @@ static const char *risk_of(const char *suffix) {
     return risks[index].risk;
 }
 
-/* "No space left on device (free some)": the cause and what to do about it. */
+/* Formats the cause and its remedy, such as "No space left on device (free up disk space)". */
 static const char *cause_text(int reason, char text_out[CAUSE_BYTES]) {
     const char *remedy = "";
     switch (reason) {
@@ -85,14 +85,14 @@ static void set_aside(const struct node_files *files, const char *suffix,
     } else if (status == HENGE_STALE) {
         snprintf(cause, sizeof(cause), "it was written for a different key or label");
     }
-    /* The next start may be able to read the keys, and cannot do without them. */
+    /* The next start may be able to read the keys, and cannot work without them. */
     const bool must_stay = status == HENGE_SYSTEM && strcmp(suffix, "keys") == 0;
     const bool is_aside = !must_stay && data_file_set_aside(&file);
     log_write(files->log, HENGE_LOG_WARN, "%s: ignoring '%s': %s%s", files->config->name,
               data_file_path(&file, path), cause, is_aside ? "; renamed it to *.unused" : "");
 }
 
-/* A weight that the configuration has changed since then is the later word. */
+/* If the configured weight has changed since the file was written, it takes precedence. */
 static void ring_settings_take(struct node_files *files) {
     struct ring_settings *ring = &files->ring;
     const uint32_t configured = files->config->weight;
@@ -160,7 +160,7 @@ static bool is_written(const char *suffix, enum henge_status status, struct fail
     return status == HENGE_OK;
 }
 
-/* A failure that lasts is logged ever more seldom. */
+/* A persistent failure is logged at growing intervals. */
 static enum henge_status round_end(struct node_files *files, const struct failure *failure) {
     const char *name = files->config->name;
     char path[DATA_PATH_BYTES];
@@ -218,7 +218,7 @@ static int compare_addresses(const void *left, const void *right) {
     return memcmp(left, right, sizeof(struct henge_address));
 }
 
-/* One set, one hash, in whatever order it comes. */
+/* The hash does not depend on the order of the addresses. */
 static uint64_t hash_sorted(struct henge_address *peers, uint32_t count) {
     qsort(peers, count, sizeof(*peers), compare_addresses);
     return hash64(peers, count * sizeof(*peers));
@@ -244,7 +244,7 @@ static void ring_put(struct node_files *files, struct failure *failure) {
     }
 }
 
-/* Takes the ring out of the facts if it is written. */
+/* Takes the ring out of `facts` if it was written. */
 static void installed_put(struct node_files *files, struct node_facts *facts,
                           struct failure *failure) {
     const struct henge_config *config = files->config;
@@ -280,7 +280,7 @@ static void keys_put(struct node_files *files, struct failure *failure) {
     explicit_bzero(&copy, sizeof(copy));
 }
 
-/* ---- the calls ---- */
+/* ---- public functions ---- */
 
 void node_files_open(struct node_files *files, uint64_t wall_ms) {
     const struct henge_config *config = files->config;
@@ -313,7 +313,7 @@ void node_files_open(struct node_files *files, uint64_t wall_ms) {
                              .accepted = files->generations_written.accepted};
     generation_log(files, wall_ms);
     generation_put(files, &failure);
-    (void)round_end(files, &failure); /* tried again by the next write */
+    (void)round_end(files, &failure); /* the next write retries */
 }
 
 uint32_t node_files_peers(struct node_files *files,
@@ -332,9 +332,9 @@ uint32_t node_files_peers(struct node_files *files,
 enum henge_status node_files_write(struct node_files *files, struct node_facts *facts,
                                    bool is_last) {
     struct failure failure = {.suffix = NULL};
-    keys_put(files, &failure); /* at once: another member waits for it */
+    keys_put(files, &failure); /* immediately, because another member is waiting for it */
     const bool is_early = runtime_clock_now(files->clock) < files->write_after_ns && !is_last;
-    /* What determines ownership does not wait either, unless the disk is failing. */
+    /* State that determines ownership is not delayed either, unless the disk is failing. */
     if (!is_early || !files->is_failing) {
         tokens_put(files, &facts->tokens, &failure);
         installed_put(files, facts, &failure);

@@ -20,16 +20,17 @@ static int nth_cpu(const cpu_set_t *allowed, uint32_t index) {
     return -1;
 }
 
-/* Where this process starts to take CPUs. Processes do not know of each other, so each starts at a
- * random CPU. The process id alone would not do: in containers all daemons have the id 1. It
- * decides where there are no random bytes. */
+/* Returns the first CPU index for this process. Processes do not coordinate, so each starts at a
+ * random CPU. The process ID alone is not enough, because in containers every daemon has ID 1. It
+ * is only the fallback if no random bytes are available. */
 static uint32_t process_start(void) {
-    static _Atomic uint64_t drawn; /* 0: not yet. A forked child keeps it, but has another id */
+    /* 0: not drawn yet. A forked child inherits it, but has another ID. */
+    static _Atomic uint64_t drawn;
     uint64_t number = 0;
     uint64_t fresh;
     if (atomic_load_explicit(&drawn, memory_order_relaxed) == 0 &&
         random_from_system(&fresh, sizeof(fresh))) {
-        /* Of two threads that draw at once, the first one's number counts. */
+        /* If two threads draw concurrently, the first one wins. */
         (void)atomic_compare_exchange_strong_explicit(&drawn, &number, fresh, memory_order_relaxed,
                                                       memory_order_relaxed);
     }
@@ -38,7 +39,7 @@ static uint32_t process_start(void) {
 }
 
 static void choose_auto(const cpu_set_t *allowed, uint32_t count, int *cpus) {
-    static _Atomic uint32_t taken; /* by runtimes of this process, which go side by side */
+    static _Atomic uint32_t taken; /* by this process's runtimes, which get consecutive CPUs */
     const uint32_t usable = (uint32_t)CPU_COUNT(allowed);
     const bool has_one_each = usable >= CPUS_FOR_ONE_EACH;
     const uint32_t before =

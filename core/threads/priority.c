@@ -4,8 +4,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-/* struct sched_attr of the kernel. Its header cannot be included beside sched.h, and this glibc has
- * no functions for the two calls. */
+/* The kernel's struct sched_attr. Its header conflicts with sched.h, and older versions of glibc
+ * have no wrappers for the two system calls. */
 struct attributes {
     uint32_t size_bytes;
     uint32_t policy;
@@ -36,8 +36,8 @@ uint64_t time_slice_get(void) {
     return attributes_get(&attributes) ? attributes.runtime_ns : 0;
 }
 
-/* To tell a thread its CPU time, the kernel brings the accounts of its CPU up to date, as a tick
- * does. Unlike sched_yield, that gives nothing away to other busy threads. */
+/* To report a thread's CPU time, the kernel updates its scheduler accounting, as a tick does.
+ * Unlike sched_yield, that gives up no CPU time to other busy threads. */
 bool time_slice_check(uint64_t *last_ns, uint64_t now_ns) {
     if (now_ns - *last_ns < TIME_SLICE_NS / 4) {
         return false;

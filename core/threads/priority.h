@@ -1,12 +1,13 @@
-/* core/threads/priority.h - how soon a thread gets a CPU when others keep all of them busy.
+/* core/threads/priority.h - reduces a thread's scheduling latency when all CPUs are busy.
  *
- * Linux prefers the thread whose time slice ends first (EEVDF). One that asks for short slices runs
- * sooner after a wake-up, and gets no more CPU time than before. It needs no privilege. Since Linux
- * 6.12; earlier kernels ignore it.
+ * Linux prefers the thread whose time slice ends first (EEVDF). A thread that requests short slices
+ * runs sooner after a wake-up, without getting more CPU time. This needs no privilege. It works
+ * from Linux 6.12, and earlier kernels ignore it.
  *
- * A thread that has just had its share may not run at once. Its turn comes some microseconds later,
- * but Linux notices that only at its next tick, which may be 4 ms away. A probe takes several such
- * wake-ups. So busy threads let the kernel look sooner. A real-time thread never waits. */
+ * A thread that has just used its share may not run immediately. It becomes eligible microseconds
+ * later, but Linux notices that only at the next tick, which may be 4 ms away, and a probe involves
+ * several such wake-ups. Busy threads therefore prompt the kernel to reschedule sooner. A real-time
+ * thread never waits. */
 #ifndef CORE_THREADS_PRIORITY_H
 #define CORE_THREADS_PRIORITY_H
 
@@ -14,17 +15,19 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The shortest that Linux accepts. A probe takes a tenth of it. */
+/* The shortest slice that Linux accepts. A probe takes a tenth of it. */
 #define TIME_SLICE_NS (100 * NS_PER_US)
 
-/* For the calling thread, if its policy is the normal one. The kernel may refuse. */
+/* Applies to the calling thread, if it has the normal scheduling policy. The kernel may refuse. */
 void time_slice_shorten(void);
-/* Of the calling thread. 0: the kernel does not say. */
+/* Returns the calling thread's slice, or 0 if the kernel does not report it. */
 uint64_t time_slice_get(void);
-/* For a thread that may keep its CPU busy, in each of its turns: lets a thread run whose turn has
- * come. At most one system call in TIME_SLICE_NS / 4. *last_ns begins as 0. True: it was made. */
+/* Lets an eligible thread preempt the caller. A thread that may keep its CPU busy calls this in
+ * each loop iteration. It makes at most one system call per TIME_SLICE_NS / 4, and returns true if
+ * it did. *last_ns starts at 0. */
 bool time_slice_check(uint64_t *last_ns, uint64_t now_ns);
-/* Makes the calling thread a real-time one (SCHED_RR). False: the process may not. */
+/* Gives the calling thread a real-time priority (SCHED_RR). Returns false if that is not
+ * permitted. */
 bool priority_set_realtime(uint32_t priority);
 
 #endif

@@ -5,20 +5,21 @@
 #include <poll.h>
 #include <unistd.h>
 
-/* What ends without a signal to the descriptors is looked for this often. */
-#define LOOK_NS NS_PER_MS
+/* The polling interval for conditions that do not signal a descriptor. */
+#define POLL_INTERVAL_NS NS_PER_MS
 
-/* Descriptors that a thread waits for. With more loops it looks at all of them every LOOK_NS. */
+/* How many descriptors a thread waits on. With more loops, it polls all of them every
+ * POLL_INTERVAL_NS. */
 enum { DESCRIPTORS_MAX = 64 };
 
 static _Thread_local struct program_loop *mine; /* started by this thread, and not stopped */
 
-void program_loop_init(struct program_loop *loop) {
+void app_loop_init(struct program_loop *loop) {
     atomic_init(&loop->descriptor, -1);
 }
 
-/* The announcement has others wake the owner, also before its first round. */
-enum henge_status program_loop_start(struct program_loop *loop) {
+/* The announcement makes other threads wake the owner, even before its first round. */
+enum henge_status app_loop_start(struct program_loop *loop) {
     if (!thread_adopt(loop->thread)) {
         return HENGE_SYSTEM;
     }
@@ -33,7 +34,7 @@ enum henge_status program_loop_start(struct program_loop *loop) {
     return HENGE_OK;
 }
 
-void program_loop_end(struct program_loop *loop) {
+void app_loop_end(struct program_loop *loop) {
     struct program_loop **link = &mine;
     while (*link != NULL && *link != loop) {
         link = &(*link)->next;
@@ -48,7 +49,7 @@ static bool is_running(const struct program_loop *loop) {
     return atomic_load_explicit(&loop->thread->group->stop, memory_order_relaxed) == 0;
 }
 
-bool program_loop_is_mine(const struct program_loop *loop) {
+bool app_loop_is_mine(const struct program_loop *loop) {
     const struct program_loop *each = mine;
     while (each != NULL && each != loop) {
         each = each->next;
@@ -56,11 +57,11 @@ bool program_loop_is_mine(const struct program_loop *loop) {
     return each != NULL;
 }
 
-bool program_loop_is_foreign(const struct program_loop *loop) {
-    return program_loop_descriptor(loop) >= 0 && !program_loop_is_mine(loop);
+bool app_loop_is_foreign(const struct program_loop *loop) {
+    return app_loop_descriptor(loop) >= 0 && !app_loop_is_mine(loop);
 }
 
-int program_loop_descriptor(const struct program_loop *loop) {
+int app_loop_descriptor(const struct program_loop *loop) {
     return atomic_load_explicit((_Atomic int *)(uintptr_t)&loop->descriptor, memory_order_relaxed);
 }
 
@@ -69,8 +70,9 @@ static void round_at(struct program_loop *loop, uint64_t now_ns) {
     loop->next_ns = thread_round(loop->thread, now_ns);
 }
 
-/* Time does not go back: a program that reads its clock once per turn may have waited since. */
-uint64_t program_loop_poll(struct program_loop *loop, uint64_t now_ns) {
+/* Keeps time monotonic: an application that reads its clock once per iteration may have blocked
+ * since. */
+uint64_t app_loop_poll(struct program_loop *loop, uint64_t now_ns) {
     now_ns = now_ns > loop->latest_ns ? now_ns : loop->latest_ns;
     runtime_clock_set(&loop->clock, now_ns);
     round_at(loop, now_ns);
@@ -79,7 +81,7 @@ uint64_t program_loop_poll(struct program_loop *loop, uint64_t now_ns) {
     return next_ns;
 }
 
-/* How long until the loop is due, by its own clock. */
+/* Returns the time until the loop is due, by its own clock. */
 static uint64_t time_left(const struct program_loop *loop) {
     const uint64_t now_ns = runtime_clock_now(&loop->clock);
     if (loop->next_ns == TIME_NEVER) {
@@ -96,8 +98,8 @@ static void simulated_time_pass(uint64_t passed_ns) {
     }
 }
 
-/* Until a loop of this thread has work, or for timeout_ns. Simulated time does not pass while the
- * thread sleeps: it jumps to what is due next. */
+/* Sleeps until one of this thread's loops has work, or for timeout_ns. Simulated time does not pass
+ * during a sleep, but jumps to the next deadline. */
 static void sleep_for_work(uint64_t timeout_ns) {
     struct pollfd descriptors[DESCRIPTORS_MAX];
     nfds_t count = 0;
@@ -109,11 +111,10 @@ static void sleep_for_work(uint64_t timeout_ns) {
         timeout_ns = time_earlier(timeout_ns, time_left(loop));
         is_simulated |= loop->clock.is_simulated;
         if (count == DESCRIPTORS_MAX) {
-            timeout_ns = time_earlier(timeout_ns, LOOK_NS);
+            timeout_ns = time_earlier(timeout_ns, POLL_INTERVAL_NS);
             break;
         }
-        descriptors[count++] =
-            (struct pollfd){.fd = program_loop_descriptor(loop), .events = POLLIN};
+        descriptors[count++] = (struct pollfd){.fd = app_loop_descriptor(loop), .events = POLLIN};
     }
     const bool has_limit = timeout_ns != TIME_NEVER;
     const uint64_t sleep_ns = is_simulated ? 0 : timeout_ns;
@@ -133,11 +134,11 @@ static void work(uint64_t timeout_ns) {
     }
 }
 
-void program_wait_word(const struct program_loop *loop, _Atomic uint32_t *word) {
-    if (program_loop_is_mine(loop) && is_running(loop)) {
+void app_loop_wait_word(const struct program_loop *loop, _Atomic uint32_t *word) {
+    if (app_loop_is_mine(loop) && is_running(loop)) {
         work(TIME_NEVER);
     } else if (mine != NULL) {
-        futex_wait(word, 0, LOOK_NS);
+        futex_wait(word, 0, POLL_INTERVAL_NS);
         work(0);
     } else {
         futex_wait(word, 0, TIME_NEVER);
@@ -153,16 +154,16 @@ void program_pause(uint64_t timeout_ns) {
 }
 
 /* The thread that holds the lock may be waiting for this one. */
-void program_lock(pthread_mutex_t *mutex) {
+void app_loop_lock(pthread_mutex_t *mutex) {
     if (mine == NULL) {
         pthread_mutex_lock(mutex);
         return;
     }
     while (pthread_mutex_trylock(mutex) != 0) {
-        work(LOOK_NS);
+        work(POLL_INTERVAL_NS);
     }
 }
 
-bool program_has_loops(void) {
+bool app_loop_owns_any(void) {
     return mine != NULL;
 }

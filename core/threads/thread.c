@@ -7,10 +7,10 @@
 #include <signal.h>
 #include <stdio.h>
 
-enum { START_UNDER_WAY = 0, START_GOOD, START_BAD };
+enum { START_PENDING = 0, START_OK, START_FAILED };
 
-/* Steps of thread_round. A datagram takes three: it is received, answered, and the answer is sent.
- */
+/* Steps per thread_round. A datagram takes three: receiving it, answering it, and sending the
+ * answer. */
 enum { ROUND_STEPS_MAX = 8 };
 
 static void roles_step(struct runtime_thread *thread, uint64_t now_ns) {
@@ -30,9 +30,9 @@ static uint64_t roles_deadline(const struct runtime_thread *thread) {
     return first_ns;
 }
 
-/* Asked after the thread has announced its sleep: see waker.h. The load of `stop` is seq_cst for
- * the same reason as the loads of the queues. Without it a thread could miss the stop and the
- * wake-up that follows it, and sleep on. */
+/* Called after the thread has announced that it will sleep: see waker.h. The load of `stop` is
+ * seq_cst for the same reason as the loads of the queues. Otherwise a thread could miss both the
+ * stop and the wake-up that follows it. */
 static bool has_input(const struct runtime_thread *thread) {
     bool has_any = atomic_load_explicit((_Atomic uint32_t *)(uintptr_t)&thread->group->stop,
                                         memory_order_seq_cst) != 0;
@@ -54,8 +54,8 @@ static const struct thread_role *waiting_role(const struct runtime_thread *threa
     return first->wait != NULL ? first : NULL;
 }
 
-/* Waits for packets, a wake-up or the deadline. The role that waits by itself is called even when
- * there is nothing to wait for: the same system call sends what was written. */
+/* Waits for packets, a wake-up or the deadline. A role's `wait` is called even if there is no time
+ * to sleep, because the same system call sends what was written. */
 static void wait_for_work(struct runtime_thread *thread, uint64_t now_ns) {
     const struct thread_role *role = waiting_role(thread);
     uint64_t timeout_ns = 0;
@@ -71,7 +71,8 @@ static void wait_for_work(struct runtime_thread *thread, uint64_t now_ns) {
     waker_awake(&thread->waker);
 }
 
-/* The announcement stays when this returns, so that whoever gives the thread work wakes it. */
+/* The sleep announcement stays in effect on return, so that any thread that adds work wakes this
+ * one. */
 uint64_t thread_round(struct runtime_thread *thread, uint64_t now_ns) {
     const struct thread_role *role = waiting_role(thread);
     uint64_t next_ns = now_ns;
@@ -94,7 +95,7 @@ bool thread_adopt(struct runtime_thread *thread) {
 
 static bool thread_begin(struct runtime_thread *thread) {
     const struct thread_group *group = thread->group;
-    pthread_setname_np(pthread_self(), thread->name); /* that of another thread needs /proc */
+    pthread_setname_np(pthread_self(), thread->name); /* naming another thread would need /proc */
     if (!affinity_begin(&thread->affinity)) {
         log_write(group->log, HENGE_LOG_WARN, "%s: cannot be pinned to CPU %d", thread->name,
                   thread->affinity.cpu);
@@ -117,8 +118,8 @@ static void *thread_main(void *argument) {
     const struct thread_group *group = thread->group;
     const bool is_good = thread_begin(thread), has_others = group->count > 1;
     uint64_t slice_checked_ns = 0;
-    /* Release: pairs with thread_start, whose caller may use what thread_begin has made. */
-    atomic_store_explicit(&thread->start_state, is_good ? START_GOOD : START_BAD,
+    /* Release: pairs with thread_start, whose caller may use what thread_begin has created. */
+    atomic_store_explicit(&thread->start_state, is_good ? START_OK : START_FAILED,
                           memory_order_release);
     futex_wake_all(&thread->start_state);
     /* Acquire: pairs with the store in threads_stop. */
@@ -153,12 +154,12 @@ void thread_add_role(struct runtime_thread *thread, const struct thread_role *ro
     thread->roles[thread->roles_count++] = *role;
 }
 
-/* The thread inherits a mask with everything blocked: signals belong to the embedding program. */
+/* The thread inherits a mask with all signals blocked, because they belong to the application. */
 static bool thread_start(struct runtime_thread *thread) {
     sigset_t all;
     sigset_t before;
     sigfillset(&all);
-    atomic_store_explicit(&thread->start_state, START_UNDER_WAY, memory_order_relaxed);
+    atomic_store_explicit(&thread->start_state, START_PENDING, memory_order_relaxed);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     thread->is_started = pthread_create(&thread->thread, NULL, thread_main, thread) == 0;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
@@ -168,10 +169,10 @@ static bool thread_start(struct runtime_thread *thread) {
     uint32_t state;
     /* Acquire: pairs with the release store in thread_main. */
     while ((state = atomic_load_explicit(&thread->start_state, memory_order_acquire)) ==
-           START_UNDER_WAY) {
-        futex_wait(&thread->start_state, START_UNDER_WAY, TIME_NEVER);
+           START_PENDING) {
+        futex_wait(&thread->start_state, START_PENDING, TIME_NEVER);
     }
-    return state == START_GOOD;
+    return state == START_OK;
 }
 
 enum henge_status threads_start(struct thread_group *group) {

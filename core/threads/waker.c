@@ -17,7 +17,7 @@ void waker_init(struct waker *waker, struct transport *transport) {
 }
 
 void waker_announce(struct waker *waker) {
-    /* Pairs with the fence in waker_wake: see the head of waker.h. */
+    /* Pairs with the fence in waker_wake: see the top of waker.h. */
     atomic_store_explicit(&waker->state, WAKER_SLEEPING, memory_order_seq_cst);
     atomic_thread_fence(memory_order_seq_cst);
 }
@@ -46,13 +46,13 @@ void waker_sleep(struct waker *waker, uint64_t timeout_ns) {
 }
 
 void waker_wake(struct waker *waker) {
-    atomic_thread_fence(memory_order_seq_cst); /* after the push, before the look: waker.h */
+    atomic_thread_fence(memory_order_seq_cst); /* between the push and the check: waker.h */
     if (atomic_load_explicit(&waker->state, memory_order_relaxed) != WAKER_SLEEPING) {
         return;
     }
     if (atomic_exchange_explicit(&waker->state, WAKER_WOKEN, memory_order_acq_rel) !=
         WAKER_SLEEPING) {
-        return; /* another producer wakes */
+        return; /* another producer is waking it */
     }
     atomic_fetch_add_explicit(&waker->wakes, 1, memory_order_relaxed);
     if (waker->transport != NULL) {

@@ -6,13 +6,13 @@
  *     sleep, if all are empty                          if it is SLEEPING: set WOKEN, and wake it
  *
  * Both fences are in the single total order of seq_cst operations. If the announcement comes first,
- * the other thread sees SLEEPING and wakes. If the push comes first, the second look finds it. With
- * release and acquire only, the store of SLEEPING could wait in the store buffer while the queues
- * are read. Then both sides would see the old state, and the thread would sleep with work in its
- * queue.
+ * the other thread sees SLEEPING and wakes the sleeper. If the push comes first, the second check
+ * finds it. With only release and acquire, the store of SLEEPING could sit in the store buffer
+ * while the queues are read. Both sides would then see the old state, and the thread would sleep
+ * with work in its queue.
  *
- * The io thread sleeps in its transport, the others in a futex. One system call per wake; none
- * while the consumer is awake. */
+ * The io thread sleeps in its transport, and the others on a futex. A wake-up costs one system
+ * call, or none while the consumer is awake. */
 #ifndef CORE_THREADS_WAKER_H
 #define CORE_THREADS_WAKER_H
 
@@ -33,14 +33,14 @@ void waker_init(struct waker *waker, struct transport *transport);
 /* Consumer. */
 void waker_announce(struct waker *waker);
 void waker_awake(struct waker *waker);
-/* Futex sleepers only: returns on a wake, at the deadline, or for no reason. */
+/* Only for threads that sleep on a futex. Returns on a wake-up, at the deadline, or spuriously. */
 void waker_sleep(struct waker *waker, uint64_t timeout_ns);
 /* Any thread. */
 void waker_wake(struct waker *waker);
-/* Any thread. A hint: the consumer was woken, and has not had a CPU since. */
+/* Any thread. A hint that the consumer was woken but has not run yet. */
 bool waker_is_woken(struct waker *waker);
 
-/* A futex by itself, for callers that wait for an answer: waits while *word == expected. */
+/* A plain futex, for callers that wait for a result. Waits while *word == expected. */
 void futex_wait(_Atomic uint32_t *word, uint32_t expected, uint64_t timeout_ns);
 void futex_wake_all(_Atomic uint32_t *word);
 

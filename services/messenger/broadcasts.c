@@ -15,8 +15,8 @@ struct outgoing_broadcast {
 };
 
 struct messenger_broadcasts {
-    struct broadcast_taker taker; /* its queue is NULL if the messenger has not subscribed */
-    struct broadcast_item last;   /* backs the payload of the last event */
+    struct broadcast_taker subscriber; /* its queue is NULL if the messenger has not subscribed */
+    struct broadcast_item last;        /* backs the payload of the last event */
     struct outgoing_broadcast outgoing[OUTGOING_MAX];
 };
 
@@ -53,15 +53,15 @@ enum henge_status broadcasts_subscribe(struct henge_messenger *messenger, uint64
     if (!create(messenger)) {
         return HENGE_NO_MEMORY;
     }
-    struct broadcast_taker *taker = &messenger->broadcasts->taker;
-    taker->inbox = messenger->inbox;
-    taker->waiting_max = (uint32_t)waiting_max;
-    taker->queue = queue_create(messenger->memory, capacity_of(waiting_max),
-                                (uint32_t)sizeof(struct broadcast_item));
-    if (taker->queue == NULL) {
+    struct broadcast_taker *subscriber = &messenger->broadcasts->subscriber;
+    subscriber->inbox = messenger->inbox;
+    subscriber->waiting_max = (uint32_t)waiting_max;
+    subscriber->queue = queue_create(messenger->memory, capacity_of(waiting_max),
+                                     (uint32_t)sizeof(struct broadcast_item));
+    if (subscriber->queue == NULL) {
         return HENGE_NO_MEMORY;
     }
-    struct control control = {.kind = CONTROL_BROADCASTS_TAKE, .taker = taker};
+    struct control control = {.kind = CONTROL_BROADCASTS_SUBSCRIBE, .subscriber = subscriber};
     return node_control(messenger->node, &control);
 }
 
@@ -75,10 +75,11 @@ void broadcasts_free(struct henge_messenger *messenger) {
     for (uint32_t i = 0; i < OUTGOING_MAX; i++) {
         control_await(&messenger->node->runtime->controls, &broadcasts->outgoing[i].control);
     }
-    if (broadcasts->taker.queue != NULL) {
-        struct control control = {.kind = CONTROL_BROADCASTS_LEAVE, .taker = &broadcasts->taker};
+    if (broadcasts->subscriber.queue != NULL) {
+        struct control control = {.kind = CONTROL_BROADCASTS_UNSUBSCRIBE,
+                                  .subscriber = &broadcasts->subscriber};
         (void)node_control(messenger->node, &control);
-        queue_destroy(broadcasts->taker.queue);
+        queue_destroy(broadcasts->subscriber.queue);
     }
     memory_release(messenger->memory, broadcasts, sizeof(*broadcasts), HENGE_MEMORY_NET);
     messenger->broadcasts = NULL;
@@ -86,15 +87,15 @@ void broadcasts_free(struct henge_messenger *messenger) {
 
 bool broadcasts_are_waiting(const struct henge_messenger *messenger) {
     const struct messenger_broadcasts *broadcasts = messenger->broadcasts;
-    return broadcasts != NULL && broadcasts->taker.queue != NULL &&
-           broadcast_is_waiting(&broadcasts->taker);
+    return broadcasts != NULL && broadcasts->subscriber.queue != NULL &&
+           broadcast_is_waiting(&broadcasts->subscriber);
 }
 
 bool broadcasts_next(struct henge_messenger *messenger, struct henge_message_event *event_out) {
     struct messenger_broadcasts *broadcasts = messenger->broadcasts;
     uint64_t missed;
-    if (broadcasts->taker.queue == NULL ||
-        !broadcast_take(&broadcasts->taker, &broadcasts->last, &missed)) {
+    if (broadcasts->subscriber.queue == NULL ||
+        !broadcast_take(&broadcasts->subscriber, &broadcasts->last, &missed)) {
         return false;
     }
     if (missed > 0) {

@@ -86,13 +86,13 @@ static enum henge_status transport_begin(struct henge_messenger *messenger) {
 /* With `threads = 0`, the calling thread already polls the runtime's transport, so share it. */
 static enum henge_status transport_share(struct henge_messenger *messenger) {
     struct henge_runtime *runtime = messenger->node->runtime;
-    if (program_loop_is_foreign(&runtime->loop)) {
+    if (app_loop_is_foreign(&runtime->loop)) {
         return HENGE_INVALID;
     }
     messenger->shares_transport = true;
     messenger->transport = runtime->transport;
     messenger->endpoint = messenger->node->endpoint;
-    messenger->descriptor = program_loop_descriptor(&runtime->loop);
+    messenger->descriptor = app_loop_descriptor(&runtime->loop);
     return HENGE_OK;
 }
 

@@ -273,7 +273,7 @@ HOT_PATH enum henge_status messenger_request_to_service(struct henge_messenger *
 }
 
 void messenger_wake(struct henge_messenger *messenger) {
-    inbox_tell(messenger->inbox);
+    inbox_notify(messenger->inbox);
 }
 
 enum henge_status henge_cancel(struct henge_messenger *messenger, uint64_t id) {

@@ -19,7 +19,7 @@ int res_search(const char *name, int class, int type, unsigned char *room, int r
 
 static void resolve(const char *seed, size_t room) {
     struct henge_address *addresses = malloc(room * sizeof(*addresses));
-    struct seed_query query = {.turn = (uint32_t)room};
+    struct seed_query query = {.attempt = (uint32_t)room};
     const size_t count = resolve_seed(seed, addresses, room, &query);
     ASSERT(count <= room);
     for (size_t i = 0; i < count; i++) {

@@ -200,7 +200,7 @@ Test(ring_cache, among_many_nodes_a_ring_that_few_want_waits_longer) {
     const uint64_t price_ns = MEMBERS * RING_CACHE_MAKE_NS, now_ns = NS_PER_S;
     const uint64_t paid_ns = now_ns + price_ns - RING_CACHE_BURST_NS;
     cache->has_budget = true;
-    cache->nodes = 5 * RING_CACHE_CROWD;
+    cache->nodes = 5 * RING_CACHE_NODES_PER_VOTE;
     cr_assert(ring_cache_allows(cache, 100, now_ns));
     struct ring_table *table = built_of(MEMBERS, 1);
     for (uint64_t other = 101; other < 120; other++) {

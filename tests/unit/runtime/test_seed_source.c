@@ -19,7 +19,7 @@ enum { ROOM = 8 };
 static struct seed_query query; /* of the last call */
 
 static size_t resolve(const char *seed, struct henge_address *found, size_t capacity) {
-    query = (struct seed_query){.turn = 0};
+    query = (struct seed_query){.attempt = 0};
     return resolve_seed(seed, found, capacity, &query);
 }
 

@@ -47,8 +47,8 @@ Test(seeds, repeated_tries_ask_all_addresses_of_a_seed) {
     for (uint32_t first = 0; first < 20; first++) {
         bool is_asked[100] = {false};
         size_t asked = 0;
-        for (uint32_t turn = first; turn < first + 7; turn++) { /* 7 * 16 > 100 */
-            const size_t count = seed_names_share(seeds, 1, turn, dealt);
+        for (uint32_t attempt = first; attempt < first + 7; attempt++) { /* 7 * 16 > 100 */
+            const size_t count = seed_names_share(seeds, 1, attempt, dealt);
             for (size_t i = 0; i < count; i++) {
                 asked += !is_asked[dealt[i].bytes[3]];
                 is_asked[dealt[i].bytes[3]] = true;
@@ -223,7 +223,7 @@ static unsigned refresh(struct henge_node *node) {
     struct henge_address addresses[HENGE_SEEDS_MAX];
     const unsigned before = fake_resolver_answers();
     node->seeds->again_ns = 0;
-    cr_assert_eq(seed_names_again(node, addresses), 1u);
+    cr_assert_eq(seed_names_refresh(node, addresses), 1u);
     cr_assert_eq(addresses[0].port, srv_port);
     return fake_resolver_answers() - before;
 }
@@ -292,7 +292,7 @@ Test(seeds, a_day_of_failed_joins_makes_few_log_lines, .timeout = CASE_LIMIT_S) 
     lines = 0;
     for (unsigned second = 0; second < DAY_S; second += TRY_EVERY_S) {
         const char *seed = second % 4 == 0 ? "one.test:1" : "two.test:2";
-        seed_names_tell(node, seed, "cannot be resolved", begun_ns + second * NS_PER_S);
+        seed_names_log(node, seed, "cannot be resolved", begun_ns + second * NS_PER_S);
     }
     cr_log_info("%u lines of two names", lines);
     cr_assert(lines >= 4 && lines <= 2 * LINES_A_DAY_MAX, "%u lines", lines);
