@@ -69,7 +69,7 @@ void tree_refresh(struct tree *tree);
 
 /* The progress of writing a memtable to the tree. */
 struct checkpoint {
-    const struct table *table;
+    struct table *table;
     struct store_state state; /* committed with the last step */
     size_t bucket;            /* the next one; STORE_BUCKETS once it is complete */
     size_t step_bytes;

@@ -78,7 +78,7 @@ static inline void store_count(struct store_state *state, const struct record *r
     }
 }
 
-/* The header that precedes each record of a table. A bucket is a chain of them, sorted by hash. */
+/* The header that precedes each record of a table. Entries are chained in hash order. */
 struct entry {
     struct entry *next;
     uint64_t hash;
@@ -138,8 +138,11 @@ const struct record *table_find(struct table *table, uint64_t hash, struct slice
 bool table_put(struct table *table, uint64_t hash, const struct record *record);
 void table_remove(struct table *table, uint64_t hash, struct slice key);
 void table_clear(struct table *table);
+/* These return the first entry at or after a hash, and the next one, within one bucket. */
+const struct entry *table_seek(struct table *table, uint64_t hash);
+const struct entry *table_next(struct table *table, const struct entry *entry);
 /* Includes the records of `older`, which may be NULL, for the keys that `table` lacks. */
-bool table_scan(struct table *table, const struct table *older, uint64_t first, uint64_t last,
+bool table_scan(struct table *table, struct table *older, uint64_t first, uint64_t last,
                 store_visitor visit, void *context);
 
 /* --- disk.c: the functions of the store, for a process with a data directory --- */

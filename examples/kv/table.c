@@ -1,18 +1,85 @@
 /* table.c - a hash table of records that can be scanned in hash order. It is the whole store of a
- * process without a data directory, and otherwise serves as a memtable. */
+ * process without a data directory, and otherwise serves as a memtable.
+ *
+ * The keys of one hash tag share the top bits of their hashes, and so a few buckets. A chain that
+ * grows long is therefore replaced by a branch, which divides it by the next bits of the hash
+ * (Heinz, Zobel and Williams, "Burst Tries", ACM TOIS 2002). */
 #include "examples/kv/kv.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+enum { CHAIN_MAX = 16, BRANCH_BITS = 4, FANOUT = 1 << BRANCH_BITS };
+
+struct branch {
+    struct entry header; /* must be first; its `next` points to itself */
+    struct entry *children[FANOUT];
+};
+
+static struct branch *as_branch(struct entry *entry) {
+    return entry != NULL && entry->next == entry ? (struct branch *)entry : NULL;
+}
+
+/* Returns the head of a hash's chain. Its entries differ only in the low *bits_out bits. */
+static struct entry **chain_of(struct table *table, uint64_t hash, unsigned *bits_out) {
+    struct entry **link = &table->buckets[hash >> STORE_SHIFT];
+    *bits_out = STORE_SHIFT;
+    for (struct branch *branch; (branch = as_branch(*link)) != NULL;) {
+        *bits_out -= BRANCH_BITS;
+        link = &branch->children[(hash >> *bits_out) % FANOUT];
+    }
+    return link;
+}
+
 /* Returns the link that points to the key's entry, or the one at which it belongs. */
 static struct entry **find(struct table *table, uint64_t hash, struct slice key) {
-    struct entry **link = &table->buckets[hash >> STORE_SHIFT];
+    unsigned bits;
+    struct entry **link = chain_of(table, hash, &bits);
     while (*link != NULL && ((*link)->hash < hash || ((*link)->hash == hash &&
                                                       !record_has_key(entry_record(*link), key)))) {
         link = &(*link)->next;
     }
     return link;
+}
+
+/* Without memory for a branch, the chain just stays long. */
+static void split_if_long(struct table *table, uint64_t hash) {
+    unsigned bits, length = 0;
+    struct entry **head = chain_of(table, hash, &bits);
+    for (const struct entry *entry = *head; entry != NULL; entry = entry->next) {
+        length++;
+    }
+    struct branch *branch = length > CHAIN_MAX && bits > 0 ? calloc(1, sizeof(*branch)) : NULL;
+    if (branch == NULL) {
+        return;
+    }
+    struct entry *rest = *head;
+    for (size_t i = 0; i < FANOUT; i++) {
+        struct entry **link = &branch->children[i];
+        for (; rest != NULL && (rest->hash >> (bits - BRANCH_BITS)) % FANOUT == i; rest = *link) {
+            *link = rest;
+            link = &rest->next;
+        }
+        *link = NULL;
+    }
+    *head = branch->header.next = &branch->header;
+}
+
+/* Frees the deepest branch on a hash's path if it has no children. Returns whether it did. */
+static bool prune(struct table *table, uint64_t hash) {
+    static const struct entry *const none[FANOUT];
+    struct entry **link = &table->buckets[hash >> STORE_SHIFT];
+    unsigned bits = STORE_SHIFT;
+    for (struct branch *branch; (branch = as_branch(*link)) != NULL;) {
+        if (memcmp(branch->children, none, sizeof(none)) == 0) {
+            free(branch);
+            *link = NULL;
+            return true;
+        }
+        bits -= BRANCH_BITS;
+        link = &branch->children[(hash >> bits) % FANOUT];
+    }
+    return false;
 }
 
 static void unlink_entry(struct entry **link) {
@@ -42,6 +109,9 @@ bool table_put(struct table *table, uint64_t hash, const struct record *record) 
         *link = entry;
     }
     memcpy(*link + 1, record, size);
+    if (!exists) {
+        split_if_long(table, hash);
+    }
     return true;
 }
 
@@ -49,29 +119,73 @@ void table_remove(struct table *table, uint64_t hash, struct slice key) {
     struct entry **link = find(table, hash, key);
     if (*link != NULL && (*link)->hash == hash) {
         unlink_entry(link);
+        while (prune(table, hash)) {
+        }
+    }
+}
+
+/* The depth of the recursion is at most STORE_SHIFT / BRANCH_BITS. */
+static void clear(struct entry **link) {
+    struct branch *branch = as_branch(*link);
+    if (branch != NULL) {
+        for (size_t i = 0; i < FANOUT; i++) {
+            clear(&branch->children[i]);
+        }
+        free(branch);
+        *link = NULL;
+    }
+    while (*link != NULL) {
+        unlink_entry(link);
     }
 }
 
 void table_clear(struct table *table) {
     for (size_t i = 0; i < STORE_BUCKETS; i++) {
-        while (table->buckets[i] != NULL) {
-            unlink_entry(&table->buckets[i]);
+        if (table->buckets[i] != NULL) {
+            clear(&table->buckets[i]);
         }
     }
 }
 
-bool table_scan(struct table *table, const struct table *older, uint64_t first, uint64_t last,
+const struct entry *table_seek(struct table *table, uint64_t hash) {
+    for (const uint64_t bucket = hash >> STORE_SHIFT; hash >> STORE_SHIFT == bucket;) {
+        unsigned bits;
+        const struct entry *entry = *chain_of(table, hash, &bits);
+        while (entry != NULL && entry->hash < hash) {
+            entry = entry->next;
+        }
+        if (entry != NULL) {
+            return entry;
+        }
+        hash = ((hash >> bits) + 1) << bits;
+    }
+    return NULL;
+}
+
+const struct entry *table_next(struct table *table, const struct entry *entry) {
+    const uint64_t bucket = entry->hash >> STORE_SHIFT;
+    return entry->next == NULL && as_branch(table->buckets[bucket]) != NULL &&
+                   (entry->hash + 1) >> STORE_SHIFT == bucket
+               ? table_seek(table, entry->hash + 1)
+               : entry->next;
+}
+
+bool table_scan(struct table *table, struct table *older, uint64_t first, uint64_t last,
                 store_visitor visit, void *context) {
-    for (size_t i = first >> STORE_SHIFT; i <= last >> STORE_SHIFT; i++) {
-        const struct entry *own = table->buckets[i];
-        const struct entry *old = older != NULL ? older->buckets[i] : NULL;
+    for (uint64_t i = first >> STORE_SHIFT; i <= last >> STORE_SHIFT; i++) {
+        const uint64_t from = i == first >> STORE_SHIFT ? first : i << STORE_SHIFT;
+        const struct entry *own = table->buckets[i] != NULL ? table_seek(table, from) : NULL;
+        const struct entry *old =
+            older != NULL && older->buckets[i] != NULL ? table_seek(older, from) : NULL;
         while (own != NULL || old != NULL) {
             const bool is_own = old == NULL || (own != NULL && own->hash <= old->hash);
             const struct entry *entry = is_own ? own : old;
             const struct record *record = entry_record(entry);
-            *(is_own ? &own : &old) = entry->next;
-            if (entry->hash >= first && entry->hash <= last &&
-                (is_own || table_find(table, entry->hash, record_key(record)) == NULL) &&
+            if (entry->hash > last) {
+                return true;
+            }
+            *(is_own ? &own : &old) = table_next(is_own ? table : older, entry);
+            if ((is_own || table_find(table, entry->hash, record_key(record)) == NULL) &&
                 visit(context, entry->hash, record) == STOP) {
                 return false;
             }

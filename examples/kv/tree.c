@@ -157,8 +157,9 @@ static int write_buckets(MDB_cursor *cursor, const struct checkpoint *checkpoint
             checkpoint->step_bytes) {
             break;
         }
-        for (const struct entry *entry = checkpoint->table->buckets[*bucket];
-             entry != NULL && error == 0; entry = entry->next) {
+        for (const struct entry *entry =
+                 table_seek(checkpoint->table, (uint64_t)*bucket << STORE_SHIFT);
+             entry != NULL && error == 0; entry = table_next(checkpoint->table, entry)) {
             error = write_record(cursor, entry->hash, entry_record(entry), state);
             bytes += record_size(entry_record(entry));
             pages_bytes += PAGE_BYTES;

@@ -56,7 +56,8 @@ int __wrap_mdb_txn_commit(MDB_txn *transaction) {
     return __real_mdb_txn_commit(transaction);
 }
 
-/* Four keys share each hash, and the first and the last hash are in use. */
+/* Four keys share each hash, and the first and the last hash are in use. Half of the keys are
+ * concentrated in the first and the last bucket, as those of a hash tag would be. */
 uint64_t __wrap_henge_ring_hash(const void *key, size_t size) {
     uint32_t group;
     if (size != sizeof(group)) {
@@ -64,7 +65,9 @@ uint64_t __wrap_henge_ring_hash(const void *key, size_t size) {
     }
     memcpy(&group, key, size);
     group /= 4;
-    return group < 2 ? 0 - (uint64_t)group : __real_henge_ring_hash(&group, size);
+    const uint64_t hash = group < 2 ? 0 : __real_henge_ring_hash(&group, size);
+    const uint64_t low = hash >> (64 - STORE_SHIFT);
+    return group % 4 == 0 ? low : group % 4 == 1 ? ~low : hash;
 }
 
 ssize_t __wrap_pwrite(int fd, const void *bytes, size_t size, off_t offset) {
