@@ -21,12 +21,26 @@ enum {
     KEY_SETTING = 512
 };
 
-enum { HEADINGS_MAX = 6 };
+/* The sections of the help, in order. The short help has those up to GROUP_OPERATION. */
+enum {
+    GROUP_IDENTITY = 1,
+    GROUP_NETWORK,
+    GROUP_SECURITY,
+    GROUP_OPERATION,
+    GROUP_HANDLERS,
+    GROUP_DETECTION,
+    GROUP_GOSSIP,
+    GROUP_RING,
+    GROUP_HEALTH,
+    GROUP_TOPOLOGY,
+    GROUP_RESOURCES,
+    GROUP_END
+};
 
 /* What argp knows: a table that exists while the command line is read. The flag with the key
  * KEY_SETTING + i sets settings[i]. */
 static struct flag_table {
-    struct argp_option options[FLAGS_MAX + HEADINGS_MAX + 1]; /* ends with an all-zero entry */
+    struct argp_option options[FLAGS_MAX + GROUP_END]; /* ends with an all-zero entry */
     const struct henge_config_key *settings[FLAGS_MAX];
     char names[FLAGS_MAX][FLAG_NAME_BYTES];
     size_t options_count, settings_count;
@@ -37,29 +51,42 @@ static bool is_switch(const struct henge_config_key *setting) {
     return strcmp(setting->key, "insecure") == 0;
 }
 
-/* The sections of the help, in order. Those before GROUP_DAEMON make up the short help. */
-enum {
-    GROUP_IDENTITY = 1,
-    GROUP_NETWORK,
-    GROUP_SECURITY,
-    GROUP_OPERATION,
-    GROUP_DAEMON,
-    GROUP_NODE
-};
+/* `flags` lists a section's flags, where a trailing dash matches any flag with that prefix. The
+ * first match wins. henged's unlisted options go under Operation, and the library's go last. */
+static const struct {
+    const char *heading, *flags;
+} sections[GROUP_END] = {
+    [GROUP_IDENTITY] = {"Identity:", "name zone region role meta label data-dir"},
+    [GROUP_NETWORK] = {"Network:", "bind advertise join networks datagram-bytes transport"},
+    [GROUP_SECURITY] = {"Security:", "key key-file insecure ring-salt exchange-keys verify- "
+                                     "require-replay-protection rejoin-after-eviction"},
+    [GROUP_OPERATION] = {"Operation:", ""},
+    [GROUP_HANDLERS] = {"Event handlers:", "on- handler-"},
+    [GROUP_DETECTION] = {"Failure detection:", "preset profile probe- suspicion-"},
+    [GROUP_GOSSIP] = {"Gossip and membership:", "gossip- tombstone- dead-shown-s"},
+    [GROUP_RING] = {"Ring:", "vnodes weight ring- publish-"},
+    [GROUP_HEALTH] = {"Member health:", "health-"},
+    [GROUP_TOPOLOGY] = {"Managed topology and replication:", "topology- replica-"},
+    [GROUP_RESOURCES] = {"Threads and limits:", ""}};
+
+static const char short_help_flags[] =
+    "name zone data-dir bind advertise join key-file insecure config validate http log-level help-all";
+
+static bool is_listed(const char *flag, const char *list) {
+    while (*list != '\0') {
+        const size_t bytes = strcspn(list, " ");
+        if (strncmp(flag, list, bytes) == 0 && (flag[bytes] == '\0' || list[bytes - 1] == '-')) {
+            return true;
+        }
+        list += bytes + (list[bytes] == ' ');
+    }
+    return false;
+}
 
 static int group_of(const char *flag, int otherwise) {
-    static const struct {
-        const char *flag;
-        int group;
-    } common[] = {{"name", GROUP_IDENTITY},     {"zone", GROUP_IDENTITY},
-                  {"data-dir", GROUP_IDENTITY}, {"bind", GROUP_NETWORK},
-                  {"advertise", GROUP_NETWORK}, {"join", GROUP_NETWORK},
-                  {"key-file", GROUP_SECURITY}, {"insecure", GROUP_SECURITY},
-                  {"config", GROUP_OPERATION},  {"validate", GROUP_OPERATION},
-                  {"http", GROUP_OPERATION},    {"log-level", GROUP_OPERATION}};
-    for (size_t i = 0; i < sizeof(common) / sizeof(common[0]); i++) {
-        if (strcmp(flag, common[i].flag) == 0) {
-            return common[i].group;
+    for (int group = GROUP_IDENTITY; group < GROUP_END; group++) {
+        if (is_listed(flag, sections[group].flags)) {
+            return group;
         }
     }
     return otherwise;
@@ -67,19 +94,15 @@ static int group_of(const char *flag, int otherwise) {
 
 /* Adds the section headings, which have no name, so nothing may search the table afterwards. */
 static void help_arrange(bool is_short) {
-    static const char *const headings[] = {
-        [GROUP_IDENTITY] = "Identity:",           [GROUP_NETWORK] = "Network:",
-        [GROUP_SECURITY] = "Security:",           [GROUP_OPERATION] = "Operation:",
-        [GROUP_DAEMON] = "Other daemon options:", [GROUP_NODE] = "Other node settings:"};
-    const int last = is_short ? GROUP_OPERATION : GROUP_NODE;
+    const int last = is_short ? GROUP_OPERATION : GROUP_END - 1;
     for (size_t i = 0; i < table->options_count; i++) {
         struct argp_option *option = &table->options[i];
         option->group = group_of(option->name, option->group);
-        option->flags |= option->group > last ? OPTION_HIDDEN : 0;
+        option->flags |= is_short && !is_listed(option->name, short_help_flags) ? OPTION_HIDDEN : 0;
     }
     for (int group = GROUP_IDENTITY; group <= last; group++) {
         table->options[table->options_count++] =
-            (struct argp_option){.doc = headings[group], .group = group};
+            (struct argp_option){.doc = sections[group].heading, .group = group};
     }
 }
 
@@ -104,18 +127,18 @@ static void table_add(const struct henge_config_key *setting, int group) {
 static void table_make(const struct henge_config_key *own) {
     static const struct argp_option others[] = {
         {"config", KEY_CONFIG, "FILE", 0,
-         "Read settings from FILE; the environment and flags override them", GROUP_DAEMON},
+         "Read settings from FILE; the environment and flags override them", GROUP_OPERATION},
         {"ready-fd", KEY_READY_FD, "N", 0,
-         "Write \"ready\\n\" to descriptor N once the node has started", GROUP_DAEMON},
+         "Write \"ready\\n\" to descriptor N once the node has started", GROUP_OPERATION},
         {"exit-code-on-conflict", KEY_CONFLICT_CODE, "N", 0,
          "Exit with N instead of 1 after a name conflict, so that a supervisor does not restart henged (1..125)",
-         GROUP_DAEMON},
+         GROUP_OPERATION},
         {"print-config", KEY_PRINT_CONFIG, NULL, 0,
          "Print the effective settings as a config file and exit; use --validate to check them",
-         GROUP_DAEMON},
+         GROUP_OPERATION},
         {"validate", KEY_VALIDATE, NULL, 0,
          "Run the startup checks without binding sockets or writing files, then exit",
-         GROUP_DAEMON},
+         GROUP_OPERATION},
         {"help-all", KEY_HELP_ALL, NULL, 0, "List every option and setting", -1},
     };
     const struct henge_config_key *setting;
@@ -125,13 +148,13 @@ static void table_make(const struct henge_config_key *own) {
         exit(1);
     }
     for (; own->key != NULL; own++) {
-        table_add(own, GROUP_DAEMON);
+        table_add(own, GROUP_OPERATION);
     }
     for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
         table->options[table->options_count++] = others[i];
     }
     for (size_t i = 0; (setting = henge_config_describe(i)) != NULL; i++) {
-        table_add(setting, GROUP_NODE);
+        table_add(setting, GROUP_RESOURCES);
     }
 }
 
