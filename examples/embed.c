@@ -11,13 +11,14 @@ static const char *const keys[] = {"user:17", "user:4711", "cart:9"};
 /* Prints the owner of each key. All lookups in one read-side critical section see the same ring. */
 static int lookup(struct henge_reader *reader) {
     const struct henge_view *view;
+    struct henge_route route;
     struct henge_member owner;
     int owned = 0;
     henge_reader_begin(reader, &view);
     for (int i = 0; i < 3; i++) {
-        uint32_t slot =
-            henge_ring_owner(henge_view_ring(view, HENGE_RING_CURRENT), keys[i], strlen(keys[i]));
-        if (henge_members_by_slot(view, slot, &owner) == HENGE_OK) {
+        const uint64_t hash = henge_ring_hash(keys[i], strlen(keys[i]));
+        if (henge_view_route(view, hash, 1, &route) == HENGE_OK &&
+            henge_members_by_slot(view, route.owners[0].slot, &owner) == HENGE_OK) {
             printf("%-10s is owned by %s in zone %s\n", keys[i], owner.name, owner.zone);
             owned++;
         }
