@@ -5,7 +5,9 @@
 #ifndef TESTS_SUPPORT_CASES_H
 #define TESTS_SUPPORT_CASES_H
 
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#include "base/sanitizer.h"
+
+#if SANITIZER_ADDRESS || defined(SANITIZER_THREAD)
 #define CASES(all) ((all) / 5)
 #else
 #define CASES(all) (all)
