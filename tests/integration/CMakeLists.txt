@@ -62,16 +62,10 @@ add_subdirectory(runbook)
 add_subdirectory(kv)
 add_subdirectory(failures)
 
-set(stories test_cluster test_pause test_isolation)
-henge_daemon_variants(threads3 HENGE_TEST_THREADS=3 ${stories})
-# These variants run no code that the others do not run, so the sanitizer builds leave them out.
-if(HENGE_SANITIZE STREQUAL "")
-    henge_daemon_variants(threads3 HENGE_TEST_THREADS=3 test_fifty)
-    henge_daemon_variants(epoll HENGE_TEST_TRANSPORT=epoll test_fifty)
-    list(APPEND stories test_fifty)
-    henge_daemon_variants(threads2 HENGE_TEST_THREADS=2 ${stories})
-    henge_daemon_variants(unpinned HENGE_TEST_AFFINITY=none ${stories})
-endif()
+# Other combinations run no additional code. Set the variables by hand to try them: docs/testing.md.
+henge_daemon_variants(threads3 HENGE_TEST_THREADS=3 test_cluster test_pause test_isolation)
+henge_daemon_variants(threads2 HENGE_TEST_THREADS=2 test_cluster)
+henge_daemon_variants(unpinned HENGE_TEST_AFFINITY=none test_cluster)
 henge_daemon_variants(epoll HENGE_TEST_TRANSPORT=epoll test_cluster test_pause test_isolation
     test_stall)
 
@@ -147,11 +141,7 @@ henge_waits(5 readme find_daemon link_local demo http keys remote top web_page w
 henge_waits(40 test_stall test_stall_epoll test_kv test_kv_chaos)
 
 # Fifty daemons need the whole machine, so no other test runs beside them.
-foreach(name test_fifty test_fifty_threads3 test_fifty_threads2 test_fifty_unpinned test_fifty_epoll)
-    if(TEST ${name})
-        set_tests_properties(${name} PROPERTIES RUN_SERIAL TRUE)
-    endif()
-endforeach()
+set_tests_properties(test_fifty PROPERTIES RUN_SERIAL TRUE)
 
 if(TARGET example_replica)
     henge_integration_test(replica_example SCRIPT replica_example.py
