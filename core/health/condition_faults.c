@@ -6,7 +6,7 @@
 
 enum { ITEMS_SHOWN = 6 };
 
-/* NULL: the slot has no live member. */
+/* Returns NULL if the slot has no live member. */
 static const struct record *live_record(const struct henge_node *node, uint32_t slot) {
     const struct member *member = membership_member(node->gossip->membership, slot);
     return member->status < HENGE_DEAD ? member->record : NULL;

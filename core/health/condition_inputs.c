@@ -108,7 +108,8 @@ void condition_inputs_sample(struct henge_node *node, uint64_t now_ns) {
     sample_recent(&inputs->rings_rejected, inputs->counters.rings_too_large, now_ns);
 }
 
-/* Maps each zone without a live member to its number of down members. False: out of memory. */
+/* Maps each zone without a live member to its number of down members. Returns false if out of
+ * memory. */
 static bool count_by_zone(const struct henge_node *node, struct map *zones) {
     const struct membership *membership = node->gossip->membership;
     const struct down_member *down;

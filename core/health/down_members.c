@@ -84,7 +84,7 @@ static void remove_member(struct henge_node *node, struct down_member *member) {
     }
 }
 
-/* Makes room at the end by compacting the entries into an array of twice their number. */
+/* Frees space at the end by compacting the entries into an array of twice their number. */
 static bool reserve(struct down_members *down, struct memory *memory) {
     if (down->used < down->capacity) {
         return true;
@@ -111,7 +111,7 @@ static bool reserve(struct down_members *down, struct memory *memory) {
 }
 
 /* Returns the new entry, with only its name and zone set; the caller completes it and calls
- * note_change. NULL: out of memory. */
+ * note_change. Returns NULL if out of memory. */
 static struct down_member *add(struct henge_node *node, uint64_t name_hash, const char *name,
                                const char *zone) {
     struct down_members *down = &node->down;

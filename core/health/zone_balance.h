@@ -11,7 +11,7 @@
 
 enum {
     ZONE_BALANCE_REPLICAS = 3,  /* assumed: the library does not know what applications use */
-    ZONE_BALANCE_ZONES_MAX = 32 /* clusters with more zones are not judged */
+    ZONE_BALANCE_ZONES_MAX = 32 /* clusters with more zones are not checked */
 };
 
 /* Start with all zero. */

@@ -36,7 +36,7 @@ struct copy_options {
     void *owner;
 };
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 struct copy *copy_create(struct henge_shard *shard, const struct copy_options *options);
 /* Begins, or resumes where the last run has failed. `ended` is called once, by a later poll. When
  * the copy is complete, what it has merged is durable, but what it has only compared may not be. */
@@ -102,7 +102,7 @@ void sweep_free(struct henge_shard *shard);
 
 /* --- orders.c; shard 0 only, like all that follows --- */
 
-/* Copies the order, and wakes the shards. NULL: no memory. */
+/* Copies the order, and wakes the shards. Returns NULL if out of memory. */
 struct order *order_issue(struct henge_replica *replica, const struct order *order);
 static inline bool order_is_finished(const struct order *order) {
     /* Acquire: pairs with job_finish. */

@@ -30,8 +30,8 @@ static bool take_event(struct henge_shard *shard, const struct henge_topology_ev
             replica_wake_all(replica);
         }
         break;
-    case HENGE_TOPOLOGY_GAINED:
-    case HENGE_TOPOLOGY_LOST:
+    case HENGE_TOPOLOGY_PRIMARY_GAINED:
+    case HENGE_TOPOLOGY_PRIMARY_LOST:
     case HENGE_TOPOLOGY_CHANGE_ENDED:
         if (replica->options.topology_event != NULL) {
             replica->options.topology_event(replica->options.context, event);

@@ -133,7 +133,8 @@ static inline bool operation_is_read(const struct operation *operation) {
     return operation->kind <= HENGE_OP_EXISTS;
 }
 
-/* Appends a copy of the operation, without its times, to its key's queue. NULL: no memory. */
+/* Appends a copy of the operation, without its times, to its key's queue. Returns NULL if out of
+ * memory. */
 struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
                             const struct henge_operation *given, uint64_t cutoff_ns);
 /* Whether a key with this hash has operations. */

@@ -62,12 +62,12 @@ static int64_t spare_owners(const struct writer *writer) {
 
 __attribute__((format(printf, 2, 3))) static void say(struct writer *writer, const char *format,
                                                       ...) {
-    const size_t room = writer->capacity - writer->used;
+    const size_t available = writer->capacity - writer->used;
     va_list arguments;
     va_start(arguments, format);
-    const int bytes = vsnprintf(writer->text + writer->used, room, format, arguments);
+    const int bytes = vsnprintf(writer->text + writer->used, available, format, arguments);
     va_end(arguments);
-    writer->is_full |= bytes < 0 || (size_t)bytes >= room;
+    writer->is_full |= bytes < 0 || (size_t)bytes >= available;
     writer->used = writer->is_full ? writer->capacity - 1 : writer->used + (size_t)bytes;
 }
 

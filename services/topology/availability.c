@@ -1,6 +1,6 @@
 /* services/topology/availability.c - compares the record with gossip.
  *
- * The record is frozen without a store or a majority, so it alone cannot tell whether keys can be
+ * The record is frozen without a store or a majority, so it alone does not show whether keys can be
  * served. The result is this node's opinion, and feeds only the status and the conditions. */
 #include "base/hash.h"
 #include "services/topology/affected_ranges.h"

@@ -1,7 +1,7 @@
 /* services/topology/primaries.c - the GAINED and LOST events.
  *
  * A term is a range for which this member can act as the primary under one fencing token. The
- * events are the difference between the terms that the application was last told and the current
+ * events are the difference between the terms that the application was last given and the current
  * ones, so a slow application skips intermediate states and nothing accumulates. */
 #include "services/topology/topology_internal.h"
 
@@ -116,7 +116,8 @@ bool primaries_next(struct henge_topology *topology, struct henge_topology_event
     const bool is_lost = index < primaries->lost.count;
     const struct term *term = is_lost ? &primaries->lost.all[index]
                                       : &primaries->gained.all[index - primaries->lost.count];
-    *event_out = event_of_range(is_lost ? HENGE_TOPOLOGY_LOST : HENGE_TOPOLOGY_GAINED, term->range);
+    *event_out = event_of_range(
+        is_lost ? HENGE_TOPOLOGY_PRIMARY_LOST : HENGE_TOPOLOGY_PRIMARY_GAINED, term->range);
     event_out->epoch = term->token;
     if (primaries->is_deferred && !has_events(primaries)) {
         wake_now(topology);

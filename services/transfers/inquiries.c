@@ -18,7 +18,7 @@
 #define STARTING_NS (1500 * NS_PER_MS)
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
 #define RETRY_LAST_NS (10 * NS_PER_S)
-/* Degraded fills make way for other ranges when nothing has arrived for so long. */
+/* Degraded fills make way for other ranges when nothing has arrived for this long. */
 #define STUCK_NS (2 * NS_PER_S)
 
 enum { OPENED_PER_CALL = 256 };

@@ -91,7 +91,7 @@ struct frame {
     uint32_t next; /* the operation to try */
 };
 
-/* Returns the operation that completed first, of those that are done. NULL: there is none. */
+/* Returns the operation that completed first, of those that are done, or NULL. */
 static const struct entry *first_done(const struct history *history, uint64_t set) {
     const struct entry *first = NULL;
     for (uint32_t i = 0; i < history->count; i++) {

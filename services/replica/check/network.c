@@ -25,10 +25,10 @@ static int chunks_add(struct chunks *chunks, const struct host *from, const void
 }
 
 /* Reads from the first chunk. */
-static size_t chunks_take(struct chunks *chunks, void *room, size_t room_bytes) {
+static size_t chunks_take(struct chunks *chunks, void *buffer, size_t capacity) {
     struct chunk *chunk = chunks->first;
-    const size_t left = chunk->size - chunk->taken, size = left < room_bytes ? left : room_bytes;
-    memcpy(room, chunk->bytes + chunk->taken, size);
+    const size_t left = chunk->size - chunk->taken, size = left < capacity ? left : capacity;
+    memcpy(buffer, chunk->bytes + chunk->taken, size);
     chunk->taken += size;
     if (size == left) {
         chunks->first = chunk->next;
@@ -69,14 +69,14 @@ static int datagram_send(void *context, int endpoint, const struct henge_address
     return chunks_add(&peer->datagrams, host, bytes, count) < 0 ? -ENOMEM : 0;
 }
 
-static int datagram_receive(void *context, int endpoint, struct henge_address *from_out, void *room,
-                            size_t room_bytes) {
+static int datagram_receive(void *context, int endpoint, struct henge_address *from_out,
+                            void *buffer, size_t capacity) {
     struct host *host = context;
     if (endpoint != 0 || host->datagrams.first == NULL) {
         return -EAGAIN;
     }
     *from_out = address_of(host->datagrams.first->from);
-    return (int)chunks_take(&host->datagrams, room, room_bytes);
+    return (int)chunks_take(&host->datagrams, buffer, capacity);
 }
 
 /* --- Streams --- */
@@ -135,14 +135,14 @@ static int stream_accept(void *context, int endpoint, struct henge_address *from
     return -EAGAIN;
 }
 
-static int stream_read(void *context, int stream, void *room, size_t room_bytes) {
+static int stream_read(void *context, int stream, void *buffer, size_t capacity) {
     struct chunks *input = &end_of(context, stream)->input;
     size_t size = 0;
     if (is_stalled(context, stream)) {
         return -EAGAIN;
     }
-    while (input->first != NULL && size < room_bytes) {
-        size += chunks_take(input, (uint8_t *)room + size, room_bytes - size);
+    while (input->first != NULL && size < capacity) {
+        size += chunks_take(input, (uint8_t *)buffer + size, capacity - size);
     }
     return size > 0 || end_of(context, stream ^ 1)->state == END_CLOSED ? (int)size : -EAGAIN;
 }

@@ -275,8 +275,8 @@ static void fail_transfer(struct network_store *store, struct store_call *call, 
     const char *endpoint = store->url.endpoints[store->endpoint];
     const char *error =
         exchange->error[0] != '\0' ? exchange->error : store->client->curl->easy_strerror(code);
-    /* With TLS 1.3, the server's verdict on a client certificate arrives after the request has been
-     * sent, and libcurl has no code for it. */
+    /* With TLS 1.3, the server's rejection of a client certificate arrives after the request has
+     * been sent, and libcurl has no code for it. */
     const char *alert = strstr(error, " alert ");
     const bool is_rejected = alert != NULL && (strstr(alert, "certificate") != NULL ||
                                                strstr(alert, "unknown ca") != NULL);

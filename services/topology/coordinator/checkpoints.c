@@ -1,5 +1,5 @@
 /* services/topology/coordinator/checkpoints.c - records which epoch each member has synced, so that
- * a disk that has been rolled back can tell (services/topology/identity.c).
+ * a disk that has been rolled back can detect that (services/topology/identity.c).
  *
  * These notes normally travel with epochs that are made anyway. While an owner is down, however, a
  * write may be on a bare majority, and no coordinator may survive the next failure. Each epoch is

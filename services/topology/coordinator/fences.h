@@ -13,7 +13,7 @@ struct fences {
     uint32_t count, capacity; /* the count may exceed TOPOLOGY_FENCES_MAX */
 };
 
-/* Computes the fences of `record`, which follows `base`. False: no memory. */
+/* Computes the fences of `record`, which follows `base`. Returns false if out of memory. */
 bool fences_derive(const struct survey *survey, const struct topology_record *base,
                    const struct topology_record *record, struct fences *fences_out);
 void fences_release(struct fences *fences, struct memory *memory);

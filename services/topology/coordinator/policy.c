@@ -141,42 +141,42 @@ static void take_out(const struct policy *policy, struct draft *draft) {
 
 /* --- What members ask for --- */
 
-enum wish { WISH_NONE, WISH_JOIN, WISH_WEIGHT, WISH_DRAIN };
+enum intent { INTENT_NONE, INTENT_JOIN, INTENT_WEIGHT, INTENT_DRAIN };
 
-static enum wish wish_of(const struct topology_record *record, const struct peer *peer) {
+static enum intent intent_of(const struct topology_record *record, const struct peer *peer) {
     /* A weight that was lowered to shed load is not a request: health moves no ranges. */
     if (!peer_follows(peer, record) ||
         (peer->gossip.is_reduced && peer->gossip.ring_state != HENGE_RING_DRAINING)) {
-        return WISH_NONE;
+        return INTENT_NONE;
     }
     const struct topology_member *member = topology_record_find(record, peer->gossip.name);
     const uint16_t request = peer_request(peer);
     if (member != NULL && (member->is_excluded || member->status == TOPOLOGY_DOWN ||
                            !peer_is_recorded(peer, member) || request == member->asked_weight)) {
-        return WISH_NONE;
+        return INTENT_NONE;
     }
     if (member != NULL && member->weight != 0) {
-        return request == 0 ? WISH_DRAIN : WISH_WEIGHT;
+        return request == 0 ? INTENT_DRAIN : INTENT_WEIGHT;
     }
     /* A JOINING member is still choosing its tokens, or is being damped. */
     return request != 0 && peer->gossip.ring_state == HENGE_RING_ACTIVE &&
                    !peer->gossip.is_failing && peer->blame == BLAME_NONE
-               ? WISH_JOIN
-               : WISH_NONE;
+               ? INTENT_JOIN
+               : INTENT_NONE;
 }
 
-/* Grants this wish to the peers from index `first` up to `end`. */
-static void grant(struct draft *draft, enum wish wish, size_t first, size_t end) {
+/* Grants this intent of the peers from index `first` up to `end`. */
+static void grant(struct draft *draft, enum intent intent, size_t first, size_t end) {
     const struct survey *survey = draft->situation->survey;
     int64_t spare = moves_spare_owners(&draft->record);
     for (size_t i = first; i < end; i++) {
         const struct peer *peer = &survey->peers[i];
-        if (wish_of(&draft->record, peer) != wish) {
+        if (intent_of(&draft->record, peer) != intent) {
             continue;
         }
-        if (wish == WISH_JOIN) {
+        if (intent == INTENT_JOIN) {
             moves_join(draft, peer);
-        } else if (wish == WISH_DRAIN && spare-- <= 0) {
+        } else if (intent == INTENT_DRAIN && spare-- <= 0) {
             (void)draft_refuse(draft, HENGE_REFUSED,
                                "%s cannot drain, because too few members would remain for %u "
                                "replicas; add a member",
@@ -186,49 +186,49 @@ static void grant(struct draft *draft, enum wish wish, size_t first, size_t end)
                 topology_record_find(&draft->record, peer->gossip.name);
             member->asked_weight = peer_request(peer);
             moves_set_weight(draft, member, member->asked_weight);
-            draft_note(draft, wish == WISH_DRAIN ? "drain" : "weight", member->name);
+            draft_note(draft, intent == INTENT_DRAIN ? "drain" : "weight", member->name);
         }
     }
 }
 
-/* Grants the wishes up to `last` in one batch, if that is viable. */
-static void grant_batch(struct draft *draft, enum wish last, size_t first, size_t end) {
+/* Grants the intents up to `last` in one batch, if that is viable. */
+static void grant_batch(struct draft *draft, enum intent last, size_t first, size_t end) {
     struct draft trial;
     if (draft_fork(draft, &trial)) {
-        for (enum wish wish = WISH_JOIN; wish <= last; wish++) {
-            grant(&trial, wish, first, end);
+        for (enum intent intent = INTENT_JOIN; intent <= last; intent++) {
+            grant(&trial, intent, first, end);
         }
         keep_if_viable(draft, &trial);
     }
 }
 
 /* One request that is not viable must not hold up the others. */
-static void grant_viable(struct draft *draft, enum wish last) {
+static void grant_viable(struct draft *draft, enum intent last) {
     const struct survey *survey = draft->situation->survey;
     grant_batch(draft, last, 0, survey->count);
     for (size_t i = 0, attempts = 0;
          i < survey->count && attempts < SINGLE_ATTEMPTS_MAX && !draft_has_notes(draft); i++) {
-        const enum wish wish = wish_of(&draft->record, &survey->peers[i]);
-        if (wish != WISH_NONE && wish <= last) {
+        const enum intent intent = intent_of(&draft->record, &survey->peers[i]);
+        if (intent != INTENT_NONE && intent <= last) {
             grant_batch(draft, last, i, i + 1);
             attempts++;
         }
     }
 }
 
-static void grant_wishes(struct policy *policy, struct draft *draft) {
+static void grant_intents(struct policy *policy, struct draft *draft) {
     const struct survey *survey = draft->situation->survey;
     const int64_t spare = moves_spare_owners(&draft->record);
-    bool has_wishes = false, is_grantable = false;
+    bool has_intents = false, is_grantable = false;
     for (size_t i = 0; i < survey->count; i++) {
-        const enum wish wish = wish_of(&draft->record, &survey->peers[i]);
-        has_wishes |= wish != WISH_NONE;
-        is_grantable |= wish != WISH_NONE && (wish != WISH_DRAIN || spare > 0);
+        const enum intent intent = intent_of(&draft->record, &survey->peers[i]);
+        has_intents |= intent != INTENT_NONE;
+        is_grantable |= intent != INTENT_NONE && (intent != INTENT_DRAIN || spare > 0);
     }
     policy->asked_ns =
         is_grantable ? time_earlier(policy->asked_ns, draft->situation->now_ns) : TIME_NEVER;
-    if (has_wishes && (!is_grantable || draft_is_due(draft, policy->asked_ns + BATCH_NS))) {
-        grant_viable(draft, WISH_DRAIN);
+    if (has_intents && (!is_grantable || draft_is_due(draft, policy->asked_ns + BATCH_NS))) {
+        grant_viable(draft, INTENT_DRAIN);
     }
 }
 
@@ -280,13 +280,13 @@ enum henge_status policy_advance(struct policy *policy, struct draft *draft) {
     }
     /* The member that has stalled the change cannot be taken out until another one has joined. */
     if (stages_is_stalled(draft) && moves_spare_owners(&draft->record) <= 0) {
-        grant_viable(draft, WISH_JOIN);
+        grant_viable(draft, INTENT_JOIN);
     }
     if (!is_changing || (!draft_has_notes(draft) && stages_is_stalled(draft))) {
         repair(policy, draft);
     }
     if (!is_changing && !draft_has_notes(draft)) {
-        grant_wishes(policy, draft);
+        grant_intents(policy, draft);
     }
     if (!is_changing && !draft_has_notes(draft)) {
         stages_prune(draft);

@@ -1,4 +1,4 @@
-/* services/topology/coordinator/report.h - what a member tells the coordinators, by gossip.
+/* services/topology/coordinator/report.h - what a member reports to the coordinators, by gossip.
  *
  *     henge.topology = CLUSTER DISK RUN PREVIOUS_RUN ARRIVED CAUGHT_UP PROGRESS FLAGS STORE [FORK]
  *

@@ -11,7 +11,8 @@ struct ring_pair {
     struct henge_ring_diff_cursor moves;
 };
 
-/* One ring of `before`, and the next ring of `after`. False: no memory, and nothing to release. */
+/* One ring of `before`, and the next ring of `after`. Returns false, with nothing to release, if
+ * out of memory. */
 bool ring_pair_between(struct ring_pair *pair, const struct survey *survey,
                        const struct topology_record *before, enum henge_ring_which which,
                        const struct topology_record *after);

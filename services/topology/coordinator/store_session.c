@@ -116,7 +116,7 @@ static void fail(struct store_session *session, enum henge_status status, const 
                                  (failures < BACKOFF_SHIFT_MAX ? BACKOFF_SHIFT_MAX - failures : 0));
 }
 
-/* Takes ownership of the bytes. False: no memory. */
+/* Takes ownership of the bytes. Returns false if out of memory. */
 static bool set_content(struct store_session *session, uint8_t *bytes, size_t size) {
     forget_content(session);
     if (bytes == NULL) {
@@ -324,7 +324,7 @@ void store_session_judge(struct store_session *session, const struct survey *sur
 }
 
 /* What a former or lost member has seen no longer matters. */
-static bool is_witness(const struct peer *peer, const struct topology_record *record) {
+static bool can_confirm_fork(const struct peer *peer, const struct topology_record *record) {
     const struct topology_member *member = topology_record_find(record, peer->gossip.name);
     return peer_is_live(peer) && peer->report.cluster_id == record->cluster_id &&
            (member == NULL || (member_is_in_a_ring(member) && !member->is_lost));
@@ -343,7 +343,7 @@ void store_session_check_fork(struct store_session *session, const struct survey
     }
     for (size_t i = 0; i < survey->count; i++) {
         const struct peer *peer = &survey->peers[i];
-        if (peer->report.fork_epoch > session->fork_epoch && is_witness(peer, stored)) {
+        if (peer->report.fork_epoch > session->fork_epoch && can_confirm_fork(peer, stored)) {
             session->fork_epoch = peer->report.fork_epoch;
         }
     }

@@ -1,4 +1,4 @@
-/* services/topology/coordinator/store_session.h - reads and swaps the store's record, and judges
+/* services/topology/coordinator/store_session.h - reads and swaps the store's record, and decides
  * whether the store can be trusted.
  *
  * A session is an unbroken series of successful operations. An error or a pause ends it, because
