@@ -101,7 +101,7 @@ bool inboxes_give(struct inboxes *inboxes, struct transport *transport,
 void inboxes_notify(struct inboxes *inboxes);
 void inbox_notify(struct inbox *inbox);
 /* The owner. Returns true if connections are pending, or there has been a notification since
- * inbox_clear_notification. The wake-up is edge-triggered and any poll of the transport consumes
+ * inbox_read_news. The wake-up is edge-triggered and any poll of the transport consumes
  * it, so check this after polling. */
 bool inbox_has_work(const struct inbox *inbox);
 

@@ -214,7 +214,7 @@ bool runtime_end(struct henge_runtime *runtime) {
     return is_first;
 }
 
-/* The calls may be waiting for the calling thread: see app_loop.h. */
+/* The calls may be waiting for the calling thread: see program_loop.h. */
 static void calls_await(const uint32_t *calls) {
     pthread_mutex_lock(&lock);
     while (*calls > 1) {

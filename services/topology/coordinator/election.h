@@ -14,7 +14,7 @@ struct election {
 
 struct election election_hold(const struct coordinator_cluster *cluster, const char *self);
 
-/* The owners in the current ring decide, except those that are gone for good. */
+/* The owners in the current ring decide, except those that are permanently gone. */
 static inline bool member_is_elector(const struct topology_member *member) {
     return member->weight != 0 && !(member->is_lost && member->status == TOPOLOGY_DOWN);
 }
