@@ -56,12 +56,19 @@ static struct layout layout_of(size_t cells_count, size_t points_capacity, size_
 
 struct henge_ring *ring_allocate(struct memory *memory, size_t slots_count, size_t points_count,
                                  size_t name_bytes, bool is_compact) {
+    return ring_allocate_extended(memory, slots_count, points_count, name_bytes, is_compact, 0);
+}
+
+struct henge_ring *ring_allocate_extended(struct memory *memory, size_t slots_count,
+                                          size_t points_count, size_t name_bytes, bool is_compact,
+                                          size_t extra_bytes) {
     const unsigned bits = cell_bits_for(points_count, is_compact);
     const size_t cells_count = (size_t)1 << bits;
     const size_t points_capacity = points_capacity_for(points_count, cells_count, is_compact);
     const size_t slots_capacity = slots_count + slots_count / SPARE_PART + SPARE_SLOTS;
     const struct layout at = layout_of(cells_count, points_capacity, slots_capacity, name_bytes);
-    char *block = memory_alloc_aligned(memory, at.end, RING_ALIGNMENT, HENGE_MEMORY_RING);
+    char *block =
+        memory_alloc_aligned(memory, at.end + extra_bytes, RING_ALIGNMENT, HENGE_MEMORY_RING);
     if (block == NULL) {
         return NULL;
     }
@@ -77,7 +84,7 @@ struct henge_ring *ring_allocate(struct memory *memory, size_t slots_count, size
                                 .points = (void *)(block + at.points),
                                 .starts = (void *)(block + at.starts),
                                 .zone_of_slot = (void *)(block + at.zones),
-                                .block_bytes = at.end,
+                                .block_bytes = at.end + extra_bytes,
                                 .names = block + at.names,
                                 .hashes = (void *)(block + at.hashes),
                                 .slots_count = (uint32_t)slots_count,
@@ -137,19 +144,13 @@ static enum henge_status fill(struct memory *memory, struct henge_ring *ring,
         return HENGE_INVALID; /* duplicate names leave the order undefined */
     }
     cells_fill(ring);
-    ring->up_by_slot = parameters->up_by_slot;
-    ring->version = parameters->version;
-    ring->fingerprint = ring_fingerprint_of(parameters, members->all, members->count);
     return HENGE_OK;
 }
 
-enum henge_status ring_build(struct memory *memory, const struct ring_parameters *parameters,
-                             const struct ring_member *all, size_t count,
-                             struct henge_ring **ring_out) {
-    struct ring_members members;
-    if (members_measure(all, count, &members) != HENGE_OK || !are_names_valid(&members)) {
-        return HENGE_INVALID;
-    }
+static enum henge_status build_of_tokens(struct memory *memory,
+                                         const struct ring_parameters *parameters,
+                                         struct ring_members members,
+                                         struct henge_ring **ring_out) {
     const size_t index_bytes = members.slots_count * sizeof(*members.index_of_slot);
     const size_t scratch_bytes = members.points_count * sizeof(uint64_t);
     members.index_of_slot = memory_alloc(memory, index_bytes, HENGE_MEMORY_RING);
@@ -165,12 +166,77 @@ enum henge_status ring_build(struct memory *memory, const struct ring_parameters
     }
     memory_release(memory, scratch, scratch_bytes, HENGE_MEMORY_RING);
     memory_release(memory, members.index_of_slot, index_bytes, HENGE_MEMORY_RING);
-    if (status == HENGE_OK) {
-        *ring_out = ring;
-    } else {
-        ring_destroy(memory, ring);
-    }
+    *ring_out = ring;
     return status;
+}
+
+/* Leaves a point only to those members that own a partition, so that owners_fill skips the rest. */
+static enum henge_status keep_owners(const struct ring_partitions *table,
+                                     const struct ring_members *members, struct ring_member *kept) {
+    for (size_t i = 0; i < members->count; i++) {
+        kept[i] = members->all[i];
+        kept[i].hash = member_hash(&kept[i]);
+        kept[i].ring_state = HENGE_RING_ACTIVE;
+        kept[i].vnodes = 1;
+        kept[i].weight = 0;
+    }
+    for (size_t i = 0; i < (size_t)table->count * table->width; i++) {
+        const uint16_t slot = table->slots[i];
+        if (slot >= members->slots_count || members->index_of_slot[slot] == NO_MEMBER) {
+            return HENGE_INVALID;
+        }
+        kept[members->index_of_slot[slot]].weight = 1;
+    }
+    return HENGE_OK;
+}
+
+static enum henge_status build_of_partitions(struct memory *memory,
+                                             const struct ring_partitions *table,
+                                             struct ring_members members,
+                                             struct henge_ring **ring_out) {
+    const size_t index_bytes = members.slots_count * sizeof(*members.index_of_slot);
+    const size_t kept_bytes = members.count * sizeof(struct ring_member);
+    members.index_of_slot = memory_alloc(memory, index_bytes, HENGE_MEMORY_RING);
+    struct ring_member *kept = memory_alloc(memory, kept_bytes, HENGE_MEMORY_RING);
+    struct henge_ring *ring =
+        partitioned_allocate(memory, table, members.slots_count, name_bytes_for(&members));
+    enum henge_status status = HENGE_NO_MEMORY;
+    if (members.index_of_slot != NULL && kept != NULL && ring != NULL) {
+        status = members_index(&members);
+    }
+    status = status == HENGE_OK ? keep_owners(table, &members, kept) : status;
+    members.all = kept;
+    status = status == HENGE_OK ? owners_fill(memory, ring, &members) : status;
+    if (status == HENGE_OK) {
+        partitioned_fill(ring, table);
+    }
+    memory_release(memory, kept, kept_bytes, HENGE_MEMORY_RING);
+    memory_release(memory, members.index_of_slot, index_bytes, HENGE_MEMORY_RING);
+    *ring_out = ring;
+    return status;
+}
+
+enum henge_status ring_build(struct memory *memory, const struct ring_parameters *parameters,
+                             const struct ring_member *all, size_t count,
+                             struct henge_ring **ring_out) {
+    struct ring_members members;
+    if (members_measure(all, count, &members) != HENGE_OK || !are_names_valid(&members)) {
+        return HENGE_INVALID;
+    }
+    struct henge_ring *ring = NULL;
+    const enum henge_status status =
+        parameters->partitions != NULL
+            ? build_of_partitions(memory, parameters->partitions, members, &ring)
+            : build_of_tokens(memory, parameters, members, &ring);
+    if (status != HENGE_OK) {
+        ring_destroy(memory, ring);
+        return status;
+    }
+    ring->up_by_slot = parameters->up_by_slot;
+    ring->version = parameters->version;
+    ring->fingerprint = ring_fingerprint_of(parameters, all, count);
+    *ring_out = ring;
+    return HENGE_OK;
 }
 
 struct henge_ring *ring_share(struct memory *memory, const struct henge_ring *ring,

@@ -12,7 +12,7 @@
 #include "ring/ring_internal.h"
 #include <string.h>
 
-static void fill_starts(struct henge_ring *ring) {
+void starts_fill(struct henge_ring *ring) {
     const size_t cells = ring_cells_count(ring);
     size_t cell = 0;
     for (uint32_t i = 0; i < ring->points_count; i++) {
@@ -217,7 +217,7 @@ static void cell_fill(struct henge_ring *ring, size_t number, struct first_owner
 }
 
 void cells_fill(struct henge_ring *ring) {
-    fill_starts(ring);
+    starts_fill(ring);
     struct first_owners at = ring_exact_owners(ring, 0);
     for (size_t cell = ring_cells_count(ring); cell-- > 0;) {
         cell_fill(ring, cell, &at);

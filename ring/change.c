@@ -204,7 +204,8 @@ static enum henge_status prepare(struct change *change) {
 /* True if a ring of these members would have the same number and kind of cells. */
 static bool has_same_cells(const struct henge_ring *ring, const struct ring_parameters *parameters,
                            const struct ring_members *members) {
-    return ring->is_compact == parameters->is_compact &&
+    return ring->partitions == 0 && parameters->partitions == NULL &&
+           ring->is_compact == parameters->is_compact &&
            cell_bits_for(members->points_count, ring->is_compact) == 64 - ring->shift &&
            is_narrow_for(members->slots_count, members->points_count) == ring_is_narrow(ring);
 }

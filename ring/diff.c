@@ -68,6 +68,10 @@ static void repeats_find(struct henge_ring_diff_side *side, uint32_t found, uint
 static void owners_begin(struct henge_ring_diff_side *side, uint32_t count) {
     const struct henge_ring *ring = side->ring;
     side->count = count < ring->members_count ? count : ring->members_count;
+    if (ring->partitions != 0) {
+        (void)partitioned_walk(ring, ring->points[side->index], side->count, side->slots);
+        return;
+    }
     side->zones_count = side->count < ring->zones_count ? side->count : ring->zones_count;
     uint32_t point = side->index;
     for (uint32_t i = 0; i < side->zones_count; i++) {
@@ -119,6 +123,11 @@ static void repeats_next(struct henge_ring_diff_side *side, uint16_t removed, ui
  * It is replaced by the next member whose zone differs from those of the remaining owners, which
  * may be the zone that has just been vacated. */
 static void owners_next(struct henge_ring_diff_side *side) {
+    if (side->ring->partitions != 0) {
+        side->index = next_index(side->ring, side->index);
+        owners_begin(side, side->count);
+        return;
+    }
     const uint32_t staying = side->zones_count - 1;
     const uint16_t removed = side->slots[0];
     memmove(side->slots, side->slots + 1, staying * sizeof(*side->slots));

@@ -43,6 +43,7 @@ uint64_t ring_fingerprint_of(const struct ring_parameters *parameters,
 uint64_t ring_fingerprint_of_sum(const struct ring_parameters *parameters, uint64_t sum,
                                  size_t count) {
     const uint64_t salt_hash = hash64(parameters->salt, sizeof(parameters->salt));
+    sum += parameters->partitions != NULL ? parameters->partitions->hash : 0;
     return hash64_pair(hash64_pair(RING_ALGORITHM, salt_hash), hash64_pair(sum, count));
 }
 

@@ -68,6 +68,10 @@ size_t henge_ring_points_count(const struct henge_ring *ring) {
     return ring->points_count;
 }
 
+uint32_t henge_ring_partitions(const struct henge_ring *ring) {
+    return ring->partitions;
+}
+
 const char *henge_ring_name(const struct henge_ring *ring, uint32_t slot) {
     const char *name = slot < ring->slots_count ? ring_name(ring, slot) : "";
     return name[0] == '\0' ? NULL : name;

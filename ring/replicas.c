@@ -121,14 +121,18 @@ enum henge_status henge_ring_owners(const struct henge_ring *ring, uint64_t hash
         return HENGE_EMPTY;
     }
     const uint32_t owners = smaller_of((uint32_t)count, ring->members_count);
-    return owners <= TABLE_OWNERS ? ring->kernel->route(ring, hash, owners, route_out)
-                                  : ring_exact_route(ring, hash, owners, route_out);
+    return owners <= TABLE_OWNERS || ring->partitions != 0
+               ? ring->kernel->route(ring, hash, owners, route_out)
+               : ring_exact_route(ring, hash, owners, route_out);
 }
 
 size_t henge_ring_walk(const struct henge_ring *ring, uint64_t hash, size_t count,
                        uint16_t *slots_out) {
     if (ring->points_count == 0 || count == 0) {
         return 0;
+    }
+    if (ring->partitions != 0) {
+        return partitioned_walk(ring, hash, count, slots_out);
     }
     return find_owners(ring, ring_point_index(ring, hash),
                        count < UINT32_MAX ? (uint32_t)count : UINT32_MAX, slots_out);

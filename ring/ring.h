@@ -49,6 +49,14 @@ struct ring_member {
     const char *token_name;
 };
 
+/* Owners that are assigned explicitly. The members' tokens then play no part. */
+struct ring_partitions {
+    uint16_t *slots; /* `width` distinct owners per partition, in preference order */
+    uint32_t count;  /* a power of two, from 2 to 2^16; 0: there is no table */
+    uint32_t width;  /* 1..HENGE_ROUTE_OWNERS_MAX */
+    uint64_t hash;   /* of the table, independently of slots; part of the fingerprint */
+};
+
 struct ring_parameters {
     uint8_t salt[16]; /* of the cluster; zero without a cluster key */
     uint64_t version; /* what henge_ring_version returns */
@@ -57,6 +65,8 @@ struct ring_parameters {
     const _Atomic uint8_t *up_by_slot;
     bool is_compact;                   /* use few cells, trading lookup speed for memory */
     const struct token_source *tokens; /* NULL, except in tests that force equal tokens */
+    /* NULL: place keys by tokens. Each of its slots must be that of a member. */
+    const struct ring_partitions *partitions;
 };
 
 /* Any thread. Relaxed, because the bit is only a hint and guards no other data. */

@@ -36,8 +36,8 @@
  * and three 10-bit owners in one line would limit a ring to 1024 slots.
  *
  * A ring is a single allocation: struct henge_ring, followed by its arrays. Invariant: a ring that
- * another thread can read is never modified. Only build.c, owners.c, points.c, cells.c, change.c
- * and save.c write to the arrays, and only with exclusive access. */
+ * another thread can read is never modified. Only build.c, owners.c, points.c, cells.c, change.c,
+ * partitioned.c and save.c write to the arrays, and only with exclusive access. */
 #ifndef RING_RING_INTERNAL_H
 #define RING_RING_INTERNAL_H
 
@@ -138,6 +138,9 @@ struct henge_ring {
         struct ring_replica_line *replicas;
         struct part_replicas *part_replicas;
     };
+    uint16_t *partition_owners; /* by rank, then by partition; NULL unless it has partitions */
+    uint32_t partition_shift;   /* hash >> partition_shift is the partition */
+    uint32_t partitions;
     uint32_t shift; /* hash >> shift is the cell index */
     uint32_t points_count;
     uint64_t *points;       /* clockwise: token << 16 | slot */
@@ -149,14 +152,16 @@ struct henge_ring {
     uint64_t fingerprint;
     uint64_t version;
     size_t block_bytes;
-    char *names;               /* by slot, NUL-padded to name_bytes; empty if there is no owner */
-    uint64_t *hashes;          /* by slot: its member's owner_hash, or 0 if there is no owner */
-    uint32_t slots_count;      /* highest slot + 1 */
-    uint32_t slots_capacity;   /* spare slots let change.c add members in place */
-    uint32_t points_capacity;  /* and so do spare points */
-    uint16_t name_bytes;       /* the longest name, rounded up; at most HENGE_NAME_BYTES */
-    bool is_compact;           /* see struct ring_parameters */
-    struct memory *own_memory; /* NULL unless the application owns the ring (standalone.c) */
+    char *names;                /* by slot, NUL-padded to name_bytes; empty if there is no owner */
+    uint64_t *hashes;           /* by slot: its member's owner_hash, or 0 if there is no owner */
+    uint32_t slots_count;       /* highest slot + 1 */
+    uint32_t slots_capacity;    /* spare slots let change.c add members in place */
+    uint32_t points_capacity;   /* and so do spare points */
+    uint16_t name_bytes;        /* the longest name, rounded up; at most HENGE_NAME_BYTES */
+    bool is_compact;            /* see struct ring_parameters */
+    bool has_spread_partitions; /* each has TABLE_OWNERS owners in as many zones as possible */
+    uint32_t partition_width;   /* owners per partition */
+    struct memory *own_memory;  /* NULL unless the application owns the ring (standalone.c) */
 };
 
 /* --- build.c: allocation --- */
@@ -165,6 +170,10 @@ struct henge_ring {
  * zones_count are zero. Returns NULL if out of memory. */
 struct henge_ring *ring_allocate(struct memory *memory, size_t slots_count, size_t points_count,
                                  size_t name_bytes, bool is_compact);
+/* The same, with `extra_bytes` at the end of the block that are aligned for uint16_t. */
+struct henge_ring *ring_allocate_extended(struct memory *memory, size_t slots_count,
+                                          size_t points_count, size_t name_bytes, bool is_compact,
+                                          size_t extra_bytes);
 /* The number of hash bits that select a cell. It depends only on the number of points and the kind
  * of ring, so that equal rings are byte-identical whether they were built or updated. */
 unsigned cell_bits_for(size_t points_count, bool is_compact);
@@ -257,6 +266,8 @@ bool points_insert(struct henge_ring *ring, const uint64_t *points, size_t count
 static inline void cell_mark(uint64_t *marks, size_t cell) {
     marks[cell / 64] |= UINT64_C(1) << (cell % 64);
 }
+/* Indexes the points by cell. cells_fill includes it. */
+void starts_fill(struct henge_ring *ring);
 /* Fills all cells and replica lines of a ring whose points and owners are complete. */
 void cells_fill(struct henge_ring *ring);
 /* Refills the marked cells, and any before them whose owners are affected. */
@@ -276,6 +287,17 @@ uint32_t ring_exact_owner(const struct henge_ring *ring, uint64_t hash);
 struct first_owners ring_exact_owners(const struct henge_ring *ring, size_t index);
 enum henge_status ring_exact_route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
                                    struct henge_route *route_out);
+
+/* --- partitioned.c: rings with a table of partitions --- */
+
+/* As ring_allocate. */
+struct henge_ring *partitioned_allocate(struct memory *memory, const struct ring_partitions *table,
+                                        size_t slots_count, size_t name_bytes);
+/* Completes a ring whose per-slot tables have exactly the members that own a partition. */
+void partitioned_fill(struct henge_ring *ring, const struct ring_partitions *table);
+/* As henge_ring_walk. */
+size_t partitioned_walk(const struct henge_ring *ring, uint64_t hash, size_t count,
+                        uint16_t *slots_out);
 
 /* --- kernel.c --- */
 

@@ -7,12 +7,14 @@
 #include "ring/ring_internal.h"
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "ring/partitions.h"
 #include <string.h>
 
 static const uint8_t MAGIC[] = {'H', 'R', 'N', 'G'};
 
 enum {
-    FORMAT = 1,
+    FORMAT_TOKENS = 1,
+    FORMAT_PARTITIONS = 2,
     HEADER_BYTES = sizeof(MAGIC) + 4 + 8 + 4 + 4,
     MEMBER_BYTES_MIN = 1 + 1 + 2, /* name length, a one-byte name, zone */
     POINT_BYTES = 8,
@@ -34,7 +36,10 @@ static bool owns(const struct henge_ring *ring, uint32_t slot) {
 }
 
 size_t henge_ring_saved_bytes(const struct henge_ring *ring) {
-    size_t bytes = HEADER_BYTES + (size_t)ring->points_count * POINT_BYTES + CHECKSUM_BYTES;
+    size_t bytes = HEADER_BYTES + CHECKSUM_BYTES +
+                   (ring->partitions != 0
+                        ? 1 + (size_t)ring->partitions * ring->partition_width * sizeof(uint16_t)
+                        : (size_t)ring->points_count * POINT_BYTES);
     for (uint32_t slot = 0; slot < ring->slots_count; slot++) {
         if (owns(ring, slot)) {
             bytes += 1 + strlen(ring_name(ring, slot)) + 2;
@@ -82,13 +87,26 @@ static void order_members(const struct henge_ring *ring, struct order *order) {
     }
 }
 
+static void write_partitions(const struct henge_ring *ring, const struct order *order,
+                             struct bytes_writer *writer) {
+    bytes_put_u8(writer, (uint8_t)ring->partition_width);
+    for (size_t partition = 0; partition < ring->partitions; partition++) {
+        uint16_t slots[HENGE_ROUTE_OWNERS_MAX];
+        const size_t count = partitioned_walk(ring, (uint64_t)partition << ring->partition_shift,
+                                              ring->partition_width, slots);
+        for (size_t i = 0; i < count; i++) {
+            bytes_put_u16(writer, order->rank_of_slot[slots[i]]);
+        }
+    }
+}
+
 static void write_ring(const struct henge_ring *ring, const struct order *order,
                        struct bytes_writer *writer) {
     bytes_put(writer, MAGIC, sizeof(MAGIC));
-    bytes_put_u32(writer, FORMAT);
+    bytes_put_u32(writer, ring->partitions != 0 ? FORMAT_PARTITIONS : FORMAT_TOKENS);
     bytes_put_u64(writer, ring->fingerprint);
     bytes_put_u32(writer, order->count);
-    bytes_put_u32(writer, ring->points_count);
+    bytes_put_u32(writer, ring->partitions != 0 ? ring->partitions : ring->points_count);
     for (uint32_t rank = 0; rank < order->count; rank++) {
         const uint16_t slot = order->slots[rank];
         const size_t length = strlen(ring_name(ring, slot));
@@ -96,7 +114,10 @@ static void write_ring(const struct henge_ring *ring, const struct order *order,
         bytes_put(writer, ring_name(ring, slot), length);
         bytes_put_u16(writer, order->first_rank[ring->zone_of_slot[slot]]);
     }
-    for (uint32_t i = 0; i < ring->points_count; i++) {
+    if (ring->partitions != 0) {
+        write_partitions(ring, order, writer);
+    }
+    for (uint32_t i = 0; i < ring->points_count && ring->partitions == 0; i++) {
         const uint64_t point = ring->points[i];
         bytes_put_u64(writer, (point & POINT_TOKEN_MASK) | order->rank_of_slot[point_slot(point)]);
     }
@@ -125,7 +146,8 @@ enum henge_status henge_ring_save(const struct henge_ring *ring,
 struct header {
     uint64_t fingerprint;
     uint32_t members_count;
-    uint32_t points_count;
+    uint32_t points_count; /* or that of the partitions */
+    bool has_partitions;
 };
 
 /* Reads the header and verifies the checksum. On success the reader is at the first member, with at
@@ -138,9 +160,10 @@ static enum henge_status read_header(struct bytes_reader *reader, size_t size,
     if (magic == NULL || memcmp(magic, MAGIC, sizeof(MAGIC)) != 0 || format == 0) {
         return HENGE_CORRUPT;
     }
-    if (format > FORMAT) {
+    if (format > FORMAT_PARTITIONS) {
         return HENGE_UNSUPPORTED;
     }
+    header_out->has_partitions = format == FORMAT_PARTITIONS;
     header_out->fingerprint = bytes_get_u64(reader);
     header_out->members_count = bytes_get_u32(reader);
     header_out->points_count = bytes_get_u32(reader);
@@ -149,12 +172,14 @@ static enum henge_status read_header(struct bytes_reader *reader, size_t size,
     }
     reader->end -= CHECKSUM_BYTES;
     struct bytes_reader checksum = bytes_reader_of(reader->end, CHECKSUM_BYTES);
-    const size_t needed = (size_t)header_out->members_count * MEMBER_BYTES_MIN +
-                          (size_t)header_out->points_count * POINT_BYTES;
+    const size_t needed =
+        (size_t)header_out->members_count * MEMBER_BYTES_MIN +
+        (header_out->has_partitions ? 0 : (size_t)header_out->points_count * POINT_BYTES);
     const bool is_valid =
         bytes_get_u64(&checksum) == hash64(start, size - CHECKSUM_BYTES) &&
         header_out->members_count <= SLOTS_MAX && header_out->points_count <= RING_POINTS_MAX &&
-        header_out->points_count >= header_out->members_count && bytes_left(reader) >= needed;
+        (header_out->has_partitions || header_out->points_count >= header_out->members_count) &&
+        bytes_left(reader) >= needed;
     return is_valid ? HENGE_OK : HENGE_CORRUPT;
 }
 
@@ -220,6 +245,65 @@ static enum henge_status read_body(struct memory *memory, const struct header *h
     return status;
 }
 
+/* Returns false unless each partition has distinct owners, and each member is one of them.
+ * `last_seen` must have a zeroed entry per member. */
+static bool read_rows(struct bytes_reader *reader, const struct ring_partitions *table,
+                      uint32_t members_count, uint32_t *last_seen) {
+    uint32_t owners = 0;
+    for (uint32_t i = 0; i < table->count * table->width; i++) {
+        const uint32_t row = 1 + i / table->width;
+        const uint16_t rank = table->slots[i] = bytes_get_u16(reader);
+        if (rank >= members_count || last_seen[rank] == row) {
+            return false;
+        }
+        owners += last_seen[rank] == 0;
+        last_seen[rank] = row;
+    }
+    return owners == members_count;
+}
+
+static enum henge_status read_partitioned(struct memory *memory, const struct header *header,
+                                          struct bytes_reader *reader,
+                                          struct henge_ring **ring_out) {
+    /* The table decides the size of the ring, so it is read before the members. */
+    struct bytes_reader rows = *reader;
+    for (uint32_t rank = 0; rank < header->members_count; rank++) {
+        (void)bytes_get(&rows, bytes_get_u8(&rows) + sizeof(uint16_t));
+    }
+    struct ring_partitions table = {.count = header->points_count, .width = bytes_get_u8(&rows)};
+    const size_t table_bytes = (size_t)table.count * table.width * sizeof(*table.slots);
+    if (rows.failed || table.count < 2 || table.count > PARTITIONS_MAX ||
+        (table.count & (table.count - 1)) != 0 || table.width == 0 ||
+        table.width > HENGE_ROUTE_OWNERS_MAX || bytes_left(&rows) != table_bytes) {
+        return HENGE_CORRUPT;
+    }
+    const size_t seen_bytes = header->members_count * sizeof(uint32_t);
+    uint32_t *last_seen = memory_alloc_zeroed(memory, seen_bytes, HENGE_MEMORY_RING);
+    table.slots = memory_alloc(memory, table_bytes, HENGE_MEMORY_RING);
+    struct henge_ring *ring = NULL;
+    enum henge_status status = HENGE_NO_MEMORY;
+    if (last_seen != NULL && table.slots != NULL) {
+        status =
+            read_rows(&rows, &table, header->members_count, last_seen) ? HENGE_OK : HENGE_CORRUPT;
+    }
+    if (status == HENGE_OK) {
+        ring = partitioned_allocate(memory, &table, header->members_count, HENGE_NAME_BYTES);
+        status = ring == NULL                 ? HENGE_NO_MEMORY
+                 : read_members(reader, ring) ? HENGE_OK
+                                              : HENGE_CORRUPT;
+    }
+    if (status == HENGE_OK) {
+        ring->fingerprint = header->fingerprint;
+        partitioned_fill(ring, &table);
+        *ring_out = ring;
+    } else {
+        ring_destroy(memory, ring);
+    }
+    memory_release(memory, table.slots, table_bytes, HENGE_MEMORY_RING);
+    memory_release(memory, last_seen, seen_bytes, HENGE_MEMORY_RING);
+    return status;
+}
+
 enum henge_status henge_ring_load(const struct henge_allocator *allocator, const void *bytes,
                                   size_t size, struct henge_ring **ring_out) {
     struct bytes_reader reader = bytes_reader_of(bytes, size);
@@ -233,7 +317,8 @@ enum henge_status henge_ring_load(const struct henge_allocator *allocator, const
         return HENGE_NO_MEMORY;
     }
     struct henge_ring *ring = NULL;
-    status = read_body(memory, &header, &reader, &ring);
+    status = header.has_partitions ? read_partitioned(memory, &header, &reader, &ring)
+                                   : read_body(memory, &header, &reader, &ring);
     if (status != HENGE_OK) {
         ring_memory_destroy(memory);
         return status;

@@ -75,3 +75,13 @@ uint32_t topology_record_primary(const struct topology_record *record,
     }
     return place < count ? owners[place] : (uint32_t)HENGE_NO_SLOT;
 }
+
+bool topology_record_contradicts(const struct topology_record *record, uint64_t epoch,
+                                 uint64_t proposal) {
+    for (uint32_t i = 0; i < record->history_count; i++) {
+        if (record->history[i].epoch == epoch) {
+            return record->history[i].proposal != proposal;
+        }
+    }
+    return record->history_count > 0 && record->history[0].epoch < epoch && epoch < record->epoch;
+}

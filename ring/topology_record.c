@@ -3,7 +3,7 @@
  * Integers are little-endian, and a text ends with a zero byte. An `epoch` takes the fewest bytes
  * that hold the record's epoch, but at least 3.
  *
- *     header    "HTOP", u32 format (1), u64 cluster_id, u64 epoch,
+ *     header    "HTOP", u32 format (1, or 2 with partitions), u64 cluster_id, u64 epoch,
  *               u64 checksum: XXH3 of all that follows, seeded with XXH3 of all that precedes,
  *               epoch rings_epoch, epoch change_epoch, u8 replicas, u8 is_held,
  *               u16 counts of members, places, fences, queue and history
@@ -15,6 +15,7 @@
  *     places    each distinct combination of zone, region and role, ascending: three texts
  *     roster    per member, ascending by name: name, token_name ("" if it is the name),
  *               u16 index of its place, u16 vnodes, u8 n, n bytes of choices (the last is not 0)
+ *     tables    only in format 2: see topology_tables.c
  *     fences    u64 until, epoch
  *     queue     epoch batch, u8 kind, u16 weight, name, new_name
  *     history   epoch, u64 time_ms, u64 proposal, proposer, summary
@@ -29,13 +30,15 @@
 #include "henge/topology.h"
 #include "henge/topology_store.h"
 #include "ring/ring_internal.h"
+#include "ring/topology_tables.h"
 #include <stdlib.h>
 #include <string.h>
 
 static const uint8_t MAGIC[] = {'H', 'T', 'O', 'P'};
 
 enum {
-    FORMAT = 1,
+    FORMAT_RING = 1,
+    FORMAT_TABLES = 2,
     CHECKSUM_AT = 24,
     BODY_AT = 32,
     EPOCH_BYTES_MIN = 3,
@@ -153,7 +156,7 @@ static const char *fences_problem(const struct topology_record *record) {
 static const char *lists_problem(const struct topology_record *record) {
     for (uint32_t i = 0; i < record->queue_count; i++) {
         const struct topology_queued *queued = &record->queue[i];
-        if (queued->batch > record->epoch || queued->kind > HENGE_CHANGE_LOST ||
+        if (queued->batch > record->epoch || queued->kind > HENGE_CHANGE_PARTITION ||
             !fits(queued->name, HENGE_NAME_BYTES) || !fits(queued->new_name, HENGE_NAME_BYTES)) {
             return "a queued change is malformed";
         }
@@ -185,7 +188,8 @@ const char *topology_record_problem(const struct topology_record *record) {
     }
     const char *problem = roster_problem(record);
     problem = problem != NULL ? problem : fences_problem(record);
-    return problem != NULL ? problem : lists_problem(record);
+    problem = problem != NULL ? problem : lists_problem(record);
+    return problem != NULL ? problem : topology_tables_problem(record);
 }
 
 /* --- Encoding --- */
@@ -195,6 +199,7 @@ struct encoder {
     struct bytes_writer writer;
     size_t size;
     size_t epoch_bytes;
+    bool omits_choices; /* neither ring has tokens */
     struct places places;
 };
 
@@ -262,7 +267,7 @@ static void put_identity(struct encoder *encoder, const struct topology_member *
     const struct place key = place_of(member);
     const struct place *place =
         bsearch(&key, encoder->places.all, encoder->places.count, sizeof(key), compare_places);
-    size_t choices_bytes = member->choices_bytes;
+    size_t choices_bytes = encoder->omits_choices ? 0 : member->choices_bytes;
     while (choices_bytes > 0 && member->choices[choices_bytes - 1] == 0) {
         choices_bytes--;
     }
@@ -277,7 +282,7 @@ static void put_identity(struct encoder *encoder, const struct topology_member *
 
 static void put_header(struct encoder *encoder, const struct topology_record *record) {
     put(encoder, MAGIC, sizeof(MAGIC));
-    put_integer(encoder, FORMAT, 4);
+    put_integer(encoder, topology_tables_are_needed(record) ? FORMAT_TABLES : FORMAT_RING, 4);
     put_integer(encoder, record->cluster_id, 8);
     put_integer(encoder, record->epoch, 8);
     put_integer(encoder, 0, 8); /* topology_record_seal writes the checksum */
@@ -304,6 +309,9 @@ static void put_record(struct encoder *encoder, const struct topology_record *re
     }
     for (uint32_t i = 0; i < record->members_count; i++) {
         put_identity(encoder, &record->members[i]);
+    }
+    if (topology_tables_are_needed(record)) {
+        encoder->size += topology_tables_put(record, &encoder->writer);
     }
     for (uint32_t i = 0; i < record->fences_count; i++) {
         put_integer(encoder, record->fences[i].until, 8);
@@ -340,6 +348,7 @@ enum henge_status topology_record_encode(struct memory *memory,
     }
     const size_t places_bytes = record->members_count * sizeof(struct place);
     struct encoder encoder = {.epoch_bytes = epoch_bytes_for(record->epoch),
+                              .omits_choices = record->tables[HENGE_RING_CURRENT].partitions != 0,
                               .places.all = memory_alloc(memory, places_bytes, HENGE_MEMORY_RING)};
     if (encoder.places.all == NULL) {
         return HENGE_NO_MEMORY;
@@ -507,7 +516,7 @@ enum henge_status topology_record_peek(const void *bytes, size_t size, uint64_t 
     }
     *cluster_id_out = cluster_id;
     *epoch_out = epoch;
-    return format > FORMAT ? HENGE_UNSUPPORTED : HENGE_OK;
+    return format > FORMAT_TABLES ? HENGE_UNSUPPORTED : HENGE_OK;
 }
 
 static bool allocate_arrays(struct memory *memory, struct topology_record *record) {
@@ -541,10 +550,14 @@ enum henge_status topology_record_decode(struct memory *memory, const void *byte
     status = HENGE_NO_MEMORY;
     if (decoder.places.all != NULL && allocate_arrays(memory, &record)) {
         get_roster(&decoder, &record);
-        get_lists(&decoder, &record);
-        const bool is_valid = !decoder.reader.failed && bytes_left(&decoder.reader) == 0 &&
-                              topology_record_problem(&record) == NULL;
-        status = is_valid ? HENGE_OK : HENGE_CORRUPT;
+        const bool has_tables = ((const uint8_t *)bytes)[sizeof(MAGIC)] == FORMAT_TABLES;
+        if (!has_tables || topology_tables_get(memory, &decoder.reader, &record)) {
+            get_lists(&decoder, &record);
+            const bool is_valid = !decoder.reader.failed && bytes_left(&decoder.reader) == 0 &&
+                                  has_tables == topology_tables_are_needed(&record) &&
+                                  topology_record_problem(&record) == NULL;
+            status = is_valid ? HENGE_OK : HENGE_CORRUPT;
+        }
     }
     memory_release(memory, decoder.places.all, places_bytes, HENGE_MEMORY_RING);
     if (status == HENGE_OK) {
@@ -561,15 +574,6 @@ void topology_record_release(struct memory *memory, struct topology_record *reco
     memory_release(memory, record->fences, record->fences_count * sizeof(*record->fences), tag);
     memory_release(memory, record->queue, record->queue_count * sizeof(*record->queue), tag);
     memory_release(memory, record->history, record->history_count * sizeof(*record->history), tag);
+    topology_tables_release(memory, record);
     *record = (struct topology_record){0};
-}
-
-bool topology_record_contradicts(const struct topology_record *record, uint64_t epoch,
-                                 uint64_t proposal) {
-    for (uint32_t i = 0; i < record->history_count; i++) {
-        if (record->history[i].epoch == epoch) {
-            return record->history[i].proposal != proposal;
-        }
-    }
-    return record->history_count > 0 && record->history[0].epoch < epoch && epoch < record->epoch;
 }

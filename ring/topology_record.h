@@ -22,6 +22,7 @@ struct topology_member {
     uint16_t vnodes;
     uint16_t weight, next_weight; /* in the current and the next ring; 0: not in that ring */
     uint16_t asked_weight;        /* the member's last request that was acted on or overruled */
+    uint16_t table_id;            /* names it in the tables; unique if the record is_partitioned */
 
     uint8_t status;   /* enum topology_status */
     bool is_empty;    /* has no vote and is no source; its status is never UP */
@@ -59,6 +60,13 @@ struct topology_history {
     const char *proposer, *summary;
 };
 
+/* The owners of each partition of one ring. All zero if that ring places keys by tokens. */
+struct topology_table {
+    uint16_t *ids;       /* `width` table_ids per partition, in preference order */
+    uint32_t partitions; /* a power of two */
+    uint32_t width;      /* the number of replicas, or of the ring's members if that is lower */
+};
+
 struct topology_record {
     uint64_t cluster_id, epoch;
     uint64_t rings_epoch;  /* when either ring last changed */
@@ -70,7 +78,30 @@ struct topology_record {
     struct topology_fence *fences;    /* ascending */
     struct topology_queued *queue;    /* oldest first */
     struct topology_history *history; /* oldest first */
+
+    /* The next ring has partitions. So does the current one, except during a conversion. */
+    bool is_partitioned;
+    struct topology_table tables[2]; /* by enum henge_ring_which; the same without a change */
+    uint32_t hash_id;                /* of the application's key hash; 0: henge_ring_hash */
+    uint32_t partitions_max;         /* a power of two, or 0 for PARTITIONS_MAX */
 };
+
+/* The change in progress replaces tokens with partitions. */
+static inline bool topology_record_is_converting(const struct topology_record *record) {
+    return record->is_partitioned && record->tables[HENGE_RING_CURRENT].partitions == 0;
+}
+
+static inline uint16_t topology_member_weight(const struct topology_member *member,
+                                              enum henge_ring_which which) {
+    return which == HENGE_RING_CURRENT ? member->weight : member->next_weight;
+}
+
+/* Compares identities, not contents. */
+static inline bool topology_tables_are_same(const struct topology_table *one,
+                                            const struct topology_table *other) {
+    return one->ids == other->ids && one->partitions == other->partitions &&
+           one->width == other->width;
+}
 
 /* Set in down_ms if the bits below it are the low bits of an epoch. No timestamp has this bit. */
 #define TOPOLOGY_SYNCED_FLAG (UINT64_C(1) << 47)
@@ -122,6 +153,17 @@ bool topology_record_contradicts(const struct topology_record *record, uint64_t 
  * with ring_destroy. Returns NULL if out of memory or if there are too many virtual nodes. */
 struct henge_ring *topology_record_ring(struct memory *memory, const struct topology_record *record,
                                         const uint8_t salt[16], enum henge_ring_which which);
+/* Hashes the owners that one ring's table assigns. 0: that ring has tokens. */
+uint64_t topology_record_table_hash(const struct topology_record *record,
+                                    enum henge_ring_which which);
+/* Translates one ring's table to slots, which are by roster index, or NULL for those indexes
+ * themselves. The result is all zero if that ring has tokens. Returns false if out of memory. */
+bool topology_record_partitions(struct memory *memory, const struct topology_record *record,
+                                enum henge_ring_which which, const uint16_t *slots,
+                                struct ring_partitions *partitions_out);
+void topology_partitions_release(struct memory *memory, struct ring_partitions *partitions);
+/* Returns the number of virtual nodes in the larger ring. Partitions count as none. */
+uint64_t topology_record_points(const struct topology_record *record);
 /* The member as it appears in one of the rings, with slot 0. Its weight is 0 if it is not in that
  * ring. */
 struct ring_member topology_ring_member(const struct topology_member *member,

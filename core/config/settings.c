@@ -297,6 +297,10 @@ static const struct setting settings[] = {
     NUMBER("topology.replicas", topology_replicas, 1, 8, ALWAYS(3),
            "Owners per key, fixed when the topology is initialized. Raise it to 5 to tolerate two "
            "failures per key, at the cost of more copies and larger quorums."),
+    SETTING("topology.placement", topology_placement, choice, "ring | partitions", UNSET,
+            "How keys are assigned to members, chosen when the topology is initialized. Use "
+            "partitions for a new cluster: the load is more even, and each member shares keys with "
+            "fewer others. Releases that predate partitions cannot join such a cluster."),
     NUMBER("topology.init_members", topology_init_members, 0, 65534, ALWAYS(0),
            "Initializes the topology once this many members own keys. Set it to the size of a new "
            "cluster; 0 waits for `henge topology init`."),
@@ -315,6 +319,7 @@ enum { SETTINGS_COUNT = sizeof(settings) / sizeof(settings[0]) };
 _Static_assert(sizeof(enum henge_preset) == sizeof(uint32_t), "choices are 32-bit fields");
 _Static_assert(sizeof(enum henge_transport) == sizeof(uint32_t), "choices are 32-bit fields");
 _Static_assert(sizeof(enum henge_profile) == sizeof(uint32_t), "choices are 32-bit fields");
+_Static_assert(sizeof(enum henge_placement) == sizeof(uint32_t), "choices are 32-bit fields");
 
 const struct setting *setting_at(size_t index) {
     return index < SETTINGS_COUNT ? &settings[index] : NULL;

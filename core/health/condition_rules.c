@@ -215,20 +215,28 @@ static void describe_ring_too_large(const struct henge_node *node,
     }
 }
 
-/* An installed or managed ring need not follow the members' zones and weights. */
+/* An installed or managed ring need not follow the zones and weights that the members advertise. */
+static uint32_t zone_load_percent_of(const struct henge_node *node) {
+    if (node->gossip->topology != NULL) {
+        return (uint32_t)counter_get(&node->conditions.topology.zone_load_percent);
+    }
+    return node->gossip->installed == NULL ? inputs_of(node)->zone_load_percent : 0;
+}
+
 static bool is_ring_unbalanced(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
-    return inputs_of(node)->zone_load_percent > UNBALANCED_PERCENT &&
-           node->gossip->installed == NULL && node->gossip->topology == NULL;
+    return zone_load_percent_of(node) > UNBALANCED_PERCENT;
 }
 
 static void describe_ring_unbalanced(const struct henge_node *node,
                                      struct henge_condition_state *out) {
-    const uint32_t percent = inputs_of(node)->zone_load_percent;
+    const uint32_t percent = zone_load_percent_of(node);
+    const int replicas = node->gossip->topology != NULL ? node->gossip->topology->record.replicas
+                                                        : ZONE_BALANCE_REPLICAS;
     CONDITION_CAUSE(
         out,
         "the zones are so uneven that, with %d replicas per key, some members hold at least %u.%02u times their share",
-        ZONE_BALANCE_REPLICAS, percent / 100, percent % 100);
+        replicas, percent / 100, percent % 100);
     CONDITION_REMEDY(out,
                      "give the zones equal total weight; 'henge ring' shows each member's load");
 }
@@ -518,6 +526,10 @@ const struct condition_rule condition_rules[CONDITION_COUNT] = {
         .is_present = has_down_members, .describe = describe_down_members},
     [CONDITION_ZONE_MISMATCH] = {"zone_mismatch", WARNING,
         .is_present = zone_mismatch_holds, .describe = zone_mismatch_describe},
+    [CONDITION_MEMBERS_OUTDATED] = {"members_outdated", WARNING,
+        .is_present = members_outdated_holds, .describe = members_outdated_describe},
+    [CONDITION_PLACEMENT_IGNORED] = {"placement_ignored", WARNING,
+        .is_present = placement_ignored_holds, .describe = placement_ignored_describe},
     [CONDITION_TOPOLOGY_FULL] = {"topology_full", WARNING,
         .is_present = topology_full_holds, .describe = topology_full_describe},
     [CONDITION_CHANGE_STALLED] = {"change_stalled", WARNING, .hold_ms = STALLED_HOLD_MS,

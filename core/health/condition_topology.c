@@ -53,7 +53,8 @@ void topology_inputs_sample(struct henge_node *node, uint64_t now_ns) {
     }
     const struct topology_record *record = &node->gossip->topology->record;
     const bool has_new_cause = advice_take(&health->store_access);
-    if (advice_take(&health->advice) || has_new_cause) {
+    const bool has_new_names = advice_take(&health->outdated);
+    if (advice_take(&health->advice) || has_new_cause || has_new_names) {
         node->conditions.report.conditions.is_current = false;
     }
     const uint64_t unsynced_epoch = counter_get(&health->unsynced_epoch);
@@ -311,6 +312,32 @@ void keys_unavailable_describe(const struct henge_node *node, struct henge_condi
     if (!advice_as_remedy(node, out)) {
         CONDITION_REMEDY(out, "'henge topology show' lists the members that are not serving");
     }
+}
+
+bool members_outdated_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return health_of(node)->outdated.taken[0] != '\0';
+}
+
+void members_outdated_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    CONDITION_CAUSE(
+        out,
+        "the topology has partitions, which the release on these members cannot follow, so they serve no keys: %.220s",
+        health_of(node)->outdated.taken);
+    CONDITION_REMEDY(out, "upgrade those members, or stop them");
+}
+
+bool placement_ignored_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return counter_get(&health_of(node)->lacks_partitions) != 0;
+}
+
+void placement_ignored_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    CONDITION_CAUSE(out, "%s has topology.placement = partitions, but the topology has a ring",
+                    node->config.name);
+    CONDITION_REMEDY(
+        out,
+        "convert it with 'henge topology partition' (try --dry-run first), or remove the setting");
 }
 
 bool zone_mismatch_holds(const struct henge_node *node, uint64_t now_ns) {

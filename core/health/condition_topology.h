@@ -33,6 +33,12 @@ void coordinators_failing_describe(const struct henge_node *node,
 bool keys_unavailable_holds(const struct henge_node *node, uint64_t now_ns);
 void keys_unavailable_describe(const struct henge_node *node, struct henge_condition_state *out);
 
+bool members_outdated_holds(const struct henge_node *node, uint64_t now_ns);
+void members_outdated_describe(const struct henge_node *node, struct henge_condition_state *out);
+
+bool placement_ignored_holds(const struct henge_node *node, uint64_t now_ns);
+void placement_ignored_describe(const struct henge_node *node, struct henge_condition_state *out);
+
 bool zone_mismatch_holds(const struct henge_node *node, uint64_t now_ns);
 void zone_mismatch_describe(const struct henge_node *node, struct henge_condition_state *out);
 

@@ -64,6 +64,8 @@ void installed_members_free(struct gossip_node *node, struct installed_members *
     members_free(node, installed->members, installed->count);
     memory_release(node->memory, installed->next_weights,
                    installed->count * sizeof(*installed->next_weights), HENGE_MEMORY_RING);
+    topology_partitions_release(node->memory, &installed->partitions[HENGE_RING_CURRENT]);
+    topology_partitions_release(node->memory, &installed->partitions[HENGE_RING_NEXT]);
     installed_ring_release(node->memory, installed->ring);
     topology_blob_release(installed->blob);
     memory_release(node->memory, installed, sizeof(*installed), HENGE_MEMORY_RING);

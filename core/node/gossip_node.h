@@ -293,6 +293,7 @@ struct installed_members {
     /* Of a managed topology only, where a member is in each ring in which it has a weight. */
     uint16_t *next_weights;
     uint64_t rings_hash;
+    struct ring_partitions partitions[2]; /* by enum henge_ring_which; a count of 0 means tokens */
 };
 /* From an application or a file. As membership_install_ring. */
 enum henge_status gossip_node_install_ring(struct gossip_node *node, uint64_t version,

@@ -197,14 +197,26 @@ static void members_add(const struct gossip_node *node, struct content *content)
     }
 }
 
+/* The partitions are those of all members, so the ring of a role keeps its tokens. */
+static struct ring_parameters content_parameters(const struct gossip_node *node,
+                                                 const struct content *content, uint64_t version) {
+    struct ring_parameters parameters = gossip_node_ring_parameters(node, version);
+    if (node->installed != NULL && content->role == NULL &&
+        node->installed->partitions[content->which].count != 0) {
+        parameters.partitions = &node->installed->partitions[content->which];
+    }
+    return parameters;
+}
+
 static void content_sum(const struct gossip_node *node, struct content *content) {
-    const struct ring_parameters parameters = gossip_node_ring_parameters(node, 0);
+    const struct ring_parameters parameters = content_parameters(node, content, 0);
     if (node->installed != NULL) {
         installed_add(node->installed, content);
     } else {
         members_add(node, content);
     }
-    content->is_too_large = content->points > node->settings.ring_points_max;
+    content->is_too_large =
+        parameters.partitions == NULL && content->points > node->settings.ring_points_max;
     if (content->is_too_large) {
         content->slots_sum = content->sum = 0;
         content->count = 0;
@@ -309,7 +321,7 @@ void shared_ring_release(struct gossip_node *node, struct shared_ring *ring) {
 /* Of this content, in place of *ring. */
 static bool ring_make(struct gossip_node *node, const struct content *content, uint64_t version,
                       struct shared_ring **ring) {
-    const struct ring_parameters parameters = gossip_node_ring_parameters(node, version);
+    const struct ring_parameters parameters = content_parameters(node, content, version);
     struct ring_table *table =
         ring_cache_share(node->rings, content->fingerprint, content->slots_sum);
     if (table == NULL) {

@@ -35,7 +35,9 @@ static bool is_owner(const struct topology_member *member) {
 
 /* Identifies both rings by content, so that a wrong rings_epoch cannot hide a change. */
 static uint64_t rings_hash_of(const struct topology_record *record) {
-    uint64_t hash = record->rings_epoch;
+    uint64_t hash = hash64_pair(record->rings_epoch,
+                                hash64_pair(topology_record_table_hash(record, HENGE_RING_CURRENT),
+                                            topology_record_table_hash(record, HENGE_RING_NEXT)));
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
         if (is_owner(member)) {
@@ -44,15 +46,6 @@ static uint64_t rings_hash_of(const struct topology_record *record) {
         }
     }
     return hash;
-}
-
-static uint64_t points_max_of(const struct topology_record *record) {
-    uint64_t current = 0, next = 0;
-    for (uint32_t i = 0; i < record->members_count; i++) {
-        current += (uint64_t)record->members[i].vnodes * record->members[i].weight;
-        next += (uint64_t)record->members[i].vnodes * record->members[i].next_weight;
-    }
-    return current > next ? current : next;
 }
 
 static struct installed_members *
@@ -76,7 +69,11 @@ rings_create(struct gossip_node *node, const struct view_topology *topology, uin
             memory_alloc_array(node->memory, count, sizeof(*rings->members), HENGE_MEMORY_RING),
         .next_weights = memory_alloc_array(node->memory, count, sizeof(*rings->next_weights),
                                            HENGE_MEMORY_RING)};
-    if (rings->members == NULL || rings->next_weights == NULL) {
+    if (rings->members == NULL || rings->next_weights == NULL ||
+        !topology_record_partitions(node->memory, record, HENGE_RING_CURRENT, topology->slots,
+                                    &rings->partitions[HENGE_RING_CURRENT]) ||
+        !topology_record_partitions(node->memory, record, HENGE_RING_NEXT, topology->slots,
+                                    &rings->partitions[HENGE_RING_NEXT])) {
         installed_members_free(node, rings);
         return NULL;
     }
@@ -136,7 +133,7 @@ static enum henge_status topology_fill(struct gossip_node *node, struct view_top
     if (record->cluster_id != blob->id.cluster_id || record->epoch != blob->id.epoch) {
         return HENGE_CORRUPT;
     }
-    topology->points_max = points_max_of(record);
+    topology->points_max = topology_record_points(record);
     topology->slots = slots_hold(node, record);
     if (topology->slots != NULL &&
         primary_table_init(&topology->primaries, node->memory, record, topology->slots)) {

@@ -44,6 +44,8 @@ enum condition_id {
     CONDITION_MEMBERS_SUSPECT,
     CONDITION_MEMBERS_DOWN,
     CONDITION_ZONE_MISMATCH,
+    CONDITION_MEMBERS_OUTDATED,
+    CONDITION_PLACEMENT_IGNORED,
     CONDITION_TOPOLOGY_FULL,
     CONDITION_CHANGE_STALLED,
     CONDITION_HANDOFF_STALLED,
@@ -131,6 +133,9 @@ struct topology_health {
     _Atomic(const char *) exceeded_limit;
     struct advice_mailbox advice;
     struct advice_mailbox store_access; /* the cause of coordinators_failing, or "" */
+    struct advice_mailbox outdated;     /* names of members that cannot follow partitions, or "" */
+    counter lacks_partitions;  /* this member is set to have them, but the record has a ring */
+    counter zone_load_percent; /* the replica load that the layout of the partitions forces */
 
     /* Written by the gossip thread, from its newest record. */
     counter members, down, catching_up, changes, is_held;

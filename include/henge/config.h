@@ -72,6 +72,12 @@ enum henge_profile {
     HENGE_PROFILE_CLASSIC    /* plain SWIM */
 };
 
+/* How a managed topology assigns keys to members (docs/topology.md). */
+enum henge_placement {
+    HENGE_PLACEMENT_RING = 0,  /* by the members' tokens, as in gossip mode */
+    HENGE_PLACEMENT_PARTITIONS /* by a recorded table of equal partitions */
+};
+
 /* All settings. Initialize the struct with henge_config_init, then assign fields or call
  * henge_config_set. It owns no memory and may be copied.
  *
@@ -287,6 +293,9 @@ struct henge_config {
     /* topology.lease_ms: 0..1000 (0). The duration of the read leases that this member's replica
      * (henge/replica.h) requests and grants. 0 turns them off. */
     uint32_t topology_lease_ms;
+    /* topology.placement: ring | partitions (ring). It applies at initialization. */
+    enum henge_placement topology_placement;
+    uint32_t topology_placement_reserved; /* 0 */
 };
 
 /* Fills `config` with the defaults of a preset. Any thread. [non-blocking]

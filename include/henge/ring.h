@@ -164,6 +164,14 @@ HENGE_PUBLIC uint64_t henge_ring_version(const struct henge_ring *ring);
 HENGE_PUBLIC size_t henge_ring_members_count(const struct henge_ring *ring);
 /* Returns the number of virtual nodes, which is also the number of ranges. [wait-free] */
 HENGE_PUBLIC size_t henge_ring_points_count(const struct henge_ring *ring);
+/* Returns the number of partitions, or 0 if the ring places keys by tokens. Only a managed topology
+ * has partitions (henge/topology.h). Their number is a power of two that grows with the cluster,
+ * and a hash belongs to the partition that its top bits select.
+ *
+ * All functions in this file work on such a ring. Each run of adjacent partitions with the same
+ * owners counts as one range and one point. Owners beyond the topology's number of replicas are
+ * those of the following ranges, regardless of their zones. [wait-free] */
+HENGE_PUBLIC uint32_t henge_ring_partitions(const struct henge_ring *ring);
 
 /* Returns the fraction of the hash space (0..1) whose primary owner is the slot. O(points). */
 HENGE_PUBLIC double henge_ring_ownership(const struct henge_ring *ring, uint32_t slot);

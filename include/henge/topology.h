@@ -75,6 +75,13 @@ struct henge_topology_options {
     /* The application calls henge_topology_confirm_refill. Set it if old records cannot be set
      * aside before the next poll. */
     bool confirms_refill;
+    uint8_t unused[7];
+    /* The placement that this member chooses if it initializes the topology. Afterwards the record
+     * decides, and a different value is only reported. */
+    enum henge_placement placement;
+    /* Limits the number of partitions, which otherwise grows with the cluster: a power of two, from
+     * 2 to 65536 (65536). It is fixed when this member introduces partitions. */
+    uint32_t partitions_max;
 };
 
 /* Resumes the epoch that data_dir has, if any. `options` and `reason_out` may be NULL. Uses one
@@ -206,7 +213,7 @@ henge_topology_arrived(struct henge_topology *topology, uint64_t id);
 /* --- Changes --- */
 
 enum henge_change_kind {
-    HENGE_CHANGE_INIT = 0, /* adopt the current ring as the first epoch; moves no data */
+    HENGE_CHANGE_INIT = 0, /* adopt the current ring; see also options.placement */
     HENGE_CHANGE_JOIN,     /* add `name`, even if it was taken out on request */
     HENGE_CHANGE_DRAIN,    /* move the ranges of `name` to the others */
     HENGE_CHANGE_WEIGHT,   /* give `name` the weight `weight` */
@@ -223,7 +230,10 @@ enum henge_change_kind {
      * is running with an empty disk, it is also taken out as by OUT, once enough members remain.
      * Stop it first: members that are merely partitioned keep committing writes as a second
      * primary, and those writes are lost. */
-    HENGE_CHANGE_LOST
+    HENGE_CHANGE_LOST,
+    /* Convert the placement from a ring to partitions, which moves most of the data. It can be
+     * aborted while it is in progress, but not undone afterwards. */
+    HENGE_CHANGE_PARTITION
 };
 
 /* As the `name` of HENGE_CHANGE_LOST: every member that is_empty. */
@@ -316,6 +326,8 @@ struct henge_topology_status {
     /* An estimate of the time until that change switches, from its slowest receiver's average rate.
      * It assumes that the wall clocks agree. 0: it is too early, or the change is blocked. */
     uint64_t remaining_ms;
+    /* As henge_ring_partitions, for the current and the next ring. 0: the placement is a ring. */
+    uint32_t partitions, next_partitions;
 };
 
 enum henge_roster_status { HENGE_ROSTER_UP = 0, HENGE_ROSTER_CATCHING_UP, HENGE_ROSTER_DOWN };

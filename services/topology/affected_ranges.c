@@ -4,7 +4,8 @@
 #include "core/node/view.h"
 
 /* A member's ranges lie directly before its virtual nodes, so a backward walk needs to look up
- * owners only from a marked member's virtual node to the first unaffected range. */
+ * owners only from a marked member's virtual node to the first unaffected range. Partitions have no such
+ * order. */
 void affected_ranges_visit(const struct henge_view *view, enum henge_ring_which which,
                            bool (*is_marked)(const void *context, uint32_t index),
                            void (*visit)(void *context, const struct affected_range *range),
@@ -16,7 +17,8 @@ void affected_ranges_visit(const struct henge_view *view, enum henge_ring_which 
     for (size_t i = henge_ring_points_count(ring);
          i-- > 0 && henge_ring_range_at(ring, i, &range) == HENGE_OK;) {
         is_affected = is_affected || is_marked(context, view_topology_index(managed, range.slot));
-        if (!is_affected || (i > 0 && range.after == range.until)) {
+        if ((!is_affected && henge_ring_partitions(ring) == 0) ||
+            (i > 0 && range.after == range.until)) {
             continue;
         }
         struct affected_range found = {.share =
@@ -28,6 +30,8 @@ void affected_ranges_visit(const struct henge_view *view, enum henge_ring_which 
             found.owners[j] = (uint16_t)view_topology_index(managed, found.owners[j]);
             is_affected |= is_marked(context, found.owners[j]);
         }
-        visit(context, &found);
+        if (is_affected || henge_ring_partitions(ring) == 0) {
+            visit(context, &found);
+        }
     }
 }

@@ -73,6 +73,7 @@ static void availability_sample(struct henge_topology *topology, uint64_t peers_
         topology->now_ns + topology->record->members_count * AVAILABILITY_NS_PER_MEMBER;
     advice_post(&health->advice, remedy);
     store_access_sample(topology);
+    partition_health_sample(topology);
     counter_set(&health->outage_causes, availability.causes);
     counter_set(&health->unavailable_ppm, availability.unavailable_ppm);
     counter_set(&health->unrecorded, availability.unrecorded);
@@ -130,16 +131,17 @@ void health_publish(struct henge_topology *topology) {
 void health_withdraw(struct henge_topology *topology) {
     struct topology_health *health = health_of(topology);
     counter *const all[] = {
-        &health->is_polled,  &health->has_other_salt,  &health->other_replicas,
-        &health->store,      &health->watches_change,  &health->progress_percent,
-        &health->is_blocked, &health->unsynced_epoch,  &health->has_save_failed,
-        &health->is_foreign, &health->unavailable_ppm, &health->unrecorded,
-        &health->misplaced};
+        &health->is_polled,  &health->has_other_salt,   &health->other_replicas,
+        &health->store,      &health->watches_change,   &health->progress_percent,
+        &health->is_blocked, &health->unsynced_epoch,   &health->has_save_failed,
+        &health->is_foreign, &health->unavailable_ppm,  &health->unrecorded,
+        &health->misplaced,  &health->lacks_partitions, &health->zone_load_percent};
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         counter_set(all[i], 0);
     }
     limit_publish(health, LIMIT_NONE);
     advice_post(&health->advice, "");
     advice_post(&health->store_access, "");
+    advice_post(&health->outdated, "");
     heartbeat(topology, false);
 }

@@ -11,7 +11,20 @@ static bool owns_range(const struct henge_ring *ring, uint32_t replicas, uint32_
            henge_route_has(&route, slot);
 }
 
-/* A member's ranges lie directly before its virtual nodes, so this looks up only those. */
+static bool add_owned_partitions(struct henge_topology *topology, const struct henge_ring *ring,
+                                 struct ranges *owned) {
+    const uint32_t slot = henge_view_self(topology->view);
+    struct henge_ring_range range;
+    for (size_t i = 0; henge_ring_range_at(ring, i, &range) == HENGE_OK; i++) {
+        if (owns_range(ring, topology->record->replicas, slot, &range) &&
+            !ranges_add_interval(owned, &topology->memory, range.after, range.until)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* With tokens, a member's ranges lie directly before its virtual nodes, so this looks up only those. */
 static bool add_owned(struct henge_topology *topology, enum henge_ring_which which,
                       struct ranges *owned) {
     if (topology->self == NULL) {
@@ -19,6 +32,9 @@ static bool add_owned(struct henge_topology *topology, enum henge_ring_which whi
     }
     struct memory *memory = &topology->memory;
     const struct henge_ring *ring = henge_view_ring(topology->view, which);
+    if (henge_ring_partitions(ring) != 0) {
+        return add_owned_partitions(topology, ring, owned);
+    }
     const struct ring_member self = topology_ring_member(topology->self, which);
     const uint32_t slot = henge_view_self(topology->view);
     const size_t points = henge_ring_points_count(ring);

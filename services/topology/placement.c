@@ -77,7 +77,7 @@ static enum henge_status fences_check(struct henge_topology *topology,
     for (uint32_t i = 0; i < record->fences_count; i++) {
         is_recent |= record->fences[i].epoch >= record->rings_epoch;
     }
-    if (!is_recent || record->fences_count < FENCES_MIN) {
+    if (!is_recent || record->fences_count < FENCES_MIN || record->is_partitioned) {
         return HENGE_OK;
     }
     struct henge_ring *ring = topology_record_ring(

@@ -155,6 +155,8 @@ static void roster_survey(const struct henge_topology *topology,
     status->cluster_id = record->cluster_id;
     status->epoch = record->epoch;
     status->replicas = record->replicas;
+    status->partitions = record->tables[HENGE_RING_CURRENT].partitions;
+    status->next_partitions = record->tables[HENGE_RING_NEXT].partitions;
     status->queued = record->queue_count;
     status->change_epoch = record->change_epoch;
     status->progress = gain > 0 ? arrived / gain : 0;

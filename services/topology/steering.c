@@ -21,6 +21,8 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
     struct henge_version version;
     const enum henge_status status = henge_members_at(context, index, &member);
     ASSERT(status == HENGE_OK);
+    const uint32_t features =
+        henge_member_version(&member, &version) == HENGE_OK ? version.features : 0;
     *peer_out = (struct coordinator_peer){
         .name = member.name,
         .zone = member.zone,
@@ -38,8 +40,8 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
         .is_failing = henge_member_health(&member) == HENGE_FAILING,
         .has_replica = henge_member_metadata_get(&member, REPLICA_METADATA_KEY) != NULL,
         .is_reduced = henge_member_is_reduced(&member),
-        .has_feature = henge_member_version(&member, &version) == HENGE_OK &&
-                       (version.features & HENGE_FEATURE_TOPOLOGY) != 0};
+        .has_feature = (features & HENGE_FEATURE_TOPOLOGY) != 0,
+        .has_partitions = (features & HENGE_FEATURE_PARTITIONS) != 0};
     peer_out->has_transfers =
         henge_view_epoch(context) == 0 && placement_marker_digest(&member, &peer_out->digest);
 }
@@ -53,7 +55,9 @@ struct coordinator_cluster steering_cluster(const struct henge_topology *topolog
                                           .peers_version =
                                               topology->peers_version + henge_view_number(view),
                                           .ring = henge_view_ring(view, HENGE_RING_CURRENT),
-                                          .installed_version = topology->link.installed_version};
+                                          .installed_version = topology->link.installed_version,
+                                          .placement = topology->options.placement,
+                                          .partitions_max = topology->options.partitions_max};
     memcpy(cluster.salt, topology->node->gossip->settings.ring_salt, sizeof(cluster.salt));
     if (topology->record == NULL && view->ring->installed != NULL) {
         cluster.installed = view->ring->installed->ring->bytes;

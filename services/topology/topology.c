@@ -3,6 +3,7 @@
 #include "base/caller_struct.h"
 #include "base/hash.h"
 #include "core/roles/node_lifecycle.h"
+#include "ring/partitions.h"
 #include "services/topology/topology_internal.h"
 #include <stdio.h>
 #include <unistd.h>
@@ -57,6 +58,13 @@ static enum henge_status options_read(const struct henge_topology_options *given
     options->keep_ms = options->keep_ms != 0 ? options->keep_ms : 60000;
     if (options->replicas > HENGE_ROUTE_OWNERS_MAX) {
         return fail(HENGE_INVALID, "replicas must be between 1 and 8", reason);
+    }
+    if ((unsigned)options->placement > HENGE_PLACEMENT_PARTITIONS) {
+        return fail(HENGE_INVALID, "the placement is unknown", reason);
+    }
+    if (options->partitions_max == 1 || options->partitions_max > PARTITIONS_MAX ||
+        (options->partitions_max & (options->partitions_max - 1)) != 0) {
+        return fail(HENGE_INVALID, "partitions_max must be a power of two from 2 to 65536", reason);
     }
     return options->fetches_max <= FETCHES_MAX
                ? HENGE_OK

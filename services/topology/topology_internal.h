@@ -70,6 +70,9 @@ struct readiness {
 };
 
 struct placement {
+    /* partition_health.c: the rings_epoch that it has checked, and what it has logged. */
+    uint64_t layout_epoch, layout_digest;
+    bool has_logged_setting;
     uint32_t marker_digest, saved_digest; /* of the data of gossip mode; 0: unknown */
     /* A rings_epoch for which nothing proves that the keys were stored under this salt, or 0. */
     uint64_t assumed_epoch;
@@ -473,6 +476,8 @@ void journal_step(struct henge_topology *topology);
 /* Needs an entered view. */
 void health_publish(struct henge_topology *topology);
 void health_withdraw(struct henge_topology *topology);
+/* partition_health.c. The topology has a record. */
+void partition_health_sample(struct henge_topology *topology);
 
 /* poll.c */
 /* Advertises topology->report if it has changed. */

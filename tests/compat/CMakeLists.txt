@@ -12,7 +12,9 @@ if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
             TIMEOUT 900)
         henge_integration_test(compat_kv_upgrade SCRIPT kv_upgrade.py
             ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
-        henge_waits(10 compat_topology compat_kv_upgrade)
+        henge_integration_test(compat_partitions SCRIPT partitions.py
+            ARGUMENTS ${PROJECT_BINARY_DIR} TIMEOUT 900)
+        henge_waits(10 compat_topology compat_partitions compat_kv_upgrade)
     endif()
 
     add_executable(test_compat test_compat.c test_compat_broadcast.c test_compat_reach.c

@@ -189,6 +189,8 @@ static const struct phrase {
     {"forgotten", "% {was|were} removed from the roster", ""},
     {"lost", "% {was|were} declared lost", ""},
     {"all data lost", "all data was lost, because %", ""},
+    {"partition", "the conversion to partitions began", ""},
+    {"partitioned", "the conversion to partitions completed", ""},
     {"hold", "a hold was set, so no member is taken out automatically", ""},
     {"release", "the hold was released", ""},
     {"recover", "the record in the topology store was recovered", ""},

@@ -121,6 +121,10 @@ enum henge_status henge_topology_configure(const struct henge_config *config,
         options->store = store_out->begin != NULL ? store_out : NULL;
         options->init_members = config->topology_init_members;
         options->replicas = config->topology_replicas;
+        if (config->size_bytes > offsetof(struct henge_config, topology_placement) &&
+            options->size_bytes > offsetof(struct henge_topology_options, placement)) {
+            options->placement = config->topology_placement;
+        }
         /* "Never" is 0 in the setting, but 0 in the option selects the default. */
         options->out_after_ms =
             config->topology_out_after_s == 0 ? UINT32_MAX : config->topology_out_after_s * 1000;

@@ -1,6 +1,6 @@
 # Decides the epochs of a managed topology. It does no I/O, so the simulator runs it too.
 henge_room(coordinator
-    SOURCES aside.c blame.c
+    SOURCES aside.c assignment.c planned_tables.c blame.c
         census.c change.c checkpoints.c conversion.c coordinator.c draft.c
         election.c fences.c init.c limits.c liveness.c
         moves.c plan.c policy.c proposals.c quorums.c report.c requests.c restore.c ring_pair.c

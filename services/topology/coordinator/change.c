@@ -132,7 +132,9 @@ static enum verdict check_recovery(struct coordinator *coordinator, const struct
     struct change *change = &coordinator->change;
     if (round->awaited != NULL) {
         const struct peer *peer = survey_find(round->situation.survey, round->awaited);
-        if (peer_is_live(peer) && peer_is_foreign(peer, round->record)) {
+        if (peer_is_live(peer) && peer_is_too_old(&peer->gossip, round->record)) {
+            explain(change, "%s runs a release without partitions; upgrade it", round->awaited);
+        } else if (peer_is_live(peer) && peer_is_foreign(peer, round->record)) {
             explain(change,
                     "%s and %s hold the topologies of different clusters; correct the data_dir of "
                     "the one that reports foreign_topology. In a restore, stop it and run `henge "

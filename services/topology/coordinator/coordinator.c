@@ -38,6 +38,7 @@ struct coordinator *coordinator_create(const struct coordinator_options *options
 static void deactivate(struct coordinator *coordinator) {
     store_session_close(&coordinator->session);
     watches_release(&coordinator->watches, coordinator->memory);
+    planned_tables_trim(&coordinator->planned, coordinator->memory, 0);
     coordinator->census.stage = CENSUS_NONE;
     coordinator->policy.asked_ns = coordinator->policy.outage_ns = coordinator->work_ns =
         TIME_NEVER;
@@ -199,6 +200,7 @@ static void run_round(struct coordinator *coordinator, const struct coordinator_
     struct round round = {.output = output,
                           .situation = {.survey = &survey,
                                         .watches = &coordinator->watches,
+                                        .planned = &coordinator->planned,
                                         .self = coordinator->name,
                                         .now_ns = input->now_ns,
                                         .wall_ms = input->wall_ms,

@@ -39,6 +39,7 @@ struct coordinator {
     struct store_session session;
     struct census census;
     struct watches watches;
+    struct planned_table *planned;
     struct policy policy;
     struct change change;
 

@@ -6,6 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
+/* Enough for the alternatives that one evaluation of the policy tries. */
+enum { PLANNED_TABLES_KEPT = 12 };
+
 /* Gives the draft its own copies of the roster and the queue. */
 static bool copy_arrays(struct draft *draft) {
     struct memory *memory = draft->situation->survey->memory;
@@ -34,8 +37,12 @@ bool draft_begin(struct draft *draft, struct situation *situation,
     if (base != NULL) {
         draft->record = *base;
     }
+    const bool are_plans_stale = *situation->planned != NULL &&
+                                 (*situation->planned)->rings_epoch != draft->record.rings_epoch;
+    planned_tables_trim(situation->planned, situation->survey->memory,
+                        are_plans_stale ? 0 : PLANNED_TABLES_KEPT);
     draft->record.epoch++;
-    draft->queue_capacity = draft->record.queue_count + (uint32_t)changes_count;
+    draft->queue_capacity = draft->record.queue_count + (uint32_t)changes_count + 1;
     draft->members_capacity =
         draft->record.members_count + (uint32_t)situation->survey->count + draft->queue_capacity;
     return copy_arrays(draft);
@@ -62,15 +69,30 @@ void draft_release(struct draft *draft) {
                    HENGE_MEMORY_RING);
 }
 
+/* One of the first members_count + 1 IDs is unused. */
+static uint16_t unused_table_id(const struct topology_record *record) {
+    uint64_t used[(UINT16_MAX + 1) / 64] = {0};
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        used[record->members[i].table_id / 64] |= UINT64_C(1) << record->members[i].table_id % 64;
+    }
+    uint16_t id = 0;
+    while (id < UINT16_MAX && (used[id / 64] >> id % 64 & 1) != 0) {
+        id++;
+    }
+    return id;
+}
+
 struct topology_member *draft_add(struct draft *draft, const char *name) {
     struct topology_record *record = &draft->record;
     ASSERT(record->members_count < draft->members_capacity);
+    const uint16_t table_id = record->is_partitioned ? unused_table_id(record) : 0;
     uint32_t at = record->members_count++;
     for (; at > 0 && strcmp(record->members[at - 1].name, name) > 0; at--) {
         record->members[at] = record->members[at - 1];
     }
     record->members[at] = (struct topology_member){.name = name,
                                                    .token_name = name,
+                                                   .table_id = table_id,
                                                    .up_epoch = record->epoch,
                                                    .status_epoch = record->epoch,
                                                    .disk_epoch = record->epoch};
@@ -83,6 +105,16 @@ void draft_remove(struct draft *draft, struct topology_member *member) {
     const struct topology_member *last = &record->members[--record->members_count];
     memmove(member, member + 1, (size_t)(last - member) * sizeof(*member));
     record->rings_epoch = record->epoch;
+}
+
+bool draft_has_change(const struct draft *draft) {
+    const struct topology_record *record = &draft->record;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        if (record->members[i].weight != record->members[i].next_weight) {
+            return true;
+        }
+    }
+    return topology_record_is_converting(record);
 }
 
 void draft_note(struct draft *draft, const char *topic, const char *name) {

@@ -6,6 +6,7 @@
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_DRAFT_H
 #define SERVICES_TOPOLOGY_COORDINATOR_DRAFT_H
 
+#include "services/topology/coordinator/planned_tables.h"
 #include "services/topology/coordinator/watches.h"
 
 enum { DRAFT_SUMMARY_BYTES = 200 };
@@ -13,7 +14,8 @@ enum { DRAFT_SUMMARY_BYTES = 200 };
 /* What transitions know besides the record. */
 struct situation {
     const struct survey *survey;
-    struct watches *watches; /* up to date with the base */
+    struct watches *watches;        /* up to date with the base */
+    struct planned_table **planned; /* cached results of assignment.c, newest first */
     const char *self;
     uint64_t now_ns, wall_ms;
     uint64_t next_ns;                /* transitions lower it to when they will be due */
@@ -29,13 +31,14 @@ struct draft {
     uint32_t members_capacity, queue_capacity;
     bool has_moved;    /* the next ring has changed and has not been published */
     bool is_recovery;  /* every fence is raised */
+    bool is_forecast;  /* queued changes are being tried, and the tables lag behind the weights */
     const char *topic; /* of the last note */
     uint32_t omitted;  /* notes that did not fit */
     char summary[DRAFT_SUMMARY_BYTES];
 };
 
 /* Copies the base, which may be NULL, into the following epoch. There is capacity for every peer,
- * every queued change and `changes_count` more. False: no memory, and nothing to release. */
+ * every queued change, a suspended conversion and `changes_count` more. False: no memory, and nothing to release. */
 bool draft_begin(struct draft *draft, struct situation *situation,
                  const struct topology_record *base, size_t changes_count);
 /* Makes a copy on which to try changes. False: no memory. */
@@ -47,6 +50,14 @@ void draft_release(struct draft *draft);
 /* Adds a member that is not in the roster and has no weight. Pointers to other members expire. */
 struct topology_member *draft_add(struct draft *draft, const char *name);
 void draft_remove(struct draft *draft, struct topology_member *member);
+
+/* The next ring differs from the current one, whether or not it has been published. */
+bool draft_has_change(const struct draft *draft);
+/* The next ring is still the one that the base has published. */
+static inline bool draft_keeps_change(const struct draft *draft) {
+    return draft->base != NULL && draft->base->change_epoch != 0 && !draft->has_moved &&
+           draft->record.change_epoch == draft->base->change_epoch;
+}
 
 /* Adds "TOPIC: NAME" to the summary, or just the topic if `name` is NULL. */
 void draft_note(struct draft *draft, const char *topic, const char *name);

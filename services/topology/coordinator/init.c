@@ -1,6 +1,7 @@
 /* services/topology/coordinator/init.c - the first epoch, which has the owners of the ring that the
- * cluster is using, so that a conversion moves no data. */
+ * cluster is using, so that every key stays where gossip mode has stored it. */
 #include "ring/member_list.h"
+#include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/salt_tag.h"
 #include "services/topology/coordinator/transitions.h"
 #include <inttypes.h>
@@ -114,6 +115,25 @@ static enum henge_status check_nothing_moves(const struct draft *draft) {
     return status;
 }
 
+/* An owner may have stored keys in gossip mode, and nothing proves that it has not. So the first
+ * epoch keeps the ring and starts a conversion, unless no owner stores data at all. */
+static enum henge_status start_partitions(struct draft *draft) {
+    const struct topology_record *record = &draft->record;
+    bool may_have_data = false;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct peer *peer = survey_find(draft->situation->survey, record->members[i].name);
+        may_have_data |=
+            record->members[i].weight != 0 &&
+            (!peer->report.has_no_data || peer->gossip.has_transfers || peer->report.digest != 0);
+    }
+    enum henge_status status = assignment_convert(draft);
+    if (status == HENGE_OK && !may_have_data) {
+        status = assignment_settle(draft);
+    }
+    stages_publish(draft);
+    return status;
+}
+
 enum henge_status init_compose(struct draft *draft, uint64_t cluster_id, uint32_t replicas) {
     const struct coordinator_cluster *cluster = draft->situation->survey->cluster;
     if (cluster->ring == NULL || henge_ring_members_count(cluster->ring) == 0) {
@@ -134,6 +154,9 @@ enum henge_status init_compose(struct draft *draft, uint64_t cluster_id, uint32_
         status = follow_installed(draft);
     }
     status = status == HENGE_OK ? check_nothing_moves(draft) : status;
+    if (status == HENGE_OK && cluster->placement == HENGE_PLACEMENT_PARTITIONS) {
+        status = start_partitions(draft);
+    }
     for (uint32_t i = 0; status == HENGE_OK && i < draft->record.members_count; i++) {
         if (draft->record.members[i].weight != 0) {
             draft_note(draft, "init", draft->record.members[i].name);

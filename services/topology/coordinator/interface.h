@@ -33,9 +33,16 @@ struct coordinator_peer {
     bool is_reduced;    /* its health has lowered `weight` or `vnodes` */
     bool has_transfers; /* in gossip mode only; `digest` is then that of their marker */
     uint32_t digest;
-    bool has_replica; /* it runs henge/replica.h */
-    bool has_feature; /* HENGE_FEATURE_TOPOLOGY */
+    bool has_replica;    /* it runs henge/replica.h */
+    bool has_feature;    /* HENGE_FEATURE_TOPOLOGY */
+    bool has_partitions; /* HENGE_FEATURE_PARTITIONS */
 };
+
+/* The peer's release cannot decode the record, which may be NULL. It may hold an earlier one. */
+static inline bool peer_is_too_old(const struct coordinator_peer *peer,
+                                   const struct topology_record *record) {
+    return record != NULL && record->is_partitioned && !peer->has_partitions;
+}
 
 /* The cluster as this node sees it. Pointers need only be valid during the call. */
 struct coordinator_cluster {
@@ -53,6 +60,10 @@ struct coordinator_cluster {
     uint64_t installed_version;    /* of the last ring that the application installed, or 0 */
     const void *installed;         /* its member list (ring/member_list.h), or NULL */
     size_t installed_bytes;
+
+    /* As in this member's struct henge_topology_options. */
+    enum henge_placement placement;
+    uint32_t partitions_max;
 };
 
 struct coordinator_input {

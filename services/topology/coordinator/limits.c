@@ -1,5 +1,6 @@
 /* services/topology/coordinator/limits.c - see limits.h. */
 #include "services/topology/coordinator/limits.h"
+#include "services/topology/coordinator/assignment.h"
 #include <inttypes.h>
 #include <string.h>
 
@@ -13,7 +14,8 @@ enum {
         HENGE_NAME_BYTES + DRAFT_SUMMARY_BYTES + 64 /* the newest entry, and the header */
 };
 /* In the store, the full history and all fences must remain possible. */
-enum { FENCE_BYTES = 11, STORE_RESERVE = TOPOLOGY_FENCES_MAX * FENCE_BYTES + 32768 };
+enum { FENCE_BYTES = 11, HISTORY_RESERVE = 32768 };
+enum { STORE_RESERVE = TOPOLOGY_FENCES_MAX * FENCE_BYTES + HISTORY_RESERVE };
 
 struct bound {
     uint64_t value;
@@ -59,17 +61,13 @@ struct extent {
 
 static struct extent extent_of(const struct topology_record *record) {
     struct extent extent = {0};
-    uint64_t next_points = 0;
     if (record == NULL) {
         return extent;
     }
     for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct topology_member *member = &record->members[i];
-        extent.owners += member_is_in_a_ring(member);
-        extent.points += (uint64_t)member->vnodes * member->weight;
-        next_points += (uint64_t)member->vnodes * member->next_weight;
+        extent.owners += member_is_in_a_ring(&record->members[i]);
     }
-    extent.points = next_points > extent.points ? next_points : extent.points;
+    extent.points = topology_record_points(record);
     extent.members = record->members_count;
     extent.queued = record->queue_count;
     return extent;
@@ -79,8 +77,11 @@ static enum henge_status refuse_for_store(const struct draft *draft) {
     draft->situation->exceeded = LIMIT_STORE;
     return draft_refuse(draft, HENGE_REFUSED,
                         "a record with %u members would be too large for the store; use fewer "
-                        "members, shorter names or fewer token choices",
-                        draft->record.members_count);
+                        "members, shorter names or %s",
+                        draft->record.members_count,
+                        draft->record.tables[HENGE_RING_CURRENT].partitions != 0
+                            ? "smaller changes"
+                            : "fewer token choices");
 }
 
 static void keep_one_fence(struct topology_record *record, struct topology_fence *fence) {
@@ -89,16 +90,22 @@ static void keep_one_fence(struct topology_record *record, struct topology_fence
     record->fences_count = 1;
 }
 
-static enum henge_status check_bytes(const struct draft *draft) {
+/* A change of partitions that adds no member may use the space of the fences, so that a topology
+ * which has reached its limit can still be repaired. */
+static enum henge_status check_bytes(const struct draft *draft, bool grows) {
     struct memory *memory = draft->situation->survey->memory;
-    struct topology_record bare = draft->record;
+    struct topology_record bare;
+    enum henge_status status = assignment_resolve(draft, &bare);
+    if (status != HENGE_OK) {
+        return status;
+    }
     struct topology_fence fence;
     uint8_t *bytes;
     size_t size;
     keep_one_fence(&bare, &fence);
     bare.history_count = 0;
     bare.change_epoch = bare.epoch; /* the next ring may not have been published yet */
-    const enum henge_status status = topology_record_encode(memory, &bare, &bytes, &size);
+    status = topology_record_encode(memory, &bare, &bytes, &size);
     if (status != HENGE_OK) {
         /* Sealing explains what is wrong with an invalid record. */
         return status == HENGE_FULL      ? refuse_for_store(draft)
@@ -106,7 +113,9 @@ static enum henge_status check_bytes(const struct draft *draft) {
                                          : status;
     }
     memory_release(memory, bytes, size, HENGE_MEMORY_RING);
-    if (size > HENGE_TOPOLOGY_RECORD_BYTES_MAX - STORE_RESERVE) {
+    const size_t store_reserve =
+        grows ? STORE_RESERVE : HISTORY_RESERVE + (size_t)bare.members_count * MEMBER_RESERVE;
+    if (size + store_reserve > HENGE_TOPOLOGY_RECORD_BYTES_MAX) {
         return refuse_for_store(draft);
     }
     const size_t epoch_bytes = bare.epoch >> 32 == 0 ? 5 : 8;
@@ -127,9 +136,12 @@ enum henge_status limits_check(const struct draft *draft) {
     if (status == HENGE_OK && after.owners > before.owners) {
         status = require(draft, LIMIT_MEMBERS, bound_of(draft, LIMIT_MEMBERS), after.owners);
     }
-    if (status == HENGE_OK && (after.members > before.members || after.owners > before.owners ||
-                               after.queued > before.queued)) {
-        status = check_bytes(draft);
+    const bool grows = after.members > before.members || after.owners > before.owners ||
+                       after.queued > before.queued;
+    const bool has_new_table = draft->record.is_partitioned && !draft->is_recovery &&
+                               !draft_keeps_change(draft) && draft_has_change(draft);
+    if (status == HENGE_OK && (grows || has_new_table)) {
+        status = check_bytes(draft, grows);
     }
     return status;
 }

@@ -1,5 +1,6 @@
 /* services/topology/coordinator/moves.c - edits the next ring. The current ring never changes here:
  * a member's tokens and zone are rewritten only while it owns nothing. */
+#include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/transitions.h"
 #include <string.h>
 
@@ -10,6 +11,7 @@ bool change_moves_data(unsigned kind) {
     case HENGE_CHANGE_WEIGHT:
     case HENGE_CHANGE_OUT:
     case HENGE_CHANGE_REPLACE:
+    case HENGE_CHANGE_PARTITION:
         return true;
     case HENGE_CHANGE_INIT:
     case HENGE_CHANGE_ABORT:
@@ -86,6 +88,11 @@ static enum henge_status join(struct draft *draft, const char *name) {
     if (member != NULL && member->next_weight != 0) {
         draft_note(draft, "already a member", name);
         return HENGE_OK;
+    }
+    if (peer_is_live(peer) && peer_is_too_old(&peer->gossip, &draft->record)) {
+        return draft_refuse(
+            draft, HENGE_REFUSED,
+            "%s cannot join because it runs a release without partitions; upgrade it", name);
     }
     if (!peer_follows(peer, draft->base)) {
         return draft_refuse(draft, HENGE_REFUSED,
@@ -213,7 +220,8 @@ static enum henge_status reweight(struct draft *draft, struct topology_member *m
 
 static enum henge_status apply_one(struct draft *draft, const struct topology_queued *change) {
     struct topology_member *member = topology_record_find(&draft->record, change->name);
-    if (member == NULL && change->kind != HENGE_CHANGE_JOIN) {
+    if (member == NULL && change->kind != HENGE_CHANGE_JOIN &&
+        change->kind != HENGE_CHANGE_PARTITION) {
         return draft_refuse(draft, HENGE_INVALID, "%s is not a member of the topology",
                             change->name);
     }
@@ -228,6 +236,8 @@ static enum henge_status apply_one(struct draft *draft, const struct topology_qu
         return reweight(draft, member, change);
     case HENGE_CHANGE_REPLACE:
         return replace(draft, member, change->new_name);
+    case HENGE_CHANGE_PARTITION:
+        return assignment_convert(draft);
     case HENGE_CHANGE_INIT: /* these move no data */
     case HENGE_CHANGE_ABORT:
     case HENGE_CHANGE_HOLD:

@@ -64,7 +64,9 @@ enum henge_status coordinator_plan(struct memory *memory, const struct coordinat
     }
     struct survey survey;
     struct watches watches = {0};
-    struct situation situation = {.survey = &survey, .watches = &watches, .self = ""};
+    struct planned_table *planned = NULL;
+    struct situation situation = {
+        .survey = &survey, .watches = &watches, .planned = &planned, .self = ""};
     status = HENGE_NO_MEMORY;
     if (survey_take(memory, cluster, &survey)) {
         status = plan_in(&situation, copy.batch, changes, plan_out);
@@ -75,6 +77,7 @@ enum henge_status coordinator_plan(struct memory *memory, const struct coordinat
                    : status == HENGE_NO_MEMORY ? "out of memory"
                                                : situation.reason);
     watches_release(&watches, memory);
+    planned_tables_trim(&planned, memory, 0);
     request_copy_release(memory, &copy);
     return status;
 }

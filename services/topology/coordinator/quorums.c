@@ -4,6 +4,7 @@
  * owners {a, b, c} moves to {a, d, e}, and d and e fail, it is unavailable although all of its data
  * is on healthy members. Removing a member that is down never has that effect by itself. */
 #include "base/hash.h"
+#include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/ring_pair.h"
 #include "services/topology/coordinator/transitions.h"
 
@@ -43,11 +44,11 @@ static uint32_t blocker_of_move(const struct henge_ring_move *move, const uint8_
     return is_lost ? blocker : (uint32_t)HENGE_NO_SLOT;
 }
 
-static bool find_blocker(const struct draft *draft, const uint8_t *standings,
-                         uint32_t *blocker_out) {
+static bool find_blocker(const struct draft *draft, const struct topology_record *record,
+                         const uint8_t *standings, uint32_t *blocker_out) {
     struct ring_pair pair;
     struct henge_ring_move move;
-    if (!ring_pair_of(&pair, draft->situation->survey, &draft->record)) {
+    if (!ring_pair_of(&pair, draft->situation->survey, record)) {
         return false;
     }
     *blocker_out = HENGE_NO_SLOT;
@@ -62,7 +63,14 @@ static bool find_blocker(const struct draft *draft, const uint8_t *standings,
 static bool find_blocker_cached(const struct draft *draft, const uint8_t *standings,
                                 uint32_t *blocker_out) {
     struct watches *watches = draft->situation->watches;
-    uint64_t digest = hash64(standings, draft->record.members_count);
+    struct topology_record record;
+    if (assignment_resolve(draft, &record) != HENGE_OK) {
+        return false;
+    }
+    uint64_t digest =
+        hash64_pair(hash64(standings, record.members_count),
+                    hash64_pair(topology_record_table_hash(&record, HENGE_RING_CURRENT),
+                                topology_record_table_hash(&record, HENGE_RING_NEXT)));
     for (uint32_t i = 0; i < draft->record.members_count; i++) {
         const struct topology_member *member = &draft->record.members[i];
         const struct ring_member current = topology_ring_member(member, HENGE_RING_CURRENT);
@@ -74,7 +82,7 @@ static bool find_blocker_cached(const struct draft *draft, const uint8_t *standi
             return true;
         }
     }
-    if (!find_blocker(draft, standings, blocker_out)) {
+    if (!find_blocker(draft, &record, standings, blocker_out)) {
         return false;
     }
     watches->blockers[watches->blockers_added++ % BLOCKERS_MAX] =

@@ -1,5 +1,6 @@
 /* services/topology/coordinator/requests.c - validates, queues and plans the changes that an
  * operator asks for. */
+#include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/ring_pair.h"
 #include "services/topology/coordinator/transitions.h"
 #include <inttypes.h>
@@ -18,11 +19,11 @@ static bool is_name(const char *text) {
 }
 
 static bool names_a_member(unsigned kind) {
-    return change_moves_data(kind) || kind == HENGE_CHANGE_LOST;
+    return (change_moves_data(kind) && kind != HENGE_CHANGE_PARTITION) || kind == HENGE_CHANGE_LOST;
 }
 
 static const char *change_problem(const struct henge_change *change, size_t count) {
-    if ((unsigned)change->kind > HENGE_CHANGE_LOST) {
+    if ((unsigned)change->kind > HENGE_CHANGE_PARTITION) {
         return "its kind is unknown";
     }
     if (change->kind == HENGE_CHANGE_INIT && count > 1) {
@@ -171,7 +172,7 @@ enum henge_status requests_dequeue(struct draft *draft) {
             continue;
         }
         for (uint32_t i = 0; i < batch.count && status != HENGE_OK; i++) {
-            draft_note(draft, "dropped from the queue", batch.all[i].name);
+            draft_note(draft, "dropped from the queue", queued_label(&batch.all[i]));
         }
         record->queue_count -= batch.count;
         memmove(record->queue + at, record->queue + at + batch.count,
@@ -195,7 +196,7 @@ static enum henge_status enqueue(struct draft *draft, struct batch batch) {
         }
         record->queue[record->queue_count] = batch.all[i];
         record->queue[record->queue_count++].batch = record->epoch;
-        draft_note(draft, "queued", batch.all[i].name);
+        draft_note(draft, "queued", queued_label(&batch.all[i]));
     }
     return HENGE_OK;
 }
@@ -205,8 +206,10 @@ static enum henge_status enqueue(struct draft *draft, struct batch batch) {
 static enum henge_status measure(const struct draft *before, const struct draft *after,
                                  struct henge_topology_plan *plan) {
     struct ring_pair pair;
-    if (!ring_pair_between(&pair, before->situation->survey, &before->record, HENGE_RING_NEXT,
-                           &after->record)) {
+    struct topology_record from, to;
+    if (assignment_resolve(before, &from) != HENGE_OK ||
+        assignment_resolve(after, &to) != HENGE_OK ||
+        !ring_pair_between(&pair, before->situation->survey, &from, HENGE_RING_NEXT, &to)) {
         return HENGE_NO_MEMORY;
     }
     uint8_t is_receiver[(HENGE_NO_SLOT + 1) / 8] = {0};
@@ -228,16 +231,25 @@ static enum henge_status measure(const struct draft *before, const struct draft 
     return HENGE_OK;
 }
 
-/* Makes the draft look as it will once the change in progress and the queue have run. */
+/* Makes the draft look as it will once the change in progress and the queue have run. The table
+ * of partitions is planned once for the whole queue, so it is an estimate. */
 static enum henge_status fast_forward(struct draft *draft) {
     struct topology_record *record = &draft->record;
+    struct topology_record resolved;
+    if (assignment_resolve(draft, &resolved) != HENGE_OK) {
+        return HENGE_NO_MEMORY;
+    }
+    record->tables[HENGE_RING_CURRENT] = record->tables[HENGE_RING_NEXT] =
+        resolved.tables[HENGE_RING_NEXT];
+    draft->is_forecast = true;
     for (uint32_t at = 0;;) {
         for (uint32_t i = 0; i < record->members_count; i++) {
             record->members[i].weight = record->members[i].next_weight;
         }
         record->change_epoch = 0;
         if (at == record->queue_count) {
-            return HENGE_OK;
+            draft->is_forecast = false;
+            return record->is_partitioned && at > 0 ? assignment_settle(draft) : HENGE_OK;
         }
         const struct batch batch = queued_batch(record, at);
         if (try_batch(draft, batch, false) == HENGE_NO_MEMORY) {
@@ -303,6 +315,7 @@ static enum henge_status apply_control(struct draft *draft, const struct topolog
     case HENGE_CHANGE_WEIGHT:
     case HENGE_CHANGE_OUT:
     case HENGE_CHANGE_REPLACE:
+    case HENGE_CHANGE_PARTITION:
         break;
     }
     return draft_refuse(draft, HENGE_INVALID, "a change of kind %u is not supported here",

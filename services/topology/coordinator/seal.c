@@ -1,12 +1,17 @@
 /* services/topology/coordinator/seal.c - completes a draft with its history entry and its fences,
  * and encodes it. */
+#include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/fences.h"
 #include "services/topology/coordinator/limits.h"
 #include <stdio.h>
 
 enum henge_status draft_seal(const struct draft *draft, uint64_t proposal, uint8_t **bytes_out,
                              size_t *size_out) {
-    struct topology_record record = draft->record;
+    struct topology_record record;
+    enum henge_status status = assignment_resolve(draft, &record);
+    if (status != HENGE_OK) {
+        return status;
+    }
     if (draft->base == NULL || record.change_epoch != draft->base->change_epoch) {
         record.rings_epoch = record.epoch;
     }
@@ -33,7 +38,7 @@ enum henge_status draft_seal(const struct draft *draft, uint64_t proposal, uint8
     if (problem != NULL) {
         return draft_refuse(draft, HENGE_REFUSED, "the new epoch would be invalid: %s", problem);
     }
-    enum henge_status status = limits_check(draft);
+    status = limits_check(draft);
     if (status != HENGE_OK) {
         return status;
     }

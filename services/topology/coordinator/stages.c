@@ -4,6 +4,7 @@
  * ranges has reported their arrival, the next ring becomes the current one. Reports name the epoch
  * of publication, so amending or aborting a change discards all progress. */
 #include "base/mutant.h"
+#include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/transitions.h"
 #include <string.h>
 
@@ -16,12 +17,7 @@ void stages_publish(struct draft *draft) {
         return;
     }
     draft->has_moved = false;
-    record->change_epoch = 0;
-    for (uint32_t i = 0; i < record->members_count; i++) {
-        if (record->members[i].weight != record->members[i].next_weight) {
-            record->change_epoch = record->epoch;
-        }
-    }
+    record->change_epoch = draft_has_change(draft) ? record->epoch : 0;
 }
 
 static bool is_awaited(const struct draft *draft, const struct topology_member *member) {
@@ -48,6 +44,10 @@ bool stages_switch(struct draft *draft) {
         }
     }
     draft_note(draft, "switch", NULL);
+    if (topology_record_is_converting(record)) {
+        draft_note(draft, "partitioned", NULL);
+    }
+    record->tables[HENGE_RING_CURRENT] = record->tables[HENGE_RING_NEXT];
     for (uint32_t i = 0; i < record->members_count; i++) {
         struct topology_member *member = &record->members[i];
         if (member->weight == member->next_weight) {
@@ -73,7 +73,7 @@ static void drop_first_batch(struct draft *draft) {
     uint32_t count = 0;
     for (; count < record->queue_count && record->queue[count].batch == record->queue[0].batch;
          count++) {
-        draft_note(draft, "abort", record->queue[count].name);
+        draft_note(draft, "abort", queued_label(&record->queue[count]));
     }
     record->queue_count -= count;
     memmove(record->queue, record->queue + count, record->queue_count * sizeof(*record->queue));
@@ -101,6 +101,10 @@ enum henge_status stages_abort(struct draft *draft) {
         member->is_excluded = member->weight == 0 && member->run != 0;
         member->next_weight = member->weight;
         draft_note(draft, "abort", member->name);
+    }
+    if (topology_record_is_converting(record)) {
+        assignment_revert(draft);
+        draft_note(draft, "abort", "partition");
     }
     if (must_hold && !record->is_held) {
         record->is_held = true;

@@ -13,6 +13,10 @@ bool survey_take(struct memory *memory, const struct coordinator_cluster *cluste
     bool has_replicas = false;
     for (size_t i = 0; i < cluster->peers_count; i++) {
         cluster->peer_at(cluster->context, i, &peers[i].gossip);
+        /* Without a report, a member is marked down and cannot join. */
+        if (peer_is_too_old(&peers[i].gossip, cluster->record)) {
+            peers[i].gossip.report = NULL;
+        }
         (void)topology_report_read(peers[i].gossip.report, &peers[i].report);
         has_replicas |= peers[i].gossip.has_replica;
     }

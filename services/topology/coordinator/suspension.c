@@ -5,6 +5,7 @@
  * an operator return to the queue. They start once quorums_check_starting allows it. A hold does
  * not apply, because no current owner loses a range. */
 #include "base/clock.h"
+#include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/transitions.h"
 #include <string.h>
 
@@ -47,7 +48,7 @@ static bool is_in_scope(enum scope scope, const struct topology_member *member,
 static void requeue(struct draft *draft, struct topology_queued change, bool has_capacity) {
     struct topology_record *record = &draft->record;
     if (!has_capacity || record->queue_count == TOPOLOGY_QUEUE_MAX) {
-        draft_note(draft, "dropped from the queue", change.name);
+        draft_note(draft, "dropped from the queue", queued_label(&change));
         return;
     }
     memmove(record->queue + 1, record->queue, record->queue_count++ * sizeof(*record->queue));
@@ -94,6 +95,15 @@ static enum henge_status try_scope(struct draft *draft, enum scope scope, bool h
                 undo(&trial, &trial.record.members[i], counterpart, has_capacity);
             }
         }
+    }
+    if (scope != SCOPE_DOWN_JOINERS && topology_record_is_converting(&trial.record)) {
+        draft_note(&trial, "suspended", "partition");
+        requeue(
+            &trial,
+            (struct topology_queued){.kind = HENGE_CHANGE_PARTITION, .name = "", .new_name = ""},
+            has_capacity);
+        assignment_revert(&trial);
+        trial.has_moved = true;
     }
     enum henge_status status = has_capacity ? limits_check(&trial) : HENGE_OK;
     if (status == HENGE_OK) {

@@ -13,6 +13,11 @@ struct batch {
     uint32_t count;
 };
 
+/* What the history calls a change. */
+static inline const char *queued_label(const struct topology_queued *change) {
+    return change->kind == HENGE_CHANGE_PARTITION ? "partition" : change->name;
+}
+
 /* --- init.c --- */
 
 /* Makes the first epoch from the current ring. The draft has no base. */

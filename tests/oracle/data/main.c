@@ -29,6 +29,7 @@ static const char usage[] =
     "  --managed      test the managed topology instead of gossip mode\n"
     "  --replica      test henge/replica.h on a managed topology\n"
     "  --directed S   the same, with scenario S of replica/directed.c instead of random faults\n"
+    "  --partitions   with either: initialize with partitions, or convert to them under faults\n"
     "  --only NAME    inject only this fault, such as wipe_disk, or run only this check of\n"
     "                 only.c; may be repeated\n"
     "  --seed N       the first seed (1); without --seeds, run only this one, in this process\n"
@@ -84,13 +85,19 @@ static bool enable_mutant(const char *text) {
 #endif
 
 static bool parse_options(int argc, char **argv, struct options *options) {
-    static const struct option known[] = {
-        {"seed", required_argument, NULL, 's'},   {"seeds", required_argument, NULL, 'n'},
-        {"stop", no_argument, NULL, 'x'},         {"verbose", no_argument, NULL, 'v'},
-        {"key", required_argument, NULL, 'k'},    {"debug", no_argument, NULL, 'd'},
-        {"mutant", required_argument, NULL, 'm'}, {"managed", no_argument, NULL, 't'},
-        {"replica", no_argument, NULL, 'r'},      {"directed", required_argument, NULL, 'e'},
-        {"only", required_argument, NULL, 'o'},   {NULL, 0, NULL, 0}};
+    static const struct option known[] = {{"seed", required_argument, NULL, 's'},
+                                          {"seeds", required_argument, NULL, 'n'},
+                                          {"stop", no_argument, NULL, 'x'},
+                                          {"verbose", no_argument, NULL, 'v'},
+                                          {"key", required_argument, NULL, 'k'},
+                                          {"debug", no_argument, NULL, 'd'},
+                                          {"mutant", required_argument, NULL, 'm'},
+                                          {"managed", no_argument, NULL, 't'},
+                                          {"replica", no_argument, NULL, 'r'},
+                                          {"directed", required_argument, NULL, 'e'},
+                                          {"only", required_argument, NULL, 'o'},
+                                          {"partitions", no_argument, NULL, 'p'},
+                                          {NULL, 0, NULL, 0}};
     bool is_valid = true, has_seed = false;
     uint64_t key = KEYS;
     for (int option; is_valid && (option = getopt_long(argc, argv, "", known, NULL)) != -1;) {
@@ -104,6 +111,9 @@ static bool parse_options(int argc, char **argv, struct options *options) {
             options->run = replica_scenario_run;
             text_append(&options->mode, " --directed %s", optarg);
             is_valid = replica_scenario_direct(optarg);
+        } else if (option == 'p') {
+            model.wants_partitions = true;
+            text_append(&options->mode, " --partitions");
         } else if (option == 'o') {
             text_append(&options->mode, " --only %s", optarg);
             is_valid = only_add(optarg);
@@ -124,7 +134,7 @@ static bool parse_options(int argc, char **argv, struct options *options) {
     if (options->seeds == 0 && !has_seed) {
         options->seeds = 100;
     }
-    return is_valid && optind == argc;
+    return is_valid && optind == argc && (!model.wants_partitions || options->run != scenario_run);
 }
 
 static void run_seed(const struct options *options, uint64_t seed, struct result *result) {

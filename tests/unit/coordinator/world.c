@@ -45,7 +45,8 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
                                                                  : HENGE_ALIVE,
                                           .ring_state = peer->ring_state,
                                           .is_confirmed = peer->is_confirmed,
-                                          .has_feature = !peer->is_old};
+                                          .has_feature = !peer->is_old,
+                                          .has_partitions = !peer->is_old};
 }
 
 static struct coordinator_cluster cluster_of(const struct node *node) {
@@ -314,8 +315,8 @@ struct parsed {
 };
 
 static void parse(const char *text, struct parsed *parsed) {
-    static const char *const kinds[] = {"init",  "join", "drain",   "weight",  "out", "replace",
-                                        "abort", "hold", "release", "recover", "lost"};
+    static const char *const kinds[] = {"init",  "join", "drain",   "weight",  "out",  "replace",
+                                        "abort", "hold", "release", "recover", "lost", "partition"};
     *parsed = (struct parsed){.changes.all = parsed->all};
     snprintf(parsed->text, sizeof(parsed->text), "%s", text);
     char *rest = parsed->text;
@@ -323,7 +324,7 @@ static void parse(const char *text, struct parsed *parsed) {
         char *word = strsep(&rest, " ");
         const char *kind = strsep(&word, ":");
         struct henge_change *change = &parsed->all[parsed->changes.count++];
-        while (change->kind <= HENGE_CHANGE_LOST && strcmp(kinds[change->kind], kind) != 0) {
+        while (change->kind <= HENGE_CHANGE_PARTITION && strcmp(kinds[change->kind], kind) != 0) {
             change->kind++;
         }
         change->name = strsep(&word, ":");

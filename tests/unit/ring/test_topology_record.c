@@ -142,7 +142,7 @@ Test(topology_record, damage_is_detected_and_the_encoding_is_canonical) {
         topology_record_seal(bytes, size);
         cr_assert(decode(bytes, size) == (size == encoded.size ? HENGE_OK : HENGE_CORRUPT));
     }
-    bytes[4]++; /* the format */
+    bytes[4] = 3; /* the format */
     topology_record_seal(bytes, encoded.size);
     cr_expect_eq(decode(bytes, encoded.size), HENGE_UNSUPPORTED);
     release(encoded);

@@ -3,6 +3,7 @@
 #include "tools/common/json_tools.h"
 #include "tools/common/topology_words.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum { DOWN_NAMES_MAX = 10 };
@@ -69,6 +70,11 @@ static json_t *change_json(struct henge_topology *topology,
     }
     topology_describe_change(moving, text);
     json_decref(moving);
+    if (status->partitions == 0 && status->next_partitions != 0) {
+        const size_t used = strlen(text);
+        snprintf(text + used, sizeof(text) - used, "%sconverting to partitions",
+                 used > 0 ? "; " : "");
+    }
     json_t *change = json_pack("{sI sf sI}", "epoch", (json_int_t)status->change_epoch, "progress",
                                status->progress, "waiting_for", (json_int_t)status->waiting_for);
     json_put_text(change, "description", text);
@@ -86,6 +92,9 @@ json_t *json_topology_summary(struct henge_topology *topology) {
     json_put_u64(document, "epoch", status.epoch);
     json_put_hex(document, "cluster_id", status.cluster_id);
     json_put_u64(document, "replicas", status.replicas);
+    json_put_text(document, "placement", status.partitions != 0 ? "partitions" : "ring");
+    json_put_u64(document, "partitions", status.partitions);
+    json_put_u64(document, "next_partitions", status.next_partitions);
     json_put_u64(document, "members_count", status.members);
     json_put_u64(document, "down", status.down);
     json_put_u64(document, "catching_up", status.catching_up);

@@ -5,7 +5,8 @@
 #include <henge/topology.h>
 #include <jansson.h>
 
-/* {"is_managed","epoch","cluster_id","replicas","members_count","down","catching_up","empty",
+/* {"is_managed","epoch","cluster_id","replicas","placement","partitions","next_partitions",
+ * "members_count","down","catching_up","empty",
  *  "down_members","change","queued","is_held","is_ready","is_settled","store","store_reason",
  *  "coordinator","unrecorded","advice"}
  *

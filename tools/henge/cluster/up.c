@@ -19,7 +19,7 @@ struct up_options {
     char *zones[ZONES_MAX];
     size_t zones_count;
     long daemons, timeout_s;
-    bool with_watch, is_managed;
+    bool with_watch, is_managed, has_partitions;
 };
 
 static const struct argp_option up_list[] = {
@@ -31,6 +31,7 @@ static const struct argp_option up_list[] = {
     {"transport", 't', "NAME", 0, "I/O backend: auto, io_uring or epoll", 1},
     {"threads", 'T', "N", 0, "Threads per daemon: 1, 2 or 3", 1},
     {"managed", 'm', NULL, 0, "Initialize a managed topology, with its store in the directory", 1},
+    {"partitions", 'P', NULL, 0, "Like --managed, with topology.placement = partitions", 1},
     {"timeout", 'w', "SECONDS", 0, "How long to wait for convergence (default 60)", 1},
     {"watch", 'f', NULL, 0, "After startup, show a live table until interrupted", 1},
     {0}};
@@ -86,6 +87,9 @@ static error_t up_parse(int key, char *argument, struct argp_state *state) {
     case 'm':
         options->is_managed = true;
         return 0;
+    case 'P':
+        options->is_managed = options->has_partitions = true;
+        return 0;
     case ARGP_KEY_ARG:
         argp_error(state, "unexpected argument: %s (henged's flags go after --)", argument);
         return EINVAL;
@@ -113,6 +117,7 @@ static void cluster_plan(struct cluster *cluster, const struct up_options *optio
     flag_add(cluster, "--preset", options->preset);
     flag_add(cluster, "--transport", options->transport);
     flag_add(cluster, "--threads", options->threads);
+    flag_add(cluster, "--topology-placement", options->has_partitions ? "partitions" : NULL);
     for (int i = 0; i < extra_count; i++) {
         (void)json_array_append_new(cluster->flags, json_string(extra[i]));
     }

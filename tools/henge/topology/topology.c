@@ -87,8 +87,12 @@ static const struct change {
 } changes[] = {
     {"init", NOTHING,
      "Converts the cluster to a managed topology, with the current ring as the first epoch. No "
-     "data moves. Every member that owns keys must be alive and have topology.store set. This "
+     "data moves, unless this daemon has topology.placement = partitions, which also starts 'henge topology partition'. Every member that owns keys must be alive and have topology.store set. This "
      "cannot be undone."},
+    {"partition", NOTHING,
+     "Converts the placement from a ring to partitions, while the cluster keeps serving. Most of "
+     "the data moves, and members store both their old and their new ranges meanwhile; --dry-run shows how "
+     "much. Every member must run a release with partitions. The change can be aborted, but not undone once it has completed."},
     {"hold", NOTHING,
      "Stops members that are down from being taken out automatically, until 'henge topology "
      "release'. Use it for maintenance longer than topology.out_after_s. Failover continues."},
@@ -290,6 +294,7 @@ static const struct verb verbs[] = {
     {"show", "[--watch]", "show the epoch, the members and any change in progress", topology_show},
     {"history", "", "list the recent epochs", topology_history},
     {"init", "", "convert the cluster to a managed topology", topology_change},
+    {"partition", "", "convert the placement from a ring to partitions", topology_change},
     {"hold", "", "stop taking down members out automatically", topology_change},
     {"release", "", "end a hold", topology_change},
     {"drain", "NAME...", "move the ranges of running members to the others", topology_change},

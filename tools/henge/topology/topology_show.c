@@ -30,6 +30,9 @@ static void epoch_print(const json_t *topology, FILE *out) {
     const int64_t catching_up = json_number(topology, "catching_up", 0);
     fprintf(out, "topology   epoch %" PRId64 "; %" PRId64 " member%s",
             json_number(topology, "epoch", 0), members, plural(members));
+    if (json_number(topology, "partitions", 0) > 0) {
+        fprintf(out, ", %" PRId64 " partitions", json_number(topology, "partitions", 0));
+    }
     if (json_number(topology, "down", 0) > 0) {
         down_print(topology, out);
     }

@@ -108,7 +108,8 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
                                   .weight = record->weight,
                                   .status = (enum henge_member_status)member->status,
                                   .ring_state = (enum henge_ring_state)record->ring_state,
-                                  .has_feature = true};
+                                  .has_feature = true,
+                                  .has_partitions = true};
 }
 
 static struct coordinator_cluster cluster_of(struct host *host) {
@@ -134,7 +135,9 @@ static struct coordinator_cluster cluster_of(struct host *host) {
                                           .context = host,
                                           .peers_version = managed->peers_version,
                                           .ring = view->ring->ring,
-                                          .installed_version = view->ring->installed_version};
+                                          .installed_version = view->ring->installed_version,
+                                          .placement =
+                                              host->sim->settings.config.topology_placement};
     memcpy(cluster.salt, gossip->settings.ring_salt, sizeof(cluster.salt));
     if (cluster.record == NULL && view->ring->installed != NULL) {
         cluster.installed = view->ring->installed->ring->bytes;

@@ -34,6 +34,8 @@ static bool open_topology(struct member *member) {
     const struct henge_topology_options options = {.size_bytes = sizeof(options),
                                                    .store = model_has_store(member) ? &store : NULL,
                                                    .init_members = model.init_members,
+                                                   .placement = model.placement,
+                                                   .partitions_max = model.partitions_max,
                                                    .replicas = managed_replicas_of(member),
                                                    .out_after_ms = model.out_after_ms,
                                                    .fetches_max = world.parameters.fetches_max,

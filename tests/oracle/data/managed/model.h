@@ -93,6 +93,9 @@ struct model {
     uint32_t init_members, out_after_ms;
     uint32_t slow_percent; /* of the messages and disk writes take seconds */
     bool has_members_without_store;
+    bool wants_partitions;          /* --partitions */
+    enum henge_placement placement; /* of the first epoch; a ring is then converted */
+    uint32_t partitions_max;
     /* If the workload forwards operations, `submit` and `succeeded_ms` use only this member. NULL:
      * any. */
     struct member *gateway;

@@ -6,8 +6,9 @@
 
 enum { TIMEOUT_MS = 5000, ATTEMPTS = 60 };
 
-static const char *const kind_names[] = {"init",  "join", "drain",   "weight",  "out", "replace",
-                                         "abort", "hold", "release", "recover", "lost"};
+static const char *const kind_names[] = {"init",    "join",    "drain", "weight",
+                                         "out",     "replace", "abort", "hold",
+                                         "release", "recover", "lost",  "partition"};
 static enum henge_change_kind requested[STORES_MAX];
 static uint32_t accepted; /* bit i: a request of kind i has succeeded */
 

@@ -39,6 +39,12 @@ void managed_choose_parameters(void) {
     model.init_members = chance(70) ? chosen->stores : 0;
     model.out_after_ms = chance(50) ? between(1000, 10000) : UINT32_MAX;
     model.has_members_without_store = chance(20);
+    model.placement =
+        model.wants_partitions && chance(75) ? HENGE_PLACEMENT_PARTITIONS : HENGE_PLACEMENT_RING;
+    /* The cost of a seed grows with its ranges. The highest limit lets the partitions split. */
+    model.partitions_max = !model.wants_partitions                          ? 0
+                           : chance(92) || !model.workload->reports_fetches ? 8U << between(0, 1)
+                                                                            : 256;
     if (only_is_set()) { /* Most faults and checks need these. */
         chosen->replicas = 3;
         model.init_members = only_selects("wrong_conversion", false) ? 0 : chosen->stores;
@@ -160,7 +166,7 @@ static bool await_gossip_ring(void) {
     return failures == 0;
 }
 
-/* Every key starts out on its gossip-mode owners, where it must stay. */
+/* Every key starts out on its gossip-mode owners, where it must stay unless partitions move it. */
 static bool converts(void) {
     if (only_selects("wrong_conversion", chance(15)) && await_gossip_ring()) {
         mistakes_convert_wrongly();
@@ -177,6 +183,9 @@ static bool converts(void) {
     }
     if (!operator_insist(HENGE_CHANGE_INIT, NULL, NULL) || !managed_converge()) {
         return false;
+    }
+    if (model.placement == HENGE_PLACEMENT_PARTITIONS) {
+        return true;
     }
     if (world.deleted > 0) {
         fail(FAILURE_MOVED, "the conversion deletes keys");
@@ -218,7 +227,7 @@ static bool run_round(uint32_t kinds, uint32_t faults_max) {
     return managed_converge();
 }
 
-bool managed_form_cluster(void) {
+static bool initializes(void) {
     add_members();
     world.takes_writes = true;
     if (model.init_members == 0) {
@@ -229,6 +238,37 @@ bool managed_form_cluster(void) {
         return run_round(FAULTS_BEFORE_INIT, 3);
     }
     return managed_converge();
+}
+
+static bool has_partitions(void) {
+    const struct member *informant = operator_informant();
+    return informant != NULL && model_status(informant).partitions != 0;
+}
+
+/* The first attempt runs into faults or an abort, and the second must then succeed. */
+static bool converts_to_partitions(void) {
+    if (!operator_insist(HENGE_CHANGE_PARTITION, NULL, NULL)) {
+        return false;
+    }
+    if (chance(25)) {
+        operator_request(HENGE_CHANGE_ABORT, NULL, NULL, 0);
+    }
+    return run_round(FAULTS_BEFORE_INIT, 4) &&
+           (has_partitions() ||
+            (operator_insist(HENGE_CHANGE_PARTITION, NULL, NULL) && managed_converge()));
+}
+
+bool managed_form_cluster(void) {
+    if (!initializes() || !model.wants_partitions) {
+        return failures == 0;
+    }
+    if (model.placement == HENGE_PLACEMENT_RING && !converts_to_partitions()) {
+        return false;
+    }
+    if (!has_partitions()) {
+        fail(FAILURE_STUCK, "the topology has settled without partitions");
+    }
+    return failures == 0;
 }
 
 void managed_scenario_run(void) {

@@ -1,0 +1,171 @@
+/* ring/partitioned.c - rings whose owners come from a table of partitions instead of tokens.
+ *
+ * A lookup indexes the table with the top bits of the hash. The table is stored by rank, so the
+ * first owners of all partitions are adjacent and a primary lookup touches nothing else.
+ *
+ * Such a ring still has points, one at the end of each run of partitions with equal owners, so the
+ * functions that enumerate ranges work as they do for tokens. Its cells are unused. */
+#include "ring/ring_internal.h"
+#include <string.h>
+
+static inline uint16_t owner_at(const struct henge_ring *ring, size_t partition, size_t rank) {
+    return ring->partition_owners[rank * ring->partitions + partition];
+}
+
+static bool contains(const uint16_t *slots, size_t count, uint16_t slot) {
+    for (size_t i = 0; i < count; i++) {
+        if (slots[i] == slot) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Beyond a partition's owners come those of the following ranges. */
+size_t partitioned_walk(const struct henge_ring *ring, uint64_t hash, size_t count,
+                        uint16_t *slots_out) {
+    const size_t wanted = count < ring->members_count ? count : ring->members_count;
+    size_t found = 0;
+    for (; found < wanted && found < ring->partition_width; found++) {
+        slots_out[found] = owner_at(ring, hash >> ring->partition_shift, found);
+    }
+    size_t index = found < wanted ? ring_point_index(ring, hash) : 0;
+    for (size_t left = ring->points_count; found < wanted && left > 0; left--) {
+        index = index + 1 == ring->points_count ? 0 : index + 1;
+        for (size_t rank = 0; rank < ring->partition_width && found < wanted; rank++) {
+            const uint16_t slot =
+                owner_at(ring, ring->points[index] >> ring->partition_shift, rank);
+            if (!contains(slots_out, found, slot)) {
+                slots_out[found++] = slot;
+            }
+        }
+    }
+    return found;
+}
+
+/* --- The kernel --- */
+
+static uint32_t owner(const struct henge_ring *ring, uint64_t hash) {
+    return owner_at(ring, hash >> ring->partition_shift, 0);
+}
+
+static enum henge_status route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
+                               struct henge_route *route_out) {
+    uint16_t slots[HENGE_ROUTE_OWNERS_MAX], zones[HENGE_ROUTE_OWNERS_MAX];
+    const uint32_t found = (uint32_t)partitioned_walk(ring, hash, count, slots);
+    uint32_t zones_count = 0;
+    ring_route_begin(ring, hash, found, route_out);
+    for (uint32_t i = 0; i < found; i++) {
+        zones[i] = ring->zone_of_slot[slots[i]];
+        const bool is_repeat = contains(zones, i, zones[i]);
+        zones_count += !is_repeat;
+        ring_put_owner(ring->up_by_slot, slots[i], is_repeat, &route_out->owners[i]);
+    }
+    route_out->zones_count = zones_count;
+    return HENGE_OK;
+}
+
+static enum henge_status route_three(const struct henge_ring *ring, uint64_t hash,
+                                     struct henge_route *route_out) {
+    if (__builtin_expect(!ring->has_spread_partitions, 0)) {
+        return route(ring, hash, TABLE_OWNERS, route_out);
+    }
+    const size_t partition = hash >> ring->partition_shift;
+    const struct first_owners owners = {
+        {owner_at(ring, partition, 0), owner_at(ring, partition, 1), owner_at(ring, partition, 2)}};
+    return ring_put_route(ring, hash, TABLE_OWNERS, owners, route_out);
+}
+
+static void owner_many(const struct henge_ring *ring, const uint64_t *hashes, size_t count,
+                       uint16_t *slots_out) {
+    for (size_t i = 0; i < count; i++) {
+        slots_out[i] = (uint16_t)owner(ring, hashes[i]);
+    }
+}
+
+static inline bool find_owner(const struct henge_ring *ring, uint64_t hash, uint32_t *slot_out) {
+    *slot_out = owner(ring, hash);
+    return true;
+}
+
+static inline uint32_t second_owner(const struct henge_ring *ring, uint64_t hash) {
+    return owner_at(ring, hash >> ring->partition_shift, 1);
+}
+
+#include "ring/kernel_primary.h"
+
+static const struct ring_kernel kernel_partitioned = {.name = "partitioned",
+                                                      .owner = owner,
+                                                      .route = route,
+                                                      .route_three = route_three,
+                                                      .owner_many = owner_many,
+                                                      .primary = primary,
+                                                      .admit = admit};
+
+/* --- Building --- */
+
+static bool ends_run(const struct ring_partitions *table, size_t partition) {
+    const uint16_t *row = table->slots + partition * table->width;
+    return partition + 1 == table->count ||
+           memcmp(row, row + table->width, table->width * sizeof(*row)) != 0;
+}
+
+struct henge_ring *partitioned_allocate(struct memory *memory, const struct ring_partitions *table,
+                                        size_t slots_count, size_t name_bytes) {
+    size_t runs = 0;
+    for (size_t partition = 0; partition < table->count; partition++) {
+        runs += ends_run(table, partition);
+    }
+    /* henge/inline.h also loads the part after the one that it uses. */
+    const size_t parts_count = slots_count <= NARROW_SLOTS_MAX ? table->count + 1 : 0;
+    const size_t owners_count = (size_t)table->count * table->width;
+    const size_t extra_bytes =
+        owners_count * sizeof(uint16_t) + parts_count * sizeof(struct henge_inline_part);
+    struct henge_ring *ring =
+        ring_allocate_extended(memory, slots_count, runs, name_bytes, true, extra_bytes);
+    if (ring == NULL) {
+        return NULL;
+    }
+    ring->kernel = &kernel_partitioned;
+    ring->partition_owners = (void *)((char *)ring + ring->block_bytes - extra_bytes);
+    ring->partitions = table->count;
+    ring->partition_shift = 64 - (uint32_t)__builtin_ctz(table->count);
+    ring->partition_width = table->width;
+    ring->header = (struct henge_inline_ring){0};
+    if (parts_count > 0) {
+        ring->parts = (void *)(ring->partition_owners + owners_count);
+        ring->parts[table->count] = (struct henge_inline_part){PART_WHOLE, 0};
+        ring->header = (struct henge_inline_ring){.layout = HENGE_INLINE_LAYOUT,
+                                                  .shift = ring->partition_shift - PART_KEY_BITS,
+                                                  .parts = ring->parts};
+    }
+    return ring;
+}
+
+/* True if ring_put_route describes the zones of these three owners correctly. */
+static bool is_spread(const struct henge_ring *ring, const uint16_t *row) {
+    const uint16_t *zones = ring->zone_of_slot;
+    return (ring->zones_count < 2 || zones[row[0]] != zones[row[1]]) &&
+           (ring->zones_count < 3 ||
+            (zones[row[2]] != zones[row[0]] && zones[row[2]] != zones[row[1]]));
+}
+
+void partitioned_fill(struct henge_ring *ring, const struct ring_partitions *table) {
+    uint64_t *point = ring->points;
+    ring->has_spread_partitions = table->width >= TABLE_OWNERS;
+    for (size_t partition = 0; partition < table->count; partition++) {
+        const uint16_t *row = table->slots + partition * table->width;
+        for (size_t rank = 0; rank < table->width; rank++) {
+            ring->partition_owners[rank * table->count + partition] = row[rank];
+        }
+        ring->has_spread_partitions = ring->has_spread_partitions && is_spread(ring, row);
+        if (ring_is_narrow(ring)) {
+            ring->parts[partition] = (struct henge_inline_part){PART_WHOLE, (uint8_t)row[0]};
+        }
+        if (ends_run(table, partition)) {
+            const uint64_t last = (((uint64_t)partition + 1) << ring->partition_shift) - 1;
+            *point++ = (last & POINT_TOKEN_MASK) | row[0];
+        }
+    }
+    starts_fill(ring);
+}

@@ -1,0 +1,211 @@
+/* services/topology/coordinator/assignment.c - see assignment.h. */
+#include "services/topology/coordinator/assignment.h"
+#include "base/hash.h"
+#include "ring/partitions.h"
+#include <string.h>
+
+enum { IDS_COUNT = UINT16_MAX + 1 };
+
+/* The input of partitions_assign, which names members by their index in the roster. */
+struct workspace {
+    struct partition_member *members;
+    struct partition_layout layout;
+    uint16_t *index_of_id;
+    uint16_t *rows;
+};
+
+static bool is_leaving(const struct topology_member *member) {
+    return member->weight != 0 && member->next_weight == 0;
+}
+
+/* Returns the joiner that takes over a leaving member's tokens, and so its partitions, or NULL. */
+static const struct topology_member *successor_of(const struct topology_record *record,
+                                                  const struct topology_member *leaver) {
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        if (member->weight == 0 && member->next_weight != 0 &&
+            strcmp(member->token_name, leaver->token_name) == 0 &&
+            strcmp(member->zone, leaver->zone) == 0) {
+            return member;
+        }
+    }
+    return NULL;
+}
+
+/* Maps each ID to the member that keeps or inherits its partitions. Returns true if the change
+ * consists of replacements, which leave the table as it is. */
+static bool map_ids(const struct topology_record *record, uint16_t *index_of_id) {
+    uint32_t changed = 0, replaced = 0;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        const struct topology_member *successor =
+            is_leaving(member) ? successor_of(record, member) : NULL;
+        index_of_id[member->table_id] =
+            (uint16_t)(successor != NULL ? successor - record->members : i);
+        changed += member->weight != member->next_weight;
+        replaced += successor != NULL && successor->next_weight == member->weight;
+    }
+    return replaced > 0 && changed == 2 * replaced;
+}
+
+static enum henge_status fill(struct memory *memory, const struct topology_record *record,
+                              struct workspace *work, const struct topology_table *next) {
+    const struct topology_table *current = &record->tables[HENGE_RING_CURRENT];
+    const size_t replicas = record->replicas;
+    const bool is_replacement = map_ids(record, work->index_of_id);
+    _Static_assert(PARTITION_NO_OWNER == 0xffff, "can be written with memset");
+    memset(work->rows, 0xff, next->partitions * replicas * sizeof(*work->rows));
+    for (size_t partition = 0; partition < current->partitions; partition++) {
+        for (size_t rank = 0; rank < current->width; rank++) {
+            work->rows[partition * replicas + rank] =
+                work->index_of_id[current->ids[partition * current->width + rank]];
+        }
+    }
+    if (current->partitions != 0 && current->partitions < next->partitions) {
+        partitions_split(work->rows, record->replicas, current->partitions, next->partitions);
+    }
+    const enum henge_status status = is_replacement && current->partitions != 0
+                                         ? HENGE_OK
+                                         : partitions_assign(memory, &work->layout, work->rows);
+    for (size_t partition = 0; partition < next->partitions && status == HENGE_OK; partition++) {
+        for (size_t rank = 0; rank < next->width; rank++) {
+            next->ids[partition * next->width + rank] =
+                record->members[work->rows[partition * replicas + rank]].table_id;
+        }
+    }
+    return status;
+}
+
+/* Fills in the layout, and returns a table of the right dimensions without its IDs. */
+static struct topology_table lay_out(const struct topology_record *record, struct workspace *work) {
+    struct topology_table next = {0};
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        work->members[i] =
+            (struct partition_member){.zone = member->zone, .weight = member->next_weight};
+        next.width += member->next_weight != 0 && next.width < record->replicas;
+    }
+    work->layout =
+        (struct partition_layout){.members = work->members,
+                                  .members_count = record->members_count,
+                                  .replicas = record->replicas,
+                                  .partitions = record->tables[HENGE_RING_CURRENT].partitions};
+    next.partitions = partitions_needed(&work->layout);
+    if (record->partitions_max != 0 && next.partitions > record->partitions_max) {
+        next.partitions = record->partitions_max;
+    }
+    work->layout.partitions = next.partitions;
+    return next;
+}
+
+static enum henge_status compute(const struct draft *draft, uint64_t digest,
+                                 struct topology_table *table_out) {
+    const struct topology_record *record = &draft->record;
+    struct memory *memory = draft->situation->survey->memory;
+    const size_t members_bytes = record->members_count * sizeof(struct partition_member);
+    struct workspace work = {.members = memory_alloc(memory, members_bytes, HENGE_MEMORY_RING)};
+    if (work.members == NULL) {
+        return HENGE_NO_MEMORY;
+    }
+    const struct topology_table next = lay_out(record, &work);
+    const size_t scratch_bytes =
+        (IDS_COUNT + (size_t)next.partitions * record->replicas) * sizeof(uint16_t);
+    struct planned_table *planned = planned_table_create(memory, digest, next);
+    work.index_of_id = memory_alloc(memory, scratch_bytes, HENGE_MEMORY_RING);
+    enum henge_status status = HENGE_NO_MEMORY;
+    if (planned != NULL && work.index_of_id != NULL) {
+        work.rows = work.index_of_id + IDS_COUNT;
+        status = next.width == 0 ? HENGE_INVALID : fill(memory, record, &work, &planned->table);
+    }
+    memory_release(memory, work.index_of_id, scratch_bytes, HENGE_MEMORY_RING);
+    memory_release(memory, work.members, members_bytes, HENGE_MEMORY_RING);
+    if (status != HENGE_OK) {
+        planned_tables_trim(&planned, memory, 0);
+        return status == HENGE_NO_MEMORY
+                   ? status
+                   : draft_refuse(draft, HENGE_REFUSED,
+                                  "the partitions cannot be assigned, because no member would "
+                                  "own keys; add a member first");
+    }
+    planned->rings_epoch = draft->base != NULL ? draft->base->rings_epoch : 0;
+    planned->older = *draft->situation->planned;
+    *draft->situation->planned = planned;
+    *table_out = planned->table;
+    return HENGE_OK;
+}
+
+/* Planning is expensive in a large cluster, and the same question recurs at every evaluation. */
+static enum henge_status plan(const struct draft *draft, struct topology_table *table_out) {
+    const struct topology_record *record = &draft->record;
+    uint64_t digest = hash64_pair(topology_record_table_hash(record, HENGE_RING_CURRENT),
+                                  (uint64_t)record->partitions_max << 8 | record->replicas);
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        if (member_is_in_a_ring(member)) {
+            const struct ring_member current = topology_ring_member(member, HENGE_RING_CURRENT);
+            digest = hash64_pair(hash64_pair(digest, ring_member_hash(&current)),
+                                 (uint64_t)member->table_id << 16 | member->next_weight);
+        }
+    }
+    for (const struct planned_table *planned = *draft->situation->planned; planned != NULL;
+         planned = planned->older) {
+        if (planned->digest == digest) {
+            *table_out = planned->table;
+            return HENGE_OK;
+        }
+    }
+    return compute(draft, digest, table_out);
+}
+
+enum henge_status assignment_resolve(const struct draft *draft,
+                                     struct topology_record *record_out) {
+    const struct topology_record *record = &draft->record;
+    *record_out = *record;
+    if (!record->is_partitioned || draft->is_forecast) {
+        return HENGE_OK;
+    }
+    if (!draft_has_change(draft)) {
+        record_out->tables[HENGE_RING_NEXT] = record->tables[HENGE_RING_CURRENT];
+        return HENGE_OK;
+    }
+    return draft_keeps_change(draft) ? HENGE_OK : plan(draft, &record_out->tables[HENGE_RING_NEXT]);
+}
+
+enum henge_status assignment_settle(struct draft *draft) {
+    struct topology_table *tables = draft->record.tables;
+    const enum henge_status status = plan(draft, &tables[HENGE_RING_NEXT]);
+    tables[HENGE_RING_CURRENT] = tables[HENGE_RING_NEXT];
+    return status;
+}
+
+enum henge_status assignment_convert(struct draft *draft) {
+    struct topology_record *record = &draft->record;
+    const struct survey *survey = draft->situation->survey;
+    if (record->is_partitioned) {
+        return draft_refuse(draft, HENGE_REFUSED,
+                            "the topology already has partitions, or is being converted");
+    }
+    for (size_t i = 0; i < survey->count; i++) {
+        const struct peer *peer = &survey->peers[i];
+        const struct topology_member *member = topology_record_find(record, peer->gossip.name);
+        if (!peer->gossip.has_partitions &&
+            (peer_is_live(peer) || (member != NULL && member->next_weight != 0))) {
+            draft->situation->needs_operator = true;
+            return draft_refuse(draft, HENGE_REFUSED,
+                                "%s runs a release without partitions; upgrade it first",
+                                peer->gossip.name);
+        }
+    }
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        record->members[i].table_id = (uint16_t)i;
+    }
+    record->partitions_max = survey->cluster->partitions_max;
+    record->is_partitioned = draft->has_moved = true;
+    draft_note(draft, "partition", NULL);
+    return HENGE_OK;
+}
+
+void assignment_revert(struct draft *draft) {
+    draft->record.is_partitioned = false;
+    draft->record.tables[HENGE_RING_NEXT] = (struct topology_table){0};
+}

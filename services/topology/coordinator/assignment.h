@@ -1,0 +1,24 @@
+/* services/topology/coordinator/assignment.h - derives the next ring's table of partitions.
+ *
+ * Transitions edit only weights, as they do for a ring of tokens. The next table follows from those
+ * and from the current table, and is computed when something needs it. Once published it is never
+ * recomputed, so coordinators of different releases agree on a change in progress. */
+#ifndef SERVICES_TOPOLOGY_COORDINATOR_ASSIGNMENT_H
+#define SERVICES_TOPOLOGY_COORDINATOR_ASSIGNMENT_H
+
+#include "services/topology/coordinator/draft.h"
+
+/* Makes a shallow copy of the draft's record whose next table matches its next weights. The table
+ * is valid until the next draft_begin. HENGE_REFUSED, with a reason, or HENGE_NO_MEMORY. */
+enum henge_status assignment_resolve(const struct draft *draft, struct topology_record *record_out);
+
+/* Makes the table that the next weights call for the current one, without a change. It is for
+ * forecasts, and for a first epoch whose owners have no data. Fails as assignment_resolve does. */
+enum henge_status assignment_settle(struct draft *draft);
+
+/* HENGE_CHANGE_PARTITION: gives the next ring partitions, unless a member could not follow. */
+enum henge_status assignment_convert(struct draft *draft);
+/* Undoes a conversion that is in progress. */
+void assignment_revert(struct draft *draft);
+
+#endif

@@ -1,0 +1,21 @@
+/* services/topology/coordinator/planned_tables.h - owns the tables of partitions that a coordinator
+ * has computed. Drafts borrow them, so the list is trimmed only between drafts. */
+#ifndef SERVICES_TOPOLOGY_COORDINATOR_PLANNED_TABLES_H
+#define SERVICES_TOPOLOGY_COORDINATOR_PLANNED_TABLES_H
+
+#include "ring/topology_record.h"
+
+struct planned_table {
+    struct planned_table *older;
+    uint64_t digest;      /* of everything that it was computed from */
+    uint64_t rings_epoch; /* of the record on which it is based */
+    struct topology_table table;
+};
+
+/* Allocates a table with the dimensions of `shape`. NULL: no memory. */
+struct planned_table *planned_table_create(struct memory *memory, uint64_t digest,
+                                           struct topology_table shape);
+/* Frees all but the first `kept` tables of the list. */
+void planned_tables_trim(struct planned_table **list, struct memory *memory, uint32_t kept);
+
+#endif
