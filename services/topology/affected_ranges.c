@@ -4,8 +4,8 @@
 #include "core/node/view.h"
 
 /* A member's ranges lie directly before its virtual nodes, so a backward walk needs to look up
- * owners only from a marked member's virtual node to the first unaffected range. Partitions have no such
- * order. */
+ * owners only from a marked member's virtual node to the first unaffected range. Partitions have no
+ * such order. */
 void affected_ranges_visit(const struct henge_view *view, enum henge_ring_which which,
                            bool (*is_marked)(const void *context, uint32_t index),
                            void (*visit)(void *context, const struct affected_range *range),

@@ -24,7 +24,8 @@ static bool add_owned_partitions(struct henge_topology *topology, const struct h
     return true;
 }
 
-/* With tokens, a member's ranges lie directly before its virtual nodes, so this looks up only those. */
+/* With tokens, a member's ranges lie directly before its virtual nodes, so this looks up only
+ * those. */
 static bool add_owned(struct henge_topology *topology, enum henge_ring_which which,
                       struct ranges *owned) {
     if (topology->self == NULL) {

@@ -38,7 +38,8 @@ struct draft {
 };
 
 /* Copies the base, which may be NULL, into the following epoch. There is capacity for every peer,
- * every queued change, a suspended conversion and `changes_count` more. False: no memory, and nothing to release. */
+ * every queued change, a suspended conversion and `changes_count` more. False: no memory, and
+ * nothing to release. */
 bool draft_begin(struct draft *draft, struct situation *situation,
                  const struct topology_record *base, size_t changes_count);
 /* Makes a copy on which to try changes. False: no memory. */

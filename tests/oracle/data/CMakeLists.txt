@@ -51,6 +51,12 @@ henge_register_test(data_oracle_replica_seed_114 sim 600)
 # Frequent tombstone sweeps compete with a refill for a small budget.
 add_test(NAME data_oracle_replica_seed_1273 COMMAND data_oracle --replica --seed 1273)
 henge_register_test(data_oracle_replica_seed_1273 sim 600)
+henge_seeds(seeds 20)
+foreach(mode managed replica)
+    add_test(NAME data_oracle_${mode}_partitions
+        COMMAND data_oracle --${mode} --partitions --seeds ${seeds})
+    henge_register_test(data_oracle_${mode}_partitions sim 600)
+endforeach()
 # Without a mutant, every directed scenario must pass.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS replica/directed.c)
 file(READ replica/directed.c scenarios)

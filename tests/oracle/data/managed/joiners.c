@@ -61,8 +61,8 @@ bool managed_survives_dead_joiners(void) {
         managed_check_service();
         const uint64_t epoch = epochs_latest();
         world_run(QUIET_MS);
-        /* Without a hold, a joiner that does no harm is taken out and forgotten in due course.
-         * One that was to get no partition has had no setback, so it may be forgotten on its own. */
+        /* Without a hold, a joiner that does no harm is taken out and forgotten in due course. One
+         * that was to get no partition has had no setback, so it may be forgotten on its own. */
         const uint32_t held_epochs = model.wants_partitions ? count : 0;
         if (epochs_latest() > epoch + (is_held ? held_epochs : 2 * count)) {
             fail(FAILURE_STUCK, "the topology keeps changing while the joiners are down");

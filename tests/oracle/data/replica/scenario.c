@@ -192,6 +192,13 @@ static void check_identical(uint32_t key) {
         copy_merge(&newest, set_has(owners, i) ? model.hosts[i].disk[key] : newest);
     }
     for (uint32_t i = 0; i < world.stores_used; i++) {
+        /* A slow sync can outlast the faults. */
+        for (uint32_t ms = 0; ms < PATIENCE_MS && set_has(owners, i) && newest.value != 0 &&
+                              copy_is_newer(newest, model.hosts[i].disk[key]) &&
+                              storage_is_dirty(&world.members[i], key);
+             ms += CHECK_MS) {
+            world_run(CHECK_MS);
+        }
         const struct copy own = model.hosts[i].disk[key];
         if (set_has(owners, i) && copy_is_newer(newest, own) && (newest.value | own.value) != 0) {
             fail(FAILURE_MISSING, "%s has value %u of key %u after a repair, instead of %u",
