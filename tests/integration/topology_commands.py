@@ -181,7 +181,11 @@ class TopologyTest(ClusterTest):
         os.write(master, b"n\n")
         self.assertEqual(subprocess.call(lost, stdin=terminal, stderr=terminal,
                                          timeout=DEADLINE_S), 1)
-        self.assertIn(b"stopped for good", os.read(master, 4096))
+        os.set_blocking(master, False)
+        screen = open(master, "rb", buffering=0, closefd=False)
+        shown = bytearray()
+        self.until("the prompt is shown",
+                   lambda: shown.extend(screen.read() or b"") or b"stopped for good" in shown)
         self.assertFalse(self.entry("n5")["is_lost"])
         subprocess.run(lost + ["--yes"], stdin=terminal, stdout=terminal, stderr=terminal,
                        timeout=DEADLINE_S, check=True)

@@ -113,6 +113,12 @@ def gossip_durability(program, directory):
     durability(program, directory, **GOSSIP)
 
 
+def synced_log(directory):
+    """Omits a batch that was in flight at a kill, and so lies beyond the end in the header."""
+    log = Path(directory, "kv.log").read_bytes()
+    return log[:int.from_bytes(log[16:24], sys.byteorder)]
+
+
 def damage(program, directory):
     """Damaged or mismatched files stop the start and cost no vote. A torn tail is discarded."""
     def flip(at):
@@ -129,8 +135,9 @@ def damage(program, directory):
         second.stop()
         first.stop()
         good = second.move_aside("good")
-        log = Path(good, "kv.log").read_bytes()
-        other = {name: Path(third.directory, name).read_bytes() for name in ("kv.log", "kv.lmdb")}
+        log = synced_log(good)
+        other = {"kv.log": synced_log(third.directory),
+                 "kv.lmdb": Path(third.directory, "kv.lmdb").read_bytes()}
         logs = [flip(9), flip(log.index(b"old")), flip(log.rindex(b"new")), log[:-8], b""]
         for files, complaint in [({"kv.log": each}, "kv.log is damaged") for each in logs] + [
                 ({"kv.lmdb": b""}, "kv.lmdb is empty"),
