@@ -21,6 +21,7 @@ struct batch {
     enum batch_kind kind;
     uint64_t hold;
     bool has_tombstones;
+    bool has_background;        /* some of its records are copied or purged */
     enum henge_status status;   /* a sync has failed while the batch was being applied */
     struct byte_buffer records; /* struct henge_record, without pointers until it is applied */
     struct byte_buffer bytes;   /* their keys and values, or the state */
@@ -49,7 +50,7 @@ static struct batch *batch_create(struct henge_shard *shard) {
     }
     batch->kind = BATCH_WAIT;
     batch->status = HENGE_OK;
-    batch->has_tombstones = false;
+    batch->has_tombstones = batch->has_background = false;
     list_insert_last(&commit->queued, &batch->link);
     return batch;
 }
@@ -69,6 +70,7 @@ struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint6
         return NULL;
     }
     batch->kind = kind == BATCH_WAIT ? batch->kind : kind;
+    batch->has_background |= epoch == 0 && (kind == BATCH_MERGE || kind == BATCH_REMOVE);
     if (epoch != 0 && (batch->hold == 0 || epoch < batch->hold) && !MUTANT(WRITE_NOT_HELD)) {
         const uint64_t later = batch->hold;
         batch->hold = fence_hold(shard, epoch);
@@ -212,7 +214,9 @@ static void apply_next(struct henge_shard *shard) {
         }
         list_remove(&batch->link);
         commit->applying = batch;
+        const uint64_t began_ns = batch->has_background ? slice_begin(shard) : TIME_NEVER;
         apply(shard, batch, call);
+        slice_end(shard, began_ns);
     }
 }
 

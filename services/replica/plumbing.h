@@ -16,8 +16,17 @@ static inline void task_cancel(struct task *task) {
 static inline bool task_is_scheduled(const struct task *task) {
     return !list_is_empty(&task->link);
 }
-/* Runs a few of the tasks that are due, so that background work yields to requests. */
+/* Runs a few of the tasks that are due, unless background work must yield to requests. */
 void tasks_run(struct henge_shard *shard);
+/* When tasks_run will next have something to do. */
+uint64_t tasks_due_ns(const struct henge_shard *shard);
+
+/* These enclose background work that occupies the thread, such as a synchronous storage call.
+ * slice_end takes the result of slice_begin. */
+uint64_t slice_begin(const struct henge_shard *shard);
+void slice_end(struct henge_shard *shard, uint64_t began_ns);
+/* Background work has used up its share of the thread, and should continue as a task. */
+bool must_yield(const struct henge_shard *shard);
 
 /* This shard's part of stream_bytes_per_s. */
 uint64_t pacer_rate(const struct henge_shard *shard);

@@ -138,6 +138,10 @@ static void receive(struct henge_shard *shard, const struct henge_message_event 
     request.kind = (enum request_kind)kind;
     request.body = reader.at;
     request.body_bytes = bytes_left(&reader);
+    if (kind == REQUEST_READ || kind == REQUEST_WRITE || kind == REQUEST_FORWARD ||
+        kind == REQUEST_BARRIER) {
+        shard->requested_ns = shard->now_ns;
+    }
     switch (request.kind) {
     case REQUEST_READ:
     case REQUEST_WRITE:
@@ -235,9 +239,7 @@ static bool has_work(const struct henge_shard *shard) {
 
 static void plan_next_poll(struct henge_shard *shard) {
     const uint32_t stall_ms = shard->replica->node->config.topology_stall_ms;
-    if (!list_is_empty(&shard->tasks)) {
-        shard_wake_at(shard, LIST_ITEM(shard->tasks.next, struct task, link)->due_ns);
-    }
+    shard_wake_at(shard, tasks_due_ns(shard));
     if (!list_is_empty(&shard->queues.all) || commit_is_due(shard)) {
         shard_wake_at(shard, shard->queues.tick_ns);
     }
@@ -293,6 +295,7 @@ enum henge_status henge_shard_poll(struct henge_shard *shard, uint64_t now_ns,
     shard->now_ns = time_later(shard->now_ns, time_later(now_ns, 1));
     shard->wall_ns = runtime_wall_ms(shard->replica->node->runtime) * NS_PER_MS;
     shard->next_ns = TIME_NEVER;
+    shard->requested_ns = shard->submitted_ns != 0 ? shard->now_ns : shard->requested_ns;
     shard->submitted_ns = 0;
     henge_watchdog_progress(shard->watchdog);
     work(shard);

@@ -3,13 +3,14 @@
  * Requests wait for their turn in the bandwidth budget, and are admitted when it has come. */
 #include "services/replica/background.h"
 
-enum { LEGACY_PAGE_BYTES = 1 << 20, SOURCE_RECORDS = 4 * PAGE_RECORDS };
+enum { LEGACY_PAGE_BYTES = 1 << 20, SOURCE_RECORDS = 4 * PAGE_RECORDS, SLICE_GETS_MIN = 8 };
 
 struct serving {
     struct task task; /* first */
     struct list_link link;
     uint64_t id, epoch;
     bool wants_values;
+    uint32_t gets;
     struct page page;
     uint64_t missed_since; /* LIST: older versions are left out */
     uint64_t charged;
@@ -116,8 +117,12 @@ static void got(struct henge_shard *shard, struct henge_storage_call *call) {
     } else if (!byte_buffer_append(&shard->blocks, &serving->body, call->output.bytes,
                                    call->output.size)) {
         finish(shard, serving, ANSWER_REJECTED, 0);
+    } else if (++serving->gets % SLICE_GETS_MIN == 0 && must_yield(shard)) {
+        task_schedule(shard, &serving->task, 0);
     } else {
+        const uint64_t began_ns = slice_begin(shard);
         get_next(shard, serving);
+        slice_end(shard, began_ns);
     }
 }
 
@@ -145,7 +150,6 @@ static void run(struct henge_shard *shard, struct task *task) {
     const struct page *page = &serving->page;
     const struct scan scan = {page->first, page->last, page->lane, SOURCE_RECORDS};
     if (serving->wants_values) {
-        serving->unread = bytes_reader_of(serving->rest.bytes, serving->rest.size);
         get_next(shard, serving);
     } else if (!is_admitted(shard, serving) ||
                storage_scan(shard, &scan, shard->epoch, scanned, serving) == NULL) {
@@ -193,6 +197,7 @@ void source_receive(struct henge_shard *shard, const struct request *request, ui
         finish(shard, serving, ANSWER_REJECTED, 0);
         return;
     }
+    serving->unread = bytes_reader_of(serving->rest.bytes, serving->rest.size);
     serving->charged = serving->wants_values ? page->bytes_max : 0;
     const uint64_t due_ns = pacer_charge(shard, &shard->sending, serving->charged);
     /* A legacy member would give up waiting, and start the range over. */

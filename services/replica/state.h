@@ -4,7 +4,7 @@
  * henge_replica, and never on the request path. Each file calls only those listed before it:
  *
  *   Plumbing      blocks.c      memory
- *                 tasks.c       timers and the bandwidth budget of background work
+ *                 tasks.c       timers and budgets of background work
  *                 fence.c       pinned views, and admission
  *                 peers.c       other shards, and the requests and answers exchanged with them
  *                 storage.c     calls to the engine
@@ -168,6 +168,8 @@ struct henge_shard {
 
     struct list_link tasks; /* by due time */
     struct pacer receiving, sending;
+    uint64_t requested_ns; /* when it last got a request that is not background work */
+    uint64_t yielded_ns;   /* until when background work has used up its share of the thread */
     struct fence fence;
     struct peers peers;
     struct storage storage;

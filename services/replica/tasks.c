@@ -1,9 +1,46 @@
-/* services/replica/tasks.c - timers and the bandwidth budget of background work. */
+/* services/replica/tasks.c - timers and budgets of background work.
+ *
+ * It has two budgets. The one for bytes always applies. The one for time applies while the shard is
+ * also serving requests: a byte budget that the disk or the CPU cannot sustain would otherwise let
+ * background work take the whole thread. Time is elapsed time, so it includes waiting for a disk or
+ * a CPU, and an overloaded machine streams more slowly. */
+#include "core/runtime/runtime_internal.h"
 #include "services/replica/plumbing.h"
 
 enum { TASKS_PER_POLL = 2 };
 /* A budget that went unused accumulates for this long, which absorbs late polls. */
 #define BURST_NS (50 * NS_PER_MS)
+
+/* Background work gets the thread for one part in this many, */
+enum { TIME_SHARES = 5 };
+/* and for about this long at a time, */
+#define SLICE_NS (NS_PER_MS / 2)
+/* until the shard has had no request for this long. */
+#define IDLE_NS NS_PER_S
+/* It never yields for longer than this, so that a starved member still completes its transfers. */
+#define YIELD_NS_MAX (20 * NS_PER_MS)
+
+/* --- Sharing the thread --- */
+
+uint64_t slice_begin(const struct henge_shard *shard) {
+    const bool is_idle = shard->requested_ns == 0 || shard->now_ns - shard->requested_ns >= IDLE_NS;
+    return is_idle ? TIME_NEVER : runtime_now_ns(shard->replica->node->runtime);
+}
+
+void slice_end(struct henge_shard *shard, uint64_t began_ns) {
+    if (began_ns != TIME_NEVER) {
+        const uint64_t elapsed_ns = runtime_now_ns(shard->replica->node->runtime) - began_ns;
+        shard->yielded_ns =
+            time_earlier(time_later(shard->yielded_ns, shard->now_ns) + TIME_SHARES * elapsed_ns,
+                         shard->now_ns + YIELD_NS_MAX);
+    }
+}
+
+bool must_yield(const struct henge_shard *shard) {
+    return shard->yielded_ns > shard->now_ns + TIME_SHARES * SLICE_NS;
+}
+
+/* --- Tasks --- */
 
 void task_init(struct task *task, void (*run)(struct henge_shard *shard, struct task *task)) {
     list_init(&task->link);
@@ -20,16 +57,24 @@ void task_schedule(struct henge_shard *shard, struct task *task, uint64_t due_ns
     list_insert_after(place, &task->link);
 }
 
+uint64_t tasks_due_ns(const struct henge_shard *shard) {
+    return list_is_empty(&shard->tasks)
+               ? TIME_NEVER
+               : time_later(LIST_ITEM(shard->tasks.next, struct task, link)->due_ns,
+                            shard->yielded_ns);
+}
+
 void tasks_run(struct henge_shard *shard) {
-    for (uint32_t i = 0; i < TASKS_PER_POLL && !list_is_empty(&shard->tasks); i++) {
+    for (uint32_t i = 0; i < TASKS_PER_POLL && tasks_due_ns(shard) <= shard->now_ns; i++) {
         struct task *task = LIST_ITEM(shard->tasks.next, struct task, link);
-        if (task->due_ns > shard->now_ns) {
-            return;
-        }
+        const uint64_t began_ns = slice_begin(shard);
         list_remove(&task->link);
         task->run(shard, task);
+        slice_end(shard, began_ns);
     }
 }
+
+/* --- Bandwidth --- */
 
 uint64_t pacer_rate(const struct henge_shard *shard) {
     const struct henge_replica *replica = shard->replica;

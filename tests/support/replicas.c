@@ -72,12 +72,23 @@ static void merge_one(struct table *table, const struct henge_record *record) {
     table->count++;
 }
 
-static void get(void *table, struct henge_storage_call *call, const struct henge_record *key) {
+static uint64_t now_ns(void) {
+    return replicas.now_ms * NS_PER_MS;
+}
+
+static void get(void *context, struct henge_storage_call *call, const struct henge_record *key) {
+    struct table *table = context;
     const struct row *row = *place_of(table, key);
+    if (table->get_ms != 0) {
+        uint64_t due_ns;
+        replicas.now_ms += table->get_ms;
+        replicas_require(henge_runtime_poll(replicas.runtime, now_ns(), &due_ns) == HENGE_OK,
+                         "time passes");
+    }
     if (has_key(row, key)) {
         (void)henge_storage_yield(call, &row->record);
     }
-    henge_storage_done(call, ((struct table *)table)->fails_gets ? HENGE_SYSTEM : HENGE_OK);
+    henge_storage_done(call, table->fails_gets ? HENGE_SYSTEM : HENGE_OK);
 }
 
 static void scan(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last) {
@@ -310,7 +321,7 @@ void replicas_end(void) {
 
 /* --- Time --- */
 
-static uint64_t poll_member(struct replica_member *member, uint64_t now_ns) {
+static uint64_t poll_member(struct replica_member *member) {
     uint64_t due_ns = TIME_NEVER;
     for (uint32_t i = 0; member->replica != NULL && i < member->shards; i++) {
         struct table *table = &member->tables[i];
@@ -318,9 +329,9 @@ static uint64_t poll_member(struct replica_member *member, uint64_t now_ns) {
         if (table->held_sync != NULL) {
             synchronize(table, table->held_sync);
         }
-        replicas_require(
-            henge_shard_poll(henge_replica_shard(member->replica, i), now_ns, &next_ns) == HENGE_OK,
-            "the replica runs");
+        replicas_require(henge_shard_poll(henge_replica_shard(member->replica, i), now_ns(),
+                                          &next_ns) == HENGE_OK,
+                         "the replica runs");
         due_ns = time_earlier(due_ns, next_ns);
     }
     return due_ns;
@@ -329,14 +340,13 @@ static uint64_t poll_member(struct replica_member *member, uint64_t now_ns) {
 void replicas_run(uint64_t ms) {
     for (const uint64_t end_ms = replicas.now_ms + ms; replicas.now_ms < end_ms;) {
         replicas.now_ms += TICK_MS;
-        const uint64_t now_ns = replicas.now_ms * NS_PER_MS;
         uint64_t due_ns = 0;
-        for (uint32_t i = 0; i < POLLS_PER_TICK && due_ns <= now_ns; i++) {
+        for (uint32_t i = 0; i < POLLS_PER_TICK && due_ns <= now_ns(); i++) {
             uint64_t shards_ns = TIME_NEVER;
             for (uint32_t j = 0; j < REPLICAS_MEMBERS; j++) {
-                shards_ns = time_earlier(shards_ns, poll_member(&replicas.members[j], now_ns));
+                shards_ns = time_earlier(shards_ns, poll_member(&replicas.members[j]));
             }
-            replicas_require(henge_runtime_poll(replicas.runtime, now_ns, &due_ns) == HENGE_OK,
+            replicas_require(henge_runtime_poll(replicas.runtime, now_ns(), &due_ns) == HENGE_OK,
                              "the runtime runs");
             due_ns = time_earlier(due_ns, shards_ns);
         }

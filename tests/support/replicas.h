@@ -6,7 +6,7 @@
 #include "henge/henge.h"
 #include "henge/replica.h"
 
-enum { REPLICAS_MEMBERS = 4, TABLE_BUCKET_BITS = 12 };
+enum { REPLICAS_MEMBERS = 6, TABLE_BUCKET_BITS = 12 };
 
 struct row {
     struct row *next; /* in order of hash */
@@ -19,6 +19,7 @@ struct table {
     struct henge_storage_state state;
     bool is_full, holds_syncs, fails_scans, fails_gets;
     struct henge_storage_call *held_sync;
+    uint32_t get_ms; /* for which a get blocks the thread */
     uint64_t count;
     struct row *buckets[1 << TABLE_BUCKET_BITS];
 };

@@ -176,6 +176,50 @@ Test(streaming, a_source_follows_its_budget) {
     expect_identical(KEYS);
 }
 
+static void ignore_result(void *context, const struct henge_result *result) {
+    (void)context;
+    (void)result;
+}
+
+/* Returns the records that member 0 has repaired in a second. */
+static uint64_t repair_for_a_second(bool has_requests) {
+    const struct henge_operation put = {.size_bytes = sizeof(put),
+                                        .kind = HENGE_OP_PUT,
+                                        .key = "busy",
+                                        .key_bytes = sizeof("busy"),
+                                        .done = ignore_result};
+    struct henge_shard *source = henge_replica_shard(replicas.members[1].replica, 0);
+    const uint64_t before = replicas_stats(0).records_repaired;
+    for (const uint64_t end_ms = replicas.now_ms + 1000; replicas.now_ms < end_ms;) {
+        cr_assert(!has_requests || henge_shard_submit(source, &put) == HENGE_OK);
+        replicas_run(100);
+    }
+    return replicas_stats(0).records_repaired - before;
+}
+
+/* The source's disk can read 1,000 records a second, which is far below the budget. */
+Test(streaming, a_slow_source_leaves_most_of_its_time_to_requests) {
+    enum { KEYS = 6000 };
+    replicas.copies = 2;
+    replicas_form(2, (uint32_t[]){1, 1});
+    for (uint32_t key = 0; key < KEYS; key++) {
+        store(1, key, 1, 1000);
+    }
+    replicas.members[1].tables[0].get_ms = 1;
+    henge_replica_repair(replicas.members[0].replica);
+    (void)repair_for_a_second(true);
+    uint64_t busy = 0;
+    for (uint32_t i = 0; i < 5; i++) {
+        busy += repair_for_a_second(true);
+    }
+    cr_expect(busy >= 500 && busy <= 2000, "%" PRIu64 " records in 5 s", busy);
+    (void)repair_for_a_second(false);
+    const uint64_t idle = repair_for_a_second(false);
+    cr_expect(idle >= 500, "%" PRIu64 " records in 1 s", idle);
+    REPLICAS_AWAIT(replicas_stats(0).repairs_pending == 0);
+    expect_identical(KEYS);
+}
+
 static struct henge_topology_status status_of(uint32_t member) {
     struct henge_topology_status status = {.size_bytes = sizeof(status)};
     henge_topology_status(henge_replica_topology(replicas.members[member].replica), &status);
