@@ -25,9 +25,9 @@
  *   Order            Operations on one key that are submitted to one shard take effect in that
  *                    order, except that one in doubt may take effect at any later time.
  *   Availability     A key is available while a majority of its owners are healthy and connected.
- *                    Replacing a failed primary also needs the topology store. While as many
- *                    members are faulty as there are replicas, a faulty one may have to remain a
- *                    primary; the condition keys_unavailable then reports it.
+ *                    Replacing a failed primary also needs the topology store. If all owners of
+ *                    some range are faulty, or more than 12 members are, a faulty one may have to
+ *                    remain a primary; the condition keys_unavailable then reports it.
  *   Bounded memory   A shard holds at most memory_bytes_max, plus its messenger's queues. Beyond
  *                    that, it rejects operations. */
 #ifndef HENGE_REPLICA_H

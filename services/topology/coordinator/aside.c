@@ -2,6 +2,7 @@
 #include "services/topology/coordinator/aside.h"
 #include "base/clock.h"
 #include "base/mutant.h"
+#include "services/topology/coordinator/transitions.h"
 
 /* How long a member must be failing. Meanwhile, others with the same problem report it too. */
 #define FAILING_NS (2 * NS_PER_S)
@@ -10,6 +11,7 @@
 #define BLAMED_NS NS_PER_S
 #define ONE_LINK_NS (2500 * NS_PER_MS)
 enum { REPLICAS_MIN = 3 }; /* with fewer, every quorum needs the faulty member */
+enum { EXAMINED_MAX = BLOCKERS_MAX - 4 };
 
 static bool can_vote(const struct topology_member *member, const struct peer *peer) {
     return peer_is_live(peer) && peer_is_recorded(peer, member) && !member->is_empty &&
@@ -53,6 +55,12 @@ static bool can_others_serve(const struct draft *draft) {
     return 2 * voters > record->replicas;
 }
 
+static bool still_votes(const struct draft *draft, const struct topology_member *member) {
+    const struct peer *peer = survey_find(draft->situation->survey, member->name);
+    /* A storage error may concern a single key. */
+    return can_vote(member, peer) || (peer != NULL && peer->blame == BLAME_STORAGE);
+}
+
 /* For a member that still votes: no range with a quorum is left without a primary. That would take
  * a range whose owners are all down, although a majority of them can vote. */
 static bool leaves_primaries(const struct draft *draft, const struct topology_member *member) {
@@ -61,18 +69,17 @@ static bool leaves_primaries(const struct draft *draft, const struct topology_me
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *other = &record->members[i];
         if (other != member && other->weight != 0) {
-            const struct peer *peer = survey_find(draft->situation->survey, other->name);
-            /* A storage error may concern a single key. */
-            const bool votes =
-                can_vote(other, peer) || (peer != NULL && peer->blame == BLAME_STORAGE);
+            const bool votes = still_votes(draft, other);
             down += !votes || other->status == TOPOLOGY_DOWN;
             voters += votes && other->status == TOPOLOGY_DOWN;
         }
-        if (down >= record->replicas && 2 * voters > record->replicas) {
-            return false;
-        }
     }
-    return true;
+    /* Too few faults to affect all owners of any range need no closer look. */
+    if (down < record->replicas || 2 * voters <= record->replicas) {
+        return true;
+    }
+    /* Each member that is aside costs a ring whenever a status changes, so there is a limit. */
+    return voters <= EXAMINED_MAX && !quorums_strand_a_range(draft, member, still_votes);
 }
 
 static bool is_harmless(const struct draft *draft, const struct topology_member *member,

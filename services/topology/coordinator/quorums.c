@@ -1,4 +1,4 @@
-/* services/topology/coordinator/quorums.c - checks whether the next ring costs keys a quorum.
+/* services/topology/coordinator/quorums.c - checks what a change would cost individual ranges.
  *
  * During a change, a quorum needs a majority of the current and of the next owners. If a range with
  * owners {a, b, c} moves to {a, d, e}, and d and e fail, it is unavailable although all of its data
@@ -11,7 +11,10 @@
 enum standing {
     STANDING_ABSENT = 0, /* it cannot be counted on to vote */
     STANDING_DOUBTFUL,   /* it votes, but has recently failed while it was gaining ranges */
-    STANDING_RELIABLE
+    STANDING_RELIABLE,
+    /* These two are used only by quorums_strand_a_range. */
+    STANDING_ASIDE,    /* it votes, but is marked down */
+    STANDING_CANDIDATE /* it is about to be */
 };
 
 static enum standing standing_of(const struct draft *draft, const struct topology_member *member,
@@ -59,9 +62,40 @@ static bool find_blocker(const struct draft *draft, const struct topology_record
     return true;
 }
 
-/* Building two rings is expensive, and the same question recurs at every evaluation. */
-static bool find_blocker_cached(const struct draft *draft, const uint8_t *standings,
-                                uint32_t *blocker_out) {
+/* Finds the candidate if it is the last primary of a range that has a quorum. */
+static bool find_last_primary(const struct draft *draft, const struct topology_record *record,
+                              const uint8_t *standings, uint32_t *blocker_out) {
+    const struct survey *survey = draft->situation->survey;
+    struct henge_ring *ring =
+        topology_record_ring(survey->memory, record, survey->cluster->salt, HENGE_RING_CURRENT);
+    struct henge_ring_range range;
+    if (ring == NULL) {
+        return false;
+    }
+    *blocker_out = HENGE_NO_SLOT;
+    for (size_t i = 0; henge_ring_range_at(ring, i, &range) == HENGE_OK; i++) {
+        uint16_t owners[HENGE_ROUTE_OWNERS_MAX];
+        const size_t count = henge_ring_walk(ring, range.until, record->replicas, owners);
+        uint32_t candidate = HENGE_NO_SLOT, voters = 0, serving = 0;
+        for (size_t j = 0; j < count; j++) {
+            candidate = standings[owners[j]] == STANDING_CANDIDATE ? owners[j] : candidate;
+            voters += standings[owners[j]] != STANDING_ABSENT;
+            serving += standings[owners[j]] == STANDING_RELIABLE;
+        }
+        if (candidate != HENGE_NO_SLOT && serving == 0 && 2 * voters > count) {
+            *blocker_out = candidate;
+            break;
+        }
+    }
+    ring_destroy(survey->memory, ring);
+    return true;
+}
+
+/* Building rings is expensive, and the same question recurs at every evaluation. */
+static bool find_cached(const struct draft *draft, const uint8_t *standings,
+                        bool (*find)(const struct draft *, const struct topology_record *,
+                                     const uint8_t *, uint32_t *),
+                        uint32_t *blocker_out) {
     struct watches *watches = draft->situation->watches;
     struct topology_record record;
     if (assignment_resolve(draft, &record) != HENGE_OK) {
@@ -82,7 +116,7 @@ static bool find_blocker_cached(const struct draft *draft, const uint8_t *standi
             return true;
         }
     }
-    if (!find_blocker(draft, &record, standings, blocker_out)) {
+    if (!find(draft, &record, standings, blocker_out)) {
         return false;
     }
     watches->blockers[watches->blockers_added++ % BLOCKERS_MAX] =
@@ -106,7 +140,7 @@ static enum henge_status check(const struct draft *draft, bool is_cautious) {
     /* Too few failures to outvote the other owners of any range need no closer look. */
     const bool has_memory =
         2 * unreliable < (owners < record->replicas ? owners : record->replicas) ||
-        find_blocker_cached(draft, standings, &blocker);
+        find_cached(draft, standings, find_blocker, &blocker);
     memory_release(memory, standings, record->members_count, HENGE_MEMORY_RING);
     if (!has_memory || blocker == HENGE_NO_SLOT) {
         return has_memory ? HENGE_OK : HENGE_NO_MEMORY;
@@ -124,4 +158,25 @@ enum henge_status quorums_check_running(const struct draft *draft) {
 
 enum henge_status quorums_check_starting(const struct draft *draft) {
     return check(draft, true);
+}
+
+bool quorums_strand_a_range(const struct draft *draft, const struct topology_member *member,
+                            bool (*votes)(const struct draft *, const struct topology_member *)) {
+    const struct topology_record *record = &draft->record;
+    struct memory *memory = draft->situation->survey->memory;
+    uint8_t *standings = memory_alloc_array(memory, record->members_count, 1, HENGE_MEMORY_RING);
+    uint32_t blocker = HENGE_NO_SLOT;
+    if (standings == NULL) {
+        return true;
+    }
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *other = &record->members[i];
+        standings[i] = other == member                  ? STANDING_CANDIDATE
+                       : !votes(draft, other)           ? STANDING_ABSENT
+                       : other->status == TOPOLOGY_DOWN ? STANDING_ASIDE
+                                                        : STANDING_RELIABLE;
+    }
+    const bool has_memory = find_cached(draft, standings, find_last_primary, &blocker);
+    memory_release(memory, standings, record->members_count, HENGE_MEMORY_RING);
+    return !has_memory || blocker != HENGE_NO_SLOT;
 }

@@ -66,6 +66,10 @@ void member_describe(struct topology_member *member, const struct peer *peer);
 enum henge_status quorums_check_running(const struct draft *draft);
 /* The same, but assumes that members which have recently disrupted a change will do so again. */
 enum henge_status quorums_check_starting(const struct draft *draft);
+/* Returns whether marking the member down would leave one of its ranges with a quorum of owners
+ * for which `votes` holds, but without a primary. Also true if there is no memory to find out. */
+bool quorums_strand_a_range(const struct draft *draft, const struct topology_member *member,
+                            bool (*votes)(const struct draft *, const struct topology_member *));
 
 /* --- stages.c: publish, then switch or abort. These need watches_find_gainers. --- */
 

@@ -303,3 +303,22 @@ Test(requests, two_failing_disks_are_both_set_aside) {
     henge_topology_status(henge_replica_topology(replicas.members[0].replica), &status);
     cr_expect(status.epoch > epoch && status.down == 2, "%u are down", (unsigned)status.down);
 }
+
+Test(requests, failing_disks_that_share_no_range_are_all_set_aside) {
+    struct henge_topology_status status = {.size_bytes = sizeof(status)};
+    replicas.init_members = 6;
+    for (uint32_t i = 0; i < 6; i++) { /* each range has an owner in every zone */
+        replicas.config.zone[0] = (char)('a' + i / 2);
+        cr_assert_eq(replicas_open(replicas_add(i, 1), 1), HENGE_OK);
+    }
+    REPLICAS_AWAIT(replicas_are_settled());
+    for (uint32_t i = 2; i < 5; i++) {
+        replicas.members[i].tables[0].fails_gets = true;
+    }
+    for (uint32_t key = 0; key < 10 * KEYS; key++) {
+        (void)execute(0, on(&key, HENGE_OP_GET, NULL, 0));
+    }
+    replicas_run(5000);
+    henge_topology_status(henge_replica_topology(replicas.members[0].replica), &status);
+    cr_expect_eq(status.down, 3);
+}
