@@ -27,7 +27,7 @@ henge_tool_parts(henge_command
     henge/inspect/top_screen.c henge/inspect/wait.c henge/keys/keygen.c henge/keys/keys.c
     henge/manage/changes.c henge/manage/config.c henge/manage/evict.c henge/programs.c
     henge/ring/ring.c henge/ring/ring_diff.c henge/ring/ring_plan.c henge/topology/topology.c
-    henge/topology/topology_backup.c henge/topology/topology_show.c)
+    henge/topology/topology_backup.c henge/topology/topology_show.c henge/topology/ok_to_stop.c)
 henge_tool_parts(henged_settings henged/flags.c henged/options.c)
 include(admin/library.cmake)
 

@@ -238,6 +238,9 @@ enum henge_status henge_topology_poll(struct henge_topology *topology, uint64_t 
         view_enter(topology);
         topology->view_number = henge_view_number(topology->view);
         status = topology->options.is_observer ? HENGE_OK : work(topology);
+        if (topology->record != NULL) {
+            roll_call_step(topology);
+        }
         health_publish(topology);
         view_leave(topology);
         node_exit(topology->node);

@@ -115,6 +115,7 @@ static void census_follow(struct henge_topology *topology, uint64_t id) {
     }
     census_end(topology, topology->node);
     if (id != 0) {
+        roll_call_cancel(topology, topology->node);
         census_begin(topology, id);
     }
 }

@@ -177,6 +177,7 @@ void henge_topology_destroy(struct henge_topology *topology) {
     struct memory last;
     const bool is_entered = (topology->events == NULL || has_node(topology)) && node_enter(node);
     steering_close(topology, is_entered ? node : NULL);
+    roll_call_close(topology, is_entered ? node : NULL);
     if (is_entered && topology->is_claimed) {
         node_topology_set_ready_epoch(node, 0);
         node_topology_set_run_epoch(node, 0);

@@ -13,6 +13,7 @@
  *     readiness.c    syncing, the grace period, and when the node admits requests
  *     fetches.c      FETCH and CANCELLED, and arrivals
  *     primaries.c    GAINED and LOST
+ *     roll_call.c    asks which members are running, for stop_check.c
  *     steering.c     drives the coordinator, the store and the census
  *     availability.c compares the record with gossip
  *     status.c       status, roster and history
@@ -21,6 +22,7 @@
  *     health.c       inputs of the node's metrics and conditions
  *     calls.c        runs the functions of other threads
  *     backup.c       export and import of the record
+ *     stop_check.c   henge/maintenance.h, with stop_set.c and stop_batch.c
  *     poll.c         henge_topology_poll and the report
  *     topology.c     the other public functions
  *
@@ -30,6 +32,7 @@
 
 #include "base/log.h"
 #include "base/log_pace.h"
+#include "base/map.h"
 #include "base/mutant.h"
 #include "base/random.h"
 #include "core/roles/topology_link.h"
@@ -177,6 +180,25 @@ struct steering {
     struct log_pace adoption_log;
 };
 
+struct roll_call_result {
+    uint64_t number;    /* 0: there is none */
+    struct map present; /* the name hashes of the members that have answered with a current epoch */
+    uint64_t latest_epoch; /* among the answers */
+    bool has_fork;
+};
+
+struct roll_call {
+    struct roll_call_result running, finished;
+    struct node_census *census; /* NULL: none is running */
+    uint64_t *hashes;           /* of the names of the members that it asks */
+    size_t capacity;
+    uint32_t missing;
+    struct topology_id held; /* by this node, when it began */
+    uint64_t last_number, wanted_number;
+    uint64_t requested_ns, deadline_ns, finished_ns;
+    bool is_requested; /* since the last poll */
+};
+
 /* A copy of one epoch, and what the members report about it. Made only on demand. */
 struct survey {
     bool is_fresh; /* there has been no poll since the last refresh */
@@ -259,6 +281,7 @@ struct henge_topology {
     uint64_t last_id;
     struct primaries primaries;
     struct steering steering;
+    struct roll_call roll_call;
     struct survey survey;
     struct advice advice;
     struct journal journal;
@@ -418,6 +441,15 @@ bool primaries_step(struct henge_topology *topology);
 /* Returns false if there is no event. */
 bool primaries_next(struct henge_topology *topology, struct henge_topology_event *event_out);
 void primaries_clear(struct primaries *primaries, struct memory *memory);
+
+/* roll_call.c; `node` is as for steering_close. */
+/* Returns a roll call that began after the first call with this ticket, or NULL until one ends. */
+const struct roll_call_result *roll_call_request(struct henge_topology *topology, uint64_t *ticket);
+/* Needs a record. */
+void roll_call_step(struct henge_topology *topology);
+/* Frees the node's census. The roll call starts over when that is free again. */
+void roll_call_cancel(struct henge_topology *topology, struct henge_node *node);
+void roll_call_close(struct henge_topology *topology, struct henge_node *node);
 
 /* steering.c */
 /* Describes the entered view for the coordinator. */

@@ -166,11 +166,27 @@ def has_statuses(browser, *statuses):
             and [share > 0 for share in shares] == [status == "up" for status in statuses])
 
 
+def stop_result(browser, members, zone=""):
+    browser.type("stop-members", members)
+    browser.run("document.getElementById('stop-zone').value = arguments[0]; document.getElementById('stop-check').click()", zone)
+    until("the end of a check", lambda: "Asking" not in browser.text("stop-result"))
+    return browser.text("stop-result")
+
+
+def check_planning(browser):
+    until("the peers", lambda: "Placement: ring. Peers per member: 2.0 on average, at most 2." in browser.text("placement"))
+    until("the load of each member", lambda: len(re.findall(r"\d\.\d\dx / 1\.00x\s+2", browser.text("roster"))) == 3)
+    until("a zone that can stop", lambda: stop_result(browser, "", "zone-1").startswith("Safe: "))
+    until("an unknown name", lambda: 'no member named "<b>"' in stop_result(browser, "kv-1 <b>"))
+    until("members that cannot", lambda: "Not safe: 100% of the keys" in stop_result(browser, "kv-1, kv-2"))
+
+
 def check_failure(browser, cluster):
     until("three members that are up", lambda: has_statuses(browser, "up", "up", "up"))
     assert {row[2] for row in roster(browser).values()} == {"100.0%"}
     until("the first epoch", lambda: "the topology was initialized with kv-0, kv-1, kv-2" in browser.text("epochs"))
     assert not browser.run("return document.getElementById('change').checkVisibility()")
+    check_planning(browser)
     browser.picture("storage-healthy")
     cluster.members[2].stop()
     until("the failover", lambda: has_statuses(browser, "up", "up", "down"))
@@ -178,6 +194,7 @@ def check_failure(browser, cluster):
     until("its history", lambda: "kv-2 was marked down; its primaries moved" in browser.text("epochs"))
     until("the next step", lambda: "restart kv-2" in browser.text("findings") + browser.text("topology-notes"))
     until("its death", lambda: "kv-2 was declared dead" in browser.text("events"))
+    until("what cannot stop now", lambda: re.match(r"(?s)Not safe: .*kv-2 \(down\)", stop_result(browser, "kv-1")))
     browser.picture("storage-down")
     cluster.members[2].start()
     until("its return", lambda: "kv-2 caught up and took its primaries back" in browser.text("epochs"))

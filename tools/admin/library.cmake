@@ -21,7 +21,7 @@ henge_admin_parts(admin_requests
     requests/certificate_metric.c requests/export_request.c
     requests/config_request.c requests/down_sample.c requests/key_requests.c requests/messages.c
     requests/metrics_text.c requests/own_topology.c requests/reload.c requests/remote.c
-    requests/requests.c support/callback.c)
+    requests/requests.c requests/stop_request.c support/callback.c)
 henge_admin_parts(admin_server ../http/listen.c server.c support/web_page.c)
 henge_admin_parts(admin_interface admin.c)
 set(HENGE_ADMIN_PARTS

@@ -41,6 +41,7 @@
  *     topology history, topology export
  *     topology plan, topology change  changes [{kind, [name], [new_name], [weight]}], [if_epoch],
  *                 [timeout_ms]                the kinds are the commands of `henge topology`
+ *     topology ok-to-stop                     see admin/requests/stop_request.h
  *     on          member, request, [timeout_ms]  the reply of that member: admin/requests/remote.h
  *
  * A reply may hold a "hint": a sentence that says why the answer may be out of date (this node is
@@ -55,6 +56,7 @@ enum {
     CONTROL_REQUEST_BYTES_MAX = 64 * 1024,
     CONTROL_REPLY_BYTES_MAX = 64 * 1024 * 1024, /* a ring of some three million points */
     CONTROL_CHANGES_MAX = 256,                  /* in one request to change the topology */
+    CONTROL_RANGES_MAX = 10000,                 /* in one reply to "topology ok-to-stop" */
     CONTROL_REQUEST_MS = 5000,                  /* to send a request */
     CONTROL_IDLE_MS = 10000,                    /* without progress in taking a reply */
     /* Followers, 32 waiting jobs (WORKER_JOBS_MAX) and 16 calls to other members (REMOTE_CALLS_MAX)

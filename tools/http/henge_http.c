@@ -121,6 +121,9 @@ static enum MHD_Result request_answer(void *context, struct MHD_Connection *conn
             .key = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "key"),
             .include = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "include"),
             .exclude = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "exclude"),
+            .members = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "members"),
+            .zones = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "zones"),
+            .ticket = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "ticket"),
             .count = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "count")};
         answer = site_answer(context, path, &query);
     }

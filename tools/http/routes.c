@@ -105,6 +105,28 @@ static struct answer epochs_answer(const struct site *site, const struct query *
     return pass_on(site, request_of("topology history"));
 }
 
+/* A name that is not UTF-8 becomes null, which the daemon rejects. */
+static json_t *names_of(const char *list) {
+    json_t *names = json_array();
+    while (list != NULL && *list != '\0') {
+        const size_t bytes = strcspn(list, ",");
+        json_t *name = json_stringn(list, bytes);
+        (void)json_array_append_new(names, name != NULL ? name : json_null());
+        list += bytes + (list[bytes] == ',');
+    }
+    return names;
+}
+
+static struct answer stop_answer(const struct site *site, const struct query *query) {
+    json_t *request = request_of("topology ok-to-stop");
+    json_put(request, "members", names_of(query->members));
+    json_put(request, "zones", names_of(query->zones));
+    if (query->ticket != NULL) {
+        json_put(request, "ticket", json_integer(strtoll(query->ticket, NULL, 10)));
+    }
+    return pass_on(site, request);
+}
+
 /* Not a number: 0, for which a lookup is refused with the range, and no event is listed. */
 static void count_put(json_t *request, const struct query *query) {
     if (query->count != NULL) {
@@ -247,6 +269,7 @@ static const struct route {
     {"/readyz", ready_answer},
     {"/api/topology", topology_answer},
     {"/api/topology/history", epochs_answer},
+    {"/api/topology/ok-to-stop", stop_answer},
 };
 
 struct answer site_answer(const struct site *site, const char *path, const struct query *query) {

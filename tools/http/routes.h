@@ -3,6 +3,7 @@
  *     /                       the page; its files are in page/
  *     /api/status, info, members, ring        as `henge status --json` and so on
  *     /api/topology, topology/history         as `henge topology show --json` and `history --json`
+ *     /api/topology/ok-to-stop?members=A,B&zones=Z&ticket=T   see admin/requests/stop_request.h
  *     /api/events?count=N                     the last events; without a count, all that are kept
  *     /api/lookup?key=K&count=N               as `henge lookup K -n N --explain --json`
  *     /api/circle                             the ring as a picture: circle.h
@@ -26,9 +27,10 @@ struct site {
 };
 
 struct query {
-    const char *key;               /* NULL: not given */
-    const char *count;             /* the same */
-    const char *include, *exclude; /* the same; conditions for /readyz */
+    const char *key;                      /* NULL: not given */
+    const char *count;                    /* the same */
+    const char *include, *exclude;        /* the same; conditions for /readyz */
+    const char *members, *zones, *ticket; /* the same; for ok-to-stop */
 };
 
 struct answer {

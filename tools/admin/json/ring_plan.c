@@ -172,7 +172,7 @@ static bool side_build(struct side *side, const struct ring_plan *plan, size_t o
         henge_ring_build(plan->parameters, side->members, side->count, &ring);
     side->ring = ring;
     if (status == HENGE_OK) {
-        status = ring_load_measure(ring, owners, &side->load);
+        status = ring_load_measure(ring, owners, NULL, &side->load);
     }
     if (status != HENGE_OK) {
         return reason_set(reason, "the ring cannot be built: %s", henge_status_text(status));

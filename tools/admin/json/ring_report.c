@@ -49,11 +49,11 @@ static enum henge_status next_replicas_put(json_t *document, const struct henge_
                                            uint32_t replicas) {
     const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_NEXT);
     struct ring_load load;
-    const enum henge_status status = ring_load_measure(ring, replicas, &load);
+    const enum henge_status status = ring_load_measure(ring, replicas, NULL, &load);
     json_t *shares = json_object();
     for (uint32_t slot = 0; status == HENGE_OK && slot < load.slots; slot++) {
         const struct slot_load own = ring_load_of(&load, slot);
-        if (own.points > 0) {
+        if (own.replica_share > 0) {
             json_put(shares, henge_ring_name(ring, slot), json_real(own.replica_share));
         }
     }
@@ -70,31 +70,62 @@ static enum henge_status managed_put(json_t *document, const struct henge_view *
     return status == HENGE_OK && is_changing ? next_replicas_put(document, view, replicas) : status;
 }
 
+static void members_put(json_t *document, const struct henge_view *view,
+                        const struct ring_load *load) {
+    json_t *members = json_object_get(document, "members");
+    const char *fullest = "";
+    double balance = 0, peers_sum = 0;
+    uint32_t peers_max = 0;
+    size_t index;
+    json_t *entry;
+    json_array_foreach(members, index, entry) {
+        const uint32_t slot = slot_find(view, load->ring, json_text(entry, "name", ""));
+        const struct slot_load own = ring_load_of(load, slot);
+        const double primary_load =
+            ring_load_relative(load, slot, json_fraction(entry, "primary_share", own.share));
+        json_put(entry, "replica_share", json_real(own.replica_share));
+        json_put(entry, "replica_load", json_real(ring_load_ratio(load, slot)));
+        json_put(entry, "primary_load", json_real(primary_load));
+        json_put_u64(entry, "peers", own.peers);
+        if (primary_load > balance) {
+            balance = primary_load;
+            fullest = json_text(entry, "name", "");
+        }
+        peers_max = own.peers > peers_max ? own.peers : peers_max;
+        peers_sum += own.peers;
+    }
+    json_put(document, "primary_balance", json_real(balance));
+    json_put_text(document, "primary_fullest", fullest);
+    json_put_u64(document, "peers_max", peers_max);
+    json_put(document, "peers_mean",
+             json_real(peers_max > 0 ? peers_sum / (double)json_array_size(members) : 0));
+}
+
 enum henge_status ring_report_load(json_t *document, const struct henge_view *view,
-                                   uint32_t replicas) {
+                                   uint32_t replicas, const json_t *weights) {
     const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
     const uint64_t installed = henge_view_installed_version(view);
+    const uint32_t partitions = 0;
     struct ring_load load;
-    const enum henge_status status = ring_load_measure(ring, replicas, &load);
+    enum henge_status status =
+        ring_load_measure(ring, replicas, partitions != 0 ? weights : NULL, &load);
+    if (status == HENGE_OK && henge_view_epoch(view) != 0) {
+        status = managed_put(document, view, replicas);
+    }
     if (status == HENGE_OK) {
-        size_t index;
-        json_t *entry;
-        json_array_foreach(json_object_get(document, "members"), index, entry) {
-            const uint32_t slot = slot_find(view, ring, json_text(entry, "name", ""));
-            json_put(entry, "replica_share", json_real(ring_load_of(&load, slot).replica_share));
-            json_put(entry, "replica_load", json_real(ring_load_ratio(&load, slot)));
-        }
+        members_put(document, view, &load);
         /* An installed ring has its own zones, which may differ from the advertised ones. */
         struct henge_member fullest;
         const bool has_zone =
             installed == 0 && henge_members_by_slot(view, load.fullest, &fullest) == HENGE_OK;
         json_put_u64(document, "installed_version", installed);
         json_put_u64(document, "replicas", load.replicas);
+        json_put_text(document, "placement_kind", partitions != 0 ? "partitions" : "ring");
+        json_put_u64(document, "partitions", partitions);
         ring_load_put_balance(document, &load, has_zone ? fullest.zone : NULL);
     }
     ring_load_release(&load);
-    return status == HENGE_OK && henge_view_epoch(view) != 0 ? managed_put(document, view, replicas)
-                                                             : status;
+    return status;
 }
 
 /* [{"role"}] for each role that has a dedicated ring. */

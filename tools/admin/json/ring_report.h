@@ -10,9 +10,13 @@
 /* Extends the reply to `ring` with "installed_version" (0: the ring follows the membership),
  * "replicas" per key, the fields of ring_load_put_balance, and each member's "replica_share" and
  * "replica_load". Under a managed topology, each member also gets "primary_share", which unlike
- * "share" follows failovers, and during a change there is "next_replica_shares", by name. */
+ * "share" follows failovers, and during a change there is "next_replica_shares", by name.
+ *
+ * It also adds "placement_kind" ("ring" or "partitions"), "partitions", "primary_balance",
+ * "primary_fullest", "peers_max" and "peers_mean", and each member's "primary_load" and "peers".
+ * `weights` is as for ring_load_measure, and is used only with partitions. */
 enum henge_status ring_report_load(json_t *document, const struct henge_view *view,
-                                   uint32_t replicas);
+                                   uint32_t replicas, const json_t *weights);
 
 /* One member's place in the other rings of the view, and its record if the view has one:
  *

@@ -11,6 +11,7 @@
 #include "tools/admin/json/json_view.h"
 #include "tools/admin/requests/metrics_text.h"
 #include "tools/admin/requests/node_changes.h"
+#include "tools/admin/requests/stop_request.h"
 #include "tools/admin/json/ring_load.h"
 #include "tools/admin/json/ring_plan.h"
 #include "tools/admin/json/ring_report.h"
@@ -76,6 +77,7 @@ static const struct verb {
     {"topology history", .topology = topology_history, .with_hint = true},
     {"topology export", .read = export_request, .amend = export_amend, .with_hint = true},
     {"topology plan", .topology = topology_plan},
+    {"topology ok-to-stop", .topology = stop_request, .with_hint = true},
     {"topology change", .topology = own_topology_change, .acts = true},
 };
 
@@ -327,7 +329,7 @@ static json_t *read_ring(struct henge_admin *admin, const struct henge_view *vie
     const char *member = json_text(request, "placement_of", NULL);
     json_t *document = json_ring(view, json_flag(request, "ranges"), &status);
     if (status == HENGE_OK &&
-        ring_report_load(document, view, replicas_of(admin, view, RING_LOAD_REPLICAS)) !=
+        ring_report_load(document, view, replicas_of(admin, view, RING_LOAD_REPLICAS), NULL) !=
             HENGE_OK) {
         json_decref(document);
         return failed("ring", HENGE_NO_MEMORY);

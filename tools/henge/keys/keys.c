@@ -73,17 +73,16 @@ static bool key_put(json_t *request, const char *file) {
     return true;
 }
 
-static int keys_step(int argc, char **argv) {
+#define STEP_NOTE " Blocks until all live members have confirmed the step, which is safe to repeat."
+
+static int keys_step(int argc, char **argv, const char *doc) {
     static const struct argp_option options[] = {
         {"timeout", 't', "SECONDS", 0, "Give up after this long (1 to 60; default 30)", 0}, {0}};
-    static const struct argp argp = {
-        .options = options,
-        .parser = step_parse,
-        .args_doc = "FILE",
-        .doc = "Performs one step of a key rotation, and blocks until all live members have "
-               "confirmed it. Each step is idempotent. FILE is a key file; use and remove also "
-               "accept a fingerprint from 'henge keys list'.",
-        .children = common_options_child};
+    const struct argp argp = {.options = options,
+                              .parser = step_parse,
+                              .args_doc = "FILE",
+                              .doc = doc,
+                              .children = common_options_child};
     const char *verb = argv[0];
     struct step step = {.timeout_s = TIMEOUT_S};
     command_parse(&argp, argc, argv, &step);
@@ -104,11 +103,33 @@ static int keys_step(int argc, char **argv) {
     return command_ask_and_show(request, ANSWER_MS, step_show);
 }
 
+static int keys_install(int argc, char **argv) {
+    return keys_step(argc, argv,
+                     "Step 1 of a key rotation: distributes the cluster key in FILE. Members then "
+                     "accept traffic that is encrypted with it, but keep sending with the old "
+                     "key." STEP_NOTE);
+}
+
+static int keys_use(int argc, char **argv) {
+    return keys_step(argc, argv,
+                     "Step 2 of a key rotation: makes all members encrypt with a key that has been "
+                     "installed. They still accept the old one. FILE is the new key file, or its "
+                     "fingerprint from 'henge keys list'." STEP_NOTE);
+}
+
+static int keys_remove(int argc, char **argv) {
+    return keys_step(argc, argv,
+                     "Step 3 of a key rotation: makes all members reject a key that is no longer "
+                     "in use. Postpone it while members are down, because one that has only that "
+                     "key cannot rejoin. FILE is the old key file, or its fingerprint from 'henge "
+                     "keys list'." STEP_NOTE);
+}
+
 static const struct verb verbs[] = {
     {"list", "", "list the keys that this node accepts", keys_list},
-    {"install", "FILE", "step 1: make all members accept the new key", keys_step},
-    {"use", "FILE", "step 2: make all members encrypt with the new key", keys_step},
-    {"remove", "FILE", "step 3: make all members reject the old key", keys_step},
+    {"install", "FILE", "step 1: make all members accept the new key", keys_install},
+    {"use", "FILE", "step 2: make all members encrypt with the new key", keys_use},
+    {"remove", "FILE", "step 3: make all members reject the old key", keys_remove},
 };
 const struct verb_table keys_verbs = {
     .group = "keys ",

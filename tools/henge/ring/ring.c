@@ -110,9 +110,39 @@ static void ranges_print(const json_t *ranges, FILE *out) {
     table_finish(table, out);
 }
 
+static void load_cells(struct table *table, const json_t *member) {
+    if (json_object_get(member, "peers") == NULL) { /* the daemon is older */
+        table_cell(table, "-");
+        table_cell(table, "-");
+        table_cell(table, "-");
+        return;
+    }
+    table_cell(table, "%.2fx", json_fraction(member, "primary_load", 0));
+    table_cell(table, "%.2fx", json_fraction(member, "replica_load", 0));
+    table_cell(table, "%" PRId64, json_number(member, "peers", 0));
+}
+
+static void placement_print(const json_t *document, FILE *out) {
+    const int64_t partitions = json_number(document, "partitions", 0);
+    if (json_text(document, "primary_fullest", "")[0] == '\0') {
+        return; /* the ring is empty, or the daemon is older */
+    }
+    fputs("Placement: ", out);
+    if (partitions > 0) {
+        fprintf(out, "%" PRId64 " partitions", partitions);
+    } else {
+        fputs("ring", out);
+    }
+    fprintf(out, ". Peers per member: %.1f on average, at most %" PRId64 ".\n",
+            json_fraction(document, "peers_mean", 0), json_number(document, "peers_max", 0));
+    fprintf(out, "Max primary load: %.2fx (%s).\n", json_fraction(document, "primary_balance", 0),
+            json_text(document, "primary_fullest", "?"));
+}
+
 void show_ring(const json_t *document, FILE *out) {
-    static const char *const headings[] = {"NAME",     "ZONE",        ">WEIGHT", ">POINTS",
-                                           ">SHARE %", ">REPLICAS %", NULL};
+    static const char *const headings[] = {
+        "NAME",        "ZONE",          ">WEIGHT",       ">POINTS", ">SHARE %",
+        ">REPLICAS %", ">PRIMARY LOAD", ">REPLICA LOAD", ">PEERS",  NULL};
     struct table *table = table_create(headings);
     size_t index;
     json_t *member;
@@ -127,6 +157,7 @@ void show_ring(const json_t *document, FILE *out) {
         } else {
             table_cell(table, "-"); /* the daemon is older */
         }
+        load_cells(table, member);
     }
     table_finish(table, out);
     fprintf(out,
@@ -134,6 +165,7 @@ void show_ring(const json_t *document, FILE *out) {
             "%.3f\n",
             json_number(document, "ring_version", 0), json_text(document, "ring_fingerprint", "?"),
             json_number(document, "points", 0), json_fraction(document, "balance", 0));
+    placement_print(document, out);
     show_replica_balance(document, out);
     show_ring_installed(document, out);
     show_ring_pending(document, out);
@@ -190,9 +222,7 @@ int verb_ring(int argc, char **argv) {
         .options = list,
         .parser = ring_parse,
         .doc =
-            "Shows each member's share of the ring, the balance (the ratio of the largest "
-            "share to the mean), the load with three replicas per key (or as many as a managed topology has), and the ring's version "
-            "and fingerprint. Use 'henge ring plan' to preview a membership change.",
+            "Shows the placement, and each member's share of the keys, load and peers. A load is relative to the member's weight, so 1.00x is a fair share. Peers are the members with which it shares keys. Both assume three replicas per key, or as many as a managed topology has. Use 'henge ring plan' to preview a membership change.",
         .children = common_options_child};
     if (argc > 1 && strcmp(argv[1], "plan") == 0) {
         return verb_ring_plan(argc - 1, argv + 1);

@@ -293,6 +293,8 @@ static int topology_change(int argc, char **argv) {
 static const struct verb verbs[] = {
     {"show", "[--watch]", "show the epoch, the members and any change in progress", topology_show},
     {"history", "", "list the recent epochs", topology_history},
+    {"ok-to-stop", "NAME...", "check whether members or zones can stop together",
+     verb_topology_ok_to_stop},
     {"init", "", "convert the cluster to a managed topology", topology_change},
     {"partition", "", "convert the placement from a ring to partitions", topology_change},
     {"hold", "", "stop taking down members out automatically", topology_change},
@@ -313,9 +315,9 @@ const struct verb_table topology_verbs = {
     .introduction = "Usage: henge topology COMMAND [OPTIONS]\n\n"
                     "Inspects and changes a managed topology: one agreed ring, and one primary\n"
                     "per key.\n\n",
-    .notes = "\nshow, history and --dry-run work on any daemon. Changes need a daemon whose\n"
-             "topology.store is a URL. They return once the change is recorded, and its data\n"
-             "then moves in the background.\n",
+    .notes = "\nshow, history, ok-to-stop and --dry-run work on any daemon. Changes need a\n"
+             "daemon whose topology.store is a URL. They return once the change is recorded,\n"
+             "and its data then moves in the background.\n",
     .verbs = verbs,
     .count = sizeof(verbs) / sizeof(verbs[0])};
 

@@ -9,14 +9,18 @@ const EVENTS_SHOWN = 100;
 const EVENTS_KEPT = 1024; // by the server
 const FORMER_SHOWN = 20;
 const ROSTER_SHOWN = 20;
+const IMPAIRED_SHOWN = 10;
+const ROLL_CALL_POLL_MS = 100;
 const ROWS_SHOWN = 100; // the browser takes half a second for the table of a thousand members
 const $ = id => document.getElementById(id);
 
-const seen = { members: [], ringMembers: [], shares: new Map(), replicas: new Map(), history: null, zones: [], circle: null, view: -1, ring: '', at: 0, owners: OWNERS,
+const seen = { members: [], ringMembers: [], shares: new Map(), replicas: new Map(), loads: new Map(), history: null, zones: [], circle: null, view: -1, ring: '', at: 0, owners: OWNERS,
   nextReplicas: null, topology: null, events: null };
 const texts = new Intl.Collator(undefined, { numeric: true });
 let order = { column: 'name', up: true };
 let isAllShown = false;
+let stopEpoch = null; // of the result that is shown
+let stopQuestion = 0;
 let found = null; // the last key that was looked up
 
 async function get(path) {
@@ -140,6 +144,8 @@ async function lookUp() {
 // ---- members ----
 
 const percent = share => (share === undefined ? '' : `${(100 * share).toFixed(share > 0 && share < 0.01 ? 3 : 1)}%`);
+const loadText = load => (load?.peers === undefined ? '' : `${load.primary_load.toFixed(2)}x / ${load.replica_load.toFixed(2)}x`);
+const peersText = load => `${load?.peers ?? ''}`;
 const metadataText = member => Object.entries(member.metadata).filter(([key]) => key !== 'henge.topology' && key !== 'henge.replica')
   .map(([key, value]) => `${key}=${value}`).join(' ');
 const columns = [
@@ -148,6 +154,10 @@ const columns = [
   { name: 'zone', title: 'Zone', value: member => member.zone, text: member => member.zone },
   { name: 'share', title: 'Primary', value: member => seen.shares.get(member.name) ?? 0, text: member => percent(seen.shares.get(member.name)) },
   { name: 'replicas', title: 'Replicas', wide: true, value: member => seen.replicas.get(member.name) ?? 0, text: member => percent(seen.replicas.get(member.name)) },
+  { name: 'load', title: 'Load', hint: 'Primary and replica load, relative to a fair share for its weight', wide: true,
+    value: member => seen.loads.get(member.name)?.primary_load ?? 0, text: member => loadText(seen.loads.get(member.name)) },
+  { name: 'peers', title: 'Peers', hint: 'Members with which it shares keys', wide: true,
+    value: member => seen.loads.get(member.name)?.peers ?? 0, text: member => peersText(seen.loads.get(member.name)) },
   { name: 'address', title: 'Address', wide: true, value: member => member.address, text: member => member.address },
   { name: 'rtt', title: 'RTT', wide: true, value: member => member.rtt_us, text: member => (member.rtt_us ? `${(member.rtt_us / 1000).toFixed(2)} ms` : '') },
   { name: 'role', title: 'Role', wide: true, value: member => member.role, text: member => member.role },
@@ -197,6 +207,7 @@ function orderBy(column) {
 function headDraw() {
   $('columns').replaceChildren(...columns.map(column => {
     const button = element('button', column.title);
+    button.title = column.hint ?? '';
     button.onclick = () => orderBy(column);
     column.head = element('th', undefined, column.wide ? 'wide' : '');
     column.head.setAttribute('aria-sort', order.column === column.name ? 'ascending' : 'none');
@@ -216,6 +227,9 @@ function zonesDraw() {
 }
 
 function balanceDraw(ring) {
+  $('placement').textContent = ring.primary_fullest
+    ? `Placement: ${ring.partitions > 0 ? `${ring.partitions} partitions` : 'ring'}. Peers per member: ${ring.peers_mean.toFixed(1)} on average, `
+      + `at most ${ring.peers_max}. Max primary load ${ring.primary_balance.toFixed(2)}x (${ring.primary_fullest}).` : '';
   const cause = ring.replica_cause ? `, due to ${ring.replica_cause}: ${ring.replica_note}` : '';
   $('balance').className = cause ? 'warn' : '';
   $('balance').textContent = ring.replicas > 1
@@ -304,7 +318,7 @@ function topologyDraw(topology, conditions) {
   seen.owners = topology?.replicas || OWNERS;
   if (!topology) return;
   const { down, store } = topology;
-  $('roster-table').hidden = $('past').hidden = !topology.is_managed;
+  $('roster-table').hidden = $('stop').hidden = $('past').hidden = !topology.is_managed;
   pairsDraw($('topology'), [['epoch', topology.is_managed ? topology.epoch : 'not initialized'],
     ['members', topology.members_count], ['down', down, down > 0 ? 'bad' : ''],
     ...(topology.unrecorded > 0 ? [['unrecorded failures', topology.unrecorded, 'bad']] : []),
@@ -348,7 +362,8 @@ function rosterRow(member) {
   zone.prepend(spot(member.zone));
   const row = element('tr', undefined, color === 'bad' ? 'failed' : '');
   row.append(element('td', member.name), status, zone, shareCell(seen.shares.get(member.name) ?? 0),
-    shareCell(seen.replicas.get(member.name) ?? 0, seen.nextReplicas ? seen.nextReplicas.get(member.name) ?? 0 : undefined));
+    shareCell(seen.replicas.get(member.name) ?? 0, seen.nextReplicas ? seen.nextReplicas.get(member.name) ?? 0 : undefined),
+    element('td', loadText(seen.loads.get(member.name)), 'wide'), element('td', peersText(seen.loads.get(member.name)), 'wide'));
   return row;
 }
 
@@ -378,7 +393,62 @@ async function rosterRefresh(summary) {
   const topology = await get('/api/topology');
   if (topology.epoch !== last?.epoch) epochsDraw((await get('/api/topology/history')).history);
   rosterDraw(topology.members);
+  stopZonesDraw(topology.members);
+  if (stopEpoch !== null && topology.epoch > stopEpoch) stopResultClear('The topology has changed since the last check.');
   seen.topology = topology;
+}
+
+// ---- what if these members stop ----
+
+function stopZonesDraw(members) {
+  const zones = [...new Set(members.map(member => member.zone).filter(zone => zone !== ''))].sort(texts.compare);
+  const select = $('stop-zone');
+  if (select.length > 0 && zones.join('\n') === [...select.options].slice(1).map(option => option.value).join('\n')) return;
+  const chosen = select.value;
+  select.replaceChildren(new Option('No zone', ''), ...zones.map(zone => new Option(`Zone ${zone}`, zone, false, zone === chosen)));
+}
+
+// An answer must never appear next to a different question, so this also discards one in flight.
+function stopResultClear(note, className = 'faint') {
+  stopQuestion++;
+  stopEpoch = null;
+  $('stop-result').replaceChildren(...(note ? [element('p', note, className)] : []));
+}
+
+function stopResultDraw(result) {
+  const verdict = element('p', undefined, result.is_safe ? 'good' : 'bad');
+  verdict.append(element('strong', result.is_safe ? 'Safe: ' : 'Not safe: '),
+    `${result.is_safe ? 'every key keeps a quorum and can fail over' : result.reason}.`);
+  const listed = (items, count) => items.join(', ') + (count > items.length ? ` and ${count - items.length} more` : '');
+  const impaired = result.impaired.slice(0, IMPAIRED_SHOWN).map(member => `${member.name} (${member.problem})`);
+  const ranges = result.ranges.slice(0, 3).map(range => `${range.after.slice(0, 8)}–${range.until.slice(0, 8)} (${range.owners.join(', ')})`);
+  const details = [`Stopping ${plural(result.stopping.length, 'member')} moves the primaries of ${percent(result.failing_over)} of the keys. `
+    + `Checked at ${new Date().toLocaleTimeString()}, in epoch ${result.epoch}.`,
+  impaired.length > 0 && `Already impaired: ${listed(impaired, result.impaired.length)}.`,
+  ranges.length > 0 && `Key hashes without a quorum: ${listed(ranges, result.ranges_count)}.`];
+  $('stop-result').replaceChildren(verdict, ...details.filter(Boolean).map(text => element('p', text, 'faint')));
+  stopEpoch = result.epoch;
+}
+
+// Each check contacts every member, so it runs only on request.
+async function stopCheck(event) {
+  event.preventDefault();
+  stopResultClear('Asking the members…');
+  const question = stopQuestion;
+  const members = $('stop-members').value.split(/[\s,]+/).filter(name => name !== '').join(',');
+  const path = `/api/topology/ok-to-stop?members=${encodeURIComponent(members)}&zones=${encodeURIComponent($('stop-zone').value)}`;
+  const end = Date.now() + 2 * ANSWER_MS;
+  try {
+    let result = await get(path);
+    while (result.is_pending && question === stopQuestion) {
+      if (Date.now() > end) throw new Error('this node could not ask the members');
+      await new Promise(resolve => { setTimeout(resolve, ROLL_CALL_POLL_MS); });
+      result = await get(`${path}&ticket=${result.ticket}`);
+    }
+    if (question === stopQuestion) stopResultDraw(result);
+  } catch (error) {
+    if (question === stopQuestion) stopResultClear(`Cannot check: ${error.message}.`, 'bad');
+  }
 }
 
 // ---- the agreement chart ----
@@ -470,6 +540,7 @@ async function listsRefresh(info) {
     const [ring, circle] = await Promise.all([get('/api/ring'), get('/api/circle')]);
     seen.shares = new Map(ring.members.map(member => [member.name, member.primary_share ?? member.share]));
     seen.replicas = new Map(ring.members.map(member => [member.name, member.replica_share]));
+    seen.loads = new Map(ring.members.map(member => [member.name, member]));
     seen.nextReplicas = ring.next_replica_shares && new Map(Object.entries(ring.next_replica_shares));
     seen.ringMembers = ring.members; // may include down members that are no longer listed
     seen.circle = circle;
@@ -512,6 +583,8 @@ async function refresh() {
 
 $('key').oninput = lookUp;
 $('ask').onsubmit = event => event.preventDefault();
+$('stop').onsubmit = stopCheck;
+$('stop').oninput = () => stopResultClear();
 $('search').oninput = membersDraw;
 $('more').onclick = () => { isAllShown = true; membersDraw(); };
 matchMedia('(prefers-color-scheme: dark)').onchange = circleDraw;

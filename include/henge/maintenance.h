@@ -1,0 +1,105 @@
+/* henge/maintenance.h - checks whether members of a managed topology can be stopped together.
+ *
+ * Use it before a rolling restart or zone maintenance. `henge topology ok-to-stop` is the same
+ * check for scripts.
+ *
+ * Gossip takes a while to notice a failure, so the check does not rely on this node's view alone.
+ * It first asks every member which epoch it holds, and counts only those that answer. That takes a
+ * round trip, or about a second if a member is silent, so the call has to be repeated:
+ *
+ *     uint64_t ticket = 0;
+ *     while (henge_topology_check_stop(topology, &query, &ticket, &report, NULL, 0) ==
+ *            HENGE_BUSY) {
+ *         ... return to the event loop, which polls the topology ...
+ *     }
+ *
+ * The result reserves nothing. Two operators who check different members at the same time can both
+ * be told that it is safe. */
+#ifndef HENGE_MAINTENANCE_H
+#define HENGE_MAINTENANCE_H
+
+#include <henge/topology.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* If several reasons apply, the first one in this order is reported. */
+enum henge_stop_result {
+    HENGE_STOP_STALE_VIEW = 0, /* another member holds a later or a different epoch */
+    HENGE_STOP_NO_QUORUM,      /* some keys would lack a majority of healthy owners */
+    HENGE_STOP_STORE_UNUSABLE, /* no coordinator can record a failover now */
+    HENGE_STOP_NO_COORDINATOR, /* all coordinators that are known to work would stop */
+    HENGE_STOP_NO_MAJORITY,    /* too few owners would remain to confirm a failover */
+    /* A member that keeps running has a gray failure. It is set aside only while enough others are
+     * healthy, so stopping them could make it a primary again. */
+    HENGE_STOP_GRAY_FAILURE,
+    HENGE_STOP_SAFE
+};
+
+/* A member that would stop, or an owner that does not count toward a quorum, or both. */
+struct henge_stop_member {
+    size_t size_bytes;
+    const char *name, *zone;
+    const char *problem; /* such as "catching up"; NULL if it is healthy */
+    bool is_stopping;
+};
+
+/* The hashes in (after, until] would have no quorum. after == until is all of them. */
+struct henge_stop_range {
+    size_t size_bytes;
+    uint64_t after, until;
+    enum henge_ring_which ring; /* whose owners these are; a change needs a quorum in both */
+    uint32_t owners_count;
+    const char *owners[HENGE_ROUTE_OWNERS_MAX];
+};
+
+struct henge_stop_query {
+    size_t size_bytes;
+    const char *const *members;
+    size_t members_count;
+    const char *const *zones; /* all members that are recorded in, or advertise, one of these */
+    size_t zones_count;
+    /* 0: check all of those members together. Otherwise they are candidates, of which the call
+     * chooses at most this many that can stop together; without any, all owners are candidates. The
+     * choice is greedy, starting with the zone that has the most. If no candidate can stop, the
+     * report describes the first one. */
+    uint32_t batch_max;
+    /* These may be NULL, and must not use the topology. Their arguments last for the callback. */
+    void (*on_member)(void *context, const struct henge_stop_member *member);
+    void (*on_range)(void *context, const struct henge_stop_range *range);
+    void *context;
+};
+
+struct henge_stop_report {
+    size_t size_bytes;
+    uint64_t epoch;
+    enum henge_stop_result result;
+    uint32_t stopping; /* members */
+    uint64_t ranges;   /* that would have no quorum */
+    /* Fractions of all keys: those that would have no quorum, the part of them that lacks a healthy
+     * one already, and those whose primary would stop. */
+    double without_quorum, already_without_quorum, failing_over;
+};
+
+/* Checks whether every key would keep a quorum and could fail over if the members stopped now. An
+ * owner counts only if it is up, has caught up, is not suspected, has no gray failure, and has just
+ * answered. Set *ticket to 0 for the first call, and pass it back unchanged. After HENGE_OK,
+ * `reason_out`, which may be NULL, explains any result other than HENGE_STOP_SAFE. It needs no
+ * store, and changes nothing. O(members + virtual nodes).
+ *
+ *   HENGE_BUSY         The members are being asked. Poll the topology, and call it again.
+ *   HENGE_NOT_FOUND    A member or a zone is unknown.
+ *   HENGE_INVALID      The query is malformed or names nothing.
+ *   HENGE_UNSUPPORTED  The cluster is in gossip mode.
+ *
+ * May also return HENGE_STOPPED or HENGE_NO_MEMORY. [may block: allocates] */
+HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
+henge_topology_check_stop(struct henge_topology *topology, const struct henge_stop_query *query,
+                          uint64_t *ticket, struct henge_stop_report *report_out, char *reason_out,
+                          size_t reason_bytes);
+
+#ifdef __cplusplus
+}
+#endif
+#endif

@@ -1,0 +1,230 @@
+/* services/topology/stop_check.c - the function of henge/maintenance.h.
+ *
+ * availability.c reports keys that are certainly unavailable, so it gives a member the benefit of
+ * the doubt. This check errs the other way: it counts only what is known to work. */
+#include "base/caller_struct.h"
+#include "services/topology/stop_set.h"
+#include <inttypes.h>
+#include <stdio.h>
+
+/* --- Quorums --- */
+
+static void range_report(const struct stop_set *set, const struct henge_stop_query *query,
+                         enum henge_ring_which which, const struct henge_ring_move *move) {
+    struct henge_stop_range range = {.size_bytes = sizeof(range),
+                                     .after = move->after,
+                                     .until = move->until,
+                                     .ring = which,
+                                     .owners_count = move->new_count};
+    for (uint32_t i = 0; i < move->new_count; i++) {
+        range.owners[i] = set->members[move->new_slots[i]].name;
+    }
+    query->on_range(query->context, &range);
+}
+
+/* A range without a quorum in both rings counts once, for the current ring. */
+static bool lacks_quorum(const struct stop_set *set, const struct henge_ring_move *move,
+                         bool is_before_stop) {
+    return stop_set_spare_owners(set, move->new_slots, move->new_count, is_before_stop) < 0 &&
+           (move->old_count == 0 ||
+            stop_set_spare_owners(set, move->old_slots, move->old_count, is_before_stop) >= 0);
+}
+
+static bool is_primary_stopping(const struct stop_set *set, const struct henge_ring_move *move) {
+    bool is_any_stopping = false;
+    for (uint32_t i = 0; i < move->new_count; i++) {
+        is_any_stopping |= set->members[move->new_slots[i]].is_stopping;
+    }
+    const uint32_t primary =
+        is_any_stopping ? henge_view_primary(set->view, move->until, NULL) : HENGE_NO_SLOT;
+    return primary != HENGE_NO_SLOT && set->members[primary].is_stopping;
+}
+
+static void quorums_count(const struct stop_set *set, const struct henge_stop_query *query,
+                          enum henge_ring_which which, struct henge_stop_report *report) {
+    struct henge_ring_diff_cursor cursor;
+    struct henge_ring_move move;
+    stop_set_walk(set, which, &cursor);
+    while (henge_ring_diff_next(&cursor, &move) == HENGE_OK) {
+        const double share = ((double)(move.until - move.after - 1) + 1) / 0x1p64;
+        if (which == HENGE_RING_CURRENT && is_primary_stopping(set, &move)) {
+            report->failing_over += share;
+        }
+        if (lacks_quorum(set, &move, true)) {
+            report->already_without_quorum += share;
+        }
+        if (lacks_quorum(set, &move, false)) {
+            report->without_quorum += share;
+            report->ranges++;
+            if (query->on_range != NULL) {
+                range_report(set, query, which, &move);
+            }
+        }
+    }
+}
+
+/* --- The result --- */
+
+/* Returns a member that has a gray failure and keeps running, or NULL. */
+static const char *members_report(const struct stop_set *set, const struct henge_stop_query *query,
+                                  struct henge_stop_report *report) {
+    const char *failing = NULL;
+    for (uint32_t slot = 0; slot < set->slots; slot++) {
+        const struct stop_member *member = &set->members[slot];
+        const struct henge_stop_member reported = {.size_bytes = sizeof(reported),
+                                                   .name = member->name,
+                                                   .zone = member->zone,
+                                                   .problem = member->problem,
+                                                   .is_stopping = member->is_stopping};
+        report->stopping += member->is_stopping;
+        failing = member->has_gray_failure && !member->is_stopping ? member->name : failing;
+        if (query->on_member != NULL && (member->is_stopping || member->problem != NULL)) {
+            query->on_member(query->context, &reported);
+        }
+    }
+    return failing;
+}
+
+static enum henge_stop_result explain_no_coordinator(const struct henge_topology *topology,
+                                                     const struct stop_set *set, char *reason) {
+    for (uint32_t slot = 0; slot < set->slots; slot++) {
+        if (set->members[slot].is_coordinator) {
+            (void)snprintf(reason, HENGE_REASON_BYTES,
+                           "nothing could fail over, because every coordinator that is known to "
+                           "reach the topology store would stop; keep %s running",
+                           set->members[slot].name);
+            return HENGE_STOP_NO_COORDINATOR;
+        }
+    }
+    const struct coordinator_cluster cluster = steering_cluster(topology);
+    struct topology_report report;
+    const bool has_store_problem =
+        coordinator_find(&cluster, &report) != NULL && report.store > HENGE_STORE_OK;
+    (void)snprintf(reason, HENGE_REASON_BYTES, "nothing can fail over, because %s%s",
+                   has_store_problem ? "the topology store is "
+                                     : "no coordinator that answers is ready to record an epoch",
+                   has_store_problem ? henge_store_health_text(report.store) : "");
+    return HENGE_STOP_STORE_UNUSABLE;
+}
+
+static enum henge_stop_result judge(const struct henge_topology *topology,
+                                    const struct stop_set *set,
+                                    const struct henge_stop_report *report, const char *failing,
+                                    char *reason) {
+    const struct roll_call_result *roll_call = &topology->roll_call.finished;
+    const struct failover_margin margin = stop_set_margin(set);
+    if (roll_call->latest_epoch > report->epoch || roll_call->has_fork) {
+        (void)snprintf(reason, HENGE_REASON_BYTES,
+                       "this node has epoch %" PRIu64 ", but another member has %s; try again, or "
+                       "ask another node",
+                       report->epoch, roll_call->has_fork ? "a conflicting one" : "a later one");
+        return HENGE_STOP_STALE_VIEW;
+    }
+    if (report->ranges > 0) {
+        (void)snprintf(reason, HENGE_REASON_BYTES,
+                       "%.3g%% of the keys would have no quorum of healthy owners",
+                       100 * report->without_quorum);
+        return HENGE_STOP_NO_QUORUM;
+    }
+    if (margin.coordinators == 0) {
+        return explain_no_coordinator(topology, set, reason);
+    }
+    if (margin.electors < margin.needed_electors) {
+        (void)snprintf(reason, HENGE_REASON_BYTES,
+                       "a failover needs a majority of all owners, which is %u, but only %u would "
+                       "remain",
+                       margin.needed_electors, margin.electors);
+        return HENGE_STOP_NO_MAJORITY;
+    }
+    if (failing != NULL) {
+        (void)snprintf(reason, HENGE_REASON_BYTES,
+                       "%s is stalled, failing or behind a failing link, and may not stay set "
+                       "aside while others are down; repair or stop it first",
+                       failing);
+        return HENGE_STOP_GRAY_FAILURE;
+    }
+    return HENGE_STOP_SAFE;
+}
+
+static enum henge_status check(struct henge_topology *topology,
+                               const struct henge_stop_query *query, uint64_t *ticket,
+                               struct henge_stop_report *report, char *reason) {
+    if (topology->record == NULL) {
+        (void)snprintf(reason, HENGE_REASON_BYTES,
+                       "the cluster has no managed topology, so its keys have no quorums to check");
+        return HENGE_UNSUPPORTED;
+    }
+    const struct roll_call_result *roll_call = roll_call_request(topology, ticket);
+    if (roll_call == NULL) {
+        return HENGE_BUSY;
+    }
+    struct stop_set set;
+    enum henge_status status = stop_set_survey(&set, topology, roll_call)
+                                   ? stop_set_select(&set, query, reason)
+                                   : HENGE_NO_MEMORY;
+    if (status == HENGE_OK && query->batch_max != 0 && !stop_batch_choose(&set, query->batch_max)) {
+        status = HENGE_NO_MEMORY;
+    }
+    if (status == HENGE_OK) {
+        const char *failing = members_report(&set, query, report);
+        quorums_count(&set, query, HENGE_RING_CURRENT, report);
+        quorums_count(&set, query, HENGE_RING_NEXT, report);
+        report->epoch = topology->record->epoch;
+        report->result = judge(topology, &set, report, failing, reason);
+    }
+    stop_set_release(&set);
+    return status;
+}
+
+/* --- The call --- */
+
+static bool are_names(const char *const *names, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        if (names == NULL || names[i] == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool query_read(const struct henge_stop_query *given, struct henge_stop_query *query) {
+    const size_t first_bytes = CALLER_STRUCT_FIRST_BYTES(struct henge_stop_query, context);
+    if (given == NULL || !caller_struct_has_size(given, first_bytes)) {
+        return false;
+    }
+    caller_struct_read(query, sizeof(*query), first_bytes, given);
+    return are_names(query->members, query->members_count) &&
+           are_names(query->zones, query->zones_count) &&
+           (query->members_count > 0 || query->zones_count > 0 || query->batch_max > 0);
+}
+
+enum henge_status henge_topology_check_stop(struct henge_topology *topology,
+                                            const struct henge_stop_query *query, uint64_t *ticket,
+                                            struct henge_stop_report *report_out, char *reason_out,
+                                            size_t reason_bytes) {
+    struct henge_stop_query own = {.size_bytes = sizeof(own)};
+    struct henge_stop_report report = {.size_bytes = sizeof(report)};
+    char reason[HENGE_REASON_BYTES] = "";
+    enum henge_status status = has_node(topology) ? HENGE_OK : HENGE_STOPPED;
+    if (status == HENGE_OK && !query_read(query, &own)) {
+        (void)snprintf(reason, sizeof(reason),
+                       "the query needs its size_bytes, and a member, a zone or a batch size");
+        status = HENGE_INVALID;
+    }
+    if (status == HENGE_OK) {
+        view_enter(topology);
+        status = check(topology, &own, ticket, &report, reason);
+        view_leave(topology);
+    }
+    if (status == HENGE_OK) {
+        caller_struct_write(report_out,
+                            CALLER_STRUCT_FIRST_BYTES(struct henge_stop_report, failing_over),
+                            &report, sizeof(report));
+    }
+    if (reason_out != NULL && reason_bytes > 0) {
+        (void)snprintf(reason_out, reason_bytes, "%s",
+                       status == HENGE_OK || reason[0] != '\0' ? reason
+                                                               : henge_status_text(status));
+    }
+    return status;
+}
