@@ -43,9 +43,20 @@ class OkToStopTest(ClusterTest):
             os.mkdir(self.path(name))
             self.start(name, "--zone", "abc"[number % 3], "--data-dir", self.path(name),
                        "--topology-store", "file://" + self.path("store"),
-                       "--topology-init-members", "6")
+                       "--topology-init-members", "6", "--topology-placement", "partitions",
+                       "--weight", str(1 + number // 3))
         self.until("an epoch everywhere", lambda: all(
             self.request(name, verb="topology")["is_settled"] for name in self.daemons))
+
+        ring = self.json("watcher", "ring")
+        self.assertEqual(ring["placement_kind"], "partitions")
+        self.assertEqual(len(ring["members"]), 6)
+        for member in ring["members"]:
+            fair_share = member["weight"] / 9
+            self.assertAlmostEqual(member["primary_load"], member["primary_share"] / fair_share)
+            self.assertAlmostEqual(member["replica_load"], member["replica_share"] / 3 / fair_share)
+            self.assertIn(member["peers"], [2, 3, 4])
+        self.assertRegex(self.henge("n1", "ring"), r"Placement: \d+ partitions")
 
         self.assertRegex(self.safe("--zone", "b"), r"^SAFE .*\nstopping +n[25] n[25]\n")
         self.assertEqual(self.safe("-q", "n2", node="watcher"), "n2\n")

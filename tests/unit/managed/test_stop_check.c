@@ -131,6 +131,20 @@ Test(stop_check, shares_are_exact_and_quorums_are_joint_during_a_change) {
     fleet_destroy(fleet);
 }
 
+Test(stop_check, shares_are_exact_with_partitions) {
+    struct fleet *fleet = fleet_create(1, NULL);
+    fleet->options.placement = HENGE_PLACEMENT_PARTITIONS;
+    fleet_form(fleet, 4);
+    cr_assert_gt(fleet_status(fleet, 0).partitions, 0);
+    cr_expect_eq(expect_exact_shares(fleet, 4), 0);
+    fleet->members[4].fetches_left = 0;
+    fleet_start(fleet, 4);
+    FLEET_AWAIT(fleet, fleet_status(fleet, 0).change_epoch != 0);
+    fleet_run(fleet, 3000);
+    cr_expect_gt(expect_exact_shares(fleet, 5), 0);
+    fleet_destroy(fleet);
+}
+
 Test(stop_check, a_zone_that_may_stop_does_fail_over) {
     struct fleet *fleet = fleet_in_zones("abcabc");
     const struct outcome outcome = check_zone(fleet, "b", 0);

@@ -70,6 +70,20 @@ static enum henge_status managed_put(json_t *document, const struct henge_view *
     return status == HENGE_OK && is_changing ? next_replicas_put(document, view, replicas) : status;
 }
 
+/* With partitions, a member may hold replicas without being the first owner of any range. Its zone
+ * and weight come from json_put_roster. */
+static void replica_only_members_add(json_t *document, const struct ring_load *load) {
+    for (uint32_t slot = 0; slot < load->slots; slot++) {
+        const struct slot_load own = ring_load_of(load, slot);
+        if (own.points == 0 && own.replica_share > 0) {
+            json_t *entry =
+                json_pack("{ss si si sf}", "zone", "", "weight", 0, "points", 0, "share", 0.0);
+            json_put_text(entry, "name", henge_ring_name(load->ring, slot));
+            (void)json_array_append_new(json_object_get(document, "members"), entry);
+        }
+    }
+}
+
 static void members_put(json_t *document, const struct henge_view *view,
                         const struct ring_load *load) {
     json_t *members = json_object_get(document, "members");
@@ -105,11 +119,12 @@ enum henge_status ring_report_load(json_t *document, const struct henge_view *vi
                                    uint32_t replicas, const json_t *weights) {
     const struct henge_ring *ring = henge_view_ring(view, HENGE_RING_CURRENT);
     const uint64_t installed = henge_view_installed_version(view);
-    const uint32_t partitions = 0;
+    const uint32_t partitions = henge_ring_partitions(ring);
     struct ring_load load;
     enum henge_status status =
         ring_load_measure(ring, replicas, partitions != 0 ? weights : NULL, &load);
     if (status == HENGE_OK && henge_view_epoch(view) != 0) {
+        replica_only_members_add(document, &load);
         status = managed_put(document, view, replicas);
     }
     if (status == HENGE_OK) {

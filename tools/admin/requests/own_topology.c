@@ -39,6 +39,7 @@ void own_topology_close(struct own_topology *own) {
     }
     json_decref(own->reply);
     json_decref(own->summary);
+    json_decref(own->weights);
     *own = (struct own_topology){.due_ms = UINT64_MAX};
 }
 
@@ -131,6 +132,24 @@ static json_t *replicas_read(struct own_topology *own, uint64_t client, const js
 void own_topology_learn_replicas(struct own_topology *own) {
     if (own->topology != NULL && own->replicas == 0) {
         json_decref(own_topology_run(own, replicas_read, CONTROL_NOBODY, NULL));
+    }
+}
+
+static json_t *weights_read(struct own_topology *own, uint64_t client, const json_t *request) {
+    struct henge_roster_member member = {.size_bytes = sizeof(member)};
+    (void)client;
+    (void)request;
+    json_decref(own->weights);
+    own->weights = json_object();
+    for (size_t i = 0; henge_topology_member_at(own->topology, i, &member) == HENGE_OK; i++) {
+        json_put_u64(own->weights, member.name, member.weight);
+    }
+    return NULL;
+}
+
+void own_topology_learn_weights(struct own_topology *own) {
+    if (own->topology != NULL) {
+        json_decref(own_topology_run(own, weights_read, CONTROL_NOBODY, NULL));
     }
 }
 

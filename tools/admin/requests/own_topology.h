@@ -20,6 +20,7 @@ struct own_topology {
     uint64_t rest_ms; /* borrowed: no call before this time */
     bool has_observer_failed;
     uint32_t replicas; /* 0: not known yet */
+    json_t *weights;   /* see own_topology_learn_weights */
     json_t *summary;   /* borrowed: the last one */
     /* The change in flight: who asked for it, and the part of the reply that is known already. */
     uint64_t client;
@@ -54,6 +55,8 @@ const char *own_topology_problem(const struct own_topology *own);
 void own_topology_recheck(struct own_topology *own);
 /* Sets own->replicas, once the topology has an epoch. Outside any section. */
 void own_topology_learn_replicas(struct own_topology *own);
+/* Refreshes own->weights, the roster's {name: weight}. Outside any section. */
+void own_topology_learn_weights(struct own_topology *own);
 
 /* Answers the request "topology plan" (control/protocol.h). */
 json_t *own_topology_plan(struct own_topology *own, const json_t *request);

@@ -49,12 +49,14 @@ static const struct verb {
     bool acts;      /* its `read` or `topology` does more than read */
     bool is_local;  /* never for other members */
     bool needs_replicas;
+    bool needs_weights;   /* of the roster, if the placement is by partitions */
     bool is_applications; /* an application's callback takes the place of `change` */
 } verbs[] = {
     {"members", .read = read_members, .with_hint = true},
     {"info", .read = read_info, .amend = info_amend, .with_hint = true},
     {"lookup", .read = read_lookup, .with_hint = true, .needs_replicas = true},
-    {"ring", .read = read_ring, .amend = ring_amend, .with_hint = true, .needs_replicas = true},
+    {"ring", .read = read_ring, .amend = ring_amend, .with_hint = true, .needs_replicas = true,
+     .needs_weights = true},
     {"plan", .read = read_plan},
     {"events", .read = read_events},
     {"metrics", .read = read_metrics, .amend = metrics_amend},
@@ -119,10 +121,22 @@ static bool is_managed(const struct henge_admin *admin) {
     return has_epoch;
 }
 
+static bool is_partitioned(const struct henge_admin *admin) {
+    const struct henge_view *view;
+    henge_reader_begin(admin->reader, &view);
+    const bool has_partitions =
+        henge_ring_partitions(henge_view_ring(view, HENGE_RING_CURRENT)) != 0;
+    henge_reader_end(admin->reader);
+    return has_partitions;
+}
+
 static json_t *read_run(struct henge_admin *admin, const struct verb *verb, const json_t *request) {
     const struct henge_view *view;
     if (verb->needs_replicas && is_managed(admin)) {
         own_topology_learn_replicas(&admin->topology);
+    }
+    if (verb->needs_weights && is_partitioned(admin)) {
+        own_topology_learn_weights(&admin->topology);
     }
     henge_reader_begin(admin->reader, &view);
     json_t *reply = verb->read(admin, view, request);
@@ -329,8 +343,8 @@ static json_t *read_ring(struct henge_admin *admin, const struct henge_view *vie
     const char *member = json_text(request, "placement_of", NULL);
     json_t *document = json_ring(view, json_flag(request, "ranges"), &status);
     if (status == HENGE_OK &&
-        ring_report_load(document, view, replicas_of(admin, view, RING_LOAD_REPLICAS), NULL) !=
-            HENGE_OK) {
+        ring_report_load(document, view, replicas_of(admin, view, RING_LOAD_REPLICAS),
+                         admin->topology.weights) != HENGE_OK) {
         json_decref(document);
         return failed("ring", HENGE_NO_MEMORY);
     }
