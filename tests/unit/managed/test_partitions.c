@@ -1,0 +1,121 @@
+/* A topology with partitions: initialization, planned changes, and conversion from a ring. */
+#include "henge/conditions.h"
+#include "tests/unit/managed/fleet.h"
+#include <criterion/criterion.h>
+#include <string.h>
+
+static struct fleet *partitioned(uint32_t count) {
+    struct fleet *fleet = fleet_create(1, NULL);
+    fleet->options.placement = HENGE_PLACEMENT_PARTITIONS;
+    return fleet_form(fleet, count);
+}
+
+static bool has_condition(const struct fleet *fleet, uint32_t index, const char *name) {
+    return henge_condition_is_active(fleet->members[index].node, name);
+}
+
+static uint8_t format_of(const struct fleet *fleet) {
+    return fleet->record[4];
+}
+
+static void pause_fetches(struct fleet *fleet, bool is_paused) {
+    for (uint32_t i = 0; i < FLEET_MEMBERS; i++) {
+        fleet->members[i].fetches_left = is_paused ? 0 : UINT32_MAX;
+    }
+}
+
+Test(partitions, keys_follow_joins_drains_and_failures) {
+    struct fleet *fleet = partitioned(4);
+    const uint32_t first = fleet_status(fleet, 0).partitions;
+    cr_assert(first != 0 && format_of(fleet) == 2);
+    fleet_expect_in_place(fleet);
+    fleet_start(fleet, 4);
+    fleet_settle(fleet, 5);
+    cr_expect(fleet_status(fleet, 0).partitions >= first);
+    fleet_expect_in_place(fleet);
+    cr_assert(fleet_change(fleet, 0, HENGE_CHANGE_DRAIN, "m1", NULL) == HENGE_OK);
+    fleet_settle(fleet, 4);
+    fleet_expect_in_place(fleet);
+    fleet_kill(fleet, 3);
+    FLEET_AWAIT(fleet, fleet_write(fleet, 1) == FLEET_KEYS);
+    cr_assert(fleet_change(fleet, 0, HENGE_CHANGE_OUT, "m3", NULL) == HENGE_OK);
+    fleet_settle(fleet, 3);
+    fleet_expect_in_place(fleet);
+    fleet_destroy(fleet);
+}
+
+Test(partitions, a_replacement_moves_data_only_to_the_new_member) {
+    struct fleet *fleet = partitioned(5);
+    fleet_kill(fleet, 4);
+    (void)fleet_take_counts(fleet);
+    FLEET_AWAIT(fleet, fleet_status(fleet, 0).down == 1);
+    cr_assert(fleet_change(fleet, 0, HENGE_CHANGE_REPLACE, "m4", "m5") == HENGE_OK);
+    fleet_start(fleet, 5);
+    fleet_settle(fleet, 5);
+    const uint32_t own = fleet->members[5].counts.full_fetches;
+    cr_expect(own > 0 && fleet_take_counts(fleet).full_fetches == own);
+    fleet_expect_in_place(fleet);
+    fleet_destroy(fleet);
+}
+
+Test(partitions, a_ring_is_converted_only_on_request) {
+    struct fleet *fleet = fleet_settled(5);
+    const struct henge_change change = {.size_bytes = sizeof(change),
+                                        .kind = HENGE_CHANGE_PARTITION};
+    struct henge_topology_plan plan = {.size_bytes = sizeof(plan)};
+    fleet_kill(fleet, 0);
+    fleet->options.placement = HENGE_PLACEMENT_PARTITIONS;
+    fleet_start(fleet, 0);
+    fleet_settle(fleet, 5);
+    FLEET_AWAIT(fleet, has_condition(fleet, 0, "placement_ignored"));
+    cr_assert(henge_topology_plan(fleet->members[0].topology, &change, 1, &plan, NULL, 0) ==
+              HENGE_OK);
+    cr_expect(plan.copies > 0.5 && plan.receivers == 5);
+    cr_assert(format_of(fleet) == 1 && fleet_status(fleet, 0).next_partitions == 0);
+
+    pause_fetches(fleet, true);
+    cr_assert(fleet_change(fleet, 0, HENGE_CHANGE_PARTITION, NULL, NULL) == HENGE_OK);
+    FLEET_AWAIT(fleet,
+                fleet_status(fleet, 0).next_partitions != 0 && fleet_write(fleet, 1) == FLEET_KEYS);
+    cr_assert(fleet_change(fleet, 0, HENGE_CHANGE_ABORT, NULL, NULL) == HENGE_OK);
+    fleet_settle(fleet, 5);
+    cr_assert(format_of(fleet) == 1);
+    pause_fetches(fleet, false);
+    fleet_expect_in_place(fleet);
+
+    cr_assert(fleet_change(fleet, 0, HENGE_CHANGE_PARTITION, NULL, NULL) == HENGE_OK);
+    fleet_settle(fleet, 5);
+    cr_assert(fleet_status(fleet, 1).partitions != 0);
+    fleet_expect_in_place(fleet);
+    FLEET_AWAIT(fleet, !has_condition(fleet, 0, "placement_ignored"));
+    FLEET_AWAIT(fleet, strstr(fleet->log, "m1: topology.placement = ring is ignored") != NULL);
+    cr_expect(fleet_change(fleet, 0, HENGE_CHANGE_PARTITION, NULL, NULL) == HENGE_REFUSED);
+    fleet_destroy(fleet);
+}
+
+Test(partitions, a_conversion_that_costs_a_quorum_is_suspended_and_resumed) {
+    struct fleet *fleet = fleet_settled(6);
+    pause_fetches(fleet, true);
+    cr_assert(fleet_change(fleet, 0, HENGE_CHANGE_PARTITION, NULL, NULL) == HENGE_OK);
+    fleet_kill(fleet, 4);
+    fleet_kill(fleet, 5);
+    FLEET_AWAIT(fleet, fleet_status(fleet, 0).queued == 1);
+    cr_expect(fleet_status(fleet, 0).next_partitions == 0);
+    pause_fetches(fleet, false);
+    fleet_start(fleet, 4);
+    fleet_start(fleet, 5);
+    fleet_settle(fleet, 6);
+    cr_expect(fleet_status(fleet, 0).partitions != 0);
+    fleet_expect_in_place(fleet);
+    fleet_destroy(fleet);
+}
+
+Test(partitions, a_layout_that_cannot_be_balanced_is_reported) {
+    struct fleet *fleet = partitioned(3);
+    fleet->config.weight = 10;
+    fleet_start(fleet, 3);
+    fleet_settle(fleet, 4);
+    FLEET_AWAIT(fleet, has_condition(fleet, 0, "ring_unbalanced"));
+    cr_expect(strstr(fleet->log, "times their share of the replicas") != NULL);
+    fleet_destroy(fleet);
+}
