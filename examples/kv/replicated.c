@@ -188,6 +188,7 @@ void replicated_describe(const struct henge_replica *replica, struct buffer *tex
                   {"write_rounds", stats.write_rounds},
                   {"read_rounds", stats.read_rounds},
                   {"barrier_rounds", stats.barrier_rounds},
+                  {"leased_reads", stats.leased_reads},
                   {"rounds_failed", stats.rounds_failed},
                   {"writes_missed", stats.writes_missed},
                   {"syncs", stats.syncs},

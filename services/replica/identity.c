@@ -195,7 +195,7 @@ bool identity_step(struct henge_replica *replica) {
     }
     struct henge_storage_state state = member->saved;
     const bool is_new = state.disk_id != disk.disk_id;
-    set_open(replica, !is_new && state.shards == shards);
+    set_open(replica, !is_new && state.shards == shards && member->lease_wait_ns == 0);
     if (is_new || state.shards != shards) {
         state.disk_id = disk.disk_id;
         state.epoch = time_later(state.epoch, 1);

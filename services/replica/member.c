@@ -51,6 +51,10 @@ static void poll_topology(struct henge_shard *shard) {
         replica_end(replica, HENGE_STOPPED);
         return;
     }
+    const uint64_t wait_ns = lease_file_step(replica);
+    if (wait_ns != 0) {
+        member->topology_ns = time_earlier(member->topology_ns, shard->now_ns + wait_ns);
+    }
     if (identity_step(replica)) {
         member->topology_ns = 0;
     }

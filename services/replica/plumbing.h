@@ -75,6 +75,7 @@ struct peer_link {
     struct list_link unasked, asked;
     struct list_link due; /* in shard->barrier_links */
     bool is_asking;
+    struct lease lease;
 };
 
 /* A request to another shard, or to this one, that awaits its answer. */

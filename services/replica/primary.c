@@ -10,7 +10,7 @@
  * A batch that changes nothing needs only a barrier, if its base is known to be on a quorum, and
  * otherwise a READ round. If an owner differs, or the base is from an earlier token, the base is
  * rewritten under a new version, so that no failed write can supersede it later. All rounds of one
- * attempt use the same token. */
+ * attempt use the same token. Leases can take the place of the barrier (lease.h). */
 #include "services/replica/call_handler.h"
 #include "services/replica/requests.h"
 
@@ -353,15 +353,28 @@ static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue) 
         write_version(shard, queue, value, true);
     } else if (MUTANT(READ_UNCONFIRMED)) {
         complete(shard, queue);
-    } else if (record_in(&queue->base).version.low >
-               shard->doubts[queue->hash % DOUBT_STRIPES].last) {
+    } else if (queue->base.size > 0 && record_in(&queue->base).version.low <=
+                                           shard->doubts[queue->hash % DOUBT_STRIPES].last) {
+        read_versions(shard, queue, &queue->base, false, read_ended);
+    } else if (leases_cover(shard, &queue->quorum, queue->hash)) {
+        COUNT(shard, leased_reads, 1);
+        complete(shard, queue);
+    } else {
         COUNT(shard, barrier_rounds, 1);
         start(shard, queue,
               (struct round_options){
                   .kind = REQUEST_BARRIER, .has_own_vote = true, .ended = barrier_ended});
-    } else {
-        read_versions(shard, queue, &queue->base, false, read_ended);
     }
+}
+
+static bool is_known_absent(struct henge_shard *shard, const struct queue *queue,
+                            uint64_t load_number) {
+    bool only_reads = queue->base.size == 0;
+    BATCH_FOR_EACH(operation, queue) {
+        only_reads &= operation_is_read(operation);
+    }
+    return only_reads &&
+           absence_is_proven(shard, queue->hash, queue->quorum.since_epoch, load_number);
 }
 
 static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
@@ -372,7 +385,8 @@ static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
         queue_fail_batch(shard, queue, HENGE_SYSTEM);
     } else if (call->status != HENGE_OK || is_from_the_future(queue, &queue->base)) {
         queue_retry(shard, queue);
-    } else if (is_base_current(queue) || (queue->base.size > 0 && MUTANT(RECOVERY_SKIPPED)) ||
+    } else if (is_base_current(queue) || is_known_absent(shard, queue, call->number) ||
+               (queue->base.size > 0 && MUTANT(RECOVERY_SKIPPED)) ||
                (queue->base.size == 0 && MUTANT(ABSENCE_TRUSTED))) {
         execute_on_own_copy(shard, queue);
     } else {

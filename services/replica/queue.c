@@ -83,6 +83,9 @@ struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
     queue->last = operation;
     queue->expiry_ns = time_earlier(queue->expiry_ns, cutoff_ns);
     shard->queues.operations++;
+    if (!MUTANT(LEASE_CLOCK_CACHED)) {
+        leases_note_arrival(&shard->leases);
+    }
     return operation;
 }
 

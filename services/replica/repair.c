@@ -64,6 +64,7 @@ static void schedule_periodic(struct henge_shard *shard, uint64_t delay_ns) {
 
 static void pass_end(struct henge_shard *shard) {
     struct repair *repair = &shard->repair;
+    absence_end_pass(shard);
     repair->regions = 0;
     counter_set(&repair->has_failed, repair->has_failures);
     repair->has_failures = false;
@@ -105,6 +106,7 @@ static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete)
             2 * region_bit(range_last(shard, repair->cursor)) - region_bit(repair->cursor);
     }
     repair->owner++;
+    repair->compared += is_complete;
     task_schedule(shard, &repair->task, 0);
 }
 
@@ -149,15 +151,16 @@ static void pass_continue(struct henge_shard *shard, struct task *task) {
     }
     if (repair->rings_epoch != shard->view->topology->record.rings_epoch) {
         repair->rings_epoch = shard->view->topology->record.rings_epoch;
-        repair->owner = 0;
+        repair->owner = repair->compared = 0;
     }
     for (uint32_t i = 0; i < RANGES_PER_STEP; i++) {
         const uint64_t last = range_last(shard, repair->cursor);
         if (compare_with_next(shard, last)) {
             return;
         }
+        absence_note_range(shard, repair->cursor, last, repair->compared);
         repair->cursor = last + 1;
-        repair->owner = 0;
+        repair->owner = repair->compared = 0;
         if (last == UINT64_MAX) {
             pass_end(shard);
             return;
@@ -190,6 +193,7 @@ void repair_step(struct henge_shard *shard) {
         repair->missed_regions = 0;
         repair->request = request;
         repair->began_ns = shard->now_ns;
+        absence_begin_pass(shard);
         task_schedule(shard, &repair->task, 0);
         return;
     }

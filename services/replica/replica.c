@@ -97,6 +97,9 @@ static enum henge_status replica_open(struct henge_replica *replica,
                                        HENGE_REASON_BYTES);
         topology->store = NULL;
     }
+    if (status == HENGE_OK) {
+        status = lease_file_open(replica, reason);
+    }
     if (status != HENGE_OK) {
         return status;
     }

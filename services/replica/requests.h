@@ -68,6 +68,17 @@ void handover_receive(struct henge_shard *shard, uint64_t epoch, uint64_t id);
 void handover_step(struct henge_shard *shard);
 void handover_free(struct henge_shard *shard);
 
+/* --- absence.c --- */
+
+/* Whether a key that this load did not find needs only a barrier or a lease. */
+bool absence_is_proven(struct henge_shard *shard, uint64_t hash, uint64_t token,
+                       uint64_t load_number);
+/* Repair calls these, and the second one for each range of its pass. */
+void absence_begin_pass(struct henge_shard *shard);
+void absence_note_range(struct henge_shard *shard, uint64_t first, uint64_t last,
+                        uint32_t compared);
+void absence_end_pass(struct henge_shard *shard);
+
 /* --- queue.c --- */
 
 struct operation {

@@ -55,6 +55,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     shard->commit.is_dirty = !MUTANT(RESTART_TRUSTS_CACHE);
     shard->page_bytes = PAGE_BYTES_MAX / 8;
     shard->messenger = replica->options.messenger;
+    shard->leases.duration_ms = replica->node->config.topology_lease_ms;
     blocks_init(&shard->blocks, &replica->memory.allocator, replica->options.memory_bytes_max);
     shard->peers.link_index = map_of(&shard->blocks.memory, HENGE_MEMORY_CORE);
     lists_init(shard);
@@ -131,7 +132,7 @@ static void receive(struct henge_shard *shard, const struct henge_message_event 
     struct request request = {.timeout_ms = event->timeout_ms};
     request.token = bytes_get_u64(&reader);
     const uint32_t kind = (uint32_t)bytes_get_u64(&reader);
-    if (kind < REQUEST_READ || kind > REQUEST_MISSED || shard->epoch == 0) {
+    if (kind < REQUEST_READ || kind > REQUEST_LEASE || shard->epoch == 0) {
         respond_with(shard, respondent, ANSWER_REJECTED);
         return;
     }
@@ -165,6 +166,9 @@ static void receive(struct henge_shard *shard, const struct henge_message_event 
         break;
     case REQUEST_MISSED:
         repair_receive(shard, request.token, event->id);
+        break;
+    case REQUEST_LEASE:
+        lease_receive(shard, event->slot, &request, event->id);
         break;
     }
 }
@@ -213,6 +217,7 @@ static void follow_view(struct henge_shard *shard) {
     }
     if (henge_view_epoch(view) != shard->epoch) {
         handover_begin(shard, view);
+        leases_end_epoch(shard);
         shard->queues.tick_ns = 0; /* operations may be waiting for a new primary */
     }
     fence_switch(shard, view);
@@ -271,6 +276,7 @@ static void work(struct henge_shard *shard) {
         advance(shard);
     }
     handover_step(shard);
+    leases_step(shard);
     stop_shard_step(shard);
     if (shard->index == 0) {
         member_step(shard, !had_events);

@@ -12,6 +12,8 @@
  *   Requests      serve.c       an owner's side of a round
  *                 round.c       one request to all owners of a key
  *                 handover.c    lets a former primary finish its writes
+ *                 lease.c       lets a primary read without a round
+ *                 absence.c     extends that to absent keys
  *                 queue.c       the operations on one key
  *                 primary.c     executes them: the linearizability protocol
  *                 forward.c     sends them to another primary
@@ -24,6 +26,7 @@
  *                 tombstones.c  collects tombstones
  *   The member    orders.c      work that shard 0 hands to all shards
  *                 epoch_file.c  an epoch that all storages have saved
+ *                 lease_file.c  keeps the promises of leases across a restart
  *                 identity.c    ties the storages to the member's disk
  *                 stop.c        the graceful stop
  *                 monitor.c     statistics, metrics and conditions
@@ -48,6 +51,7 @@
 #include "henge/replica.h"
 #include "henge/watchdog.h"
 #include "services/messenger/extensions.h"
+#include "services/replica/lease.h"
 #include "services/replica/wire.h"
 #include "services/topology/extensions.h"
 
@@ -135,6 +139,7 @@ struct repair {
     uint64_t missed_regions; /* for the next one */
     uint64_t cursor;         /* the first hash that has not been compared with all owners */
     uint32_t owner;          /* the next one to compare with */
+    uint32_t compared;       /* the earlier ones with which that has succeeded */
     uint64_t rings_epoch;    /* to which `owner` refers */
     bool is_full;            /* the pass was periodic or requested */
     uint64_t request;        /* the value of replica->repair_requests when it began */
@@ -142,6 +147,17 @@ struct repair {
     bool has_failures;                         /* in this pass */
     counter has_failed;                        /* in the last one */
     counter served_request;                    /* `request` of the last completed pass */
+};
+
+enum { MISSES_PER_PASS = 250 }; /* reads of absent keys in a region, after which it is repaired */
+
+struct absence {
+    uint64_t epochs[REGIONS]; /* up to this token, a key that the shard lacks has no value */
+    uint8_t misses[REGIONS];
+    uint64_t last_call; /* the last storage call that began before `epochs` changed */
+    /* The latest repair pass: the regions that it can still prove, and the state at its start. */
+    uint64_t pass_regions, pass_epoch, pass_failures;
+    struct call *sync;
 };
 
 struct sweep {
@@ -179,6 +195,7 @@ struct henge_shard {
     struct list_link rounds, ended_rounds; /* round.c; oldest first */
     struct list_link barrier_links;        /* those with a barrier to send */
     struct handover handover;
+    struct leases leases;
     struct list_link origins; /* forward.c */
     uint64_t forwarded_ns;    /* when the last FORWARD arrived */
     uint64_t submitted_ns;    /* the time of the operations submitted since the last poll, or 0 */
@@ -192,6 +209,7 @@ struct henge_shard {
     uint64_t orders_seen, last_order; /* replica->orders_version, and the last order taken */
     bool has_job_changes;
     struct repair repair;
+    struct absence absence;
     struct sweep sweep;
 
     bool is_stopping, is_closed;
@@ -225,6 +243,8 @@ struct member_state {
     uint64_t inspected_refill, confirmed_refill;
     uint64_t attempted_epoch; /* the last that the storages were asked to save */
     bool has_old_records;
+    uint64_t lease_wait_ns;  /* when the previous process's promises end; 0: they have */
+    uint32_t saved_lease_ms; /* as found in data_dir */
     struct monitor monitor;
     uint64_t stop_began_ns; /* 0: it is not stopping */
     bool has_withdrawn;

@@ -28,7 +28,8 @@ enum request_kind {
     REQUEST_COPY,     /* a page and keys; likewise */
     REQUEST_BARRIER,  /* `next` of the answer is the epoch in which the member admits requests */
     REQUEST_HANDOVER, /* answered once no write from before the token's epoch is in flight */
-    REQUEST_MISSED    /* the token has a bit for each region in which writes were missed */
+    REQUEST_MISSED,   /* the token has a bit for each region in which writes were missed */
+    REQUEST_LEASE     /* see lease.c */
 };
 
 enum answer_status {
@@ -172,7 +173,7 @@ static inline struct page wire_get_page(struct bytes_reader *reader) {
 }
 
 /* Repair divides the hashes into 64 regions. */
-enum { REGION_SHIFT = 58 };
+enum { REGIONS = 64, REGION_SHIFT = 58 };
 
 static inline uint64_t region_bit(uint64_t hash) {
     return UINT64_C(1) << (hash >> REGION_SHIFT);

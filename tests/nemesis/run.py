@@ -36,6 +36,8 @@ def parse_arguments():
     parser.add_argument("--members", type=int, default=5)
     parser.add_argument("--preset", choices=["lan", "local"], default="lan",
                         help="local detects failures sooner, and suspects members more often")
+    parser.add_argument("--leases", type=int, nargs="?", const=100, default=0, metavar="MS",
+                        help="turn on read leases of this duration (100)")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--seconds", type=float, default=60, help="how long to inject faults")
     parser.add_argument("--fault", choices=sorted({fault.__name__ for fault in faults.MAIN}),
@@ -93,6 +95,8 @@ def run(options, workload):
     cluster = Cluster(options.engines, options.tools, options.members, options.preset)
     if options.hangs:
         cluster.variables["LD_PRELOAD"] = options.hangs
+    if options.leases:
+        cluster.variables["HENGE_TOPOLOGY_LEASE_MS"] = str(options.leases)
     cluster.settle()
     for member in cluster.members:
         print(f"{member.name}: {os.path.basename(member.program)}, "
@@ -108,7 +112,9 @@ def run(options, workload):
     for client in clients:
         client.join()
     read_everything(cluster, workload)
-    return {"epochs": cluster.epoch, "faults": dict(sorted(counts.items()))}
+    # A restart resets a member's count, so this is a lower bound.
+    leased = sum(int(member.info().get("leased_reads", 0)) for member in cluster.members)
+    return {"epochs": cluster.epoch, "leased_reads": leased, "faults": dict(sorted(counts.items()))}
 
 
 def save(directory, history):

@@ -237,6 +237,10 @@ void replicas_begin(void) {
     replicas_run(TICK_MS);
 }
 
+const char *replicas_directory(void) {
+    return directory;
+}
+
 struct replica_member *replicas_add(uint32_t index, uint32_t shards) {
     struct replica_member *member = &replicas.members[index];
     struct henge_config config = replicas.config;

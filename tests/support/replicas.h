@@ -50,6 +50,8 @@ void replicas_begin(void);
 /* Starts members with these numbers of shards, and waits until the topology has settled. */
 void replicas_form(uint32_t count, const uint32_t *shards);
 void replicas_end(void);
+/* It has each member's data_dir, under the member's name. */
+const char *replicas_directory(void);
 
 /* Gives a member empty storages, and starts its node. */
 struct replica_member *replicas_add(uint32_t index, uint32_t shards);

@@ -6,7 +6,7 @@ foreach(name application disks epochs faults fetches gray gray_check history joi
         messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
-foreach(name application clients directed faults history scenario stage storage)
+foreach(name application clients directed faults history leases scenario stage storage)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 
@@ -57,9 +57,14 @@ foreach(mode managed replica)
         COMMAND data_oracle --${mode} --partitions --seeds ${seeds})
     henge_register_test(data_oracle_${mode}_partitions sim 600)
 endforeach()
+henge_seeds(seeds 10)
+add_test(NAME data_oracle_leases COMMAND data_oracle --leases --seeds ${seeds})
+henge_register_test(data_oracle_leases sim 600)
 # Without a mutant, every directed scenario must pass.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS replica/directed.c)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS replica/directed.c replica/leases.c)
 file(READ replica/directed.c scenarios)
+file(READ replica/leases.c lease_scenarios)
+string(APPEND scenarios "${lease_scenarios}")
 string(REGEX MATCHALL "SCENARIO\\([a-z_]+, [0-9]" scenarios "${scenarios}")
 list(TRANSFORM scenarios REPLACE "SCENARIO\\(([a-z_]+).*" "\\1")
 foreach(name ${scenarios})
@@ -185,5 +190,19 @@ if(TARGET mutant_protocol)
         TOMBSTONES_NOT_COPIED:refilled_tombstone FORGETS_ON_QUORUM:missed_delete
         FORGETS_DURING_COPY:slow_copy FORGETS_DURING_READ:slow_load
         # Planned work fails no operation, and a failover does not wait for the failed member.
-        STOPS_ABRUPTLY:graceful_restart NO_HANDOVER:slow_handover AWAITS_SILENT_OWNER:silent_owner)
+        STOPS_ABRUPTLY:graceful_restart NO_HANDOVER:slow_handover AWAITS_SILENT_OWNER:silent_owner
+        # An owner keeps its promise until it expires, even across a restart, and makes none for
+        # an epoch that it has left.
+        LEASE_NOT_AWAITED:lease_deposed LEASE_ENDS_WHEN_DOWN:lease_deposed
+        LEASE_RESTART_NOT_AWAITED:lease_restart LEASE_RESTART_USES_SETTING:lease_restart
+        LEASE_OF_OLD_EPOCH:lease_deposed
+        # A primary needs promises from a quorum, and stops relying on them before they end.
+        LEASE_WITHOUT_QUORUM:lease_minority LEASE_WITHOUT_MARGIN:lease_slow_clock
+        LEASE_COUNTED_FROM_ANSWER:lease_late_grant LEASE_IGNORES_GRANT:lease_short_grant
+        LEASE_CLOCK_CACHED:lease_paused LEASE_OUTLIVES_EPOCH:lease_released
+        # An absent key needs a round until a repair under its token has reached a majority.
+        ABSENCE_OUTLIVES_TOKEN:absent_after_failover ABSENCE_OF_EARLIER_LOAD:absent_during_repair
+        ABSENCE_WITHOUT_MAJORITY:absent_after_lone_repair
+        # Neither reads nor a graceful stop wait for a lease.
+        LEASE_RENEWED_LATE:lease_renewal LEASE_NOT_RELEASED:lease_handover)
 endif()

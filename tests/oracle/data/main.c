@@ -28,8 +28,10 @@ static const char usage[] =
     "usage: data_oracle [OPTION]...\n"
     "  --managed      test the managed topology instead of gossip mode\n"
     "  --replica      test henge/replica.h on a managed topology\n"
-    "  --directed S   the same, with scenario S of replica/directed.c instead of random faults\n"
+    "  --directed S   the same, with scenario S of replica/directed.c or replica/leases.c\n"
+    "                 instead of random faults\n"
     "  --partitions   with either: initialize with partitions, or convert to them under faults\n"
+    "  --leases       like --replica, with read leases and drifting clocks; may follow --directed\n"
     "  --only NAME    inject only this fault, such as wipe_disk, or run only this check of\n"
     "                 only.c; may be repeated\n"
     "  --seed N       the first seed (1); without --seeds, run only this one, in this process\n"
@@ -97,6 +99,7 @@ static bool parse_options(int argc, char **argv, struct options *options) {
                                           {"directed", required_argument, NULL, 'e'},
                                           {"only", required_argument, NULL, 'o'},
                                           {"partitions", no_argument, NULL, 'p'},
+                                          {"leases", no_argument, NULL, 'l'},
                                           {NULL, 0, NULL, 0}};
     bool is_valid = true, has_seed = false;
     uint64_t key = KEYS;
@@ -114,6 +117,10 @@ static bool parse_options(int argc, char **argv, struct options *options) {
         } else if (option == 'p') {
             model.wants_partitions = true;
             text_append(&options->mode, " --partitions");
+        } else if (option == 'l') {
+            options->run = replica_scenario_run;
+            text_append(&options->mode, " --leases");
+            replica_scenario_use_leases();
         } else if (option == 'o') {
             text_append(&options->mode, " --only %s", optarg);
             is_valid = only_add(optarg);

@@ -83,6 +83,7 @@ struct member {
     uint32_t weight; /* in its configuration */
     uint32_t starts, extra_endpoints;
     uint32_t clock_ahead_ms; /* of its wall clock */
+    uint32_t lease_ms;       /* in its configuration */
     bool has_data_dir;
     bool is_open;        /* its application is running */
     bool is_powered_off; /* connections to it time out instead of being refused */
@@ -134,7 +135,7 @@ struct key {
 };
 
 /* Independent random streams, so that a change in henge disturbs a seed's schedule little. */
-enum dice { DICE_SCHEDULE, DICE_NETWORK, DICE_WRITES, DICE_APPLICATION, DICE_COUNT };
+enum dice { DICE_SCHEDULE, DICE_NETWORK, DICE_WRITES, DICE_APPLICATION, DICE_CLOCKS, DICE_COUNT };
 
 struct world {
     uint64_t seed;

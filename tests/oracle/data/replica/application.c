@@ -9,6 +9,7 @@
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/faults.h"
+#include "tests/oracle/data/replica/leases.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
@@ -93,7 +94,8 @@ static bool open_replica(struct member *member) {
         .stream_bytes_per_s = replica_settings.stream_bytes_per_s,
         .repair_interval_s = replica_settings.repair_interval_s,
         .tombstone_age_s = replica_settings.tombstone_age_s,
-        .topology_event = on_event};
+        .topology_event = on_event,
+        .lease_clock_ns = leases_clock_ns};
     char reason[HENGE_REASON_BYTES] = "";
     *process = (struct process){.restart_delay_ms = NEVER};
     storage_open(member, options.shards, storages);
@@ -116,6 +118,9 @@ static void close_replica(struct member *member) {
     struct host *host = host_of(member);
     const struct henge_replica_stats stats = process_stats(member);
     world.fetches += stats.fetches_full + stats.fetches_catching_up;
+    if (stats.leased_reads > 0) {
+        tally("leases", "processes that read under one");
+    }
     gray_close(member);
     clients_abandon(member);
     storage_close(member, process->cache_fate == CACHE_RANDOM ? draw_chance(DICE_APPLICATION, 30)
@@ -216,6 +221,7 @@ static void run(struct member *member) {
 static void tick(void) {
     store_tick();
     clients_tick();
+    leases_tick();
     gray_tick(); /* a thread that it releases runs before the deadlines are checked again */
     epochs_audit((uint32_t)(world.now_ms / TICK_MS % MANAGED_KEYS));
 }

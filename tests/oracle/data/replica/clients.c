@@ -219,6 +219,21 @@ static void submit_some(struct member *member, uint32_t key, uint32_t write_perc
     }
 }
 
+void clients_read_as_primary(struct member *member, uint32_t key) {
+    const uint64_t hash = world.keys[key].hash;
+    const uint32_t shard = henge_shard_of(hash, process_shards(member));
+    const struct henge_view *view;
+    if (!member->is_open || !process_is_polling(member, shard) || !has_room(member, key)) {
+        return;
+    }
+    henge_reader_begin(member->reader, &view);
+    const bool is_primary = henge_view_primary(view, hash, NULL) == henge_view_self(view);
+    henge_reader_end(member->reader);
+    if (is_primary) {
+        (void)clients_submit(member, shard, key, ACTION_GET, 4 * TICK_MS);
+    }
+}
+
 void clients_submit_anywhere(uint32_t key, bool is_write) {
     bool is_waiting = false;
     for (uint32_t i = 0; i < in_flight_count; i++) {

@@ -10,6 +10,8 @@ extern bool clients_expect_success; /* of the operations that begin now */
  * the member is stopping. */
 const struct client_operation *clients_submit(struct member *member, uint32_t shard, uint32_t key,
                                               enum action action, uint32_t timeout_ms);
+/* Reads the key on the shard that stores it, if the member considers itself its primary. */
+void clients_read_as_primary(struct member *member, uint32_t key);
 /* Checks the deadlines and, while world.takes_writes, submits random operations. */
 void clients_tick(void);
 uint32_t clients_in_flight(void);

@@ -537,7 +537,7 @@ static void missed_creation(void) {
 }
 
 #define SCENARIO(name, members, tombstone_age_s)                                                   \
-    { #name, members, tombstone_age_s, name }
+    { #name, members, tombstone_age_s, name, 3 }
 
 const struct directed directed_scenarios[] = {
     SCENARIO(graceful_restart, 3, 1),
@@ -573,5 +573,5 @@ const struct directed directed_scenarios[] = {
     SCENARIO(rolled_back_voter, 3, 1),
     SCENARIO(mismatched_storage, 3, 1),
     SCENARIO(missed_creation, 3, 1),
-    {NULL, 0, 0, NULL},
+    {NULL, 0, 0, NULL, 0},
 };

@@ -10,6 +10,7 @@ struct directed {
     const char *name;
     uint32_t members, tombstone_age_s;
     void (*run)(void);
+    uint32_t replicas;
 };
 
 extern const struct directed directed_scenarios[];

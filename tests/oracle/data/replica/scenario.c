@@ -14,6 +14,7 @@
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/directed.h"
 #include "tests/oracle/data/replica/faults.h"
+#include "tests/oracle/data/replica/leases.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
@@ -23,18 +24,29 @@
 enum { PATIENCE_MS = 60000, CHECK_MS = 250, REPAIRS_MAX = 3, SKEW_MS_MAX = 8000 };
 
 static const struct directed *directed;
+static bool has_leases;
 
 static uint32_t roll(uint32_t limit) {
     return draw(DICE_SCHEDULE, limit);
 }
 
-bool replica_scenario_direct(const char *name) {
-    for (directed = directed_scenarios; directed->name != NULL; directed++) {
+static bool select_from(const struct directed *table, const char *name) {
+    for (directed = table; directed->name != NULL; directed++) {
         if (strcmp(directed->name, name) == 0) {
             return true;
         }
     }
     return false;
+}
+
+bool replica_scenario_direct(const char *name) {
+    const bool is_about_leases = select_from(lease_scenarios, name);
+    has_leases |= is_about_leases;
+    return is_about_leases || select_from(directed_scenarios, name);
+}
+
+void replica_scenario_use_leases(void) {
+    has_leases = true;
 }
 
 static void choose_settings(void) {
@@ -46,7 +58,7 @@ static void choose_settings(void) {
     chosen->stream_bytes_per_s = roll(5) == 0 ? 50000 : 0;
     if (directed != NULL) {
         world.parameters.stores = model.init_members = directed->members;
-        world.parameters.replicas = 3;
+        world.parameters.replicas = directed->replicas;
         model.out_after_ms = chosen->repair_interval_s = UINT32_MAX;
         model.has_members_without_store = false;
         world.parameters.zones = 0;
@@ -54,6 +66,9 @@ static void choose_settings(void) {
         world.parameters.fetches_max = 256; /* so the key's range is among the first */
         chosen->tombstone_age_s = directed->tombstone_age_s;
         chosen->stream_bytes_per_s = 0;
+    }
+    if (has_leases) {
+        leases_enable(directed != NULL);
     }
     for (uint32_t i = 0, is_skewed = directed == NULL && roll(4) == 0; i < STORES_MAX && is_skewed;
          i++) {
