@@ -87,20 +87,14 @@ static bool enable_mutant(const char *text) {
 #endif
 
 static bool parse_options(int argc, char **argv, struct options *options) {
-    static const struct option known[] = {{"seed", required_argument, NULL, 's'},
-                                          {"seeds", required_argument, NULL, 'n'},
-                                          {"stop", no_argument, NULL, 'x'},
-                                          {"verbose", no_argument, NULL, 'v'},
-                                          {"key", required_argument, NULL, 'k'},
-                                          {"debug", no_argument, NULL, 'd'},
-                                          {"mutant", required_argument, NULL, 'm'},
-                                          {"managed", no_argument, NULL, 't'},
-                                          {"replica", no_argument, NULL, 'r'},
-                                          {"directed", required_argument, NULL, 'e'},
-                                          {"only", required_argument, NULL, 'o'},
-                                          {"partitions", no_argument, NULL, 'p'},
-                                          {"leases", no_argument, NULL, 'l'},
-                                          {NULL, 0, NULL, 0}};
+    static const struct option known[] = {
+        {"seed", required_argument, NULL, 's'},   {"seeds", required_argument, NULL, 'n'},
+        {"stop", no_argument, NULL, 'x'},         {"verbose", no_argument, NULL, 'v'},
+        {"key", required_argument, NULL, 'k'},    {"debug", no_argument, NULL, 'd'},
+        {"mutant", required_argument, NULL, 'm'}, {"managed", no_argument, NULL, 't'},
+        {"replica", no_argument, NULL, 'r'},      {"directed", required_argument, NULL, 'e'},
+        {"only", required_argument, NULL, 'o'},   {"partitions", no_argument, NULL, 'p'},
+        {"leases", no_argument, NULL, 'l'},       {NULL, 0, NULL, 0}};
     bool is_valid = true, has_seed = false;
     uint64_t key = KEYS;
     for (int option; is_valid && (option = getopt_long(argc, argv, "", known, NULL)) != -1;) {
