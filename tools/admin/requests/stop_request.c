@@ -85,17 +85,17 @@ static json_t *report_json(const struct henge_stop_report *report, const char *r
 }
 
 static json_t *check(struct own_topology *own, const json_t *request,
-                     struct henge_stop_query *query) {
+                     struct henge_stop_query query) {
     struct findings findings = {json_array(), json_array(), json_array(),
                                 (size_t)json_number(request, "ranges_max", RANGES_DEFAULT)};
     struct henge_stop_report report = {.size_bytes = sizeof(report)};
     char reason[HENGE_REASON_BYTES];
     uint64_t ticket = (uint64_t)json_number(request, "ticket", 0);
-    query->on_member = member_add;
-    query->on_range = range_add;
-    query->context = &findings;
+    query.on_member = member_add;
+    query.on_range = range_add;
+    query.context = &findings;
     const enum henge_status status =
-        henge_topology_check_stop(own->topology, query, &ticket, &report, reason, sizeof(reason));
+        henge_topology_check_stop(own->topology, &query, &ticket, &report, reason, sizeof(reason));
     json_t *reply;
     if (status == HENGE_OK) {
         reply = report_json(&report, reason, &findings);
@@ -134,7 +134,7 @@ json_t *stop_request(struct own_topology *own, uint64_t client, const json_t *re
                                          .zones_count = json_array_size(zones),
                                          .batch_max =
                                              (uint32_t)json_number(request, "batch_max", 0)};
-        reply = check(own, request, &query);
+        reply = check(own, request, query);
     }
     free((void *)names);
     return reply;
