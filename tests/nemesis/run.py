@@ -38,6 +38,8 @@ def parse_arguments():
                         help="local detects failures sooner, and suspects members more often")
     parser.add_argument("--leases", type=int, nargs="?", const=100, default=0, metavar="MS",
                         help="turn on read leases of this duration (100)")
+    parser.add_argument("--partitions", action="store_true",
+                        help="initialize the topology with partitions instead of a ring")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--seconds", type=float, default=60, help="how long to inject faults")
     parser.add_argument("--fault", choices=sorted({fault.__name__ for fault in faults.MAIN}),
@@ -97,6 +99,8 @@ def run(options, workload):
         cluster.variables["LD_PRELOAD"] = options.hangs
     if options.leases:
         cluster.variables["HENGE_TOPOLOGY_LEASE_MS"] = str(options.leases)
+    if options.partitions:
+        cluster.variables["HENGE_TOPOLOGY_PLACEMENT"] = "partitions"
     cluster.settle()
     for member in cluster.members:
         print(f"{member.name}: {os.path.basename(member.program)}, "
