@@ -1,60 +1,70 @@
-/* ring/partitions.c - assigns partitions to members in proportion to their shares. */
-#include "ring/partition_shares.h"
+/* ring/partitions.c - computes the next partition table from the previous one.
+ *
+ * The aim is an even load with few peers per member, because failures are then unlikely to hit two
+ * owners of one partition (Cidon et al., "Copysets", USENIX ATC 2013). The steps are in
+ * ring/assignment:
+ *
+ *   1. shares.c derives each member's share of the replicas from the weights and zones.
+ *   2. state.c reads the previous table, and vacates the cells that break a rule.
+ *   3. moves.c fills the vacancies and the members that lack partitions, about a tenth of a share
+ *      at a time, preferring members that are peers already. It then moves up to a quarter as much
+ *      again to relieve those that are close to a limit on load or peers.
+ *   4. order.c orders each row, balancing the primaries both with all members up and with one down.
+ *
+ * The zone rules always hold. The limits on load, peers and movement are targets of a heuristic:
+ * very unequal weights or zones can make them unreachable, and peers then give way to load. */
+#include "ring/assignment/assignment.h"
+#include <stdlib.h>
 #include <string.h>
 
-static bool fits(const struct partition_shares *shares, const uint16_t *row, uint32_t position,
-                 uint16_t member) {
-    for (uint32_t i = 0; i < position; i++) {
-        if (row[i] == member ||
-            (position < shares->spread && shares->of[row[i]].zone == shares->of[member].zone)) {
-            return false;
+static int compare_rows(const void *one, const void *other) {
+    const struct row *first = one;
+    const struct row *second = other;
+    for (uint32_t i = 0; i < ROW_WIDTH; i++) {
+        if (first->owners[i] != second->owners[i]) {
+            return first->owners[i] - second->owners[i];
         }
     }
-    return true;
+    return 0;
 }
 
-/* Prefers a previous owner that is below its share, and then the least loaded member. */
-static uint16_t choose(const struct partition_shares *shares, const uint32_t *loads,
-                       const uint16_t *row, uint32_t position, uint16_t previous) {
-    if (previous < shares->members_count && fits(shares, row, position, previous) &&
-        (uint64_t)loads[previous] * SHARE_ONE < shares->of[previous].replicas) {
-        return previous;
-    }
-    uint16_t best = PARTITION_NO_OWNER;
-    uint64_t best_load = UINT64_MAX;
-    for (uint32_t i = 0; i < shares->owners; i++) {
-        const struct member_share *share = &shares->by_zone[i];
-        const uint64_t load = ((uint64_t)(loads[share->member] + 1) << 32) / share->replicas;
-        if (load < best_load && fits(shares, row, position, share->member)) {
-            best = share->member;
-            best_load = load;
+/* Partitions that had the same row are interchangeable, so sorting their new rows lengthens the
+ * runs of equal rows at no cost. */
+static void write_table(struct assignment *assignment, uint16_t *table) {
+    const size_t replicas = assignment->replicas;
+    const size_t row_bytes = replicas * sizeof(*table);
+    for (size_t first = 0, end = 1; first < assignment->partitions; end++) {
+        if (end < assignment->partitions &&
+            memcmp(&table[first * replicas], &table[end * replicas], row_bytes) == 0) {
+            continue;
+        }
+        if (end - first > 1) {
+            qsort(&assignment->rows[first], end - first, sizeof(struct row), compare_rows);
+        }
+        for (; first < end; first++) {
+            memcpy(&table[first * replicas], assignment->rows[first].owners, row_bytes);
         }
     }
-    return best;
 }
 
 enum henge_status partitions_assign(struct memory *memory, const struct partition_layout *layout,
                                     uint16_t *table) {
     struct partition_shares shares;
-    const enum henge_status status = partition_shares_compute(memory, layout, &shares);
+    enum henge_status status = partition_shares_compute(memory, layout, &shares);
     if (status != HENGE_OK) {
         return status;
     }
-    const size_t bytes = layout->members_count * sizeof(uint32_t);
-    uint32_t *loads = memory_alloc_zeroed(memory, bytes, HENGE_MEMORY_RING);
-    if (loads == NULL) {
-        partition_shares_release(memory, &shares);
-        return HENGE_NO_MEMORY;
+    struct assignment assignment;
+    if (shares.owners == 0) {
+        memset(table, 0xff, (size_t)layout->partitions * layout->replicas * sizeof(*table));
+    } else if (assignment_open(&assignment, memory, layout, &shares, table)) {
+        assignment_move_replicas(&assignment);
+        assignment_order_owners(&assignment);
+        write_table(&assignment, table);
+        memory_release(memory, assignment.block, assignment.block_bytes, HENGE_MEMORY_RING);
+    } else {
+        status = HENGE_NO_MEMORY;
     }
-    for (size_t partition = 0; partition < layout->partitions; partition++) {
-        uint16_t *row = &table[partition * layout->replicas];
-        for (uint32_t i = 0; i < shares.width; i++) {
-            row[i] = choose(&shares, loads, row, i, row[i]);
-            loads[row[i]]++;
-        }
-        memset(row + shares.width, 0xff, (layout->replicas - shares.width) * sizeof(*row));
-    }
-    memory_release(memory, loads, bytes, HENGE_MEMORY_RING);
     partition_shares_release(memory, &shares);
-    return HENGE_OK;
+    return status;
 }

@@ -1,15 +1,14 @@
-/* ring/partition_shares.c - divides replicas and primaries among members by water-filling.
+/* ring/assignment/shares.c - divides replicas and primaries among members by water-filling.
  *
  * A level is a number of replicas per unit of weight. A member holds at most one replica of each
  * partition. A zone holds at most one if there are enough zones, and at least one otherwise. The
  * level rises until the zones hold all replicas, and each zone then divides its part likewise. */
-#include "ring/partition_shares.h"
+#include "ring/assignment/shares.h"
 #include <stdlib.h>
 #include <string.h>
 
 enum {
     LEVEL_SHIFT = 16, /* a level has this many more fractional bits than a share */
-    PARTITIONS_PER_MEMBER = 32,
     WEIGHT_RATIO_MAX = 4
 };
 
@@ -195,7 +194,7 @@ uint32_t partitions_needed(const struct partition_layout *layout) {
         total += weight;
         lightest = weight > 0 && weight < lightest ? weight : lightest;
     }
-    /* The lightest member needs enough partitions too, but an outlier must not inflate the table. */
+    /* The lightest member needs enough too, but an outlier must not inflate the table. */
     const uint64_t units = clamp(total / lightest, owners, owners * WEIGHT_RATIO_MAX);
     uint32_t partitions = layout->partitions > 0 ? layout->partitions : 1;
     while (partitions < PARTITIONS_MAX && partitions < units * PARTITIONS_PER_MEMBER) {

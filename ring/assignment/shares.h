@@ -1,13 +1,14 @@
-/* ring/partition_shares.h - computes how many replicas and primaries each member should have.
+/* ring/assignment/shares.h - computes how many replicas and primaries each member should have.
  *
  * Internal to partitions_assign. Shares are in proportion to weight, as far as the zone rules
  * allow. Any thread. */
-#ifndef RING_PARTITION_SHARES_H
-#define RING_PARTITION_SHARES_H
+#ifndef RING_ASSIGNMENT_SHARES_H
+#define RING_ASSIGNMENT_SHARES_H
 
 #include "ring/partitions.h"
 
-enum { SHARE_ONE = 1 << 12 }; /* shares are fixed-point numbers of partitions */
+enum { SHARE_ONE = 1 << 12 };        /* shares are fixed-point numbers of partitions */
+enum { PARTITIONS_PER_MEMBER = 32 }; /* at least, until there are PARTITIONS_MAX */
 
 struct member_share {
     const char *zone_name;
