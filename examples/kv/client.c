@@ -1,5 +1,5 @@
 /* client.c - client sockets: reads pipelined commands and sends replies, with backpressure. */
-#include "examples/kv/frontend.h"
+#include "examples/kv/routing.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -130,6 +130,9 @@ static void client_turn(struct client *client) {
 void clients_turn(struct clients *clients) {
     struct client *client = clients->ready;
     clients->ready = NULL;
+    if (clients->routing != NULL) {
+        routing_turn(clients->routing);
+    }
     while (client != NULL) {
         struct client *next = client->next_ready;
         client->is_ready = false;
@@ -144,13 +147,14 @@ void client_ready(struct client *client, bool has_hung_up) {
     touch(client);
 }
 
-void client_open(struct clients *clients, int fd) {
+void client_open(struct clients *clients, int fd, bool is_cluster_port) {
     const int yes = 1;
     struct client *client = allocate(sizeof(*client));
-    *client = (struct client){.session = {.replies.completed = reply_completed,
-                                          .clients = clients,
-                                          .id = ++clients->last_id},
-                              .fd = fd};
+    *client = (struct client){
+        .session = {.replies = {.is_cluster_port = is_cluster_port, .completed = reply_completed},
+                    .clients = clients,
+                    .id = ++clients->last_id},
+        .fd = fd};
     clients->by_fd[fd] = client;
     clients->count++;
     atomic_fetch_add_explicit(&total, 1, memory_order_relaxed);

@@ -217,6 +217,7 @@ static bool open_transfers(struct cluster *cluster) {
 bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t members) {
     const bool has_topology = config->topology_store[0] != '\0';
     const bool gossips = !cluster->store.state.identity.is_managed &&
+                         cluster->store.slot_hash == NULL &&
                          !(has_topology && config->topology_init_members > 0);
     if (!gossips && !has_topology) {
         fprintf(stderr,
@@ -250,7 +251,7 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
         henge_events_subscribe(cluster->node, 1 << HENGE_NAME_CONFLICT | 1 << HENGE_EPOCH_CHANGED,
                                EVENTS_KEPT, &cluster->events) != HENGE_OK ||
         getentropy(&cluster->writer, sizeof(cluster->writer)) != 0) {
-        fprintf(stderr, "kv: cannot start: %s\n", reason);
+        fprintf(stderr, "kv: cannot start: %s%s\n", reason, routing_advice(reason));
         return false;
     }
     henge_reader_begin(cluster->reader, &view);

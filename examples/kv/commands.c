@@ -1,5 +1,5 @@
 /* commands.c - validates a command, and answers it or passes it to the engine. */
-#include "examples/kv/frontend.h"
+#include "examples/kv/routing.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -126,6 +126,9 @@ static void run_info(struct session *session, const struct command *command) {
         buffer_reserve(&text, SECTION_BYTES), SECTION_BYTES,
         "# Server\r\nhenge_version:%.64s\r\nprocess_id:%d\r\nconnected_clients:%zu\r\nloading:0\r\n",
         engine->version, (int)getpid(), session->clients->count);
+    if (session->clients->routing != NULL) {
+        routing_describe(&text);
+    }
     engine->describe(engine->self, &text);
     resp_write_value(replies_now(&session->replies), buffer_bytes(&text), buffer_size(&text));
     buffer_free(&text);
@@ -144,10 +147,10 @@ static void run_primary(struct session *session, const struct command *command) 
     buffer_free(&name);
 }
 
-/* redis-cli accepts an empty command table. */
-static void run_command(struct session *session, const struct command *command) {
-    const bool is_map = command->count > 1 && resp_is_word(command->arguments[1], "docs");
-    reply(session, is_map && session->replies.is_resp3 ? "%0" : "*0");
+/* READONLY, READWRITE and ASKING change nothing, because only primaries serve commands. */
+static void run_cluster_mode(struct session *session, const struct command *command) {
+    (void)command;
+    reply(session, session->clients->routing != NULL ? "+OK" : ROUTING_DISABLED);
 }
 
 /* Unknown settings are reported as empty, which redis-benchmark accepts. */
@@ -216,35 +219,105 @@ static void run_watch(struct session *session, const struct command *command) {
 
 /* --- Dispatch --- */
 enum { ANY = RESP_ARGUMENTS_MAX };
+enum { READS = 1, WRITES = 2, MANY_KEYS = 4, RUNS_IN_TRANSACTION = 8 };
+
+static void run_command(struct session *session, const struct command *command);
 
 static const struct definition {
     const char *name;
     size_t least, most; /* argument count, including the name */
     void (*run)(struct session *session, const struct command *command);
-    bool runs_in_transaction;
+    unsigned flags; /* with READS or WRITES, the first argument is a key */
 } definitions[] = {
-    {"get", 2, 2, run_get, false},           {"set", 3, 4, run_set, false},
-    {"setnx", 3, 3, run_setnx, false},       {"incr", 2, 2, run_increment, false},
-    {"incrby", 3, 3, run_increment, false},  {"decr", 2, 2, run_decrement, false},
-    {"decrby", 3, 3, run_decrement, false},  {"del", 2, ANY, run_del, false},
-    {"exists", 2, ANY, run_exists, false},   {"ping", 1, 2, run_ping, false},
-    {"echo", 2, 2, run_echo, false},         {"dbsize", 1, 1, run_dbsize, false},
-    {"info", 1, ANY, run_info, false},       {"primary", 2, 2, run_primary, false},
-    {"command", 1, ANY, run_command, false}, {"config", 3, 4, run_config, false},
-    {"hello", 1, ANY, session_hello, false}, {"client", 2, ANY, session_client, false},
-    {"select", 2, 2, session_select, false}, {"auth", 2, 3, session_auth, false},
-    {"watch", 2, ANY, run_watch, false},     {"multi", 1, ANY, run_multi, true},
-    {"exec", 1, 1, run_exec, true},          {"discard", 1, 1, run_discard, true},
-    {"quit", 1, 1, run_quit, true},          {"repair", 1, 1, run_repair, false},
+    {"get", 2, 2, run_get, READS},
+    {"set", 3, 4, run_set, WRITES},
+    {"setnx", 3, 3, run_setnx, WRITES},
+    {"incr", 2, 2, run_increment, WRITES},
+    {"incrby", 3, 3, run_increment, WRITES},
+    {"decr", 2, 2, run_decrement, WRITES},
+    {"decrby", 3, 3, run_decrement, WRITES},
+    {"del", 2, ANY, run_del, WRITES | MANY_KEYS},
+    {"exists", 2, ANY, run_exists, READS | MANY_KEYS},
+    {"ping", 1, 2, run_ping, 0},
+    {"echo", 2, 2, run_echo, 0},
+    {"dbsize", 1, 1, run_dbsize, 0},
+    {"info", 1, ANY, run_info, 0},
+    {"primary", 2, 2, run_primary, 0},
+    {"command", 1, ANY, run_command, 0},
+    {"config", 3, 4, run_config, 0},
+    {"hello", 1, ANY, session_hello, 0},
+    {"client", 2, ANY, session_client, 0},
+    {"select", 2, 2, session_select, 0},
+    {"auth", 2, 3, session_auth, 0},
+    {"watch", 2, ANY, run_watch, 0},
+    {"multi", 1, ANY, run_multi, RUNS_IN_TRANSACTION},
+    {"exec", 1, 1, run_exec, RUNS_IN_TRANSACTION},
+    {"discard", 1, 1, run_discard, RUNS_IN_TRANSACTION},
+    {"quit", 1, 1, run_quit, RUNS_IN_TRANSACTION},
+    {"repair", 1, 1, run_repair, 0},
+    {"cluster", 2, ANY, layout_command, 0},
+    {"readonly", 1, 1, run_cluster_mode, 0},
+    {"readwrite", 1, 1, run_cluster_mode, 0},
+    {"asking", 1, 1, run_cluster_mode, 0},
 };
 
+enum { DEFINITIONS = sizeof(definitions) / sizeof(definitions[0]) };
+
 static const struct definition *find(struct slice name) {
-    for (size_t i = 0; i < sizeof(definitions) / sizeof(definitions[0]); i++) {
+    for (size_t i = 0; i < DEFINITIONS; i++) {
         if (resp_is_word(name, definitions[i].name)) {
             return &definitions[i];
         }
     }
     return NULL;
+}
+
+/* Writes the name, the arity, the flags, the first and last key, the step between keys, and four
+ * lists that may be empty. */
+static void write_definition(struct buffer *out, const struct definition *definition) {
+    const bool has_key = (definition->flags & (READS | WRITES)) != 0;
+    const char *flags = !has_key                           ? "*0"
+                        : (definition->flags & READS) != 0 ? "*1\r\n+readonly"
+                                                           : "*1\r\n+write";
+    char text[128];
+    snprintf(text, sizeof(text), ":%s%zu\r\n%s\r\n:%d\r\n:%d\r\n:%d\r\n*0\r\n*0\r\n*0\r\n*0",
+             definition->least == definition->most ? "" : "-", definition->least, flags, has_key,
+             (definition->flags & MANY_KEYS) != 0 ? -1 : has_key, has_key);
+    resp_write_number(out, '*', 10);
+    resp_write_string(out, definition->name);
+    resp_write_text(out, text);
+}
+
+/* Only cluster clients need the table, to find the keys of a command. */
+static void run_command(struct session *session, const struct command *command) {
+    const struct slice subcommand = command->count > 1 ? command->arguments[1] : (struct slice){0};
+    const bool has_table = session->clients->routing != NULL;
+    struct buffer *out = replies_now(&session->replies);
+    if (has_table && (command->count == 1 || resp_is_word(subcommand, "info"))) {
+        const size_t count = command->count > 2 ? command->count - 2 : DEFINITIONS;
+        resp_write_number(out, '*', count);
+        for (size_t i = 0; i < count; i++) {
+            const struct definition *definition =
+                command->count > 2 ? find(command->arguments[2 + i]) : &definitions[i];
+            if (definition != NULL) {
+                write_definition(out, definition);
+            } else {
+                resp_write_null(out, session->replies.is_resp3);
+            }
+        }
+    } else if (has_table && resp_is_word(subcommand, "count")) {
+        resp_write_number(out, ':', DEFINITIONS);
+    } else {
+        resp_write_text(out, resp_is_word(subcommand, "docs") && session->replies.is_resp3 ? "%0"
+                                                                                           : "*0");
+    }
+}
+
+static bool redirect(struct session *session, const struct definition *definition,
+                     const struct command *command) {
+    return session->replies.is_cluster_port && (definition->flags & (READS | WRITES)) != 0 &&
+           routing_redirect(session, &command->arguments[1],
+                            (definition->flags & MANY_KEYS) != 0 ? command->count - 1 : 1);
 }
 
 /* Any web page can make a browser send an HTTP request to this port, and the lines of its body
@@ -262,10 +335,12 @@ void command_run(struct session *session, const struct command *command) {
     const struct definition *definition = find(command->arguments[0]);
     const bool is_valid = definition != NULL && command->count >= definition->least &&
                           command->count <= definition->most;
-    if (is_valid && session->is_in_transaction && !definition->runs_in_transaction) {
+    if (is_valid && session->is_in_transaction && (definition->flags & RUNS_IN_TRANSACTION) == 0) {
         reply(session, "+QUEUED");
     } else if (is_valid) {
-        definition->run(session, command);
+        if (!redirect(session, definition, command)) {
+            definition->run(session, command);
+        }
     } else if (is_http(command)) {
         reply(session, "-ERR Protocol error: this port speaks the Redis protocol, not HTTP");
         session->is_ending = true;

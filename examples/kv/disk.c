@@ -191,7 +191,9 @@ static void apply(struct store *store, uint64_t hash, const struct record *old,
 
 static void apply_again(void *context, const struct record *record) {
     struct store *store = context;
-    const uint64_t hash = record_hash(record);
+    const uint64_t hash = store->slot_hash != NULL
+                              ? store->slot_hash(record->bytes, record->key_size)
+                              : record_hash(record);
     const struct record *old = disk_find(store->disk, hash, record_key(record));
     if (record->time == 0 || old == NULL || record_is_newer(record, old)) {
         apply(store, hash, old, record);
@@ -345,10 +347,23 @@ static void create(struct store *store, int directory_fd) {
     if (!log_is_unused(disk->log)) {
         files_reject("kv.lmdb is empty or missing, although kv.log has been used");
     }
+    store->state.identity.uses_slots = store->slot_hash != NULL;
     files_check(getentropy(seed, sizeof(*seed)) == 0 ? 0 : errno);
     files_check(log_restart(disk->log, *seed));
     files_check(fsync(directory_fd) == 0 ? 0 : errno);
     files_check(checkpoint_all(store, *seed) ? 0 : disk->logged_error);
+}
+
+/* Under the other hash, no stored key would be found. */
+static void check_hash(const struct store *store, const char *directory) {
+    const bool uses_slots = store->state.identity.uses_slots;
+    if (uses_slots != (store->slot_hash != NULL)) {
+        fprintf(stderr,
+                "kv: cannot start: the data in %s was stored %s KV_CLUSTER_PORT, which decides "
+                "where keys are placed. %s it again, or move the data aside\n",
+                directory, uses_slots ? "with" : "without", uses_slots ? "Set" : "Unset");
+        _exit(1);
+    }
 }
 
 static void recover(struct store *store) {
@@ -385,6 +400,7 @@ int disk_open(struct store *store, const char *directory, size_t map_bytes) {
     if (store->state.log_seed == 0) {
         create(store, fd);
     }
+    check_hash(store, directory);
     recover(store);
     store->open_batch = 1;
     return wake_fd;

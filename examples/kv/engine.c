@@ -3,7 +3,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 static bool execute(void *self, enum operation_kind kind, struct slice key, struct slice value,
                     operation_done done, void *context) {
@@ -51,15 +50,8 @@ static const char *repair(void *self) {
 }
 
 static void name_primary(void *self, struct slice key, struct buffer *out) {
-    struct cluster *cluster = self;
-    const struct henge_view *view;
-    struct henge_member member;
-    henge_reader_begin(cluster->reader, &view);
-    const uint32_t slot = henge_view_primary(view, henge_ring_hash(key.bytes, key.size), NULL);
-    if (henge_members_by_slot(view, slot, &member) == HENGE_OK) {
-        buffer_append(out, member.name, strlen(member.name));
-    }
-    henge_reader_end(cluster->reader);
+    const struct cluster *cluster = self;
+    server_name_primary(cluster->reader, cluster->store.slot_hash != NULL, key, out);
 }
 
 struct engine engine_of(struct cluster *cluster) {

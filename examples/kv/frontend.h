@@ -58,6 +58,7 @@ ssize_t resp_read(char *bytes, size_t size, struct command *command_out);
 void resp_write_text(struct buffer *out, const char *text);           /* appends CRLF to `text` */
 void resp_write_number(struct buffer *out, char type, size_t number); /* ':', or '*' for an array */
 void resp_write_value(struct buffer *out, const void *bytes, size_t size);
+void resp_write_string(struct buffer *out, const char *text);
 void resp_write_null(struct buffer *out, bool is_resp3);
 void resp_write_map(struct buffer *out, size_t pairs, bool is_resp3); /* the header */
 /* Like Redis, accepts only the canonical decimal form of a 64-bit integer. */
@@ -122,6 +123,7 @@ struct replies {
     struct reply *first, *last; /* replies that are incomplete, or follow one that is */
     size_t count;
     bool is_resp3;
+    bool is_cluster_port;                       /* the client follows redirections: see routing.h */
     void (*completed)(struct replies *replies); /* replies_flush may have work to do */
 };
 
@@ -139,6 +141,7 @@ enum { CLIENTS_MAX = 4096, DESCRIPTORS_MAX = CLIENTS_MAX + 128 };
 
 struct clients {
     struct engine engine;
+    struct routing *routing; /* NULL without a cluster port */
     struct client *by_fd[DESCRIPTORS_MAX];
     struct client *ready; /* clients with work for clients_turn */
     size_t count;
@@ -167,7 +170,7 @@ void command_reject_for_memory(struct session *session);
 
 /* --- client.c: the sockets --- */
 /* Takes over a non-blocking socket, which the caller watches with edge-triggered epoll. */
-void client_open(struct clients *clients, int fd);
+void client_open(struct clients *clients, int fd, bool is_cluster_port);
 void client_ready(struct client *client, bool has_hung_up);
 /* Reads commands, executes them and writes the replies, batching system calls. */
 void clients_turn(struct clients *clients);

@@ -6,63 +6,25 @@
  * for all processes. With three or more, each key has three replicas. henge is configured through
  * environment variables (henge/config.h). HENGE_DATA_DIR makes the data durable, and
  * HENGE_TOPOLOGY_STORE enables the managed topology. HENGE_CONTROL and HENGE_HTTP enable the
- * `henge` command and the status page.
+ * `henge` command and the status page, and KV_CLUSTER_PORT enables Redis Cluster routing.
  *
  * SIGTERM hands the keys off to other members and then leaves. SIGINT hands over only the
  * primaries, for a restart, as SIGTERM does with KV_SIGTERM=stop. A second signal leaves
  * immediately. README.md lists the guarantees. */
 #include "examples/kv/kv.h"
-#include "examples/kv/server.h"
 
-#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/epoll.h>
 #include <sys/signalfd.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
-enum { EVENTS_MAX = 256, BACKLOG = 511, WAIT_MS = 1000, LEAVE_MS = 1000 };
+enum { EVENTS_MAX = 256, WAIT_MS = 1000, LEAVE_MS = 1000 };
 enum { MAP_MB = 64 * 1024 };
 
 static bool watch(const struct server *server, int fd, uint32_t epoll_events) {
-    struct epoll_event event = {.events = epoll_events, .data.fd = fd};
-    return fd >= 0 && fd < DESCRIPTORS_MAX &&
-           epoll_ctl(server->epoll, EPOLL_CTL_ADD, fd, &event) == 0;
-}
-
-/* Listens on the same IP address as henge. If *port is 0, it is set to the assigned port. */
-static int listen_for_clients(const struct henge_config *config, uint16_t *port) {
-    struct henge_address address;
-    struct sockaddr_storage name;
-    const int yes = 1;
-    if (henge_config_address(config, *port, &address) != HENGE_OK) {
-        return -1;
-    }
-    socklen_t size = henge_address_to_sockaddr(&address, &name);
-    const int fd = socket(name.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes)) != 0 ||
-        bind(fd, (struct sockaddr *)&name, size) != 0 || listen(fd, BACKLOG) != 0 ||
-        getsockname(fd, (struct sockaddr *)&name, &size) != 0 ||
-        henge_address_from_sockaddr((struct sockaddr *)&name, &address) != HENGE_OK) {
-        return -1; /* the process exits, so fd need not be closed */
-    }
-    *port = address.port;
-    return fd;
-}
-
-static void accept_client(struct server *server) {
-    static const char refusal[] = "-ERR max number of clients reached\r\n";
-    const int fd = accept4(server->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-    if (fd >= 0 && server->clients.count < server->clients_max &&
-        watch(server, fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET)) {
-        client_open(&server->clients, fd);
-    } else if (fd >= 0) {
-        (void)send(fd, refusal, sizeof(refusal) - 1, MSG_NOSIGNAL);
-        close(fd);
-    }
+    return server_watch(server->epoll, fd, epoll_events);
 }
 
 static void take_signal(struct server *server) {
@@ -84,8 +46,8 @@ static void take_signal(struct server *server) {
  * gossip mode, until all members had their keys. */
 static void serve(struct server *server) {
     server->is_serving = true;
-    server->cluster.is_over |= !watch(server, server->listener, EPOLLIN);
-    server_announce_port(server->port);
+    server->cluster.is_over |= !server_watch_listeners(server->epoll, &server->listeners);
+    server_announce_ports(&server->ports);
     admin_note_serving(&server->admin);
 }
 
@@ -110,9 +72,11 @@ static void run(struct server *server) {
                        server->clients.ready != NULL || cluster->is_over ? 0 : wait_ms);
         for (int i = 0; i < count; i++) {
             const int fd = events[i].data.fd;
-            if (fd == server->listener) {
-                accept_client(server);
-            } else if (fd == server->signals) {
+            if (server_accept(server->epoll, &server->listeners, fd, &server->clients,
+                              server->clients_max)) {
+                continue;
+            }
+            if (fd == server->signals) {
                 take_signal(server);
             } else if (fd == henge_events_fd(cluster->events)) {
                 cluster_changed(cluster);
@@ -133,33 +97,26 @@ static bool start(struct server *server, size_t members) {
     struct cluster *cluster = &server->cluster;
     struct henge_config config;
     char reason[HENGE_REASON_BYTES];
-    sigset_t signals;
-    henge_config_init(&config, HENGE_PRESET_LAN);
-    if (henge_config_set(&config, "bind", "127.0.0.1:0", reason, sizeof(reason)) != HENGE_OK ||
-        henge_config_load_environment(&config, reason, sizeof(reason)) != HENGE_OK) {
+    server_cluster_port(&server->ports);
+    if (!server_configure(&config, reason) ||
+        !server_listen(&config, &server->ports, ONLY_LISTENER, &server->listeners, reason)) {
         fprintf(stderr, "kv: %s\n", reason);
         return false;
     }
     cluster->timeout_ms = server_timeout_ms();
     cluster->stream_bytes_per_s = server_stream_rate();
     server->sigterm_drains = server_sigterm_drains();
-    sigemptyset(&signals);
-    sigaddset(&signals, SIGINT);
-    sigaddset(&signals, SIGTERM);
-    sigprocmask(SIG_BLOCK, &signals, NULL);
+    cluster->store.slot_hash = server->ports.has_cluster ? slot_hash : NULL;
     /* Keep descriptors in reserve: a listener that cannot accept stays readable forever. */
     const long room = sysconf(_SC_OPEN_MAX) - (DESCRIPTORS_MAX - CLIENTS_MAX);
     server->clients_max = room < 1 ? 1 : room < CLIENTS_MAX ? (size_t)room : CLIENTS_MAX;
     server->clients.engine = engine_of(cluster);
     server->epoll = epoll_create1(EPOLL_CLOEXEC);
-    server->signals = signalfd(-1, &signals, SFD_CLOEXEC);
-    server->listener = listen_for_clients(&config, &server->port);
-    if (!watch(server, server->signals, EPOLLIN) || server->listener < 0) {
-        fprintf(stderr, "kv: cannot listen on %s, port %u: %s\n", config.bind, server->port,
-                strerror(errno));
+    server->signals = server_take_over_signals();
+    if (!watch(server, server->signals, EPOLLIN)) {
+        perror("kv: cannot start");
         return false;
     }
-    signal(SIGXFSZ, SIG_IGN); /* a file size limit is handled like a full disk */
     if ((config.data_dir[0] != '\0' &&
          !watch(server,
                 disk_open(&cluster->store, config.data_dir,
@@ -175,6 +132,8 @@ static bool start(struct server *server, size_t members) {
                EPOLLIN)) {
         return false;
     }
+    server->routing.reader = cluster->reader;
+    server->clients.routing = server->ports.has_cluster ? &server->routing : NULL;
     admin_open(&server->admin, cluster->node, &config, cluster->replica);
     server_announce_node(cluster->node);
     return true;
@@ -189,7 +148,7 @@ int main(int argc, char **argv) {
         fprintf(stderr, "usage: HENGE_NAME=kv-1 HENGE_INSECURE=yes kv PORT [MEMBERS]\n");
         return 2;
     }
-    server.port = (uint16_t)port;
+    server.ports.plain = (uint16_t)port;
     if (!start(&server, members)) {
         return 1;
     }

@@ -8,7 +8,7 @@
 
 #include "examples/kv/admin.h"
 #include "examples/kv/drain.h"
-#include "examples/kv/replicated.h"
+#include "examples/kv/server.h"
 
 #include <henge/henge.h>
 #include <henge/messenger.h>
@@ -42,7 +42,7 @@ static inline struct slice record_value(const struct record *record) {
     }
     return (struct slice){record->bytes + record->key_size, record->value_size};
 }
-static inline uint64_t record_hash(const struct record *record) {
+static inline uint64_t record_hash(const struct record *record) { /* unless the store uses slots */
     return henge_ring_hash(record->bytes, record->key_size);
 }
 static inline const struct record *record_in_buffer(const struct buffer *buffer) {
@@ -59,7 +59,8 @@ void record_append(struct buffer *out, uint64_t time, uint64_t writer, struct sl
 struct store_identity {
     uint64_t disk_id, refill_epoch; /* as in struct henge_storage_state */
     bool is_managed;                /* the data belongs to a managed topology */
-    char padding[7];
+    bool uses_slots; /* it is indexed by slot_hash; fixed when the files are created */
+    char padding[6];
 };
 
 /* Committed together with the records. */
@@ -94,6 +95,8 @@ struct table {
 
 struct store {
     struct store_state state;
+    /* slot_hash, or NULL for henge_ring_hash. Set it before disk_open. */
+    uint64_t (*slot_hash)(const void *key, size_t key_bytes);
     struct disk *disk; /* NULL: the records are in tables[0] */
     /* On disk, changes become durable in numbered batches. In memory, these remain 0. */
     uint64_t open_batch, durable_batch;
@@ -346,8 +349,10 @@ struct engine engine_of(struct cluster *cluster);
 /* --- kv.c: the event loop --- */
 struct server {
     struct cluster cluster;
-    int epoll, listener, signals;
-    uint16_t port;
+    int epoll, signals;
+    struct ports ports;
+    struct listeners listeners;
+    struct routing routing;
     struct clients clients;
     size_t clients_max;
     bool is_serving;

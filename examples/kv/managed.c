@@ -16,16 +16,19 @@ bool managed_open(struct cluster *cluster, const struct henge_config *config, ch
     struct henge_topology_store store;
     struct henge_topology_options topology = {.size_bytes = sizeof(topology),
                                               .fetches_max = FETCHES_MAX};
-    const struct henge_replica_options options = {.size_bytes = sizeof(options),
-                                                  .storages = &storage,
-                                                  .topology = &topology,
-                                                  .context = cluster,
-                                                  .update = replicated_update,
-                                                  .key_bytes_max = RESP_VALUE_MAX,
-                                                  .value_bytes_max = RESP_VALUE_MAX,
-                                                  .stream_bytes_per_s = cluster->stream_bytes_per_s,
-                                                  .messenger = cluster->messenger,
-                                                  .message_event = take_message};
+    struct henge_replica_options options = {.size_bytes = sizeof(options),
+                                            .storages = &storage,
+                                            .topology = &topology,
+                                            .context = cluster,
+                                            .update = replicated_update,
+                                            .key_bytes_max = RESP_VALUE_MAX,
+                                            .value_bytes_max = RESP_VALUE_MAX,
+                                            .stream_bytes_per_s = cluster->stream_bytes_per_s,
+                                            .messenger = cluster->messenger,
+                                            .message_event = take_message};
+    if (cluster->store.slot_hash != NULL) {
+        routing_set_hash(&options);
+    }
     if (henge_topology_configure(config, &topology, &store, reason, HENGE_REASON_BYTES) !=
             HENGE_OK ||
         henge_replica_create(cluster->node, &options, &cluster->replica, reason,
@@ -41,7 +44,8 @@ uint64_t managed_turn(struct cluster *cluster, uint64_t now) {
     storage_poll(&cluster->storage);
     const enum henge_status status = henge_shard_poll(cluster->submitter.shard, now, &next_ns);
     if (status != HENGE_OK && status != HENGE_STOPPED) {
-        fprintf(stderr, "kv: %s\n", henge_replica_reason(cluster->replica));
+        const char *reason = henge_replica_reason(cluster->replica);
+        fprintf(stderr, "kv: %s%s\n", reason, routing_advice(reason));
         cluster->has_failed = true;
     }
     cluster->is_over |= status != HENGE_OK;

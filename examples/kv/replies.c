@@ -55,7 +55,10 @@ static void reply_write(struct reply *reply, const struct result *last) {
     struct buffer *text = &reply->text;
     /* A multi-key DEL that fails has changed something if any of its other parts has. */
     const bool is_in_doubt = reply->is_in_doubt || (reply->deletes && reply->sum > 0);
-    if (reply->outcome == UNAVAILABLE || reply->outcome == FULL) {
+    if (reply->outcome == UNAVAILABLE && !is_in_doubt && reply->queue->is_cluster_port) {
+        /* After this error, a cluster client refreshes its table and retries. */
+        resp_write_text(text, "-CLUSTERDOWN too few owners answered; nothing was changed");
+    } else if (reply->outcome == UNAVAILABLE || reply->outcome == FULL) {
         const enum outcome doubt = reply->outcome == FULL ? FULL_IN_DOUBT : IN_DOUBT;
         resp_write_text(text, errors[is_in_doubt ? doubt : reply->outcome]);
     } else if (reply->outcome != SUCCEEDED) {

@@ -141,6 +141,10 @@ void resp_write_value(struct buffer *out, const void *bytes, size_t size) {
     buffer_append(out, "\r\n", 2);
 }
 
+void resp_write_string(struct buffer *out, const char *text) {
+    resp_write_value(out, text, strlen(text));
+}
+
 void resp_write_null(struct buffer *out, bool is_resp3) {
     resp_write_text(out, is_resp3 ? "_" : "$-1");
 }

@@ -1,5 +1,6 @@
 #include "examples/kv/server.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -58,6 +59,18 @@ bool server_sigterm_drains(void) {
     return drains;
 }
 
+void server_cluster_port(struct ports *ports) {
+    const char *text = getenv("KV_CLUSTER_PORT");
+    char *end = "";
+    ports->has_cluster = text != NULL && *text != '\0';
+    const unsigned long port = ports->has_cluster ? strtoul(text, &end, 10) : 0;
+    if (*end != '\0' || port > UINT16_MAX) {
+        fprintf(stderr, "kv: KV_CLUSTER_PORT must be a number from 0 to 65535\n");
+        _exit(2);
+    }
+    ports->cluster = (uint16_t)port;
+}
+
 /* --- The process --- */
 int server_take_over_signals(void) {
     sigset_t signals;
@@ -76,8 +89,12 @@ void server_announce_node(struct henge_node *node) {
     fflush(stdout);
 }
 
-void server_announce_port(uint16_t port) {
-    printf("pid %d port %u\n", (int)getpid(), port);
+void server_announce_ports(const struct ports *ports) {
+    printf("pid %d port %u", (int)getpid(), ports->plain);
+    if (ports->has_cluster) {
+        printf(" cluster-port %u", ports->cluster);
+    }
+    putchar('\n');
     fflush(stdout);
 }
 
@@ -87,7 +104,7 @@ static bool enable(int fd, int option) {
     return setsockopt(fd, SOL_SOCKET, option, &yes, sizeof(yes)) == 0;
 }
 
-int server_listen(const struct henge_config *config, uint16_t *port, enum listener_kind kind) {
+static int listen_on(const struct henge_config *config, uint16_t *port, enum listener_kind kind) {
     struct henge_address address;
     struct sockaddr_storage name;
     if (henge_config_address(config, *port, &address) != HENGE_OK) {
@@ -107,21 +124,44 @@ int server_listen(const struct henge_config *config, uint16_t *port, enum listen
     return fd;
 }
 
+bool server_listen(struct henge_config *config, struct ports *ports, enum listener_kind kind,
+                   struct listeners *listeners_out, char *reason) {
+    *listeners_out = (struct listeners){listen_on(config, &ports->plain, kind), -1};
+    if (listeners_out->plain < 0 ||
+        (ports->has_cluster &&
+         (listeners_out->cluster = listen_on(config, &ports->cluster, kind)) < 0)) {
+        snprintf(reason, HENGE_REASON_BYTES, "cannot listen on %.100s, port %d: %s", config->bind,
+                 listeners_out->plain < 0 ? ports->plain : ports->cluster, strerror(errno));
+        return false;
+    }
+    return !ports->has_cluster || routing_configure(config, ports->plain, ports->cluster, reason);
+}
+
 bool server_watch(int epoll, int fd, uint32_t epoll_events) {
     struct epoll_event event = {.events = epoll_events, .data.fd = fd};
     return fd >= 0 && fd < DESCRIPTORS_MAX && epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event) == 0;
 }
 
-void server_accept(int epoll, int listener, struct clients *clients, size_t clients_max) {
+bool server_watch_listeners(int epoll, const struct listeners *listeners) {
+    return server_watch(epoll, listeners->plain, EPOLLIN) &&
+           (listeners->cluster < 0 || server_watch(epoll, listeners->cluster, EPOLLIN));
+}
+
+bool server_accept(int epoll, const struct listeners *listeners, int listener,
+                   struct clients *clients, size_t clients_max) {
     static const char refusal[] = "-ERR max number of clients reached\r\n";
+    if (listener != listeners->plain && listener != listeners->cluster) {
+        return false;
+    }
     const int fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd >= 0 && clients_total() < clients_max &&
         server_watch(epoll, fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET)) {
-        client_open(clients, fd);
+        client_open(clients, fd, listener == listeners->cluster);
     } else if (fd >= 0) {
         (void)send(fd, refusal, sizeof(refusal) - 1, MSG_NOSIGNAL);
         close(fd);
     }
+    return true;
 }
 
 /* --- Commands that describe the member --- */
@@ -144,11 +184,13 @@ void server_describe(const struct server_info *info, const struct henge_replica 
     buffer_append(text, section, (size_t)size);
 }
 
-void server_name_primary(struct henge_reader *reader, struct slice key, struct buffer *name) {
+void server_name_primary(struct henge_reader *reader, bool uses_slots, struct slice key,
+                         struct buffer *name) {
     const struct henge_view *view;
     struct henge_member member;
+    const uint64_t hash = (uses_slots ? slot_hash : henge_ring_hash)(key.bytes, key.size);
     henge_reader_begin(reader, &view);
-    const uint32_t slot = henge_view_primary(view, henge_ring_hash(key.bytes, key.size), NULL);
+    const uint32_t slot = henge_view_primary(view, hash, NULL);
     if (henge_members_by_slot(view, slot, &member) == HENGE_OK) {
         buffer_append(name, member.name, strlen(member.name));
     }

@@ -1,8 +1,6 @@
 /* session.c - the commands that client libraries send to set up a connection. */
 #include "examples/kv/frontend.h"
 
-#include <string.h>
-
 enum { NAME_BYTES_MAX = 1024 };
 
 static const char bad_name[] =
@@ -26,27 +24,24 @@ static bool set_name(struct session *session, struct slice name) {
     return true;
 }
 
-static void write_string(struct buffer *out, const char *text) {
-    resp_write_value(out, text, strlen(text));
-}
-
 static void write_properties(struct session *session) {
+    const char *mode = session->replies.is_cluster_port ? "cluster" : "standalone";
     const char *const strings[][2] = {{"server", "kv"},
                                       {"version", session->clients->engine.version},
-                                      {"mode", "standalone"}, /* any process accepts any key */
+                                      {"mode", mode},
                                       {"role", "master"}};
     const size_t count = sizeof(strings) / sizeof(strings[0]);
     struct buffer *out = replies_now(&session->replies);
     resp_write_map(out, count + 3, session->replies.is_resp3);
     for (size_t i = 0; i < count; i++) {
-        write_string(out, strings[i][0]);
-        write_string(out, strings[i][1]);
+        resp_write_string(out, strings[i][0]);
+        resp_write_string(out, strings[i][1]);
     }
-    write_string(out, "proto");
+    resp_write_string(out, "proto");
     resp_write_number(out, ':', session->replies.is_resp3 ? 3 : 2);
-    write_string(out, "id");
+    resp_write_string(out, "id");
     resp_write_number(out, ':', session->id);
-    write_string(out, "modules");
+    resp_write_string(out, "modules");
     resp_write_number(out, '*', 0);
 }
 

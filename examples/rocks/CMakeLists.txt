@@ -5,8 +5,8 @@ if(NOT ROCKSDB_FOUND)
     return()
 endif()
 
-set(front_end admin.c buffer.c client.c commands.c drain.c replicated.c replies.c resp.c
-    server.c session.c)
+set(front_end admin.c buffer.c client.c commands.c drain.c layout.c replicated.c replies.c
+    resp.c routing.c server.c session.c slots.c)
 list(TRANSFORM front_end PREPEND ../kv/)
 add_executable(example_rocks engine.c helper.c rocks.c storage.c worker.c ${front_end})
 set_target_properties(example_rocks PROPERTIES

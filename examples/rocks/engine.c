@@ -69,7 +69,7 @@ static void describe(void *self, struct buffer *text) {
 
 static void name_primary(void *self, struct slice key, struct buffer *name) {
     const struct worker *worker = self;
-    server_name_primary(worker->reader, key, name);
+    server_name_primary(worker->reader, worker->member->ports.has_cluster, key, name);
 }
 
 static struct henge_replica *replica_of(const struct worker *worker) {

@@ -6,9 +6,7 @@
 
 #include "examples/rocks/storage.h"
 
-#include <errno.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -46,6 +44,7 @@ static bool configure(struct member *member, struct henge_config *config, char *
     member->shards = (uint32_t)server_setting("KV_SHARDS", 1, HENGE_SHARDS_MAX);
     member->timeout_ms = server_timeout_ms();
     member->sigterm_drains = server_sigterm_drains();
+    server_cluster_port(&member->ports);
     if (!server_configure(config, reason)) {
         return false;
     }
@@ -58,18 +57,16 @@ static bool configure(struct member *member, struct henge_config *config, char *
     return true;
 }
 
-/* Gives each worker its own listener on the same port. The kernel spreads the connections. */
-static bool create_workers(struct member *member, const struct henge_config *config, char *reason) {
+/* Gives each worker its own listeners on the same ports. The kernel spreads the connections. */
+static bool create_workers(struct member *member, struct henge_config *config, char *reason) {
     for (uint32_t i = 0; i < member->shards; i++) {
         struct worker *worker = member->workers[i] = allocate(sizeof(*worker));
         worker->member = member;
         worker->clients.engine = engine_of(worker);
         worker->epoll = epoll_create1(EPOLL_CLOEXEC);
-        worker->listener =
-            server_listen(config, &member->port, i == 0 ? FIRST_LISTENER : FURTHER_LISTENER);
-        if (worker->listener < 0) {
-            snprintf(reason, HENGE_REASON_BYTES, "cannot listen on port %u: %s", member->port,
-                     strerror(errno));
+        worker->clients.routing = member->ports.has_cluster ? &worker->routing : NULL;
+        if (!server_listen(config, &member->ports, i == 0 ? FIRST_LISTENER : FURTHER_LISTENER,
+                           &worker->listeners, reason)) {
             return false;
         }
     }
@@ -96,14 +93,17 @@ static bool open_replica(struct member *member, const struct henge_config *confi
     struct henge_topology_store store;
     struct henge_topology_options topology = {.size_bytes = sizeof(topology),
                                               .fetches_max = FETCHES_MAX};
-    const struct henge_replica_options options = {.size_bytes = sizeof(options),
-                                                  .storages = member->storages,
-                                                  .shards = member->shards,
-                                                  .topology = &topology,
-                                                  .update = replicated_update,
-                                                  .key_bytes_max = RESP_VALUE_MAX,
-                                                  .value_bytes_max = RESP_VALUE_MAX,
-                                                  .stream_bytes_per_s = server_stream_rate()};
+    struct henge_replica_options options = {.size_bytes = sizeof(options),
+                                            .storages = member->storages,
+                                            .shards = member->shards,
+                                            .topology = &topology,
+                                            .update = replicated_update,
+                                            .key_bytes_max = RESP_VALUE_MAX,
+                                            .value_bytes_max = RESP_VALUE_MAX,
+                                            .stream_bytes_per_s = server_stream_rate()};
+    if (member->ports.has_cluster) {
+        routing_set_hash(&options);
+    }
     /* If no seed responds in time, the node logs that and keeps retrying. */
     const enum henge_status status =
         henge_open(config, &runtime, JOIN_MS, &member->node, reason, HENGE_REASON_BYTES);
@@ -125,7 +125,9 @@ static bool start_workers(struct member *member, char *reason) {
     for (uint32_t i = 0; is_ok && i < member->shards; i++) {
         struct worker *worker = member->workers[i];
         worker->submitter.shard = henge_replica_shard(member->replica, i);
-        is_ok = henge_reader_create(member->node, "rocks", &worker->reader) == HENGE_OK &&
+        is_ok = henge_reader_create(member->node, "rocks", &worker->reader) == HENGE_OK;
+        worker->routing.reader = worker->reader;
+        is_ok = is_ok &&
                 server_watch(worker->epoll, henge_shard_fd(worker->submitter.shard), EPOLLIN) &&
                 (i == 0 || pthread_create(&worker->thread, NULL, run_thread, worker) == 0);
     }
@@ -150,7 +152,7 @@ int main(int argc, char **argv) {
     struct henge_config config;
     char reason[HENGE_REASON_BYTES] = "see the log for details";
     size_t members; /* only kv's gossip mode needs it */
-    if (!server_parse_arguments(argc, argv, &member.port, &members)) {
+    if (!server_parse_arguments(argc, argv, &member.ports.plain, &members)) {
         fprintf(stderr, "usage: HENGE_NAME=rocks-1 HENGE_INSECURE=yes HENGE_DATA_DIR=DIRECTORY "
                         "HENGE_TOPOLOGY_STORE=URL rocks PORT\n");
         return 2;
@@ -160,7 +162,7 @@ int main(int argc, char **argv) {
         !open_storages(&member, &config, reason) || !open_replica(&member, &config, reason) ||
         !start_workers(&member, reason)) {
         if (reason[0] != '\0') {
-            fprintf(stderr, "rocks: cannot start: %s\n", reason);
+            fprintf(stderr, "rocks: cannot start: %s%s\n", reason, routing_advice(reason));
         }
         _exit(1);
     }
@@ -169,7 +171,8 @@ int main(int argc, char **argv) {
     const enum henge_status status = worker_run(member.workers[0]);
     const bool has_failed = status != HENGE_OK && status != HENGE_STOPPED;
     if (has_failed) {
-        fprintf(stderr, "rocks: %s\n", henge_replica_reason(member.replica));
+        const char *cause = henge_replica_reason(member.replica);
+        fprintf(stderr, "rocks: %s%s\n", cause, routing_advice(cause));
     }
     if (status != HENGE_OK) {
         join_workers(&member);

@@ -16,7 +16,9 @@ struct worker {
     pthread_t thread;
     struct submitter submitter;
     struct henge_reader *reader;
-    int epoll, listener;
+    int epoll;
+    struct listeners listeners;
+    struct routing routing;
     bool is_serving;
     struct clients clients;
 };
@@ -30,7 +32,7 @@ struct member {
     uint32_t shards;
     uint32_t timeout_ms; /* of a command */
     size_t clients_max;  /* of all workers together */
-    uint16_t port;
+    struct ports ports;
     /* Only for worker 0: */
     int signals;
     struct server_admin admin;

@@ -40,9 +40,9 @@ static void serve_if_ready(struct worker *worker) {
     henge_reader_begin(worker->reader, &view);
     const bool has_topology = henge_view_epoch(view) > 0;
     henge_reader_end(worker->reader);
-    worker->is_serving = has_topology && server_watch(worker->epoll, worker->listener, EPOLLIN);
+    worker->is_serving = has_topology && server_watch_listeners(worker->epoll, &worker->listeners);
     if (worker->is_serving && worker == worker->member->workers[0]) {
-        server_announce_port(worker->member->port);
+        server_announce_ports(&worker->member->ports);
         admin_note_serving(&worker->member->admin);
     }
 }
@@ -54,9 +54,9 @@ static bool dispatch(struct worker *worker, const struct epoll_event *event) {
     if (fd == member->signals) {
         return take_signal(member);
     }
-    if (fd == worker->listener) {
-        server_accept(worker->epoll, fd, &worker->clients, member->clients_max);
-    } else if (worker->clients.by_fd[fd] != NULL) {
+    if (!server_accept(worker->epoll, &worker->listeners, fd, &worker->clients,
+                       member->clients_max) &&
+        worker->clients.by_fd[fd] != NULL) {
         client_ready(worker->clients.by_fd[fd],
                      (event->events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0);
     } /* otherwise it is the shard, which is polled in every iteration */

@@ -127,6 +127,18 @@ struct henge_replica_options {
      * (topology.lease_ms), which is CLOCK_BOOTTIME by default. It must never go back, and must keep
      * running while the process or the machine is paused. Called on every shard's thread. */
     uint64_t (*lease_clock_ns)(void *context);
+
+    /* Optional. Replaces henge_ring_hash, for example to give related keys the same owners. The top
+     * bits select the partition and the low 32 bits the shard, so both must be spread evenly, and
+     * few keys may share a whole hash. Called on every shard's thread.
+     *
+     * A topology that is initialized by such members has partitions, and records `hash_id`. From
+     * then on, a member with another ID, or without one, fails with HENGE_CONFLICT. */
+    uint64_t (*hash)(const void *key, size_t key_bytes);
+    uint32_t hash_id; /* with `hash`: any number but 0 that identifies the function */
+    /* With `hash`: a power of two, 2^k, that limits the number of partitions, so that hashes with
+     * the same top k bits always have the same owners. It is recorded too. */
+    uint32_t partitions_max;
 };
 
 /* Creates the replica, its shards and its topology. Each shard uses one messenger and two readers.
@@ -134,7 +146,7 @@ struct henge_replica_options {
  *
  *   HENGE_INVALID   An option is out of range, or a storage lacks a callback.
  *   HENGE_CONFLICT  The storages do not belong together or with data_dir, one is an old copy, or
- *                   the number of shards has changed. Nothing was modified.
+ *                   the number of shards or the key hash has changed. Nothing was modified.
  *
  * Also fails like henge_topology_create and henge_messenger_create. [may block, for the disk] */
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
@@ -176,7 +188,7 @@ HENGE_PUBLIC void henge_replica_repair(struct henge_replica *replica);
 /* Returns NULL if the index is out of range. Any thread. [wait-free] */
 HENGE_PUBLIC struct henge_shard *henge_replica_shard(struct henge_replica *replica, uint32_t index);
 
-/* Returns the index of the shard that stores a hash (henge_ring_hash of the key) on a member with
+/* Returns the index of the shard that stores a key's hash (see options.hash) on a member with
  * this many shards. Any shard accepts any key, but this one saves a hop if its member is the key's
  * primary. Any thread. [wait-free] */
 HENGE_PUBLIC uint32_t henge_shard_of(uint64_t hash, uint32_t shards);
@@ -195,7 +207,7 @@ HENGE_PUBLIC int henge_shard_fd(const struct henge_shard *shard);
  *   HENGE_STOPPED   After henge_replica_stop or a drain, or because the node has stopped.
  *   HENGE_CONFLICT  The member has to be refilled, but its storage has records from before it was
  *                   replaced or restored. They are left untouched. Or another process has taken
- *                   the node's name (henge/node.h).
+ *                   the node's name (henge/node.h), or the topology has another key hash.
  *   HENGE_SYSTEM    A storage could not save its state.
  *
  * [non-blocking, except for the callbacks and shard 0's syncs] */

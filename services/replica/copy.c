@@ -194,7 +194,7 @@ static void pulled(struct henge_shard *shard, void *owner, const struct answer *
         copy->pull_keys_bytes = time_later(answer->next + answer->next / 4, PULL_KEYS_BYTES_MIN);
     }
     while (batch != NULL && wire_get_record(&reader, &record)) {
-        record.hash = key_hash(&record);
+        record.hash = key_hash(shard, &record);
         if (is_in_page(copy, record.hash) && !commit_add(shard, batch, &record)) {
             batch = NULL;
         }
@@ -260,7 +260,7 @@ static void compared(struct henge_shard *shard, void *owner, const struct answer
                  answer->next <= copy->page.last;
     copy->page.last = answer->next;
     while (is_ok && wire_get_record(&reader, &record)) {
-        record.hash = key_hash(&record);
+        record.hash = key_hash(shard, &record);
         if (is_in_page(copy, record.hash) && !has_version(&local, &record) &&
             !(record.is_deleted && MUTANT(TOMBSTONES_NOT_COPIED))) {
             is_ok = wire_put_record(&shard->blocks, &copy->lacking, &record);

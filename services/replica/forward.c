@@ -262,7 +262,7 @@ static void enqueue(struct henge_shard *shard, const struct request *request, ui
 void forward_receive(struct henge_shard *shard, const struct request *request, uint64_t id) {
     struct henge_record first;
     const uint32_t count = count_operations(request, &first);
-    const uint64_t hash = count > 0 ? key_hash(&first) : 0;
+    const uint64_t hash = count > 0 ? key_hash(shard, &first) : 0;
     const size_t bytes = 2 * (request->body_bytes + count * sizeof(struct operation));
     struct origin *origin = NULL;
     shard->forwarded_ns = shard->now_ns;

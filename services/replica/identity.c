@@ -190,6 +190,10 @@ bool identity_step(struct henge_replica *replica) {
     const struct topology_disk disk = topology_disk_of(replica->member.topology);
     struct member_state *member = &replica->member;
     const uint32_t shards = replica->options.shards;
+    char reason[HENGE_REASON_BYTES];
+    if (replica_status(replica) == HENGE_OK && topology_has_other_hash(member->topology, reason)) {
+        fail(replica, HENGE_CONFLICT, reason);
+    }
     if (!take_result(replica)) {
         return false;
     }

@@ -2,6 +2,7 @@
 #include "base/caller_struct.h"
 #include "core/runtime/runtime_internal.h"
 #include "io/transport/descriptor_set.h"
+#include "ring/partitions.h"
 #include "services/replica/background.h"
 #include <stdio.h>
 #include <unistd.h>
@@ -38,6 +39,16 @@ static enum henge_status options_complete(struct henge_replica_options *options,
     if (options->key_bytes_max > KEY_BYTES_LIMIT || options->value_bytes_max > VALUE_BYTES_LIMIT) {
         return fail(HENGE_INVALID, "keys are limited to 16 MiB, and values to 64 MiB", reason);
     }
+    if ((options->hash != NULL) != (options->hash_id != 0) ||
+        (options->hash == NULL && options->partitions_max != 0)) {
+        return fail(HENGE_INVALID,
+                    "hash needs a hash_id, and hash_id and partitions_max need a hash", reason);
+    }
+    if ((options->partitions_max & (options->partitions_max - 1)) != 0 ||
+        options->partitions_max == 1 || options->partitions_max > PARTITIONS_MAX) {
+        return fail(HENGE_INVALID, "partitions_max must be a power of two from 2 to 65536", reason);
+    }
+    options->hash = options->hash != NULL ? options->hash : henge_ring_hash;
     if ((options->messenger != NULL) != (options->message_event != NULL) ||
         (options->messenger != NULL && options->shards > 1)) {
         return fail(HENGE_INVALID, "a shared messenger needs message_event, and a single shard",
@@ -93,8 +104,9 @@ static enum henge_status replica_open(struct henge_replica *replica,
         status = identity_check(replica, topology, reason);
     }
     if (status == HENGE_OK) {
-        status = henge_topology_create(replica->node, topology, &member->topology, reason,
-                                       HENGE_REASON_BYTES);
+        const struct key_hash hash = {replica->options.hash_id, replica->options.partitions_max};
+        status = topology_create_with_hash(replica->node, topology, hash, &member->topology, reason,
+                                           HENGE_REASON_BYTES);
         topology->store = NULL;
     }
     if (status == HENGE_OK) {

@@ -107,7 +107,7 @@ void serve_received(struct henge_shard *shard, uint32_t sender, const struct req
         respond_with(shard, respondent, ANSWER_REJECTED);
         return;
     }
-    const uint64_t hash = key_hash(&record);
+    const uint64_t hash = key_hash(shard, &record);
     struct peer_link *primary = link_for(shard, sender, hash);
     if (primary != NULL) {
         primary->served_ns = shard->now_ns;

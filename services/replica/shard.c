@@ -352,8 +352,8 @@ enum henge_status henge_shard_submit(struct henge_shard *shard,
     if (shard->queues.operations < OPERATIONS_MAX &&
         blocks_admit(&shard->blocks, SHARE_OPERATIONS,
                      operation.key_bytes + operation.value_bytes)) {
-        added = queue_add(shard, henge_ring_hash(operation.key, operation.key_bytes), &operation,
-                          deadline_ns - time_earlier(timeout_ns / 8, CUTOFF_MARGIN_NS));
+        added = queue_add(shard, replica->options.hash(operation.key, operation.key_bytes),
+                          &operation, deadline_ns - time_earlier(timeout_ns / 8, CUTOFF_MARGIN_NS));
     }
     if (added == NULL) {
         COUNT(shard, operations_rejected, 1);

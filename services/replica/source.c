@@ -136,7 +136,7 @@ static void get_next(struct henge_shard *shard, struct serving *serving) {
                !wire_get_record(&serving->unread, &key)) {
         finish(shard, serving, ANSWER_DONE, taken);
     } else {
-        key.hash = key_hash(&key);
+        key.hash = key_hash(shard, &key);
         if (storage_get(shard, &key, shard->epoch, got, serving) == NULL) {
             finish(shard, serving, ANSWER_REJECTED, 0);
         }

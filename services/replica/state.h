@@ -313,8 +313,9 @@ static inline enum henge_status replica_status(const struct henge_replica *repli
     return (enum henge_status)atomic_load_explicit(&replica->status, memory_order_acquire);
 }
 
-static inline uint64_t key_hash(const struct henge_record *record) {
-    return henge_ring_hash(record->key, record->key_bytes);
+static inline uint64_t key_hash(const struct henge_shard *shard,
+                                const struct henge_record *record) {
+    return shard->replica->options.hash(record->key, record->key_bytes);
 }
 
 static inline bool shard_has(const struct henge_shard *shard, uint64_t hash) {

@@ -183,7 +183,7 @@ static void probe_ended(struct henge_shard *shard, struct henge_storage_call *ca
 static void probe(struct henge_shard *shard, struct task *task) {
     struct henge_record key = {.key = shard->storage.unreadable.bytes,
                                .key_bytes = shard->storage.unreadable.size};
-    key.hash = key_hash(&key);
+    key.hash = key_hash(shard, &key);
     if (storage_get(shard, &key, 0, probe_ended, shard) == NULL) {
         task_schedule(shard, task, shard->now_ns + PROBE_NS);
     }

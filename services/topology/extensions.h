@@ -8,6 +8,23 @@
 /* The value is "SHARDS SERVICE": their number, and the messenger service of the first one. */
 #define REPLICA_METADATA_KEY "henge.replica"
 
+/* The value is "ID PARTITIONS_MAX". A member that uses henge_ring_hash has no such pair. */
+#define KEY_HASH_METADATA_KEY "henge.hash"
+
+struct key_hash {
+    uint32_t id, partitions_max; /* as in struct henge_replica_options */
+};
+
+/* henge_topology_create, for a member that hashes its keys this way. */
+enum henge_status topology_create_with_hash(struct henge_node *node,
+                                            const struct henge_topology_options *options,
+                                            struct key_hash hash,
+                                            struct henge_topology **topology_out, char *reason_out,
+                                            size_t reason_bytes);
+/* Returns true, with an explanation, if the last poll found a record with another key hash. */
+bool topology_has_other_hash(const struct henge_topology *topology,
+                             char reason_out[HENGE_REASON_BYTES]);
+
 struct topology_disk {
     uint64_t disk_id, refill_epoch; /* as in the status */
 };

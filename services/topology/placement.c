@@ -2,8 +2,9 @@
  * where it has stored them. Quorums would find them absent, and DELETE would remove them.
  *
  * The record has every input of ownership except the ring salt, and the coordinator checks the
- * first epoch against the members' data (coordinator/conversion.c). That leaves two cases:
+ * first epoch against the members' data (coordinator/conversion.c). That leaves three cases:
  *
+ * - The application hashes its keys with another function than the record names.
  * - The salt has changed. The cluster's ID shows that (coordinator/salt_tag.h). If 0.2.0 chose the
  *   ID, NAME.salt has a hash of the first salt with which this release was recorded as a member.
  * - A coordinator of 0.2.0 has converted the cluster with the wrong number of replicas. */
@@ -66,6 +67,47 @@ static void pin_write(struct henge_topology *topology) {
                  salt_hash(cluster_id, topology->node->config.ring_salt), placement->assumed_epoch);
     placement->is_pinned = data_file_write(&file, text, (size_t)size) == HENGE_OK;
     placement->pin_ns = topology->now_ns + PIN_RETRY_NS;
+}
+
+/* --- The key hash --- */
+
+static bool hash_contradicts(struct henge_topology *topology,
+                             const struct topology_record *record) {
+    struct placement *placement = &topology->placement;
+    placement->record_hash_id = record->hash_id;
+    placement->has_other_hash =
+        record->hash_id != placement->hash.id && !topology->options.has_no_data;
+    return placement->has_other_hash;
+}
+
+bool topology_has_other_hash(const struct henge_topology *topology,
+                             char reason_out[HENGE_REASON_BYTES]) {
+    const struct placement *placement = &topology->placement;
+    if (placement->has_other_hash) {
+        (void)snprintf(reason_out, HENGE_REASON_BYTES,
+                       "the cluster places keys by key hash %u, but this member uses key hash %u "
+                       "(0 is the default), under which it would not find them. Configure it like "
+                       "the other members",
+                       placement->record_hash_id, placement->hash.id);
+    }
+    return placement->has_other_hash;
+}
+
+/* Also removes the pair that an earlier topology of this node may have left. */
+enum henge_status placement_advertise_hash(struct henge_topology *topology) {
+    const struct key_hash hash = topology->placement.hash;
+    struct henge_member self;
+    char text[24];
+    view_enter(topology);
+    const bool has_pair =
+        henge_members_by_slot(topology->view, henge_view_self(topology->view), &self) == HENGE_OK &&
+        henge_member_metadata_get(&self, KEY_HASH_METADATA_KEY) != NULL;
+    view_leave(topology);
+    (void)snprintf(text, sizeof(text), "%u %u", hash.id, hash.partitions_max);
+    return hash.id == 0 && !has_pair
+               ? HENGE_OK
+               : henge_node_set_metadata(topology->node, KEY_HASH_METADATA_KEY,
+                                         hash.id != 0 ? text : NULL);
 }
 
 /* --- The salt --- */
@@ -152,6 +194,10 @@ enum henge_status placement_open(struct henge_topology *topology,
     if (saved == NULL) {
         return saved_digest_read(topology);
     }
+    if (hash_contradicts(topology, saved)) {
+        (void)topology_has_other_hash(topology, reason);
+        return HENGE_CONFLICT;
+    }
     if (MUTANT(SALT_UNCHECKED)) {
         return HENGE_OK;
     }
@@ -216,7 +262,9 @@ bool placement_step(struct henge_topology *topology) {
         placement->has_other_salt =
             salt_tag_contradicts(record->cluster_id, topology->node->config.ring_salt) &&
             !MUTANT(SALT_UNCHECKED);
-        placement->other_replicas = placement->has_other_salt ? 0 : other_replicas(topology);
+        placement->other_replicas = hash_contradicts(topology, record) || placement->has_other_salt
+                                        ? 0
+                                        : other_replicas(topology);
     }
     if (placement->has_other_salt) {
         salt_explain(!salt_tag_contradicts(record->cluster_id, NO_SALT), text);
@@ -226,7 +274,7 @@ bool placement_step(struct henge_topology *topology) {
                        "member serves and deletes nothing. Stop all members, delete the record "
                        "from the topology store, and convert again with topology.replicas = %u",
                        record->replicas, placement->other_replicas, placement->other_replicas);
-    } else {
+    } else if (!topology_has_other_hash(topology, text)) {
         pin_write(topology);
         return true;
     }

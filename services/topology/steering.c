@@ -30,6 +30,7 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
         .role = member.role,
         .report = henge_member_metadata_get(&member, TOPOLOGY_REPORT_KEY),
         .faults = henge_member_metadata_get(&member, FAULT_REPORT_KEY),
+        .hash = henge_member_metadata_get(&member, KEY_HASH_METADATA_KEY),
         .choices = member.choices,
         .choices_bytes = (uint8_t)member.choices_bytes,
         .vnodes = (uint16_t)member.vnodes,

@@ -111,6 +111,9 @@ static enum henge_status member_open(struct henge_topology *topology, char *reas
             identity_vet(topology);
         }
         view_leave(topology);
+        status = placement_advertise_hash(topology);
+    }
+    if (status == HENGE_OK) {
         status = report_publish(topology);
     }
     return status != HENGE_FULL || reason[0] != '\0'
@@ -135,9 +138,18 @@ static enum henge_status attach(struct henge_topology *topology, char *reason) {
 }
 
 enum henge_status henge_topology_create(struct henge_node *node,
-                                        const struct henge_topology_options *given,
+                                        const struct henge_topology_options *options,
                                         struct henge_topology **topology_out, char *reason_out,
                                         size_t reason_bytes) {
+    return topology_create_with_hash(node, options, (struct key_hash){0}, topology_out, reason_out,
+                                     reason_bytes);
+}
+
+enum henge_status topology_create_with_hash(struct henge_node *node,
+                                            const struct henge_topology_options *given,
+                                            struct key_hash hash,
+                                            struct henge_topology **topology_out, char *reason_out,
+                                            size_t reason_bytes) {
     char reason[HENGE_REASON_BYTES] = "";
     struct henge_topology_options options;
     struct henge_topology_store store;
@@ -154,6 +166,7 @@ enum henge_status henge_topology_create(struct henge_node *node,
             *topology = (struct henge_topology){.node = node,
                                                 .options = options,
                                                 .fd = -1,
+                                                .placement = {.hash = hash},
                                                 .readiness = {.directory_fd = -1},
                                                 .steering = {.store = store, .census_fd = -1}};
             memory_init(&topology->memory, &first.allocator);

@@ -43,6 +43,7 @@
 #include "ring/fault_report.h"
 #include "services/topology/advice.h"
 #include "services/topology/coordinator/interface.h"
+#include "services/topology/extensions.h"
 #include "services/topology/member_file.h"
 #include "services/transfers/ranges.h"
 #include <string.h>
@@ -81,7 +82,9 @@ struct placement {
     uint64_t assumed_epoch;
     uint64_t pin_ns;
     bool is_pinned, is_checked;
-    bool has_other_salt;
+    bool has_other_salt, has_other_hash;
+    struct key_hash hash;    /* this member's */
+    uint32_t record_hash_id; /* if has_other_hash */
     uint32_t other_replicas; /* the number that the data has, if the record has another */
     struct log_pace log;
 };
@@ -393,13 +396,15 @@ enum henge_status placement_open(struct henge_topology *topology,
                                  char reason[HENGE_REASON_BYTES]);
 /* Finds the digest of a member's transfers. Returns false if it has none. */
 bool placement_marker_digest(const struct henge_member *member, uint32_t *digest_out);
+/* Call it before the first report, so that no coordinator sees one without the other. */
+enum henge_status placement_advertise_hash(struct henge_topology *topology);
 /* In gossip mode: describes this member's data in the report. */
 void placement_describe(struct henge_topology *topology);
 /* Returns false if this member must not use the record. */
 bool placement_step(struct henge_topology *topology);
 
 static inline bool placement_is_wrong(const struct placement *placement) {
-    return placement->has_other_salt || placement->other_replicas != 0;
+    return placement->has_other_salt || placement->has_other_hash || placement->other_replicas != 0;
 }
 
 /* readiness.c */

@@ -199,7 +199,12 @@ enum henge_status assignment_convert(struct draft *draft) {
     for (uint32_t i = 0; i < record->members_count; i++) {
         record->members[i].table_id = (uint16_t)i;
     }
-    record->partitions_max = survey->cluster->partitions_max;
+    /* The limit of a key hash applies in addition to this member's. */
+    const uint32_t limit = survey->cluster->partitions_max;
+    if (record->hash_id == 0 || record->partitions_max == 0 ||
+        (limit != 0 && limit < record->partitions_max)) {
+        record->partitions_max = limit;
+    }
     record->is_partitioned = draft->has_moved = true;
     draft_note(draft, "partition", NULL);
     return HENGE_OK;

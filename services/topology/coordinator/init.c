@@ -5,6 +5,8 @@
 #include "services/topology/coordinator/salt_tag.h"
 #include "services/topology/coordinator/transitions.h"
 #include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
 
 static enum henge_status check_peers(const struct draft *draft) {
     const struct survey *survey = draft->situation->survey;
@@ -115,6 +117,31 @@ static enum henge_status check_nothing_moves(const struct draft *draft) {
     return status;
 }
 
+/* The record names the key hash of the owners that store data, which must all have the same. */
+static enum henge_status record_hash(struct draft *draft) {
+    struct topology_record *record = &draft->record;
+    const char *first = NULL, *agreed = "";
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct peer *peer = survey_find(draft->situation->survey, record->members[i].name);
+        const char *hash = peer->gossip.hash != NULL ? peer->gossip.hash : "";
+        if (record->members[i].weight == 0 || peer->report.has_no_data) {
+            continue;
+        }
+        if (first != NULL && strcmp(hash, agreed) != 0) {
+            draft->situation->needs_operator = true;
+            return draft_refuse(draft, HENGE_REFUSED,
+                                "%s and %s use different key hashes; configure them alike", first,
+                                peer->gossip.name);
+        }
+        first = peer->gossip.name;
+        agreed = hash;
+    }
+    char *end;
+    record->hash_id = (uint32_t)strtoul(agreed, &end, 10);
+    record->partitions_max = (uint32_t)strtoul(end, NULL, 10);
+    return HENGE_OK;
+}
+
 /* An owner may have stored keys in gossip mode, and nothing proves that it has not. So the first
  * epoch keeps the ring and starts a conversion, unless no owner stores data at all. */
 static enum henge_status start_partitions(struct draft *draft) {
@@ -154,7 +181,10 @@ enum henge_status init_compose(struct draft *draft, uint64_t cluster_id, uint32_
         status = follow_installed(draft);
     }
     status = status == HENGE_OK ? check_nothing_moves(draft) : status;
-    if (status == HENGE_OK && cluster->placement == HENGE_PLACEMENT_PARTITIONS) {
+    status = status == HENGE_OK ? record_hash(draft) : status;
+    /* Only a record with partitions has a key hash, so older members cannot overlook it. */
+    if (status == HENGE_OK &&
+        (cluster->placement == HENGE_PLACEMENT_PARTITIONS || draft->record.hash_id != 0)) {
         status = start_partitions(draft);
     }
     for (uint32_t i = 0; status == HENGE_OK && i < draft->record.members_count; i++) {

@@ -22,6 +22,7 @@ struct coordinator_peer {
     const char *name, *zone, *region, *role;
     const char *report; /* the value of TOPOLOGY_REPORT_KEY, or NULL */
     const char *faults; /* the value of FAULT_REPORT_KEY, or NULL */
+    const char *hash;   /* the value of KEY_HASH_METADATA_KEY, or NULL */
     const uint8_t *choices;
     uint8_t choices_bytes;
     uint16_t vnodes;

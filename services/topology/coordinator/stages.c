@@ -88,6 +88,11 @@ enum henge_status stages_abort(struct draft *draft) {
     if (record->change_epoch == 0) {
         return draft_refuse(draft, HENGE_REFUSED, "there is no change in progress to abort");
     }
+    if (topology_record_is_converting(record) && record->hash_id != 0) {
+        return draft_refuse(draft, HENGE_REFUSED,
+                            "the conversion cannot be aborted, because the application's key hash "
+                            "needs partitions; keep the members running until it completes");
+    }
     /* An automatic change must not restart. asked_weight prevents that for drains and weights, an
      * exclusion for joins, and a hold for members that were being taken out. */
     bool must_hold = false;

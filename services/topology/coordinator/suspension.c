@@ -96,7 +96,9 @@ static enum henge_status try_scope(struct draft *draft, enum scope scope, bool h
             }
         }
     }
-    if (scope != SCOPE_DOWN_JOINERS && topology_record_is_converting(&trial.record)) {
+    /* A record without partitions would lose its key hash. */
+    if (scope != SCOPE_DOWN_JOINERS && topology_record_is_converting(&trial.record) &&
+        trial.record.hash_id == 0) {
         draft_note(&trial, "suspended", "partition");
         requeue(
             &trial,

@@ -47,6 +47,11 @@ henge_waits(20 kv_shutdown)
 henge_integration_test(kv_deployment SCRIPT deployment.py ARGUMENTS $<TARGET_FILE:example_kv> restart)
 henge_waits(30 kv_deployment)
 henge_integration_test(kv_clients SCRIPT clients.py ARGUMENTS $<TARGET_FILE:example_kv>)
+foreach(scenario protocol ring clients)
+    henge_integration_test(kv_routing_${scenario} SCRIPT routing.py
+        ARGUMENTS $<TARGET_FILE:example_kv> ${scenario})
+    henge_waits(10 kv_routing_${scenario})
+endforeach()
 
 set(sources buffer.c disk.c log.c store.c table.c tree.c worker.c)
 list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/examples/kv/)

@@ -297,6 +297,18 @@ static uint32_t replicas_of(const struct henge_admin *admin, const struct henge_
     return henge_view_epoch(view) != 0 && replicas != 0 ? replicas : otherwise;
 }
 
+/* A replica with its own key hash advertises it, and all owners must have the same. */
+static bool uses_own_hash(const struct henge_view *view, const struct henge_route *route) {
+    struct henge_member owner;
+    for (uint32_t i = 0; i < route->owners_count; i++) {
+        if (henge_members_by_slot(view, route->owners[i].slot, &owner) == HENGE_OK &&
+            henge_member_metadata_get(&owner, "henge.hash") != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static json_t *read_lookup(struct henge_admin *admin, const struct henge_view *view,
                            const json_t *request) {
     const char *key = json_text(request, "key", NULL);
@@ -318,6 +330,11 @@ static json_t *read_lookup(struct henge_admin *admin, const struct henge_view *v
         return failed("lookup", status);
     }
     route.owners_count = status == HENGE_OK ? route.owners_count : 0;
+    if (uses_own_hash(view, &route)) {
+        return control_error(henge_status_text(HENGE_UNSUPPORTED),
+                             "the application hashes keys with its own function, so henge cannot "
+                             "tell who owns one; ask the application (in kv: PRIMARY key)");
+    }
     json_t *document = json_lookup(view, key, hash, &route);
     json_put_primary(document, view, hash);
     if (json_flag(request, "explain")) {
