@@ -36,6 +36,8 @@ if(MEMCACHED_FOUND) # tools/setup --bench
 endif()
 henge_bench(ring/balance LINK ring)
 target_sources(bench_balance PRIVATE ring/ring_churn.c)
+henge_bench(ring/placement LINK runtime m)
+target_sources(bench_placement PRIVATE ring/lookup_view.c ring/placement_fleet.c ring/placement_lookup.c)
 henge_bench(ring/ring_change LINK ring)
 henge_bench(ring/swap LINK ring Threads::Threads)
 henge_bench(packet/queue LINK runtime Threads::Threads)
@@ -82,7 +84,7 @@ henge_bench(cluster/failover LINK crowd henge_static Threads::Threads)
 target_sources(bench_failover PRIVATE cluster/failover_member.c)
 # Those that `henge bench` runs, and that one.
 foreach(name lookup balance ring_change sessions swap queue seal wire net messages cluster single daemon
-        topology failover)
+        topology failover placement)
     install(PROGRAMS $<TARGET_FILE:bench_${name}> DESTINATION ${CMAKE_INSTALL_BINDIR}
         RENAME henge-bench-${name} COMPONENT benchmarks)
     if(HENGE_SANITIZE STREQUAL "") # the documented commands are tested on an installed tree

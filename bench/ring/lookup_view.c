@@ -52,32 +52,15 @@ static void fill_record(struct topology_record *record, char (*names)[NAME_BYTES
     qsort(record->fences, record->fences_count, sizeof(*record->fences), compare_fences);
 }
 
-static bool adopt(struct managed_node *node, size_t members, bool is_degraded) {
-    const size_t fences = is_degraded ? members * VNODES / POINTS_PER_FENCE : 1;
-    struct topology_record record = {
-        .cluster_id = 1,
-        .epoch = EPOCH,
-        .rings_epoch = 1,
-        .replicas = 3,
-        .members_count = (uint32_t)members,
-        .fences_count = fences < TOPOLOGY_FENCES_MAX ? (uint32_t)fences : TOPOLOGY_FENCES_MAX};
-    char(*names)[NAME_BYTES] = calloc(members, sizeof(*names));
-    record.members = calloc(members, sizeof(*record.members));
-    record.fences = calloc(record.fences_count, sizeof(*record.fences));
+static bool adopt(struct managed_node *node, const struct topology_record *record) {
     uint8_t *bytes = NULL;
     size_t size = 0;
-    bool is_adopted = false;
-    if (names != NULL && record.members != NULL && record.fences != NULL) {
-        fill_record(&record, names, is_degraded);
-        is_adopted = topology_record_encode(&node->memory, &record, &bytes, &size) == HENGE_OK &&
-                     gossip_node_adopt_topology(node->gossip, bytes, size, NS_PER_S) == HENGE_OK;
-    }
+    const bool is_adopted =
+        topology_record_encode(&node->memory, record, &bytes, &size) == HENGE_OK &&
+        gossip_node_adopt_topology(node->gossip, bytes, size, NS_PER_S) == HENGE_OK;
     memory_release(&node->memory, bytes, size, HENGE_MEMORY_RING);
-    free(names);
-    free(record.members);
-    free(record.fences);
     gossip_node_publish_ordered(node->gossip, NS_PER_S);
-    atomic_store_explicit(&node->live_status.ready_epoch, EPOCH, memory_order_relaxed);
+    atomic_store_explicit(&node->live_status.ready_epoch, record->epoch, memory_order_relaxed);
     return is_adopted && managed_node_view(node)->topology != NULL;
 }
 
@@ -116,7 +99,7 @@ static struct gossip_node *gossip_create(struct managed_node *node) {
     return gossip_node_create(&settings, &hooks, &node->live_status, &node->commons, NS_PER_S);
 }
 
-struct managed_node *managed_node_create(size_t members, bool is_degraded) {
+struct managed_node *managed_node_of_record(const struct topology_record *record) {
     struct managed_node *node = calloc(1, sizeof(*node));
     if (node == NULL) {
         return NULL;
@@ -130,10 +113,33 @@ struct managed_node *managed_node_create(size_t members, bool is_degraded) {
         node->commons.epochs != NULL) {
         node->gossip = gossip_create(node);
     }
-    if (node->gossip == NULL || !adopt(node, members, is_degraded)) {
+    if (node->gossip == NULL || !adopt(node, record)) {
         managed_node_destroy(node);
         return NULL;
     }
+    return node;
+}
+
+struct managed_node *managed_node_create(size_t members, bool is_degraded) {
+    const size_t fences = is_degraded ? members * VNODES / POINTS_PER_FENCE : 1;
+    struct topology_record record = {
+        .cluster_id = 1,
+        .epoch = EPOCH,
+        .rings_epoch = 1,
+        .replicas = 3,
+        .members_count = (uint32_t)members,
+        .fences_count = fences < TOPOLOGY_FENCES_MAX ? (uint32_t)fences : TOPOLOGY_FENCES_MAX};
+    char(*names)[NAME_BYTES] = calloc(members, sizeof(*names));
+    record.members = calloc(members, sizeof(*record.members));
+    record.fences = calloc(record.fences_count, sizeof(*record.fences));
+    struct managed_node *node = NULL;
+    if (names != NULL && record.members != NULL && record.fences != NULL) {
+        fill_record(&record, names, is_degraded);
+        node = managed_node_of_record(&record);
+    }
+    free(names);
+    free(record.members);
+    free(record.fences);
     return node;
 }
 

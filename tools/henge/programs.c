@@ -91,6 +91,7 @@ static const struct verb benches[] = {
     {"lookup", "", "time to look up the owner of a key", bench_run},
     {"ring_change", "", "time to update the ring after a membership change", bench_run},
     {"balance", "", "key distribution, and keys moved by a change", bench_run},
+    {"placement", "", "partitions and the ring: peers, load and data movement", bench_run},
     {"sessions", "", "time to apply a ring change to 100,000 sessions", bench_run},
     {"swap", "", "reader latency while the ring is being replaced", bench_run},
     {"queue", "", "cost of passing a message between threads", bench_run},
