@@ -95,7 +95,7 @@ def await_redirections(cluster):
 
     def problem():
         table = tables_of(cluster.running()[0].direct)[0]
-        if not set(table) <= set(ports.values()):
+        if set(table) != set(ports.values()):
             return f"the table has the ports {set(table)}"
         for member in cluster.running():
             if tables_of(member.direct) != [table] * 3:
