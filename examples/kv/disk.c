@@ -360,7 +360,8 @@ static void check_hash(const struct store *store, const char *directory) {
     if (uses_slots != (store->slot_hash != NULL)) {
         fprintf(stderr,
                 "kv: cannot start: the data in %s was stored %s KV_CLUSTER_PORT, which decides "
-                "where keys are placed. %s it again, or move the data aside\n",
+                "where keys are placed. %s it again. If this member has never served because "
+                "the others differ, move its data aside instead\n",
                 directory, uses_slots ? "with" : "without", uses_slots ? "Set" : "Unset");
         _exit(1);
     }

@@ -4,6 +4,7 @@
  * is the receiver's fill minus the donor's, plus a price for each link that it creates or makes
  * heavy, minus the price of each link that it removes. A link costs more as its ends approach the
  * limit on peers. Each step makes the cheapest move among a shortlist of members. */
+#include "base/assert.h"
 #include "ring/assignment/assignment.h"
 #include <string.h>
 
@@ -74,6 +75,7 @@ static int64_t link_price(const struct assignment *assignment, uint32_t peers) {
     if (assignment->is_small) {
         return 0;
     }
+    ASSERT(assignment->peers_max > 0);
     const int64_t above = excess(peers * PARTITION_PEERS_MAX / assignment->peers_max, CHEAP_PEERS);
     return LINK_PRICE + above * above * PERMILLE * 3 / 10;
 }
@@ -211,7 +213,8 @@ static void sample(struct search *search, int64_t sign, uint32_t cell, const str
                    struct shortlist *list) {
     const struct assignment *assignment = search->assignment;
     const struct partition_shares *shares = assignment->shares;
-    const bool is_zone_fixed = partner != NULL && shares->zones == shares->width;
+    const bool is_zone_fixed = shares->zones == shares->width;
+    ASSERT(shares->owners > 0 && search->shortlist_size > 0);
     const uint32_t stride = SAMPLE_STRIDE % shares->owners;
     list->count = 0;
     for (uint32_t i = 0; i < shares->owners && (i < search->sample_size || list->count == 0); i++) {
@@ -221,7 +224,7 @@ static void sample(struct search *search, int64_t sign, uint32_t cell, const str
         const struct owner *owner = &assignment->owners[member];
         const int64_t key = sign * owner_fill(owner);
         if ((list->count < search->shortlist_size || key < list->keys[list->count - 1]) &&
-            (!is_zone_fixed || owner->zone == partner->zone) &&
+            (partner == NULL || !is_zone_fixed || owner->zone == partner->zone) &&
             (cell == NO_CELL || assignment_fits(assignment, cell, member))) {
             shortlist_add(list, search->shortlist_size, member, key);
         }
@@ -260,7 +263,8 @@ static uint32_t list_groups(const struct assignment *assignment, const struct ow
             groups[i - 1].count++;
         } else if (count < GROUPS_MAX) {
             hashes[count] = hash;
-            groups[count++] = (struct group){.cell = cell, .count = 1};
+            groups[count] = (struct group){.cell = cell, .count = 1};
+            count++;
         }
     }
     return count;

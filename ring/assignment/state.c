@@ -1,4 +1,5 @@
 /* ring/assignment/state.c - builds and updates the working state of an assignment. */
+#include "base/assert.h"
 #include "ring/assignment/assignment.h"
 #include <stdlib.h>
 #include <string.h>
@@ -100,6 +101,7 @@ static uint64_t hash_of(uint16_t member) {
 static void add_shared(struct assignment *assignment, uint16_t member, uint16_t peer,
                        uint32_t count) {
     struct owner *owner = &assignment->owners[member];
+    ASSERT(owner->links != NULL);
     struct link *link = owner_link(owner, peer);
     if (link != NULL) {
         link->shared += count;

@@ -101,6 +101,9 @@ class OkToStopTest(ClusterTest):
         os.chmod(self.path("ssh"), 0o755)
         self.addCleanup(subprocess.run, [BIN + "/henge", "cluster", "down", "--dir", directory],
                         capture_output=True, check=False)
+        unreachable = subprocess.run(["bash", "-c", script], env=environment, capture_output=True,
+                                     timeout=DEADLINE_S, check=False)
+        self.assertNotEqual(unreachable.returncode, 0, "no daemon is running yet")
         prologue = 'henge cluster up --managed -n 4 --zones a,b,c --dir "$CLUSTER" >&2 || exit\n'
         done = subprocess.run(["bash", "-c", prologue + script], env=environment, text=True,
                               capture_output=True, timeout=4 * DEADLINE_S, check=False)

@@ -75,9 +75,10 @@ static bool find_last_primary(const struct draft *draft, const struct topology_r
     *blocker_out = HENGE_NO_SLOT;
     for (size_t i = 0; henge_ring_range_at(ring, i, &range) == HENGE_OK; i++) {
         uint16_t owners[HENGE_ROUTE_OWNERS_MAX];
-        const size_t count = henge_ring_walk(ring, range.until, record->replicas, owners);
+        const uint32_t count =
+            (uint32_t)henge_ring_walk(ring, range.until, record->replicas, owners);
         uint32_t candidate = HENGE_NO_SLOT, voters = 0, serving = 0;
-        for (size_t j = 0; j < count; j++) {
+        for (uint32_t j = 0; j < count; j++) {
             candidate = standings[owners[j]] == STANDING_CANDIDATE ? owners[j] : candidate;
             voters += standings[owners[j]] != STANDING_ABSENT;
             serving += standings[owners[j]] == STANDING_RELIABLE;

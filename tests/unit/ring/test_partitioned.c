@@ -89,7 +89,7 @@ static void expect_owners(const struct topology_record *record, const struct hen
 Test(partitioned, lookups_follow_the_table) {
     static const uint32_t counts[] = {1, 2, 3, 10, 300};
     static uint16_t slots[MEMBERS_MAX];
-    for (uint16_t i = 0; i < MEMBERS_MAX; i++) {
+    for (uint16_t i = 0; i < (uint16_t)MEMBERS_MAX; i++) {
         slots[i] = i;
     }
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
