@@ -137,7 +137,8 @@ struct henge_replica_options {
     uint64_t (*hash)(const void *key, size_t key_bytes);
     uint32_t hash_id; /* with `hash`: any number but 0 that identifies the function */
     /* With `hash`: a power of two, 2^k, that limits the number of partitions, so that hashes with
-     * the same top k bits always have the same owners. It is recorded too. */
+     * the same top k bits have the same owners once the topology has first settled. It is recorded
+     * too, and a later value is ignored. */
     uint32_t partitions_max;
 };
 

@@ -129,9 +129,10 @@ static enum henge_status record_hash(struct draft *draft) {
         }
         if (first != NULL && strcmp(hash, agreed) != 0) {
             draft->situation->needs_operator = true;
-            return draft_refuse(draft, HENGE_REFUSED,
-                                "%s and %s use different key hashes; configure them alike", first,
-                                peer->gossip.name);
+            return draft_refuse(
+                draft, HENGE_REFUSED,
+                "%s and %s use different key hashes; give them the same hash_id and partitions_max",
+                first, peer->gossip.name);
         }
         first = peer->gossip.name;
         agreed = hash;
