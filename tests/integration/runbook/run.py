@@ -212,6 +212,23 @@ def lost_majority(site):
                 "evict kv-0", "evict kv-1", "evict kv-3")
 
 
+@row("Stopping several members, or a zone", 5)
+def stopped_zone(site):
+    """kv-0 and kv-3 are in zone-0."""
+    def ok_to_stop(*arguments):
+        return site.cluster.henge("topology", "ok-to-stop", *arguments)
+
+    def problem():
+        done = ok_to_stop("--zone", "zone-0")
+        return done.returncode != 0 and done.stdout + done.stderr
+
+    assert ok_to_stop("kv-0", "kv-1").returncode != 0
+    until(problem)
+    site.stop_members("kv-0", "kv-3")
+    site.writer.await_progress()
+    site.expect("start kv-0", "start kv-3")
+
+
 @row("A change has stalled", 4)
 def stalled_change(site):
     site.cluster.change("replace", "kv-3", "kv-9")

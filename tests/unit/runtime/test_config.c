@@ -50,6 +50,7 @@ static const struct number_key {
     {"topology.replicas", 1, 8, 3},
     {"topology.init_members", 0, 65534, 0},
     {"topology.stall_ms", 0, 600000, 3000},
+    {"topology.lease_ms", 0, 1000, 0},
 };
 
 Test(config, a_number_is_accepted_up_to_its_limits_only) {
@@ -278,7 +279,7 @@ Test(config, every_setting_is_described_once_and_can_be_read_back) {
     }
     struct fixture untouched = config_fresh();
     cr_assert_eq(memcmp(&untouched.config, &fixture.config, sizeof(fixture.config)), 0);
-    size_t others = 32; /* settings that are no numbers */
+    size_t others = 33; /* settings that are no numbers */
     cr_assert_eq(count, sizeof(number_keys) / sizeof(number_keys[0]) + others);
     cr_assert_null(henge_config_describe(SIZE_MAX));
 }
