@@ -37,7 +37,7 @@
  *
  * A ring is a single allocation: struct henge_ring, followed by its arrays. Invariant: a ring that
  * another thread can read is never modified. Only build.c, owners.c, points.c, cells.c, change.c,
- * partitioned.c and save.c write to the arrays, and only with exclusive access. */
+ * partitioned_build.c and save.c write to the arrays, and only with exclusive access. */
 #ifndef RING_RING_INTERNAL_H
 #define RING_RING_INTERNAL_H
 
@@ -164,7 +164,7 @@ struct henge_ring {
     struct memory *own_memory;  /* NULL unless the application owns the ring (standalone.c) */
 };
 
-/* --- build.c: allocation --- */
+/* --- allocate.c --- */
 
 /* Allocates an unfilled ring, with some spare capacity. The per-slot tables, members_count and
  * zones_count are zero. Returns NULL if out of memory. */
@@ -288,7 +288,7 @@ struct first_owners ring_exact_owners(const struct henge_ring *ring, size_t inde
 enum henge_status ring_exact_route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
                                    struct henge_route *route_out);
 
-/* --- partitioned.c: rings with a table of partitions --- */
+/* --- partitioned.c, partitioned_build.c: rings with a table of partitions --- */
 
 /* As ring_allocate. */
 struct henge_ring *partitioned_allocate(struct memory *memory, const struct ring_partitions *table,
@@ -305,6 +305,7 @@ size_t partitioned_walk(const struct henge_ring *ring, uint64_t hash, size_t cou
 const struct ring_kernel *ring_kernel_best(void);
 /* For narrow rings. */
 extern const struct ring_kernel kernel_narrow;
+extern const struct ring_kernel kernel_partitioned;
 /* Takes "plain", "sse2" or "avx2". Returns NULL if this processor does not support it. */
 const struct ring_kernel *ring_kernel_of_name(const char *name);
 

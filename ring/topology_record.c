@@ -30,7 +30,6 @@
 #include "henge/topology.h"
 #include "henge/topology_store.h"
 #include "ring/ring_internal.h"
-#include "ring/topology_tables.h"
 #include <stdlib.h>
 #include <string.h>
 

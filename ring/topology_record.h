@@ -181,4 +181,21 @@ uint32_t topology_record_primary(const struct topology_record *record,
 uint32_t topology_record_primary_among(const struct topology_record *record, const uint16_t *owners,
                                        size_t count, uint64_t *since_epoch_out);
 
+/* --- topology_tables.c: the partitions section of the encoding --- */
+
+struct bytes_reader;
+struct bytes_writer;
+
+/* True if the record has partitions or has queued a conversion, and so needs the section. */
+bool topology_tables_are_needed(const struct topology_record *record);
+/* Returns why the tables are invalid, or NULL. The rest of the record is valid. */
+const char *topology_tables_problem(const struct topology_record *record);
+/* Writes the section of a valid record, and returns its size even if the writer has failed. */
+size_t topology_tables_put(const struct topology_record *record, struct bytes_writer *writer);
+/* Reads the section into a record that has its header and roster. Fails the reader if the section
+ * is malformed. Returns false if out of memory. */
+bool topology_tables_get(struct memory *memory, struct bytes_reader *reader,
+                         struct topology_record *record);
+void topology_tables_release(struct memory *memory, struct topology_record *record);
+
 #endif

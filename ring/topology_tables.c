@@ -16,9 +16,10 @@
  *
  * A change therefore takes space only for the partitions that it moves. Rows name members by an ID
  * that does not shift with the roster, which keeps the delta between two epochs small as well. */
-#include "ring/topology_tables.h"
+#include "base/bytes.h"
 #include "henge/topology.h"
 #include "ring/partitions.h"
+#include "ring/topology_record.h"
 #include <string.h>
 
 enum { CODE_RUN = 0, CODE_ID = 1 + HENGE_ROUTE_OWNERS_MAX, BITS_MAX = 16, NUMBER_BITS = 21 };

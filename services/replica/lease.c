@@ -1,4 +1,4 @@
-/* services/replica/lease.c - see lease.h.
+/* services/replica/lease.c - see leases.h.
  *
  *     request  the token is the holder's epoch; u32 its shard, u32 milliseconds (0: a release)
  *     answer   `next` is the milliseconds granted, or 0

@@ -1,4 +1,4 @@
-/* services/replica/lease_file.c - keeps promises across a restart. See lease.h.
+/* services/replica/lease_file.c - keeps promises across a restart. See leases.h.
  *
  * A new process does not know what its predecessor has promised, so it answers nothing for one
  * lease. The setting may have changed, so NAME.lease in data_dir has the longest lease that may be

@@ -10,7 +10,7 @@
  * A batch that changes nothing needs only a barrier, if its base is known to be on a quorum, and
  * otherwise a READ round. If an owner differs, or the base is from an earlier token, the base is
  * rewritten under a new version, so that no failed write can supersede it later. All rounds of one
- * attempt use the same token. Leases can take the place of the barrier (lease.h). */
+ * attempt use the same token. Leases can take the place of the barrier (leases.h). */
 #include "services/replica/call_handler.h"
 #include "services/replica/requests.h"
 

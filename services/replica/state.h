@@ -51,7 +51,7 @@
 #include "henge/replica.h"
 #include "henge/watchdog.h"
 #include "services/messenger/extensions.h"
-#include "services/replica/lease.h"
+#include "services/replica/leases.h"
 #include "services/replica/wire.h"
 #include "services/topology/extensions.h"
 

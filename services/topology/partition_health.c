@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "core/health/condition_advice.h"
 #include "ring/partitions.h"
-#include "ring/topology_tables.h"
+#include "ring/topology_record.h"
 #include "services/topology/topology_internal.h"
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-/* ring/partitions.c - computes the next partition table from the previous one.
+/* ring/assignment/assign.c - computes the next partition table from the previous one.
  *
  * The aim is an even load with few peers per member, because failures are then unlikely to hit two
  * owners of one partition (Cidon et al., "Copysets", USENIX ATC 2013). The steps are in

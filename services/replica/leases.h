@@ -1,4 +1,4 @@
-/* services/replica/lease.h - read leases (Gray and Cheriton, SOSP 1989), between pairs of shards.
+/* services/replica/leases.h - read leases (Gray and Cheriton, SOSP 1989), between pairs of shards.
  *
  * A lease is the answer to a barrier that stays true for a while: the owner promises not to answer
  * in any later epoch. While the primary has promises from a quorum, no successor can form one, so
@@ -6,8 +6,8 @@
  *
  * Invariant: a promise outlasts the holder's use of it, across pauses and restarts, as long as the
  * holder's clock is at most 20% slower than the owner's. A shard's functions run on its thread. */
-#ifndef SERVICES_REPLICA_LEASE_H
-#define SERVICES_REPLICA_LEASE_H
+#ifndef SERVICES_REPLICA_LEASES_H
+#define SERVICES_REPLICA_LEASES_H
 
 #include "henge/replica.h"
 
