@@ -1,0 +1,59 @@
+/* ring/kernel_partitioned.c - the lookups of a ring with partitions. See partitioned.c. */
+#include "ring/partitioned.h"
+
+static uint32_t owner(const struct henge_ring *ring, uint64_t hash) {
+    return owner_at(ring, hash >> ring->partition_shift, 0);
+}
+
+static enum henge_status route(const struct henge_ring *ring, uint64_t hash, uint32_t count,
+                               struct henge_route *route_out) {
+    uint16_t slots[HENGE_ROUTE_OWNERS_MAX], zones[HENGE_ROUTE_OWNERS_MAX];
+    const uint32_t found = (uint32_t)partitioned_walk(ring, hash, count, slots);
+    uint32_t zones_count = 0;
+    ring_route_begin(ring, hash, found, route_out);
+    for (uint32_t i = 0; i < found; i++) {
+        zones[i] = ring->zone_of_slot[slots[i]];
+        const bool is_repeat = contains(zones, i, zones[i]);
+        zones_count += !is_repeat;
+        ring_put_owner(ring->up_by_slot, slots[i], is_repeat, &route_out->owners[i]);
+    }
+    route_out->zones_count = zones_count;
+    return HENGE_OK;
+}
+
+static enum henge_status route_three(const struct henge_ring *ring, uint64_t hash,
+                                     struct henge_route *route_out) {
+    if (__builtin_expect(!ring->has_spread_partitions, 0)) {
+        return route(ring, hash, TABLE_OWNERS, route_out);
+    }
+    const size_t partition = hash >> ring->partition_shift;
+    const struct first_owners owners = {
+        {owner_at(ring, partition, 0), owner_at(ring, partition, 1), owner_at(ring, partition, 2)}};
+    return ring_put_route(ring, hash, TABLE_OWNERS, owners, route_out);
+}
+
+static void owner_many(const struct henge_ring *ring, const uint64_t *hashes, size_t count,
+                       uint16_t *slots_out) {
+    for (size_t i = 0; i < count; i++) {
+        slots_out[i] = (uint16_t)owner(ring, hashes[i]);
+    }
+}
+
+static inline bool find_owner(const struct henge_ring *ring, uint64_t hash, uint32_t *slot_out) {
+    *slot_out = owner(ring, hash);
+    return true;
+}
+
+static inline uint32_t second_owner(const struct henge_ring *ring, uint64_t hash) {
+    return owner_at(ring, hash >> ring->partition_shift, 1);
+}
+
+#include "ring/kernel_primary.h"
+
+const struct ring_kernel kernel_partitioned = {.name = "partitioned",
+                                               .owner = owner,
+                                               .route = route,
+                                               .route_three = route_three,
+                                               .owner_many = owner_many,
+                                               .primary = primary,
+                                               .admit = admit};
