@@ -7,15 +7,6 @@
  * functions that enumerate ranges work as they do for tokens. Its cells are unused. */
 #include "ring/partitioned.h"
 
-static bool contains(const uint16_t *slots, size_t count, uint16_t slot) {
-    for (size_t i = 0; i < count; i++) {
-        if (slots[i] == slot) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Beyond a partition's owners come those of the following ranges. */
 size_t partitioned_walk(const struct henge_ring *ring, uint64_t hash, size_t count,
                         uint16_t *slots_out) {
