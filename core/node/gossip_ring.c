@@ -7,7 +7,7 @@
  * both are one object.
  *
  * A JOINING member that comes and goes does not change the present ring. But after a partition all
- * may come back at once, each of them JOINING for a while (flap_damping.h).
+ * may come back together, each of them JOINING for a while (flap_damping.h).
  * Where no ACTIVE or DRAINING member has a weight, the JOINING ones own the keys.
  *
  * If the members have more points than a ring can have (ring.points_max), the last ring stays, and

@@ -4,7 +4,7 @@
  * in any later epoch. While the primary has promises from a quorum, no successor can form one, so
  * it reads its own copy without a round. Only such reads depend on clocks.
  *
- * Invariant: a promise outlasts the holder's use of it, across pauses and restarts, as long as the
+ * Invariant: a promise holds while the holder relies on it, across pauses and restarts, if the
  * holder's clock is at most 20% slower than the owner's. A shard's functions run on its thread. */
 #ifndef SERVICES_REPLICA_LEASES_H
 #define SERVICES_REPLICA_LEASES_H

@@ -207,7 +207,7 @@ static void check_identical(uint32_t key) {
         copy_merge(&newest, set_has(owners, i) ? model.hosts[i].disk[key] : newest);
     }
     for (uint32_t i = 0; i < world.stores_used; i++) {
-        /* A slow sync can outlast the faults. */
+        /* A slow sync may still be running after the faults have stopped. */
         for (uint32_t ms = 0; ms < PATIENCE_MS && set_has(owners, i) && newest.value != 0 &&
                               copy_is_newer(newest, model.hosts[i].disk[key]) &&
                               storage_is_dirty(&world.members[i], key);
