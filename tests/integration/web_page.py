@@ -209,6 +209,19 @@ def check_frozen(browser, cluster):
     until("its count", lambda: "unrecorded failures" in browser.text("topology"))
 
 
+def stall_refresh_until_settled(browser):
+    """Makes the change end in the middle of a refresh: after the page has read the shares, but before the roster."""
+    browser.run("""const plainGet = get;
+        get = async path => {
+          if (path !== '/api/topology') return plainGet(path);
+          get = plainGet;
+          window.isStalled = true;
+          while (!(await plainGet(path)).is_settled) await new Promise(resolve => { setTimeout(resolve, 100); });
+          return plainGet(path);
+        }""")
+    until("a stalled refresh", lambda: browser.run("return window.isStalled"))
+
+
 def check_join(browser, cluster):
     """The joiner's budget makes the join last half a minute, until the test raises it."""
     cluster.members[0].ask.write({f"key{number}": "v" * 20000 for number in range(2000)})
@@ -228,6 +241,7 @@ def check_join(browser, cluster):
     wide = browser.run("return document.documentElement.scrollWidth")
     browser.picture("storage-phone")
     assert wide <= 390, f"the page is {wide} pixels wide on a phone of 390"
+    stall_refresh_until_settled(browser)
     assert joiner.ask("config", "set", "stream_mb", 100) == "OK"
     until("the switch", lambda: has_statuses(browser, "up", "up", "up", "up"))
     until("its history", lambda: "kv-3 joined" in browser.text("epochs"))
@@ -235,6 +249,7 @@ def check_join(browser, cluster):
 
 
 def check_storage(browser, directory):
+    os.environ["XDG_RUNTIME_DIR"] = directory  # for the members' control sockets
     with kv_cluster.Cluster(OPTIONS.kv, directory, HTTP=0) as cluster:
         browser.open(cluster.members[0].process.stdout.readline().removeprefix("page ").strip())
         browser.set("setDeviceMetricsOverride", width=1280, height=900, deviceScaleFactor=1, mobile=False)

@@ -15,7 +15,7 @@ const ROWS_SHOWN = 100; // the browser takes half a second for the table of a th
 const $ = id => document.getElementById(id);
 
 const seen = { members: [], ringMembers: [], shares: new Map(), replicas: new Map(), loads: new Map(), history: null, zones: [], circle: null, view: -1, ring: '', at: 0, owners: OWNERS,
-  nextReplicas: null, topology: null, events: null };
+  nextReplicas: null, topology: null, rosterRing: '', events: null };
 const texts = new Intl.Collator(undefined, { numeric: true });
 let order = { column: 'name', up: true };
 let isAllShown = false;
@@ -386,16 +386,19 @@ function epochsDraw(history) {
   }));
 }
 
-// The roster of a settled topology changes only with the epoch.
+// The roster of a settled topology changes only with the epoch. It also shows the shares, which are read
+// separately and may be of an older epoch, so it is drawn again when they change.
 async function rosterRefresh(summary) {
   const last = seen.topology;
-  if (!summary?.is_managed || (summary.is_settled && last?.is_settled && last.epoch === summary.epoch)) return;
+  const isCurrent = summary?.is_settled && last?.is_settled && last.epoch === summary.epoch && seen.rosterRing === seen.ring;
+  if (!summary?.is_managed || isCurrent) return;
   const topology = await get('/api/topology');
   if (topology.epoch !== last?.epoch) epochsDraw((await get('/api/topology/history')).history);
   rosterDraw(topology.members);
   stopZonesDraw(topology.members);
   if (stopEpoch !== null && topology.epoch > stopEpoch) stopResultClear('The topology has changed since the last check.');
   seen.topology = topology;
+  seen.rosterRing = seen.ring;
 }
 
 // ---- what if these members stop ----
