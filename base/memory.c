@@ -151,8 +151,8 @@ void *memory_resize(struct memory *memory, void *block, size_t old_bytes, size_t
     return moved;
 }
 
-bool memory_make_room(struct memory *memory, void *array, uint32_t *capacity, uint32_t count,
-                      uint32_t max, size_t size, enum henge_memory_tag tag) {
+bool memory_grow_array(struct memory *memory, void *array, uint32_t *capacity, uint32_t count,
+                       uint32_t max, size_t size, enum henge_memory_tag tag) {
     if (count < *capacity) {
         return true;
     }

@@ -38,8 +38,8 @@ void *memory_resize(struct memory *memory, void *block, size_t old_bytes, size_t
  *
  * Intended for rarely used tables, which start as NULL with capacity 0 and cost nothing until they
  * are needed. */
-bool memory_make_room(struct memory *memory, void *array, uint32_t *capacity, uint32_t count,
-                      uint32_t max, size_t size, enum henge_memory_tag tag);
+bool memory_grow_array(struct memory *memory, void *array, uint32_t *capacity, uint32_t count,
+                       uint32_t max, size_t size, enum henge_memory_tag tag);
 /* Returns the new capacity for a per-node array that must hold `slot`, which is below `max`.
  *
  * Arrays grow by only an eighth, because unused elements cost memory in every node. Each step

@@ -97,8 +97,8 @@ static uint32_t add(struct names *names, uint64_t hash) {
     const bool is_reused = names->first_free != NAME_NONE;
     const uint32_t number = is_reused ? names->first_free : names->count;
     const bool needs_buckets = number == UINT64_C(1) << names->bucket_bits;
-    if (!memory_make_room(names->memory, &names->all, &names->capacity, number, names->max,
-                          sizeof(*names->all), names->tag) ||
+    if (!memory_grow_array(names->memory, &names->all, &names->capacity, number, names->max,
+                           sizeof(*names->all), names->tag) ||
         (needs_buckets && !buckets_replace(names, names->bucket_bits + 1))) {
         return NAME_NONE;
     }

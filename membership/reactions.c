@@ -202,7 +202,7 @@ static struct merge_result merge_received(struct membership *membership,
     }
     struct merge_result result =
         merge_update(state, update, fields, origin, incoming->header.source_name_hash);
-    state->counters.updates_news += result.outcome == MERGE_CHANGED;
+    state->counters.updates_applied += result.outcome == MERGE_CHANGED;
     if (result.outcome != MERGE_SAME) { /* the common case needs no reaction */
         react(membership, update, &result, origin);
     }

@@ -117,7 +117,7 @@ bool membership_report(struct membership *membership, const struct detector_repo
     case REPORT_NOT_ME:
         /* A forged update may have pushed the member into a generation that is not known here
          * yet. */
-        if (is_current && state->settings.verifies_verdicts) {
+        if (is_current && state->settings.verifies_deaths) {
             suspect(membership, member, slot);
         } else if (is_current && member->status < HENGE_DEAD) {
             state->counters.verdicts +=

@@ -240,8 +240,8 @@ static size_t surprises(void) {
     struct membership_counters quiet, busy;
     membership_counters_get(world.quiet, &quiet);
     membership_counters_get(world.busy, &busy);
-    return quiet.updates_news + (busy.updates_received - busy.updates_news) + quiet.malformed +
-           busy.malformed;
+    return quiet.updates_applied + (busy.updates_received - busy.updates_applied) +
+           quiet.malformed + busy.malformed;
 }
 
 static const char help[] =

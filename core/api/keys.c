@@ -62,7 +62,7 @@ static enum henge_status rounds_run(struct henge_node *node, struct key_round *r
         *round = (struct key_round){.change = round->change, .key = round->key, .id = id};
         status = maintenance_keep_keys(node);
         status = status == HENGE_OK ? node_control(node, &control) : status;
-    } while (status == HENGE_OK && round->is_again);
+    } while (status == HENGE_OK && round->must_repeat);
     explicit_bzero(&copy, sizeof(copy));
     return status;
 }

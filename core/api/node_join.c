@@ -19,8 +19,8 @@
 
 /* Sleeps between attempts, unless the join is cancelled. */
 static void pause_until(const struct henge_node *node, uint32_t leaves, uint64_t until_ns) {
-    while (runtime_now_ns(node->runtime) < until_ns && !node_is_called_off(node, leaves)) {
-        program_pause(JOIN_CANCEL_CHECK_NS);
+    while (runtime_now_ns(node->runtime) < until_ns && !node_join_is_cancelled(node, leaves)) {
+        app_loop_pause(JOIN_CANCEL_CHECK_NS);
     }
 }
 
@@ -83,7 +83,7 @@ static enum henge_status join_once(struct henge_node *node, struct join_call *ca
 static enum henge_status join_seeds(struct henge_node *node, struct join_call *call) {
     enum henge_status status;
     do {
-        status = node_is_called_off(node, call->leaves) ? HENGE_STOPPED : join_once(node, call);
+        status = node_join_is_cancelled(node, call->leaves) ? HENGE_STOPPED : join_once(node, call);
     } while (status == HENGE_TIMEOUT && time_left(node, call->until_ns) > 0);
     return status;
 }
@@ -170,7 +170,7 @@ enum henge_status henge_node_join(struct henge_node *node, const char *const *se
     call.leaves = atomic_load_explicit(&node->leaves, memory_order_relaxed);
     /* In a forked child, the seeds' lock may be held forever. Skip it: join_seeds returns
      * immediately. */
-    bool is_valid = count > 0 || node_is_called_off(node, call.leaves) || has_configured(node);
+    bool is_valid = count > 0 || node_join_is_cancelled(node, call.leaves) || has_configured(node);
     for (size_t index = 0; index < count; index++) {
         call.seeds[index] = seeds[index];
         is_valid = is_valid && config_is_seed(seeds[index]);

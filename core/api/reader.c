@@ -45,10 +45,10 @@ _Static_assert(offsetof(struct henge_view, number) == 0, "henge/inline.h reads i
  * which issues the fence. */
 static void header_init(struct henge_reader *reader) {
     struct epoch_reader *epoch = epoch_of(reader);
-    reader->head.layout = epoch->needs_fence ? 0 : HENGE_INLINE_READER_LAYOUT;
-    reader->head.announced = (uint64_t *)&epoch->announced;
-    reader->head.epoch = (const uint64_t *)epoch->epoch;
-    reader->head.view = (const uint64_t *const *)(const void *)&reader->gossip->view;
+    reader->header.layout = epoch->needs_fence ? 0 : HENGE_INLINE_READER_LAYOUT;
+    reader->header.announced = (uint64_t *)&epoch->announced;
+    reader->header.epoch = (const uint64_t *)epoch->epoch;
+    reader->header.view = (const uint64_t *const *)(const void *)&reader->gossip->view;
 }
 
 /* Returns false if the node is being destroyed, in which case its gossip half must not be
@@ -133,12 +133,12 @@ void henge_reader_begin(struct henge_reader *reader, const struct henge_view **v
      * the members could be read before they are written. */
     const struct henge_view *view =
         atomic_load_explicit(&reader->gossip->view, memory_order_acquire);
-    __atomic_store_n(&reader->head.held_view, view->number, __ATOMIC_RELAXED);
+    __atomic_store_n(&reader->header.held_view, view->number, __ATOMIC_RELAXED);
     *view_out = view;
 }
 
 void henge_reader_end(struct henge_reader *reader) {
-    __atomic_store_n(&reader->head.held_view, 0, __ATOMIC_RELAXED);
+    __atomic_store_n(&reader->header.held_view, 0, __ATOMIC_RELAXED);
     epoch_end(epoch_of(reader));
 }
 

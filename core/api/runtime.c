@@ -198,7 +198,7 @@ static void views_await(struct henge_runtime *runtime) {
             log_write(&runtime->log, HENGE_LOG_ERROR, "%s: henge_runtime_destroy is blocked: %s",
                       node->config.name, holder);
         }
-        program_pause(NS_PER_MS);
+        app_loop_pause(NS_PER_MS);
     }
 }
 

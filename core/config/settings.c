@@ -7,14 +7,14 @@
     .offset = offsetof(struct henge_config, field),                                                \
     .bytes = sizeof(((struct henge_config *)0)->field)
 
-/* The default of a setting. What PRESET gives for lan, wan and local belongs to the protocol:
- * setting `preset` applies it again. */
+/* A setting's default. PRESET gives the protocol defaults for lan, wan and local, which setting
+ * `preset` reapplies. */
 #define UNSET .text = NULL
 #define STRING(string) .text = string
 #define ALWAYS(number) .numbers = {number, number, number}
 #define PRESET(lan, wan, local) .numbers = {lan, wan, local}, .follows_preset = true
-/* Around the default of a setting that henge_node_reconfigure can change. Not for what all nodes
- * must share, or what decides how much memory is taken at the start. */
+/* Wraps the default of a setting that henge_node_reconfigure can change. Do not use it for settings
+ * that all nodes must share, or that size the memory allocated at startup. */
 #define CHANGES(default_) default_, .can_change = true
 
 /* The help says what a setting does, then when to raise or lower it and what that costs. `values`

@@ -179,7 +179,7 @@ static void emit_removed(struct henge_node *node, const struct down_member *memb
 void down_members_prune(struct henge_node *node) {
     struct down_members *down = &node->down;
     const struct membership_counters counters = gossip_node_membership(node->gossip);
-    const uint64_t updates = counters.updates_news + counters.evictions;
+    const uint64_t updates = counters.updates_applied + counters.evictions;
     if (updates == down->updates_seen) {
         return;
     }

@@ -86,7 +86,7 @@
     X(COUNTER, relays_dropped, detector.relays_dropped, "Indirect probe requests dropped.") \
     X(COUNTER, gossip_updates_sent, members.updates_sent, "Membership updates sent.") \
     X(COUNTER, gossip_updates_received, members.updates_received, "Membership updates received.") \
-    X(COUNTER, gossip_updates_news, members.updates_news, \
+    X(COUNTER, gossip_updates_news, members.updates_applied, \
       "Received updates that changed local state.") \
     X(COUNTER, evictions, members.evictions, "Evictions requested on this node.") \
     X(COUNTER, leaves_refused, members.leaves_refused, \

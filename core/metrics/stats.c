@@ -49,7 +49,7 @@ static uint64_t oldest_section_ms(const struct henge_node *node, struct henge_st
     uint64_t now_ns = runtime_now_ns(runtime);
     for (uint32_t index = 0; number != 0 && index < runtime->config.readers_max; index++) {
         struct henge_reader *reader = &runtime->readers[index];
-        uint64_t held = __atomic_load_n(&reader->head.held_view, __ATOMIC_RELAXED);
+        uint64_t held = __atomic_load_n(&reader->header.held_view, __ATOMIC_RELAXED);
         if (held == 0 || held > number ||
             atomic_load_explicit(&reader->node, memory_order_relaxed) != node) {
             continue;

@@ -38,9 +38,9 @@ static void mark_set(struct gossip_node *node, uint32_t slot, uint32_t mark) {
 
 static bool is_listed(struct gossip_node *node, uint32_t slot) {
     uint32_t listed = node->dirty_count - node->dirty_unlisted;
-    if (!memory_make_room(node->memory, &node->dirty_slots, &node->dirty_capacity, listed,
-                          GOSSIP_NODE_DIRTY_LISTED, sizeof(*node->dirty_slots),
-                          HENGE_MEMORY_MEMBER)) {
+    if (!memory_grow_array(node->memory, &node->dirty_slots, &node->dirty_capacity, listed,
+                           GOSSIP_NODE_DIRTY_LISTED, sizeof(*node->dirty_slots),
+                           HENGE_MEMORY_MEMBER)) {
         return false;
     }
     node->dirty_slots[listed] = (uint16_t)slot;
@@ -147,11 +147,11 @@ bool gossip_node_detector_updates(struct gossip_node *node) {
         return false;
     }
     uint64_t fingerprint = membership_fingerprint(node->membership);
-    if (fingerprint != node->fingerprint_told || node->checksums_dirty) {
+    if (fingerprint != node->fingerprint_sent || node->checksums_dirty) {
         if (!send_fingerprint(node, fingerprint)) {
             return false;
         }
-        node->fingerprint_told = fingerprint;
+        node->fingerprint_sent = fingerprint;
         node->checksums_dirty = false;
     }
     return true;

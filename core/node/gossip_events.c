@@ -77,12 +77,12 @@ static struct pending_event *event_member(struct gossip_node *node, enum henge_e
     return event;
 }
 
-static void event_because(struct gossip_node *node, enum henge_event_type type,
-                          const struct member_change *change, enum henge_event_cause cause) {
+static void event_with_cause(struct gossip_node *node, enum henge_event_type type,
+                             const struct member_change *change, enum henge_event_cause cause) {
     struct pending_event *event = event_member(node, type, change->slot);
     event->cause = (uint8_t)cause;
     if (cause == HENGE_CAUSE_SILENT || cause == HENGE_CAUSE_EVICTED) {
-        event->accusers = change->reporters_count;
+        event->reporters = change->reporters_count;
         event->by = change->by < HENGE_NO_SLOT ? (uint16_t)change->by : HENGE_NO_SLOT;
     }
 }
@@ -96,11 +96,11 @@ enum henge_event_cause gossip_node_failure_cause(const struct member_change *cha
 
 static void event_end(struct gossip_node *node, const struct member_change *change) {
     if (change->is_evicted) {
-        event_because(node, HENGE_MEMBER_EVICTED, change, HENGE_CAUSE_EVICTED);
+        event_with_cause(node, HENGE_MEMBER_EVICTED, change, HENGE_CAUSE_EVICTED);
     } else if (change->status == HENGE_LEFT) {
-        event_because(node, HENGE_MEMBER_LEFT, change, HENGE_CAUSE_LEFT);
+        event_with_cause(node, HENGE_MEMBER_LEFT, change, HENGE_CAUSE_LEFT);
     } else {
-        event_because(node, HENGE_MEMBER_FAILED, change, gossip_node_failure_cause(change));
+        event_with_cause(node, HENGE_MEMBER_FAILED, change, gossip_node_failure_cause(change));
     }
 }
 
@@ -145,14 +145,14 @@ void gossip_node_event_change(struct gossip_node *node, const struct member_chan
     if (!was_in) {
         const bool is_back =
             !change->is_new && change->before_status == HENGE_DEAD && !change->generation_changed;
-        event_because(node, HENGE_MEMBER_JOINED, change,
-                      is_back ? HENGE_CAUSE_RETURNED : HENGE_CAUSE_UNKNOWN);
+        event_with_cause(node, HENGE_MEMBER_JOINED, change,
+                         is_back ? HENGE_CAUSE_RETURNED : HENGE_CAUSE_UNKNOWN);
     } else if (change->payload_changed || change->generation_changed) {
-        event_because(node, HENGE_MEMBER_UPDATED, change, update_cause(node, change));
+        event_with_cause(node, HENGE_MEMBER_UPDATED, change, update_cause(node, change));
     }
     uint8_t before = was_in ? change->before_status : HENGE_ALIVE;
     if (before == HENGE_ALIVE && change->status == HENGE_SUSPECT) {
-        event_because(node, HENGE_MEMBER_SUSPECTED, change, HENGE_CAUSE_SILENT);
+        event_with_cause(node, HENGE_MEMBER_SUSPECTED, change, HENGE_CAUSE_SILENT);
     } else if (before == HENGE_SUSPECT && change->status == HENGE_ALIVE &&
                !MUTANT(RECOVERY_UNREPORTED)) {
         event_member(node, HENGE_MEMBER_RECOVERED, slot);
@@ -223,7 +223,7 @@ static void deliver(struct gossip_node *node, const struct pending_event *pendin
                                 .slot = HENGE_NO_SLOT,
                                 .is_partitioned = pending->is_partitioned,
                                 .cause = pending->cause,
-                                .accusers = pending->accusers,
+                                .accusers = pending->reporters,
                                 .by = gossip_node_shown_slot(node, pending->by)};
     if (pending->record != NULL) {
         memcpy(event.name, pending->record->name, pending->record->name_bytes);

@@ -1,8 +1,8 @@
-/* core/node/gossip_installed.c - rings that a program has installed: henge/installed_ring.h.
+/* core/node/gossip_installed.c - rings installed by the application: see henge/installed_ring.h.
  *
- * While one is installed, gossip_ring.c makes all rings of its members instead of those of the
- * membership. Nothing else changes: liveness, views and slots are as before. A list without members
- * gives the rings back to the membership; it has a version too, so that all nodes do so. */
+ * While one is installed, gossip_ring.c builds all rings from its members instead of from the
+ * membership. Liveness, views and slots are unaffected. Installing an empty list reverts to the
+ * membership. That list also has a version, so that all nodes revert. */
 #include "base/hash.h"
 #include "core/node/gossip_node.h"
 #include "ring/member_list.h"
@@ -19,7 +19,7 @@ static void slots_release(struct gossip_node *node, const struct ring_member *me
     }
 }
 
-/* False: there are no slots left, or no memory. */
+/* Returns false if out of slots or memory. */
 static bool slots_hold(struct gossip_node *node, struct ring_member *members, uint32_t count) {
     for (uint32_t i = 0; i < count; i++) {
         const uint32_t slot = names_hold(&node->rings->slots, hash64_text(members[i].name));
@@ -116,7 +116,8 @@ enum henge_status gossip_node_on_ring(void *context, struct installed_ring *ring
         publication_ring_installed(&node->publication, node->now_ns);
     }
     if (installed == NULL) {
-        node->removal_ns = node->now_ns; /* those that died meanwhile: gossip_node_publish_due */
+        /* For members that died in the meantime: gossip_node_publish_due. */
+        node->removal_ns = node->now_ns;
     }
     return HENGE_OK;
 }

@@ -1,8 +1,8 @@
-/* core/node/gossip_node.h - the gossip half of a node: the membership, the views and events that
- * are made of it, and the updates for the detector. No thread, no clock, no socket: the simulator
- * runs it too.
+/* core/node/gossip_node.h - the gossip half of a node: the membership, the views and events derived
+ * from it, and the updates for the detector. It is a sans-I/O state machine, so the simulator runs
+ * it too.
  *
- * Owned by the gossip thread. Others read `view`, the live status and the counters. */
+ * Owned by the gossip thread. Other threads read `view`, the live status and the counters. */
 #ifndef CORE_NODE_GOSSIP_NODE_H
 #define CORE_NODE_GOSSIP_NODE_H
 
@@ -18,24 +18,25 @@
 enum {
     GOSSIP_NODE_EVENTS_PENDING = 256, /* held back until the view that shows them is published */
     GOSSIP_NODE_VIEW_CHANGES = 16,    /* beyond that the next view is built from scratch */
-    GOSSIP_NODE_EVENTS_KEPT = 1,      /* room for so many is kept, more is borrowed */
-    GOSSIP_NODE_DIRTY_LISTED = 128,   /* beyond that the marks themselves are walked */
+    GOSSIP_NODE_EVENTS_KEPT = 1,      /* the idle capacity; it grows during a burst */
+    GOSSIP_NODE_DIRTY_LISTED = 128,   /* beyond that, all marks are scanned */
 };
 
 struct gossip_node_hooks {
     void *context;
-    /* False when the detector's queue is full: offered again at the next step. */
+    /* Returns false if the detector's queue is full. The message is then offered again in the next
+     * step. */
     bool (*to_detector)(void *context, const struct role_message *message);
     void (*on_event)(void *context, const struct henge_event *event);
-    /* May be NULL: every change of the table, as it happens. */
+    /* May be NULL. Called synchronously for every change of the table. */
     void (*on_change)(void *context, const struct member_change *change);
-    /* May be NULL. The slot is that which views show, or HENGE_NO_SLOT. */
+    /* May be NULL. The slot is the one shown in views, or HENGE_NO_SLOT. */
     void (*on_broadcast)(void *context, const struct broadcast_message *message);
-    /* May be NULL. Readers see a new view. Its members have changed at `members_ns` first, its ring
-     * at `ring_ns`. TIME_NEVER: they are those of the view before. */
+    /* May be NULL. Called when readers can see a new view. `members_ns` and `ring_ns` are when its
+     * members and its ring first changed, or TIME_NEVER if they are unchanged. */
     void (*on_published)(void *context, uint64_t members_ns, uint64_t ring_ns);
-    void (*on_convergence)(void *context, uint64_t apart_ns); /* as membership_observer has it */
-    void (*on_firm_suspicion)(void *context); /* may be NULL; live_status shows it already */
+    void (*on_convergence)(void *context, uint64_t apart_ns); /* as in membership_observer */
+    void (*on_firm_suspicion)(void *context); /* may be NULL; live_status is already updated */
 };
 
 struct gossip_node_settings {
@@ -47,20 +48,22 @@ struct gossip_node_settings {
     uint64_t publish_window_max_ns;
     uint32_t live_views_max;
     uint32_t ring_points_max;
-    uint32_t token_choices; /* candidates for each virtual node; 1: each has its first */
+    uint32_t token_choices; /* candidates per virtual node; 1: always use the first */
     bool has_compact_rings;
-    /* Nobody reads, until gossip_node_read: numbers and fingerprints are kept as if views and rings
-     * had been built. */
+    /* The node has no readers until gossip_node_read. Views and rings are not built, but their
+     * numbers and fingerprints advance as if they were. */
     bool is_unread;
-    /* Comma separated, each has a ring of its own. Read by gossip_node_create only; may be NULL. */
+    /* The comma-separated roles that get separate rings. Read only by gossip_node_create; may be
+     * NULL. */
     const char *ring_roles;
 };
 
-/* An event that waits for its view. It has 48 of the 168 bytes of a struct henge_event: while
- * thousands of nodes join each other, each has some hundred. Slots are the node's own. */
+/* An event that is waiting for its view. It takes 48 bytes instead of the 168 of a struct
+ * henge_event, because each node has hundreds while thousands of nodes join each other. Slots are
+ * node-local. */
 struct pending_event {
-    struct record *record; /* of the member, retained; NULL: it is about none */
-    uint8_t type, cause, accusers;
+    struct record *record; /* the member's, retained; NULL if the event concerns none */
+    uint8_t type, cause, reporters;
     bool is_partitioned;
     uint16_t slot, by;
     union {
@@ -89,7 +92,7 @@ struct gossip_commons {
     struct epoch_domain *epochs;
 };
 
-/* Written by the gossip thread once per step that did something. */
+/* Written by the gossip thread after each step that did any work. */
 struct gossip_node_counters {
     counter view_number, ring_version, ring_fingerprint, is_ring_pending, view_fingerprint;
     counter ring_installed_version;
@@ -112,89 +115,90 @@ struct gossip_node {
 
     /* The view. */
     _Atomic(struct henge_view *) view;
-    uint16_t *shown_slots; /* by slot: the one that views show + 1; 0: none yet */
+    uint16_t *shown_slots; /* by local slot: the slot shown in views + 1; 0: none yet */
     uint32_t shown_slots_capacity;
-    struct shared_ring *ring;      /* the present one */
-    struct shared_ring *ring_next; /* the same object while nobody joins or drains */
+    struct shared_ring *ring;      /* the current ring */
+    struct shared_ring *ring_next; /* the same object while no member is joining or draining */
     struct ring_roles *roles;      /* NULL: none */
-    /* Of the ring that a program has installed; NULL: the rings follow the members. */
+    /* The members of the installed ring, or NULL if the rings follow the membership. */
     struct installed_members *installed;
     struct view_topology *topology; /* the newest record, whose rings are `installed`; or NULL */
-    /* Of the other live members in the current ring: see gossip_node_ring_note. */
+    /* Sums over the other live members in the current ring: see gossip_node_ring_note. */
     struct live_sums {
         uint64_t hashes, points, count;
     } live_sums;
     struct publication publication;
-    uint64_t members_changed_ns;                     /* for the first time since the last view */
+    uint64_t members_changed_ns;                     /* the first change since the last view */
     uint16_t view_changes[GOSSIP_NODE_VIEW_CHANGES]; /* slots that have changed since the view */
-    uint32_t view_changes_count;    /* beyond that number: the next view is built from scratch */
-    bool has_unshown;               /* members with a live status that the view does not show yet */
-    uint64_t publish_not_before_ns; /* after a publication that failed */
-    uint64_t ring_not_before_ns;    /* after a ring that there was no budget for */
+    uint32_t view_changes_count; /* if it exceeds the array, the next view is built from scratch */
+    bool has_unshown;            /* members with a live status that the view does not show yet */
+    uint64_t publish_not_before_ns; /* after a failed publication */
+    uint64_t ring_not_before_ns;    /* after a ring exceeded the build budget */
     uint64_t removal_ns; /* when the next DEAD member leaves the ring, TIME_NEVER = none */
     uint64_t view_number;
-    uint64_t ring_publications; /* also of rings that were the same again */
+    uint64_t ring_publications; /* includes rings that turned out to be unchanged */
     uint64_t ring_version;
     uint64_t ring_fingerprint;
-    uint64_t ring_installed_version; /* of the present ring; 0: it follows the members */
-    bool is_ring_refused;  /* the members have too many points for a ring: the last one stays */
+    uint64_t ring_installed_version; /* of the current ring; 0: it follows the membership */
+    bool is_ring_refused;  /* the members have too many points, so the last ring is kept */
     bool is_epoch_pending; /* no view has `topology` yet */
-    bool is_ring_torn;     /* there was memory for some of the rings only: no view of them yet */
-    /* There are forgotten slots that are not in slots_waiting: there was no memory for that, or the
-     * node has no readers, so they wait only for the end of the call. */
+    bool is_ring_torn;     /* memory ran out after only some rings were rebuilt; no view has them */
+    /* Some forgotten slots are not in slots_waiting, either because memory ran out, or because the
+     * node has no readers and they can be freed at the end of the call. */
     bool has_forgotten;
     uint32_t retired_count;
     struct henge_view **retired; /* not yet reclaimed, oldest first; live_views_max */
 
-    /* token_selection.c: when to look again, and when the tokens may be, and have to be, chosen. */
+    /* token_selection.c: when to check again, and the earliest and latest times to choose the
+     * tokens. */
     uint64_t tokens_due_ns;
     uint64_t tokens_from_ns;
     uint64_t tokens_until_ns; /* TIME_NEVER: not joined yet */
 
-    /* Slots that were forgotten and wait for the views that name them. */
+    /* Forgotten slots that are waiting for the views that reference them to be reclaimed. */
     struct slot_wait {
         uint32_t slot;
-        uint64_t view_number;      /* the last view that may name it, in its ring at least */
+        uint64_t view_number;      /* the last view that may reference it, if only in its ring */
         uint64_t ring_publication; /* the first ring that does not */
     } * slots_waiting;
     uint32_t slots_waiting_count, slots_waiting_capacity;
     struct slot_wait forgotten_last;
 
-    /* What the detector has still to hear: state, offered until taken. */
+    /* State that the detector has yet to receive. It is offered until the queue accepts it. */
     uint8_t *peer_dirty;     /* PEER_DIRTY_*, two bits by slot; members_max */
-    uint16_t *dirty_slots;   /* those with a mark, ... */
+    uint16_t *dirty_slots;   /* the list of dirty slots */
     uint32_t dirty_capacity; /* up to GOSSIP_NODE_DIRTY_LISTED */
-    uint32_t dirty_count;    /* all of them; */
-    uint32_t dirty_unlisted; /* ... but for so many */
+    uint32_t dirty_count;    /* all dirty slots */
+    uint32_t dirty_unlisted; /* dirty slots that are not in the list */
     bool generation_dirty;
     bool checksums_dirty; /* the ring or the cluster-wide settings have changed */
-    bool is_silent;       /* evicted, or without its name: the detector is to be silent too */
+    bool is_silent;       /* evicted, or lost its name: the detector must be silent too */
     bool is_evicted;
     /* The two reasons for reporting a partition. Only the first one affects the protocol. */
     bool is_isolated, lacks_majority, is_sole_member;
-    uint32_t evicted_by; /* the member on which it was ordered; HENGE_NO_SLOT: not known */
+    uint32_t evicted_by; /* the member that ordered it, or HENGE_NO_SLOT if unknown */
     struct henge_address name_taken_at; /* of the process that has kept this node's name */
-    bool has_joined;                    /* has been in a cluster, once */
+    bool has_joined;                    /* has ever been in a cluster */
     bool is_detector_behind;            /* its queue was full */
-    uint64_t fingerprint_told;
+    uint64_t fingerprint_sent;
 
-    /* Events of this turn. */
+    /* The events of this iteration. */
     struct pending_event *events;
     uint32_t events_count, events_capacity;
     uint64_t event_number; /* of the last one that is no longer pending */
 
-    uint64_t now_ns;      /* of the call under way: for the observer */
-    uint64_t deadline_ns; /* as told last, for the pause guard */
+    uint64_t now_ns;      /* of the call in progress, for the observer */
+    uint64_t deadline_ns; /* as last returned; used to detect pauses */
     struct gossip_node_counters counters;
 };
 
-/* The self-only view is there when this returns. NULL: no memory. */
+/* On return, there is a view that contains only this node. Returns NULL if out of memory. */
 struct gossip_node *gossip_node_create(const struct gossip_node_settings *settings,
                                        const struct gossip_node_hooks *hooks,
                                        struct live_status *live_status,
                                        const struct gossip_commons *commons, uint64_t now_ns);
-/* From now on views are built; the present one is there when this returns. False: no memory, and
- * nothing has changed. */
+/* Starts building views, and publishes the first. Returns false, with no effect, if out of
+ * memory. */
 bool gossip_node_read(struct gossip_node *node, uint64_t now_ns);
 /* Every retired view must have been reclaimed: gossip_node_is_reclaimed. */
 void gossip_node_destroy(struct gossip_node *node);
@@ -203,25 +207,26 @@ bool gossip_node_is_reclaimed(const struct gossip_node *node);
 void gossip_node_receive(struct gossip_node *node, const uint8_t *message, size_t bytes,
                          const struct packet_source *source, uint64_t now_ns,
                          struct outbox *outbox);
-/* REPORT, STREAM_PAYLOAD_DONE, STREAM_ENDED. True: the node is to be stepped. */
+/* Handles REPORT, STREAM_PAYLOAD_DONE and STREAM_ENDED. Returns true if the node needs a step. */
 bool gossip_node_message(struct gossip_node *node, const struct role_message *message,
                          uint64_t now_ns);
-/* Timers, feed of the detector, publication, events. */
+/* Runs the timers, updates the detector, and publishes views and events. */
 void gossip_node_step(struct gossip_node *node, uint64_t now_ns, uint64_t watermark_ns,
                       struct outbox *outbox);
 uint64_t gossip_node_deadline(struct gossip_node *node);
 
-/* Publishes now what has changed, if anything; where thousands of nodes in this process join at
- * once, the ring may follow later (ring_cache.h). False: no memory, or live_views_max are alive. */
+/* Publishes any changes now. If thousands of nodes in this process are joining concurrently, the
+ * ring may follow later (ring_cache.h). Returns false if out of memory, or if live_views_max views
+ * are alive. */
 bool gossip_node_publish(struct gossip_node *node, uint64_t now_ns);
 
-/* The application has changed this node, and wants to read what it has written: publishes that now,
- * with the ring if the change is in it, unless live_views_max are alive. Changes of the ring by
- * other members go on being gathered. */
+/* Publishes a change that the application has made to this node, so that it can read its own write,
+ * unless live_views_max views are alive. The ring is included only if the change affects it; ring
+ * changes by other members are still batched. */
 void gossip_node_publish_ordered(struct gossip_node *node, uint64_t now_ns);
-/* Do the members make another ring than the one that is published? */
+/* Returns whether the members now imply a different ring from the published one. */
 bool gossip_node_is_ring_pending(const struct gossip_node *node);
-/* Any thread. The counters of the membership after the last step. */
+/* Any thread. Returns the membership's counters as of the last step. */
 static inline struct membership_counters gossip_node_membership(const struct gossip_node *node) {
     struct membership_counters counters;
     counters_get(node->counters.membership, &counters, sizeof(counters));
@@ -230,81 +235,84 @@ static inline struct membership_counters gossip_node_membership(const struct gos
 
 /* view_build.c: the members of a view. */
 void gossip_node_view_changed(struct gossip_node *node, const struct member_change *change);
-/* All but numbers and rings. `before`: the last view, or NULL. NULL: no memory. */
+/* Builds everything except the numbers and rings. `before` is the last view, or NULL. Returns NULL
+ * if out of memory. */
 struct henge_view *gossip_node_view_build(struct gossip_node *node,
                                           const struct henge_view *before);
 void gossip_node_view_free(struct gossip_node *node, struct henge_view *view);
 
-/* gossip_view.c: publication if it is due. */
+/* gossip_view.c: publishes a view if one is due. */
 void gossip_node_publish_due(struct gossip_node *node, uint64_t now_ns);
 uint64_t gossip_node_publish_deadline(const struct gossip_node *node);
 bool gossip_node_first_view(struct gossip_node *node, uint64_t now_ns);
 void gossip_node_last_view(struct gossip_node *node);
 /* Publishes the counters that other threads read. */
 void gossip_node_count(struct gossip_node *node);
-/* Does the present view hold this generation of the member? */
+/* Returns whether the current view contains this generation of the member. */
 bool gossip_node_is_shown(const struct gossip_node *node, uint32_t slot);
 
-/* gossip_slots.c. The slot that views and events show for one of the node's own; HENGE_NO_SLOT
- * while nobody reads, and before the first view that shows the member. */
+/* gossip_slots.c. Maps a node-local slot to the slot shown in views and events. Returns
+ * HENGE_NO_SLOT while there are no readers, and until a view shows the member. */
 uint32_t gossip_node_shown_slot(const struct gossip_node *node, uint32_t slot);
-/* Before a view: gives every member a slot to be shown. False: no memory. */
+/* Assigns a shown slot to every member, before a view is built. Returns false if out of memory. */
 bool gossip_node_slots_take(struct gossip_node *node);
 /* After the last view. */
 void gossip_node_slots_release(struct gossip_node *node);
 void gossip_node_slot_forgotten(struct gossip_node *node, uint32_t slot);
-/* A ring was replaced: every view up to the present one may name the members that it had. */
+/* Called when a ring is replaced: every view up to the current one may reference its members. */
 void gossip_node_slots_ring_published(struct gossip_node *node);
-/* Gives slots that no view and no ring names any more to new members. */
+/* Frees the slots that no view or ring references any more. */
 void gossip_node_slots_free(struct gossip_node *node);
 
-/* gossip_ring.c: the rings of the members that are in them now. False: no memory. */
+/* gossip_ring.c: rebuilds the rings from the current members. Returns false if out of memory. */
 bool gossip_node_ring_renew(struct gossip_node *node, uint64_t now_ns);
-/* Is the present one there, for another node made it, or may it be made now? Takes it as made. */
+/* Returns whether another node has already built the current ring, or the budget allows building it
+ * now. If so, the caller is assumed to build it. */
 bool gossip_node_ring_is_affordable(const struct gossip_node *node, uint64_t now_ns);
-/* The number and fingerprint of the present one only. */
+/* Updates only the number and the fingerprint of the current ring. */
 void gossip_node_ring_renew_unread(struct gossip_node *node, uint64_t now_ns);
-/* Keeps live_sums. With them a node that nobody reads mostly needs no pass over its table. */
+/* Maintains live_sums, which usually spare a node without readers a scan of its table. */
 void gossip_node_ring_note(struct gossip_node *node, const struct member_change *change);
 void gossip_node_rings_release(struct gossip_node *node);
 void shared_ring_release(struct gossip_node *node, struct shared_ring *ring); /* NULL is ignored */
-bool gossip_node_roles_create(struct gossip_node *node, const char *text);    /* false: no memory */
+/* False: out of memory. */
+bool gossip_node_roles_create(struct gossip_node *node, const char *text);
 void gossip_node_roles_destroy(struct gossip_node *node);
-/* The members of one of the two rings, into an array with room for all slots; how many. */
+/* Writes the members of one of the two rings to an array sized for all slots, and returns their
+ * number. */
 size_t gossip_node_ring_gather(const struct gossip_node *node, enum henge_ring_which which,
                                uint64_t now_ns, struct ring_member *members_out);
-/* Of all that a ring takes from a record. */
+/* Hashes all fields of a record that affect the ring. */
 uint64_t gossip_node_ring_hash(struct record *record, uint32_t slot);
 struct ring_member gossip_node_ring_member(const struct record *record, uint32_t slot);
 struct ring_parameters gossip_node_ring_parameters(const struct gossip_node *node,
                                                    uint64_t version);
 
-/* gossip_installed.c: rings that a program has installed. The members of one, with their slots in
- * views. A name keeps its slot as long as a ring of any view has it, whether or not there is such a
- * member. */
+/* gossip_installed.c: the members of an installed ring, with their slots in views. A name keeps its
+ * slot for as long as any view's ring contains it, whether or not such a member exists. */
 struct installed_members {
-    /* One reference to one of these two: the strings of the members are in its bytes. */
+    /* Holds a reference to one of these two, whose bytes contain the members' strings. */
     struct installed_ring *ring;
     struct topology_blob *blob;
     uint64_t version;
     uint32_t references; /* each node, shared_ring and view_topology */
     uint32_t count;
     struct ring_member *members; /* by name */
-    /* Of a managed topology only, where a member is in each ring in which it has a weight. */
+    /* Only for a managed topology, where a member is in each ring in which it has a weight. */
     uint16_t *next_weights;
     uint64_t rings_hash;
     struct ring_partitions partitions[2]; /* by enum henge_ring_which; a count of 0 means tokens */
 };
-/* From an application or a file. As membership_install_ring. */
+/* Installs a ring from the application or from a file, like membership_install_ring. */
 enum henge_status gossip_node_install_ring(struct gossip_node *node, uint64_t version,
                                            const void *bytes, size_t size, uint64_t now_ns);
-/* Hook of the membership. */
+/* A membership callback. */
 enum henge_status gossip_node_on_ring(void *context, struct installed_ring *ring);
 void installed_members_release(struct gossip_node *node, struct installed_members *installed);
 /* Frees one that holds no slots. */
 void installed_members_free(struct gossip_node *node, struct installed_members *installed);
-/* The index-th member as it is in one of the two rings, of a role (NULL: of all). False: it is not
- * in that ring. */
+/* Returns the member at `index` as it appears in one of the two rings of `role`, or of all roles if
+ * that is NULL. Returns false if it is not in that ring. */
 bool installed_members_get(const struct installed_members *installed, uint32_t index,
                            enum henge_ring_which which, const char *role,
                            struct ring_member *member_out);
@@ -313,31 +321,31 @@ bool installed_members_get(const struct installed_members *installed, uint32_t i
  * with the statuses of node_topology_adopt. The next step publishes it. */
 enum henge_status gossip_node_adopt_topology(struct gossip_node *node, const void *bytes,
                                              size_t size, uint64_t now_ns);
-/* Hook of the membership. */
+/* A membership callback. */
 enum henge_status gossip_node_on_topology(void *context, struct topology_blob *blob);
 /* NULL is ignored. */
 void view_topology_release(struct gossip_node *node, struct view_topology *topology);
 
-/* token_selection.c: a node that joins chooses its tokens, when its time has come. */
+/* token_selection.c: chooses the tokens of a joining node when that is due. */
 void gossip_node_token_selection(struct gossip_node *node, uint64_t now_ns);
-/* The choices, to be kept for the next start; false: they are not final. Lent until the record
- * changes. */
+/* Returns the choices to save for the next start, or false if they are not final. They are valid
+ * until the record changes. */
 bool gossip_node_token_selection_of(const struct gossip_node *node, const uint8_t **choices_out,
                                     uint8_t *bytes_out);
-/* With choices for virtual nodes that are new, if it has chosen at all. As membership_set_payload.
- */
+/* Like membership_set_payload. If the node has chosen its tokens, it also chooses those of any new
+ * virtual nodes. */
 enum henge_status gossip_node_set_weight(struct gossip_node *node, uint16_t weight,
                                          uint64_t now_ns);
 
-/* detector_updates.c: what the detector has to know of the table. */
-bool gossip_node_detector_updates_create(struct gossip_node *node); /* false: no memory */
+/* detector_updates.c: sends changes of the table to the detector. */
+bool gossip_node_detector_updates_create(struct gossip_node *node); /* false: out of memory */
 void gossip_node_detector_updates_destroy(struct gossip_node *node);
 void gossip_node_detector_updates_mark(struct gossip_node *node,
                                        const struct member_change *change);
 void gossip_node_detector_updates_mark_all(struct gossip_node *node);
-bool gossip_node_detector_updates(struct gossip_node *node); /* false: something is left */
+bool gossip_node_detector_updates(struct gossip_node *node); /* false: some updates remain */
 
-/* gossip_events.c: changes to events. */
+/* gossip_events.c: converts changes to events. */
 void gossip_node_event_change(struct gossip_node *node, const struct member_change *change);
 void gossip_node_event_topology(struct gossip_node *node, uint64_t old_version);
 void gossip_node_event_epoch(struct gossip_node *node, uint64_t old_epoch, uint64_t epoch);
@@ -351,11 +359,11 @@ bool gossip_node_is_isolated(const struct gossip_node *node);
 enum henge_event_cause gossip_node_failure_cause(const struct member_change *change);
 /* Numbers and delivers an event that names no slot. No other event may be pending. */
 void gossip_node_event_emit(struct gossip_node *node, struct henge_event *event);
-/* Another live process bears the name of the member in `slot`; slot 0: this node's. */
+/* Reports that another live process has the name of the member in `slot`. Slot 0 is this node. */
 void gossip_node_event_conflict(struct gossip_node *node, uint32_t slot,
                                 const struct henge_address *other, uint64_t other_generation);
 void gossip_node_events_flush(struct gossip_node *node);
-/* Forgets the pending events without telling them. */
+/* Discards the pending events without delivering them. */
 void gossip_node_events_drop(struct gossip_node *node);
 
 #endif

@@ -34,7 +34,7 @@ struct ring_member gossip_node_ring_member(const struct record *record, uint32_t
     };
 }
 
-/* A record never changes, and many nodes share it: it is hashed once. */
+/* Records are immutable and shared by many nodes, so the hash is cached. */
 uint64_t gossip_node_ring_hash(struct record *record, uint32_t slot) {
     if (record->ring_hash == 0 || MUTANT(RING_OF_SLOTS)) {
         struct ring_member member = gossip_node_ring_member(record, slot);
@@ -68,7 +68,7 @@ static uint64_t installed_version(const struct gossip_node *node) {
     return node->installed != NULL ? node->installed->version : 0;
 }
 
-/* Counts a new ring, or the number of one that nobody reads. */
+/* Records that there is a new ring, even if it was not built for lack of readers. */
 static void ring_replaced(struct gossip_node *node, uint64_t fingerprint) {
     uint64_t old_version = node->ring_version;
     node->ring_version = old_version + 1;
@@ -90,9 +90,9 @@ struct ring_parameters gossip_node_ring_parameters(const struct gossip_node *nod
     return parameters;
 }
 
-/* What a ring is to be made of, in sums: a table with the same sums has the same members. */
+/* A summary of a ring's members. A table with the same sums has the same members. */
 struct content {
-    const char *role; /* NULL: of all roles */
+    const char *role; /* NULL: all roles */
     enum henge_ring_which which;
     uint64_t now_ns;
     uint64_t sum; /* of the hash of each member */
@@ -101,7 +101,7 @@ struct content {
     uint64_t points;
     size_t count;
     bool is_steady;    /* all members are known to be ACTIVE, so the next ring is the same */
-    bool is_too_large; /* the last ring stays; if there is none, an empty one is made */
+    bool is_too_large; /* keep the last ring, or build an empty one if there is none */
 };
 
 static bool is_of_role(const struct content *content, const char *role) {
@@ -122,7 +122,7 @@ static void content_add(struct content *content, uint64_t hash, uint64_t name_ha
                         uint64_t points) {
     content->sum += hash;
     content->slots_sum +=
-        slot != HENGE_NO_SLOT ? hash64_pair(name_hash, slot) : 0; /* nobody reads */
+        slot != HENGE_NO_SLOT ? hash64_pair(name_hash, slot) : 0; /* no slot without readers */
     content->points += points;
     content->count++;
 }
@@ -161,7 +161,7 @@ void gossip_node_ring_note(struct gossip_node *node, const struct member_change 
     }
 }
 
-/* True if live_sums have all that this ring has of the other members. */
+/* Returns true if live_sums cover all other members of this ring. */
 static bool is_summed(const struct gossip_node *node, const struct content *content) {
     const struct table *table = membership_table(node->membership);
     return node->settings.is_unread && content->which == HENGE_RING_CURRENT &&
@@ -222,7 +222,7 @@ static void content_sum(const struct gossip_node *node, struct content *content)
         content->count = 0;
     }
     content->fingerprint = ring_fingerprint_of_sum(&parameters, content->sum, content->count);
-    content->slots_sum += parameters.is_compact; /* nodes of both kinds share no table */
+    content->slots_sum += parameters.is_compact; /* compact and full rings must not share a table */
 }
 
 static struct content content_of(const struct gossip_node *node, enum henge_ring_which which,
@@ -251,7 +251,7 @@ static size_t installed_gather(const struct installed_members *installed,
     return count;
 }
 
-/* Into the scratch array, in which there is room; how many. */
+/* Writes the members to the scratch array, which is large enough, and returns their number. */
 static size_t members_gather(const struct gossip_node *node, const struct content *content,
                              struct ring_member *members) {
     if (node->installed != NULL) {
@@ -283,13 +283,13 @@ static struct ring_table *table_make(const struct gossip_node *node, const struc
     return ring_cache_get(cache, &request, like != NULL ? like->table : NULL);
 }
 
-/* Takes the reference of the table over, also if it fails: NULL, no memory. */
+/* Takes over the reference to the table, even on failure. Returns NULL if out of memory. */
 static struct shared_ring *shared_ring_create(struct gossip_node *node, struct ring_table *table,
                                               const struct ring_parameters *parameters) {
     struct shared_ring *shared = memory_alloc(node->memory, sizeof(*shared), HENGE_MEMORY_RING);
-    struct henge_ring *head = ring_share(node->memory, table->ring, parameters);
-    if (shared != NULL && head != NULL) {
-        *shared = (struct shared_ring){.ring = head,
+    struct henge_ring *header = ring_share(node->memory, table->ring, parameters);
+    if (shared != NULL && header != NULL) {
+        *shared = (struct shared_ring){.ring = header,
                                        .table = table,
                                        .references = 1,
                                        .installed_version = installed_version(node),
@@ -299,7 +299,7 @@ static struct shared_ring *shared_ring_create(struct gossip_node *node, struct r
         }
         return shared;
     }
-    ring_destroy(node->memory, head);
+    ring_destroy(node->memory, header);
     memory_release(node->memory, shared, sizeof(*shared), HENGE_MEMORY_RING);
     ring_cache_release(node->rings, table);
     return NULL;
@@ -318,7 +318,7 @@ void shared_ring_release(struct gossip_node *node, struct shared_ring *ring) {
     }
 }
 
-/* Of this content, in place of *ring. */
+/* Replaces *ring with a ring of this content. */
 static bool ring_make(struct gossip_node *node, const struct content *content, uint64_t version,
                       struct shared_ring **ring) {
     const struct ring_parameters parameters = content_parameters(node, content, version);
@@ -337,7 +337,7 @@ static bool ring_make(struct gossip_node *node, const struct content *content, u
     }
     shared_ring_release(node, *ring);
     *ring = shared;
-    node->is_ring_torn = true; /* until the others are made too */
+    node->is_ring_torn = true; /* until the other rings are rebuilt too */
     return true;
 }
 
@@ -348,7 +348,7 @@ static bool is_made_of(const struct gossip_node *node, const struct shared_ring 
            ring->table->slots_sum == content->slots_sum;
 }
 
-/* Than the one that the node has counted last. */
+/* Returns whether the content differs from the node's last recorded ring. */
 static bool is_other_ring(const struct gossip_node *node, const struct content *content) {
     return node->ring_version == 0 || node->ring_fingerprint != content->fingerprint ||
            node->ring_installed_version != installed_version(node);
@@ -360,8 +360,8 @@ static bool current_renew(struct gossip_node *node, const struct content *now) {
         (is_made_of(node, node->ring, now) && node->ring_fingerprint == now->fingerprint)) {
         return true;
     }
-    /* Other members have the slots now, so a program that keeps slots with a version needs a new
-     * one. */
+    /* The slots have been reassigned, so an application that caches slots by ring version needs a
+     * new version. */
     const bool is_new = node->ring != NULL || is_other_ring(node, now);
     if (!ring_make(node, now, node->ring_version + is_new, &node->ring)) {
         return false;
@@ -372,7 +372,7 @@ static bool current_renew(struct gossip_node *node, const struct content *now) {
     return true;
 }
 
-/* The ring that follows the one of `now`: the present one itself where it is the same. */
+/* Rebuilds the next ring that goes with `now`. If the two are equal, it shares the current ring. */
 static bool next_renew(struct gossip_node *node, const struct content *now,
                        struct shared_ring *current, struct shared_ring **next, uint64_t version) {
     const struct content then =
@@ -390,7 +390,7 @@ static bool next_renew(struct gossip_node *node, const struct content *now,
     return is_there || ring_make(node, &then, version, next);
 }
 
-/* As the rings of all members, but for the event and the counters of the node. */
+/* Like the rings of all members, but without the event and the node's counters. */
 static bool role_renew(struct gossip_node *node, struct role_rings *rings, uint64_t now_ns) {
     const struct content now = content_of(node, HENGE_RING_CURRENT, rings->role, now_ns);
     node->is_ring_refused |= now.is_too_large;
@@ -403,7 +403,7 @@ static bool role_renew(struct gossip_node *node, struct role_rings *rings, uint6
     return next_renew(node, &now, rings->current, &rings->next, rings->version);
 }
 
-/* A value that henge_config_set has taken: neither too many nor too long. */
+/* henge_config_set has validated the number and the length of the roles. */
 bool gossip_node_roles_create(struct gossip_node *node, const char *text) {
     if (text == NULL || *text == '\0') {
         return true;

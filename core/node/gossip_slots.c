@@ -41,9 +41,9 @@ static bool slot_take(struct gossip_node *node, uint32_t slot) {
 bool gossip_node_slots_take(struct gossip_node *node) {
     uint32_t slots = membership_slots(node->membership);
     while (node->shown_slots_capacity < slots) {
-        if (!memory_make_room(node->memory, &node->shown_slots, &node->shown_slots_capacity,
-                              node->shown_slots_capacity, node->settings.membership.members_max,
-                              sizeof(*node->shown_slots), HENGE_MEMORY_MEMBER)) {
+        if (!memory_grow_array(node->memory, &node->shown_slots, &node->shown_slots_capacity,
+                               node->shown_slots_capacity, node->settings.membership.members_max,
+                               sizeof(*node->shown_slots), HENGE_MEMORY_MEMBER)) {
             return false;
         }
     }
@@ -139,9 +139,9 @@ void gossip_node_slot_forgotten(struct gossip_node *node, uint32_t slot) {
     const struct slot_wait wait = {.slot = slot,
                                    .view_number = node->view_number,
                                    .ring_publication = node->ring_publications + is_named};
-    if (memory_make_room(node->memory, &node->slots_waiting, &node->slots_waiting_capacity,
-                         node->slots_waiting_count, node->settings.membership.members_max,
-                         sizeof(wait), HENGE_MEMORY_MEMBER)) {
+    if (memory_grow_array(node->memory, &node->slots_waiting, &node->slots_waiting_capacity,
+                          node->slots_waiting_count, node->settings.membership.members_max,
+                          sizeof(wait), HENGE_MEMORY_MEMBER)) {
         node->slots_waiting[node->slots_waiting_count++] = wait;
     } else {
         node->has_forgotten = true;

@@ -14,7 +14,7 @@ static void slots_release(struct gossip_node *node, uint16_t *slots, uint32_t he
     memory_release(node->memory, slots, capacity * sizeof(*slots), HENGE_MEMORY_RING);
 }
 
-/* NULL: there are no slots left, or no memory. */
+/* Returns NULL if out of slots or memory. */
 static uint16_t *slots_hold(struct gossip_node *node, const struct topology_record *record) {
     const uint32_t count = record->members_count;
     uint16_t *slots = memory_alloc(node->memory, count * sizeof(*slots), HENGE_MEMORY_RING);
@@ -90,7 +90,7 @@ rings_create(struct gossip_node *node, const struct view_topology *topology, uin
     return rings;
 }
 
-/* The rings of another epoch if they are equal, or else new ones. NULL: no memory. */
+/* Returns the rings of another epoch if they are equal, or else new ones. NULL if out of memory. */
 static struct installed_members *rings_get(struct gossip_node *node,
                                            const struct view_topology *topology) {
     const uint64_t rings_hash = rings_hash_of(&topology->record);

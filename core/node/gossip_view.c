@@ -104,7 +104,7 @@ bool gossip_node_is_shown(const struct gossip_node *node, uint32_t slot) {
            member_generation(membership_member(node->membership, slot));
 }
 
-static void unshown_show(struct gossip_node *node, const struct henge_view *view) {
+static void mark_shown(struct gossip_node *node, const struct henge_view *view) {
     for (uint32_t index = 0; node->has_unshown && index < view->count; index++) {
         const struct member *member =
             membership_member(node->membership, view_member_at(view, index)->slot);
@@ -187,7 +187,7 @@ static bool view_publish(struct gossip_node *node, uint64_t now_ns, bool with_ri
     }
     /* Release: pairs with henge_reader_begin. */
     atomic_store_explicit(&node->view, view, memory_order_release);
-    unshown_show(node, view);
+    mark_shown(node, view);
     report_published(node, with_ring);
     if (old != NULL) {
         old->retired_ns = now_ns;

@@ -55,7 +55,7 @@ void node_settings_gossip(const struct henge_config *config, uint32_t packet_ove
                            [SHARED_PROBE_PERIOD_MS] = config->probe_period_ms,
                            [SHARED_HEALTH_MEMBERS_PERCENT] = config->health_members_percent},
                 .publish_delay_ms = config->publish_window_max_ms,
-                .verifies_verdicts = (config->verify_verdicts | config->verify_members) != 0,
+                .verifies_deaths = (config->verify_verdicts | config->verify_members) != 0,
                 .verifies_members = config->verify_members != 0,
                 .rejoins_after_eviction =
                     (config->rejoin_after_eviction | config->verify_members) != 0,

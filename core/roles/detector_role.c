@@ -151,8 +151,8 @@ static void measure_load(struct detector_role *role, uint64_t now_ns) {
 static void report_strain(const struct detector_role *role, struct henge_node *node) {
     uint64_t drops = counter_get(&node->io.dropped_kernel);
     detector_strain(node->detector->detector, role->lateness_ns, role->inbox_permille,
-                    drops - node->drops_told);
-    node->drops_told = drops;
+                    drops - node->drops_reported);
+    node->drops_reported = drops;
 }
 
 static void step(void *context, uint64_t now_ns) {
@@ -174,7 +174,7 @@ static void step(void *context, uint64_t now_ns) {
     }
     loop->touched_count = 0;
     if (buffer_pool_trim(&loop->sends, now_ns)) {
-        role_queues_tidy(&loop->runtime->queues, loop->holder);
+        role_queues_trim(&loop->runtime->queues, loop->holder);
     }
     roles_wake(loop->runtime, ROLE_DETECTOR, &loop->wakes);
 }

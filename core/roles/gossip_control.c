@@ -126,7 +126,7 @@ static void join_begin(struct gossip_role *role, const struct control *control, 
     if (control->has_other_seeds || counter_get(&node->gossip->counters.is_joined) != 0) {
         membership_join_seeds_only(membership, control->deadline_ns);
     }
-    node->join_told = JOIN_IN_PROGRESS;
+    node->join_reported = JOIN_IN_PROGRESS;
     node->conditions.inputs.has_requested_join |= control->has_other_seeds;
     const bool is_logged =
         control->only_begins && control->seeds_count > 0; /* otherwise seed_names.c logs it */
@@ -157,7 +157,7 @@ static bool join_show(struct gossip_role *role, struct control *control, uint64_
 static bool join(struct gossip_role *role, struct control *control, uint64_t now_ns) {
     struct henge_node *node = control->node;
     struct membership *membership = node->gossip->membership;
-    if (node_is_called_off(node, control->leaves)) {
+    if (node_join_is_cancelled(node, control->leaves)) {
         control->result = HENGE_STOPPED;
         return true;
     }
@@ -213,7 +213,7 @@ static bool leave(struct gossip_role *role, struct control *control, uint64_t no
 /* A join that all seeds have refused can still succeed: one of them may change its answer. */
 static void join_outcome(struct henge_node *node, uint64_t now_ns) {
     const enum membership_join_state state = membership_join_state(node->gossip->membership);
-    const enum membership_join_state reported = node->join_told;
+    const enum membership_join_state reported = node->join_reported;
     if (state == JOIN_IN_PROGRESS && now_ns >= node->join_log_ns) {
         node->join_log_ns = now_ns + JOIN_LOG_NS;
         node_log_not_joined(&node->log, node->gossip, false, now_ns);
@@ -221,7 +221,7 @@ static void join_outcome(struct henge_node *node, uint64_t now_ns) {
     if (state == JOIN_IN_PROGRESS || state == reported) {
         return;
     }
-    node->join_told = state;
+    node->join_reported = state;
     if (state == JOIN_DONE) {
         node_log_joined(&node->log);
         node_event_emit(node, HENGE_JOIN_ENDED, HENGE_OK, now_ns);

@@ -10,18 +10,18 @@
 #include <string.h>
 
 /* Messages of each queue per turn. The detector may share this thread, and its probes are timed. So
- * a turn ends early when its packets, or its nodes, have taken TURN_LONG_NS; the rest waits for the
- * next one. The clock is read after LOOK_EVERY packets, and after each node, which may have made a
- * ring. */
-enum { BATCH = 256, LOOK_EVERY = 16 };
-#define TURN_LONG_NS (5 * NS_PER_MS)
+ * a turn ends early when its packets, or its nodes, have taken ITERATION_MAX_NS; the rest waits for
+ * the next one. The clock is read after CLOCK_CHECK_PACKETS packets, and after each node, which may
+ * have made a ring. */
+enum { BATCH = 256, CLOCK_CHECK_PACKETS = 16 };
+#define ITERATION_MAX_NS (5 * NS_PER_MS)
 
 /* The role is overloaded when it has been behind for this long. One stall counts for less. */
 #define OVERLOAD_NS (100 * NS_PER_MS)
-#define BEHIND_TURN_MAX_NS (OVERLOAD_NS / 2)
+#define BEHIND_STEP_MAX_NS (OVERLOAD_NS / 2)
 #define BEHIND_MAX_NS (10 * OVERLOAD_NS)
 
-#define WALL_LOOK_NS (10 * NS_PER_S)
+#define WALL_SYNC_NS (10 * NS_PER_S)
 /* A look for views that can be freed is a barrier in all threads of the process, and reads a cache
  * line for each reader. While a thousand nodes publish views, it is not made in each turn. */
 #define RECLAIM_FIRST_NS (30 * NS_PER_MS)
@@ -106,14 +106,14 @@ static void on_io_message(struct gossip_role *role, const struct role_message *m
 }
 
 static bool has_time(const struct gossip_role *role, uint32_t done, uint64_t until_ns) {
-    return done < BATCH &&
-           (done % LOOK_EVERY != 0 || done == 0 || runtime_now_ns(role->loop.runtime) < until_ns);
+    return done < BATCH && (done % CLOCK_CHECK_PACKETS != 0 || done == 0 ||
+                            runtime_now_ns(role->loop.runtime) < until_ns);
 }
 
 /* The wall clock may have been set since the node started: NTP needs a while after a boot. */
-static void look_at_wall(struct henge_node *node, uint64_t now_ns) {
+static void sync_wall_clock(struct henge_node *node, uint64_t now_ns) {
     if (now_ns >= node->wall_due_ns) {
-        node->wall_due_ns = now_ns + WALL_LOOK_NS;
+        node->wall_due_ns = now_ns + WALL_SYNC_NS;
         membership_wall_set(node->gossip->membership, runtime_wall_ms(node->runtime), now_ns);
     }
 }
@@ -124,7 +124,7 @@ static bool on_message(struct henge_node *node, const struct role_message *messa
                        uint64_t now_ns) {
     if (message->kind == ROLE_REPORT && message->as.report.kind == REPORT_PAUSED) {
         node->wall_due_ns = now_ns;
-        look_at_wall(node, now_ns);
+        sync_wall_clock(node, now_ns);
     }
     node_log_detector_message(&node->log, node->gossip, message, now_ns);
     return gossip_node_message(node->gossip, message, now_ns);
@@ -133,7 +133,7 @@ static bool on_message(struct henge_node *node, const struct role_message *messa
 /* The detector reports a sleep of the machine too, but only with its next probe. By then this half
  * may have answered for a name that another process has taken meanwhile. The second report only
  * repeats a question about such a name. */
-static void look_at_suspend(struct gossip_role *role, uint64_t now_ns) {
+static void check_suspend(struct gossip_role *role, uint64_t now_ns) {
     struct role_loop *loop = &role->loop;
     const uint64_t gap_ns = role_loop_suspended(loop);
     for (uint32_t id = 0; gap_ns > 0 && id < loop->runtime->sizes.nodes; id++) {
@@ -153,7 +153,7 @@ static uint32_t drain(struct gossip_role *role, uint64_t now_ns) {
     struct role_queues *queues = &loop->runtime->queues;
     struct role_message message;
     uint32_t count = role_loop_collect(loop);
-    const uint64_t until_ns = runtime_now_ns(loop->runtime) + TURN_LONG_NS;
+    const uint64_t until_ns = runtime_now_ns(loop->runtime) + ITERATION_MAX_NS;
     for (uint32_t i = 0; has_time(role, i, until_ns) && queue_pop(queues->io_to_gossip, &message);
          i++) {
         on_io_message(role, &message, now_ns);
@@ -195,14 +195,14 @@ static bool is_behind(const struct gossip_role *role, uint64_t now_ns) {
     const struct role_loop *loop = &role->loop;
     const uint64_t due_ns = heap_deadline(&loop->timers);
     return runtime_backlog(loop->runtime, now_ns) > 0 || loop->touched_count > 0 ||
-           (due_ns < now_ns && now_ns - due_ns > TURN_LONG_NS);
+           (due_ns < now_ns && now_ns - due_ns > ITERATION_MAX_NS);
 }
 
-static void look_at_load(struct gossip_role *role, uint64_t now_ns) {
-    const uint64_t passed_ns = now_ns - role->turn_ns;
-    role->turn_ns = now_ns;
+static void measure_load(struct gossip_role *role, uint64_t now_ns) {
+    const uint64_t passed_ns = now_ns - role->iteration_ns;
+    role->iteration_ns = now_ns;
     if (is_behind(role, now_ns)) {
-        role->behind_ns += time_earlier(passed_ns, BEHIND_TURN_MAX_NS);
+        role->behind_ns += time_earlier(passed_ns, BEHIND_STEP_MAX_NS);
         role->behind_ns = time_earlier(role->behind_ns, BEHIND_MAX_NS);
     } else {
         role->behind_ns -= time_earlier(passed_ns, role->behind_ns);
@@ -210,7 +210,7 @@ static void look_at_load(struct gossip_role *role, uint64_t now_ns) {
 }
 
 /* Removes the nodes whose pulls have ended, and those that are gone. */
-static void pullers_tidy(struct gossip_role *role) {
+static void pullers_prune(struct gossip_role *role) {
     uint32_t kept = 0;
     for (uint32_t i = 0; i < role->pullers_count; i++) {
         const struct henge_node *node = role->loop.nodes[role->pullers[i]].node;
@@ -237,7 +237,7 @@ static void step_node(struct gossip_role *role, struct henge_node *node, uint64_
 
 static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
     struct role_loop *loop = &role->loop;
-    const uint64_t until_ns = runtime_now_ns(loop->runtime) + TURN_LONG_NS;
+    const uint64_t until_ns = runtime_now_ns(loop->runtime) + ITERATION_MAX_NS;
     const bool has_backlog = runtime_backlog(loop->runtime, now_ns) > 0;
     uint32_t i = 0;
     for (; i < loop->touched_count && (i == 0 || runtime_now_ns(loop->runtime) < until_ns); i++) {
@@ -245,7 +245,7 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
         if (node == NULL || node->is_detaching) {
             continue;
         }
-        look_at_wall(node, now_ns);
+        sync_wall_clock(node, now_ns);
         membership_backlog(node->gossip->membership, has_backlog);
         loop->key_id = key_spread_key_id(&role->keys, now_ns);
         fault_detector_step(node, now_ns);
@@ -264,11 +264,11 @@ static void step_nodes(struct gossip_role *role, uint64_t now_ns) {
     memmove(loop->touched, loop->touched + i, loop->touched_count * sizeof(*loop->touched));
 }
 
-static void queues_tidy(const struct role_loop *loop) {
-    role_queues_tidy(&loop->runtime->queues, loop->holder);
+static void queues_trim(const struct role_loop *loop) {
+    role_queues_trim(&loop->runtime->queues, loop->holder);
     for (uint32_t id = 0; id < loop->runtime->sizes.nodes; id++) {
         if (loop->nodes[id].node != NULL) {
-            subscriptions_tidy(loop->nodes[id].node->subscriptions);
+            subscriptions_trim(loop->nodes[id].node->subscriptions);
         }
     }
 }
@@ -276,17 +276,17 @@ static void queues_tidy(const struct role_loop *loop) {
 static void step(void *context, uint64_t now_ns) {
     struct gossip_role *role = context;
     struct role_loop *loop = &role->loop;
-    look_at_load(role, now_ns);
-    look_at_suspend(role, now_ns);
+    measure_load(role, now_ns);
+    check_suspend(role, now_ns);
     const uint32_t messages = drain(role, now_ns);
     role_loop_touch_due(loop, now_ns);
     const bool has_worked = messages + loop->touched_count > 0;
-    pullers_tidy(role);
+    pullers_prune(role);
     step_nodes(role, now_ns);
     reclaim(role, now_ns, has_worked);
     gossip_role_controls(role, now_ns);
     if (buffer_pool_trim(&loop->sends, now_ns)) {
-        queues_tidy(loop);
+        queues_trim(loop);
     }
     role->evict_ns = ring_cache_evict(loop->runtime->rings, now_ns);
     roles_wake(loop->runtime, ROLE_GOSSIP, &loop->wakes);

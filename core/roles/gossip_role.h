@@ -17,7 +17,7 @@ struct gossip_role {
     uint64_t reclaimed_ns;    /* the last reclamation pass */
     uint64_t reclaim_wait_ns; /* until the next pass; grows while a reader holds a view */
     uint64_t evict_ns;        /* when unused rings may be freed */
-    uint64_t turn_ns;         /* when the last iteration began */
+    uint64_t iteration_ns;    /* when the last iteration began */
     uint64_t behind_ns;       /* rises while iterations are late or full, and falls otherwise */
     uint32_t pullers[OFFER_PULLERS_MAX], pullers_count; /* node IDs */
     struct control *controls; /* the application's calls in progress, oldest first */

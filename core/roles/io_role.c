@@ -237,7 +237,7 @@ static void step(void *context, uint64_t now_ns) {
     drops_check(role);
     if (now_ns >= role->trim_ns) {
         role->trim_ns = now_ns + BUFFERS_TRIM_NS;
-        role_queues_tidy(queues, BUFFER_HOLDER_IO);
+        role_queues_trim(queues, BUFFER_HOLDER_IO);
     }
     roles_wake(role->runtime, ROLE_IO, &role->wakes);
 }

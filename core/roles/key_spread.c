@@ -25,12 +25,12 @@ enum {
 };
 
 #define ASK_NEXT_NS (10 * NS_PER_MS)
-#define ASK_AGAIN_NS (50 * NS_PER_MS)
+#define RETRY_NS (50 * NS_PER_MS)
 /* Packets sent under a key have this long to arrive before the key is removed. */
 #define REMOVE_AFTER_NS NS_PER_S
 
 struct keys_message {
-    struct message_header head;
+    struct message_header header;
     uint8_t flags;
     struct key_set_id id;
     const uint8_t *public_key;
@@ -65,7 +65,7 @@ static bool send_keys(struct key_spread *spread, const struct henge_address *add
     const struct henge_node *node = spread->loop->current;
     const struct key_set_id id = key_set_id_of(held(spread));
     const struct packet_target target = {.address = *address, .channel = CHANNEL_GOSSIP};
-    const struct message_header head = {
+    const struct message_header header = {
         .type = MESSAGE_KEYS,
         .source_name_hash = hash64_text(node->config.name),
         .source_generation = member_generation(membership_member(node->gossip->membership, 0))};
@@ -75,7 +75,7 @@ static bool send_keys(struct key_spread *spread, const struct henge_address *add
         return false;
     }
     struct bytes_writer writer = bytes_writer_of(bytes, capacity);
-    message_header_put(&writer, &head);
+    message_header_put(&writer, &header);
     bytes_put_u8(&writer, node_files_lack_keys(&node->files, id) ? flags | KEYS_UNSAVED : flags);
     bytes_put_u64(&writer, id.version);
     bytes_put_u64(&writer, id.digest);
@@ -91,7 +91,7 @@ static bool send_keys(struct key_spread *spread, const struct henge_address *add
  * wants to trade an old key for the new ones must therefore appear in the cluster. */
 static void give(struct key_spread *spread, const struct keys_message *asking, uint8_t key_id) {
     const struct membership *membership = spread->loop->current->gossip->membership;
-    const uint32_t slot = membership_find(membership, asking->head.source_name_hash);
+    const uint32_t slot = membership_find(membership, asking->header.source_name_hash);
     uint8_t text[KEY_SET_BYTES], box[BOX_BYTES];
     if (slot == UINT32_MAX || membership_member(membership, slot)->status == HENGE_LEFT) {
         return;
@@ -153,9 +153,10 @@ static bool take(struct key_spread *spread, const struct keys_message *message, 
 static void confirm(const struct henge_node *node, const struct keys_message *message,
                     const struct control *controls) {
     const struct membership *membership = node->gossip->membership;
-    const uint32_t slot = membership_find(membership, message->head.source_name_hash);
+    const uint32_t slot = membership_find(membership, message->header.source_name_hash);
     if (slot == UINT32_MAX || (message->flags & KEYS_UNSAVED) != 0 ||
-        member_generation(membership_member(membership, slot)) != message->head.source_generation) {
+        member_generation(membership_member(membership, slot)) !=
+            message->header.source_generation) {
         return;
     }
     for (const struct control *control = controls; control != NULL; control = control->next) {
@@ -169,7 +170,7 @@ static void confirm(const struct henge_node *node, const struct keys_message *me
 static bool decode(const struct buffer *buffer, struct keys_message *message) {
     struct bytes_reader reader =
         bytes_reader_of(buffer->packet + SEAL_HEADER_BYTES, buffer->payload_bytes);
-    (void)message_header_get(&reader, &message->head);
+    (void)message_header_get(&reader, &message->header);
     message->flags = bytes_get_u8(&reader);
     message->id.version = bytes_get_u64(&reader);
     message->id.digest = bytes_get_u64(&reader);
@@ -247,7 +248,7 @@ static void ask_some(struct key_spread *spread, struct key_round *round, uint64_
         }
     }
     round->next_slot = 0;
-    round->ask_ns = now_ns + ASK_AGAIN_NS;
+    round->ask_ns = now_ns + RETRY_NS;
 }
 
 static void missing_count(const struct membership *membership, struct key_round *round) {
@@ -266,11 +267,11 @@ static enum henge_status change(struct key_spread *spread, struct key_round *rou
     struct key_set set = *held(spread);
     enum henge_status status = key_set_change(&set, round->change, &round->key);
     if (set.version != round->id.version) {
-        round->is_again =
+        round->must_repeat =
             round->change != KEY_REMOVE || now_ns >= spread->changed_ns + REMOVE_AFTER_NS;
-        status = round->is_again ? HENGE_OK : HENGE_TIMEOUT;
+        status = round->must_repeat ? HENGE_OK : HENGE_TIMEOUT;
     }
-    if (round->is_again) {
+    if (round->must_repeat) {
         adopt(spread, &set, now_ns);
     }
     explicit_bzero(&set, sizeof(set));
@@ -287,7 +288,7 @@ bool key_spread_round(struct key_spread *spread, struct control *control, uint64
      * step. */
     if (!is_exchanging(spread)) {
         round->id = key_set_id_of(held(spread));
-        round->ask_ns = now_ns + ASK_AGAIN_NS;
+        round->ask_ns = now_ns + RETRY_NS;
         control->result = change(spread, round, now_ns);
         return control->result != HENGE_TIMEOUT || now_ns >= control->deadline_ns;
     }
@@ -298,7 +299,7 @@ bool key_spread_round(struct key_spread *spread, struct control *control, uint64
         return true;
     }
     if (key_set_compare(round->id, key_set_id_of(held(spread))) != 0) {
-        round->is_again = true;
+        round->must_repeat = true;
         control->result = HENGE_OK;
         return true;
     }

@@ -27,7 +27,7 @@ struct key_round {
     struct seal_key key;
     struct key_set_id id; /* of the set that it has saved */
     /* Results. */
-    bool is_again;    /* the set has changed: save it, and begin another round */
+    bool must_repeat; /* the set has changed: save it, and begin another round */
     uint32_t missing; /* members that have not confirmed */
     char first_missing[HENGE_NAME_BYTES];
 

@@ -15,8 +15,8 @@ static uint64_t sender_of(const struct role_message *message) {
     const struct buffer *buffer = message->as.buffer;
     struct bytes_reader reader =
         bytes_reader_of(buffer->packet + SEAL_HEADER_BYTES, buffer->payload_bytes);
-    struct message_header head;
-    return message_header_get(&reader, &head) ? head.source_name_hash : 0;
+    struct message_header header;
+    return message_header_get(&reader, &header) ? header.source_name_hash : 0;
 }
 
 static void detector_stage(const struct node_work *work, uint32_t stage) {

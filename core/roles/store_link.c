@@ -153,9 +153,9 @@ bool store_links_evict(struct henge_node *node, const char *name) {
 bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t size,
                          const struct packet_source *source) {
     struct bytes_reader reader = bytes_reader_of(message, size);
-    struct message_header head;
-    if (node->store_links == NULL || !message_header_get(&reader, &head) ||
-        head.type != MESSAGE_STORE) {
+    struct message_header header;
+    if (node->store_links == NULL || !message_header_get(&reader, &header) ||
+        header.type != MESSAGE_STORE) {
         return false;
     }
     const uint32_t instance = bytes_get_u32(&reader);
@@ -174,8 +174,8 @@ bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t
             store_note_create(&node->runtime->memory, STORE_DATAGRAM,
                               message + MESSAGE_HEADER_BYTES, size - MESSAGE_HEADER_BYTES);
         if (note != NULL) {
-            note->member = head.source_name_hash;
-            note->generation = head.source_generation;
+            note->member = header.source_name_hash;
+            note->generation = header.source_generation;
             store_notes_append(&link->datagrams, note);
             wake(link);
         }
@@ -338,7 +338,7 @@ static enum henge_status attach(struct henge_node *node, struct store_call *call
     link->role_id = id_of(call->role, "");
     for (link->name_id = id_of(call->name, STORE_DEFAULT_NAME); is_name_taken(node, link);
          link->name_id++) {
-        link->has_namesake = true;
+        link->has_name_clash = true;
     }
     (void)snprintf(link->role, sizeof(link->role), "%s", call->role);
     link->next = *place;
@@ -408,16 +408,16 @@ static bool send_datagram(const struct role_loop *loop, const struct henge_node 
                                              membership_member(membership, slot)->record->address,
                                          .generation = note->generation,
                                          .channel = CHANNEL_GOSSIP};
-    const struct message_header head = {.type = MESSAGE_STORE,
-                                        .source_name_hash = self->record->name_hash,
-                                        .source_generation = member_generation(self)};
+    const struct message_header header = {.type = MESSAGE_STORE,
+                                          .source_name_hash = self->record->name_hash,
+                                          .source_generation = member_generation(self)};
     size_t capacity = 0;
     uint8_t *bytes = loop->outbox.begin(loop->outbox.context, &capacity);
     if (bytes == NULL) {
         return false;
     }
     struct bytes_writer writer = bytes_writer_of(bytes, capacity);
-    message_header_put(&writer, &head);
+    message_header_put(&writer, &header);
     bytes_put(&writer, note->bytes, note->size);
     loop->outbox.commit(loop->outbox.context, &target, writer.failed ? 0 : bytes_written(&writer));
     return true;

@@ -69,8 +69,8 @@ struct store_link {
     /* Set by STORE_ATTACH. */
     uint32_t instance; /* never repeats on this node */
     uint32_t role_id;
-    uint32_t name_id;  /* differs between the stores of one role, even if their names do not */
-    bool has_namesake; /* another store had the same role and name */
+    uint32_t name_id;    /* differs between the stores of one role, even if their names do not */
+    bool has_name_clash; /* another store had the same role and name */
     _Atomic bool has_input;
     _Atomic bool is_settled;        /* written by the store: no data has to move; relaxed */
     _Atomic uint64_t recorded_view; /* the rings of this view and all before it are recorded */

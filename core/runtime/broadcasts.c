@@ -7,14 +7,14 @@
 
 _Static_assert((int)BROADCAST_BYTES_MAX == (int)HENGE_BROADCAST_BYTES_MAX, "one limit");
 
-void broadcast_subscriber_add(struct henge_node *node, struct broadcast_taker *subscriber) {
-    subscriber->next = node->broadcast_takers;
-    node->broadcast_takers = subscriber;
+void broadcast_subscriber_add(struct henge_node *node, struct broadcast_subscriber *subscriber) {
+    subscriber->next = node->broadcast_subscribers;
+    node->broadcast_subscribers = subscriber;
 }
 
 void broadcast_subscriber_remove(struct henge_node *node,
-                                 const struct broadcast_taker *subscriber) {
-    struct broadcast_taker **link = &node->broadcast_takers;
+                                 const struct broadcast_subscriber *subscriber) {
+    struct broadcast_subscriber **link = &node->broadcast_subscribers;
     while (*link != NULL && *link != subscriber) {
         link = &(*link)->next;
     }
@@ -25,7 +25,7 @@ void broadcast_subscriber_remove(struct henge_node *node,
 
 /* Only this thread increments `missed`, and only the messenger resets it. Release and acquire pair
  * with broadcast_take, which then sees everything pushed before the loss. */
-static void offer(struct broadcast_taker *subscriber, const struct broadcast_item *item) {
+static void offer(struct broadcast_subscriber *subscriber, const struct broadcast_item *item) {
     if (atomic_load_explicit(&subscriber->missed, memory_order_acquire) > 0 ||
         queue_count(subscriber->queue) >= subscriber->waiting_max ||
         !queue_push(subscriber->queue, item)) {
@@ -41,13 +41,13 @@ void broadcasts_publish(void *context, const struct broadcast_message *message) 
     if (message->payload_bytes > 0) {
         memcpy(item.payload, message->payload, message->payload_bytes);
     }
-    for (struct broadcast_taker *subscriber = node->broadcast_takers; subscriber != NULL;
+    for (struct broadcast_subscriber *subscriber = node->broadcast_subscribers; subscriber != NULL;
          subscriber = subscriber->next) {
         offer(subscriber, &item);
     }
 }
 
-bool broadcast_take(struct broadcast_taker *subscriber, struct broadcast_item *item_out,
+bool broadcast_take(struct broadcast_subscriber *subscriber, struct broadcast_item *item_out,
                     uint64_t *missed_out) {
     /* Must be read before the queue: see offer. */
     const bool has_missed = atomic_load_explicit(&subscriber->missed, memory_order_acquire) > 0;
@@ -61,7 +61,7 @@ bool broadcast_take(struct broadcast_taker *subscriber, struct broadcast_item *i
     return has_missed;
 }
 
-bool broadcast_is_waiting(const struct broadcast_taker *subscriber) {
+bool broadcast_is_waiting(const struct broadcast_subscriber *subscriber) {
     return queue_count(subscriber->queue) > 0 ||
            atomic_load_explicit(&subscriber->missed, memory_order_relaxed) > 0;
 }

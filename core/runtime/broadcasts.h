@@ -18,8 +18,8 @@ struct broadcast_item {
 };
 
 /* A messenger that has subscribed to broadcasts. */
-struct broadcast_taker {
-    struct broadcast_taker *next; /* gossip thread */
+struct broadcast_subscriber {
+    struct broadcast_subscriber *next; /* gossip thread */
     struct queue *queue;
     uint32_t waiting_max; /* the queue's capacity is rounded up */
     struct inbox *inbox;  /* the messenger's, used to wake it */
@@ -27,16 +27,17 @@ struct broadcast_taker {
 };
 
 /* Gossip thread. */
-void broadcast_subscriber_add(struct henge_node *node, struct broadcast_taker *subscriber);
-void broadcast_subscriber_remove(struct henge_node *node, const struct broadcast_taker *subscriber);
+void broadcast_subscriber_add(struct henge_node *node, struct broadcast_subscriber *subscriber);
+void broadcast_subscriber_remove(struct henge_node *node,
+                                 const struct broadcast_subscriber *subscriber);
 /* A hook of gossip_node: `context` is the node. */
 void broadcasts_publish(void *context, const struct broadcast_message *message);
 
 /* The messenger's thread. Takes the next broadcast and sets *missed_out to 0, or else sets it to
  * the number of missed broadcasts. Returns false if there is neither. */
-bool broadcast_take(struct broadcast_taker *subscriber, struct broadcast_item *item_out,
+bool broadcast_take(struct broadcast_subscriber *subscriber, struct broadcast_item *item_out,
                     uint64_t *missed_out);
-bool broadcast_is_waiting(const struct broadcast_taker *subscriber);
+bool broadcast_is_waiting(const struct broadcast_subscriber *subscriber);
 
 /* Any thread. Returns whether the rate limit allows the node another broadcast now. */
 bool broadcast_rate_take(struct henge_node *node, uint64_t now_ns);

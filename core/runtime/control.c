@@ -1,6 +1,6 @@
 /* core/runtime/control.c - see control.h. */
 #include "core/runtime/control.h"
-#include "core/threads/program_loop.h"
+#include "core/threads/app_loop.h"
 
 /* The first element of a closed list. */
 static struct control closed;

@@ -14,13 +14,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct broadcast_taker;
+struct broadcast_subscriber;
 struct conditions_call;
 struct henge_events;
 struct key_round;
 struct node_census;
 struct node_facts;
-struct program_loop;
+struct app_loop;
 struct store_call;
 struct topology_link_call;
 struct waker;
@@ -81,7 +81,7 @@ struct control {
     struct node_census *census; /* to begin; NULL ends the one in progress */
     const struct conditions_call *conditions;
     struct henge_events *events;
-    struct broadcast_taker *subscriber;
+    struct broadcast_subscriber *subscriber;
     const struct henge_config *config; /* RECONFIGURE */
     const void *payload;               /* BROADCAST, ADOPT_TOPOLOGY */
     size_t payload_bytes;
@@ -103,7 +103,7 @@ struct control {
 struct control_list {
     _Atomic(struct control *) first; /* the newest; see control.c for a closed list */
     struct waker *gossip;
-    const struct program_loop *loop;
+    const struct app_loop *loop;
 };
 
 /* Pushes the call, wakes the gossip thread, and waits for completion. The caller has entered the

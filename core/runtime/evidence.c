@@ -1,7 +1,7 @@
 /* core/runtime/evidence.c - see evidence.h. */
 #include "core/runtime/evidence.h"
 #include "base/clock.h"
-#include "core/threads/program_loop.h"
+#include "core/threads/app_loop.h"
 #include "henge/ring.h"
 
 #define STALL_MIN_NS (2 * NS_PER_S) /* a topology is polled only once per second */

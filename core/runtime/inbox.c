@@ -208,7 +208,7 @@ bool inboxes_give(struct inboxes *inboxes, struct transport *transport,
 }
 
 /* Acquire: pairs with inbox_notify, so that the view that caused the notification is visible. */
-void inbox_read_news(struct inbox *inbox) {
+void inbox_clear_notification(struct inbox *inbox) {
     if (atomic_load_explicit(&inbox->is_notified, memory_order_relaxed) != 0) {
         (void)atomic_exchange_explicit(&inbox->is_notified, 0, memory_order_acquire);
     }

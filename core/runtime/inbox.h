@@ -87,7 +87,7 @@ void inbox_set_open_count(struct inbox *inbox, uint32_t count);
 /* Closes any pending connections. */
 void inbox_close(struct inbox *inbox, struct transport *transport);
 /* The owner calls this before reading the view, so that later notifications wake it again. */
-void inbox_read_news(struct inbox *inbox);
+void inbox_clear_notification(struct inbox *inbox);
 /* The owner. Returns the pending connections as a list, oldest first, or NULL. */
 struct inbox_connection *inbox_take_all(struct inbox *inbox);
 /* Frees the first element of such a list and returns the rest. */
@@ -101,7 +101,7 @@ bool inboxes_give(struct inboxes *inboxes, struct transport *transport,
 void inboxes_notify(struct inboxes *inboxes);
 void inbox_notify(struct inbox *inbox);
 /* The owner. Returns true if connections are pending, or there has been a notification since
- * inbox_read_news. The wake-up is edge-triggered and any poll of the transport consumes
+ * inbox_clear_notification. The wake-up is edge-triggered and any poll of the transport consumes
  * it, so check this after polling. */
 bool inbox_has_work(const struct inbox *inbox);
 

@@ -87,16 +87,16 @@ struct seal_opened admission_readdress(const struct admission *admission,
 void heard_runs_note(struct heard_runs *heard, const struct buffer *buffer, uint64_t now_ns) {
     struct bytes_reader reader =
         bytes_reader_of(buffer->packet + SEAL_HEADER_BYTES, buffer->payload_bytes);
-    struct message_header head;
+    struct message_header header;
     /* The message header in a challenge is the receiver's own. */
     const bool has_header =
-        buffer->channel != CHANNEL_CHALLENGE && message_header_get(&reader, &head);
+        buffer->channel != CHANNEL_CHALLENGE && message_header_get(&reader, &header);
     const uint32_t address_tag = seal_address_tag(&buffer->peer);
     struct heard_run *run = &heard->cells[address_tag % HEARD_RUNS];
     if (run->address_tag != address_tag || run->run_tag != buffer->run_tag) {
         *run = (struct heard_run){.address_tag = address_tag, .run_tag = buffer->run_tag};
     }
-    run->generation = has_header ? head.source_generation : run->generation;
+    run->generation = has_header ? header.source_generation : run->generation;
     run->until_ns = now_ns + HEARD_NS;
 }
 

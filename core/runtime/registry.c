@@ -214,13 +214,13 @@ bool runtime_end(struct henge_runtime *runtime) {
     return is_first;
 }
 
-/* The calls may be waiting for the calling thread: see program_loop.h. */
+/* The calls may be waiting for the calling thread: see app_loop.h. */
 static void calls_await(const uint32_t *calls) {
     pthread_mutex_lock(&lock);
     while (*calls > 1) {
         if (app_loop_owns_any()) {
             pthread_mutex_unlock(&lock);
-            program_pause(CALLS_CHECK_NS);
+            app_loop_pause(CALLS_CHECK_NS);
             pthread_mutex_lock(&lock);
         } else {
             pthread_cond_wait(&changed, &lock);

@@ -119,7 +119,7 @@ void role_queues_destroy(struct role_queues *queues) {
     }
 }
 
-void role_queues_tidy(const struct role_queues *queues, enum buffer_holder producer) {
+void role_queues_trim(const struct role_queues *queues, enum buffer_holder producer) {
     if (producer == BUFFER_HOLDER_GOSSIP) {
         queue_trim(queues->gossip_to_io);
         queue_trim(queues->gossip_to_detector);

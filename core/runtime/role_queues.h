@@ -51,6 +51,6 @@ bool role_queues_create(struct role_queues *queues, const struct pool_sizes *siz
                         struct memory *memory);
 void role_queues_destroy(struct role_queues *queues);
 /* Calls queue_trim for the queues that this role pushes to, on that role's thread. */
-void role_queues_tidy(const struct role_queues *queues, enum buffer_holder producer);
+void role_queues_trim(const struct role_queues *queues, enum buffer_holder producer);
 
 #endif

@@ -21,7 +21,7 @@
 #include "core/runtime/io_admission.h"
 #include "core/storage/node_files.h"
 #include "core/runtime/node_log.h"
-#include "core/threads/program_loop.h"
+#include "core/threads/app_loop.h"
 #include "core/runtime/role_queues.h"
 #include "core/threads/thread.h"
 #include "henge/henge.h"
@@ -29,7 +29,7 @@
 #include "io/crypto/seal.h"
 #include "io/transport/transport.h"
 
-struct broadcast_taker;
+struct broadcast_subscriber;
 struct io_role;
 struct gossip_role;
 struct detector_role;
@@ -51,7 +51,7 @@ enum { READER_NAME_BYTES = 32, NODE_HINTS_MAX = 4 };
 
 /* One registered application reader; with cache lines of its own. */
 struct henge_reader {
-    _Alignas(64) struct henge_inline_reader head; /* programs read and write it, too */
+    _Alignas(64) struct henge_inline_reader header; /* programs read and write it, too */
     _Atomic(struct epoch_reader *) epoch; /* relaxed: those of a runtime last as long as it */
     struct gossip_node *gossip;
     _Atomic(struct henge_node *) node;
@@ -90,7 +90,7 @@ struct henge_runtime {
     struct ring_cache *rings;              /* the same */
     struct peer_interning *peer_interning; /* detector thread, or any when it has ended */
     struct thread_group threads;
-    struct program_loop loop;            /* of a runtime without threads */
+    struct app_loop loop;                /* of a runtime without threads */
     _Atomic(struct henge_node *) *nodes; /* by id; an id is taken by exchange */
     struct control_list controls;
     struct henge_reader *readers; /* readers_max */
@@ -190,15 +190,15 @@ struct henge_node {
     struct subscriptions *subscriptions;
     struct store_link *store_links; /* one for each struct henge_transfers */
     uint32_t store_instances;
-    struct broadcast_taker *broadcast_takers;          /* messengers that get broadcasts */
-    struct henge_address named_seeds[HENGE_SEEDS_MAX]; /* the last join's, if they are not those */
-    size_t named_seeds_count;                          /* of the configuration */
+    struct broadcast_subscriber *broadcast_subscribers; /* messengers that get broadcasts */
+    struct henge_address named_seeds[HENGE_SEEDS_MAX];  /* the last join's, if they are not those */
+    size_t named_seeds_count;                           /* of the configuration */
     _Atomic uint32_t leaves; /* leaves begun; each ends the joins that were called before it */
     /* How joins and leaves end is told by events: gossip_role_outcomes. */
-    enum membership_join_state join_told; /* JOIN_IN_PROGRESS: the program waits for the end */
-    uint64_t join_log_ns;                 /* when to log that no seed has accepted the node */
-    bool is_leave_open;                   /* the same of a leave */
-    bool had_peers;                       /* there were members to tell of the leave */
+    enum membership_join_state join_reported; /* JOIN_IN_PROGRESS: the program waits for the end */
+    uint64_t join_log_ns;                     /* when to log that no seed has accepted the node */
+    bool is_leave_open;                       /* the same of a leave */
+    bool had_peers;                           /* there were members to tell of the leave */
     /* Views and rings are built from the first reader of the node on: in a process of a thousand
      * nodes few have one. */
     _Atomic bool is_read;
@@ -206,7 +206,7 @@ struct henge_node {
     /* Detector thread. */
     struct detector_node *detector;
     struct durations round_trips; /* read by anyone */
-    uint64_t drops_told;          /* of io.dropped_kernel */
+    uint64_t drops_reported;      /* of io.dropped_kernel */
 
     /* Io thread. */
     struct io_node_counters io;
@@ -248,7 +248,7 @@ static inline struct henge_node *runtime_node(const struct henge_runtime *runtim
 
 /* A join that was called when `leaves` leaves had begun is to end: the node is leaving, is being
  * destroyed, or its runtime stops. Relaxed: nothing is read that was written before these. */
-static inline bool node_is_called_off(const struct henge_node *node, uint32_t leaves) {
+static inline bool node_join_is_cancelled(const struct henge_node *node, uint32_t leaves) {
     return atomic_load_explicit(&node->is_ending, memory_order_relaxed) ||
            atomic_load_explicit(&node->runtime->threads.stop, memory_order_relaxed) != 0 ||
            atomic_load_explicit(&node->leaves, memory_order_relaxed) != leaves;

@@ -20,10 +20,10 @@
 /* An answer that arrived after its caller gave up stays usable for this long. */
 #define LATE_NS (120 * NS_PER_S)
 
-#define AGAIN_NS (60 * NS_PER_S)
+#define REFRESH_NS (60 * NS_PER_S)
 /* Until the node has joined. The seeds that resolved may be down, or may be this node itself. */
-#define AGAIN_UNJOINED_NS (3 * NS_PER_S)
-#define AGAIN_WAIT_NS (1 * NS_PER_S)
+#define REFRESH_UNJOINED_NS (3 * NS_PER_S)
+#define REFRESH_TIMEOUT_NS (1 * NS_PER_S)
 /* In a healthy cluster, the targets of unchanged SRV records are resolved only this often. */
 #define SRV_REUSE_NS (1800 * NS_PER_S)
 /* A seed whose problem has changed is logged again after this long, despite its backoff. */
@@ -137,12 +137,12 @@ static void seeds_await(const struct henge_node *node, const struct seed *seeds,
         }
         const uint64_t now_ns = clock_monotonic_ns();
         if (open == NULL || now_ns >= until_ns || (has_address && now_ns >= enough_ns) ||
-            node_is_called_off(node, leaves)) {
+            node_join_is_cancelled(node, leaves)) {
             return;
         }
         const uint64_t left_ns = until_ns - now_ns;
         (void)lookup_await(open, left_ns < CANCEL_CHECK_NS ? left_ns : CANCEL_CHECK_NS);
-        program_pause(0);
+        app_loop_pause(0);
     }
 }
 
@@ -350,13 +350,13 @@ size_t seed_names_refresh(struct henge_node *node,
     seed_names_configured(node, &configured);
     bool is_due = configured.version != names->version_known;
     for (size_t i = 0; i < configured.count; i++) {
-        is_due |= is_named(configured.seeds[i]) && now_ns >= names->again_ns;
+        is_due |= is_named(configured.seeds[i]) && now_ns >= names->refresh_ns;
     }
     if (!is_due || configured.count == 0) {
         return 0;
     }
     const enum standing standing = standing_of(node);
-    names->again_ns = now_ns + (standing == STANDING_UNJOINED ? AGAIN_UNJOINED_NS : AGAIN_NS);
+    names->refresh_ns = now_ns + (standing == STANDING_UNJOINED ? REFRESH_UNJOINED_NS : REFRESH_NS);
     const bool may_reuse =
         configured.version == names->version_known && standing == STANDING_HEALTHY;
     struct seed seeds[HENGE_SEEDS_MAX];
@@ -366,7 +366,7 @@ size_t seed_names_refresh(struct henge_node *node,
     }
     const size_t found = seeds_resolve(node, seeds, configured.count,
                                        atomic_load_explicit(&node->leaves, memory_order_relaxed),
-                                       now_ns + AGAIN_WAIT_NS, addresses);
+                                       now_ns + REFRESH_TIMEOUT_NS, addresses);
     if (found > 0) {
         names->version_known = configured.version;
     }

@@ -26,7 +26,7 @@ struct seed_names {
     uint32_t version;                            /* incremented when the configured seeds change */
     /* For seed_names_refresh, which one thread at a time may call. */
     uint32_t version_known; /* the version that the gossip thread has */
-    uint64_t again_ns;
+    uint64_t refresh_ns;
 };
 
 /* Returns NULL if out of memory. */

@@ -82,7 +82,7 @@ void subscriptions_publish_firm_suspicion(struct subscriptions *subscriptions) {
     }
 }
 
-void subscriptions_tidy(struct subscriptions *subscriptions) {
+void subscriptions_trim(struct subscriptions *subscriptions) {
     for (uint32_t index = 0; index < subscriptions->count; index++) {
         queue_trim(subscriptions->all[index]->queue);
     }
@@ -230,7 +230,7 @@ void henge_events_unsubscribe(struct henge_events *events) {
             node_exit(node);
             break;
         }
-        program_pause(
+        app_loop_pause(
             NS_PER_MS); /* another thread is destroying the node, and will soon clear the pointer */
     }
     events_free(events);

@@ -48,6 +48,6 @@ void subscriptions_publish_firm_suspicion(struct subscriptions *subscriptions);
 /* Any thread. Makes the descriptor readable until the next henge_events_next. */
 void subscription_signal(struct henge_events *events);
 /* Calls queue_trim for each subscription. */
-void subscriptions_tidy(struct subscriptions *subscriptions);
+void subscriptions_trim(struct subscriptions *subscriptions);
 
 #endif

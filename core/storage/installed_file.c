@@ -39,7 +39,7 @@ static struct installed_ring *members_parse(struct memory *memory, uint64_t vers
 /* The format is canonical, so the header must match what would be written for this ring. */
 static struct installed_ring *parse(struct memory *memory, const char *text) {
     const char *members = strstr(text, members_word);
-    char head[HEADER_BYTES_MAX];
+    char header[HEADER_BYTES_MAX];
     if (strncmp(text, version_word, strlen(version_word)) != 0 || members == NULL) {
         return NULL;
     }
@@ -49,9 +49,9 @@ static struct installed_ring *parse(struct memory *memory, const char *text) {
     if (ring == NULL) {
         return NULL;
     }
-    const size_t header_bytes = header_write(&ring->id, head);
+    const size_t header_bytes = header_write(&ring->id, header);
     if (version == 0 || header_bytes != (size_t)(members - text) ||
-        memcmp(text, head, header_bytes) != 0) {
+        memcmp(text, header, header_bytes) != 0) {
         installed_ring_release(memory, ring);
         return NULL;
     }

@@ -5,7 +5,7 @@
 #include "core/storage/data_file.h"
 #include <string.h>
 
-static const char head[] = "# henge keys: secret\n";
+static const char header[] = "# henge keys: secret\n";
 
 struct content {
     uint8_t set[KEY_SET_BYTES];
@@ -14,7 +14,7 @@ struct content {
 };
 
 enum {
-    HEADER_BYTES = sizeof(head) - 1,
+    HEADER_BYTES = sizeof(header) - 1,
     TEXT_BYTES = HEADER_BYTES + 2 * sizeof(struct content) + 1
 };
 
@@ -31,7 +31,7 @@ static enum henge_status parse(const char *text, struct content *content,
                                const struct seal_key *configured, struct key_set *set) {
     struct bytes_reader hash = bytes_reader_of(content->hash, sizeof(content->hash));
     uint8_t present[sizeof(content->configured)];
-    if (strncmp(text, head, HEADER_BYTES) != 0 ||
+    if (strncmp(text, header, HEADER_BYTES) != 0 ||
         !data_hex_read(text + HEADER_BYTES, sizeof(*content), (uint8_t *)content) ||
         bytes_get_u64(&hash) != hash_of(content) || !key_set_read(set, content->set)) {
         return HENGE_CORRUPT;
@@ -64,7 +64,7 @@ enum henge_status keys_file_write(const char *directory, const char *name,
     key_set_write(set, content.set);
     seal_one_way(configured->secret, content.configured);
     bytes_put_u64(&hash, hash_of(&content));
-    memcpy(text, head, sizeof(head));
+    memcpy(text, header, sizeof(header));
     *data_hex_write((const uint8_t *)&content, sizeof(content), text + HEADER_BYTES) = '\n';
     const enum henge_status status = data_file_write(&file, text, sizeof(text));
     explicit_bzero(text, sizeof(text));

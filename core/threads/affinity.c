@@ -115,9 +115,9 @@ bool cpu_load_update(struct cpu_load *load, uint64_t now_ns, uint64_t used_ns) {
     if (is_first) {
         return false;
     }
-    load->calm = percent < CPU_LOAD_CALM_PERCENT ? load->calm + 1 : 0;
-    load->is_busy =
-        was_busy ? load->calm < CPU_LOAD_CALM_INTERVALS : percent >= CPU_LOAD_BUSY_PERCENT;
+    load->idle_intervals = percent < CPU_LOAD_IDLE_PERCENT ? load->idle_intervals + 1 : 0;
+    load->is_busy = was_busy ? load->idle_intervals < CPU_LOAD_IDLE_INTERVALS
+                             : percent >= CPU_LOAD_BUSY_PERCENT;
     return load->is_busy != was_busy;
 }
 

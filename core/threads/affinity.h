@@ -13,13 +13,13 @@
 #include <stdint.h>
 
 #define CPU_LOAD_INTERVAL_NS (50 * NS_PER_MS)
-enum { CPU_LOAD_BUSY_PERCENT = 25, CPU_LOAD_CALM_PERCENT = 10, CPU_LOAD_CALM_INTERVALS = 20 };
+enum { CPU_LOAD_BUSY_PERCENT = 25, CPU_LOAD_IDLE_PERCENT = 10, CPU_LOAD_IDLE_INTERVALS = 20 };
 
 /* How busy a thread is. */
 struct cpu_load {
-    uint64_t since_ns; /* the last measurement; 0: none */
-    uint64_t used_ns;  /* CPU time until then */
-    uint32_t calm;     /* consecutive intervals with a low load */
+    uint64_t since_ns;       /* the last measurement; 0: none */
+    uint64_t used_ns;        /* CPU time until then */
+    uint32_t idle_intervals; /* consecutive intervals with a low load */
     bool is_busy;
 };
 

@@ -2,7 +2,7 @@
  *
  *     step each role; sleep until a role has input, until its deadline, or until the runtime stops
  *
- * With `threads = 0`, the application runs a single such loop: see program_loop.h.
+ * With `threads = 0`, the application runs a single such loop: see app_loop.h.
  *
  * A thread knows a role only through struct thread_role. Whatever is set before threads_start is
  * constant afterwards. */
@@ -60,7 +60,7 @@ void thread_add_role(struct runtime_thread *thread, const struct thread_role *ro
 enum henge_status threads_start(struct thread_group *group);
 void threads_stop(struct thread_group *group);
 
-/* Starts the roles of a thread that the application runs (program_loop.h). */
+/* Starts the roles of a thread that the application runs (app_loop.h). */
 bool thread_adopt(struct runtime_thread *thread);
 /* Does the pending work without sleeping. Returns when to call it again: now_ns if work remains,
  * and TIME_NEVER if nothing is due. */

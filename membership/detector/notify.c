@@ -28,9 +28,9 @@ struct pending *pending_add(struct pending_reports *pending_reports, uint32_t sl
         if (pending_reports->count == pending_reports->capacity) {
             (void)pending_compact(pending_reports);
         }
-        if (!memory_make_room(pending_reports->memory, &pending_reports->table,
-                              &pending_reports->capacity, pending_reports->count,
-                              PENDING_REPORTS_MAX, sizeof(*pending), TAG)) {
+        if (!memory_grow_array(pending_reports->memory, &pending_reports->table,
+                               &pending_reports->capacity, pending_reports->count,
+                               PENDING_REPORTS_MAX, sizeof(*pending), TAG)) {
             return NULL;
         }
         pending = &pending_reports->table[pending_reports->count++];

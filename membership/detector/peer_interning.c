@@ -51,8 +51,8 @@ static uint32_t find(struct peer_interning *interning, const struct detector_pee
 static uint32_t add(struct peer_interning *interning, const struct detector_peer *known) {
     const bool is_reused = interning->free_first != IDENTITY_NONE;
     const uint32_t index = is_reused ? interning->free_first : interning->count;
-    if (!memory_make_room(interning->names.memory, &interning->all, &interning->capacity, index,
-                          UINT32_MAX, sizeof(*interning->all), TAG)) {
+    if (!memory_grow_array(interning->names.memory, &interning->all, &interning->capacity, index,
+                           UINT32_MAX, sizeof(*interning->all), TAG)) {
         return IDENTITY_NONE;
     }
     const uint32_t number = names_hold(&interning->names, known->name_hash);

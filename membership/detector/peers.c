@@ -152,9 +152,9 @@ void peers_rtt_set(struct peers *peers, const struct peer *peer, struct rtt rtt)
     const uint32_t slot = peers_slot(peers, peer);
     uint16_t *number = &peers->group_numbers[slot / RTT_GROUP_SLOTS];
     if (*number == 0) {
-        if (!memory_make_room(peers->memory, &peers->groups, &peers->groups_capacity,
-                              peers->groups_count, groups_of(peers->capacity),
-                              sizeof(*peers->groups), TAG)) {
+        if (!memory_grow_array(peers->memory, &peers->groups, &peers->groups_capacity,
+                               peers->groups_count, groups_of(peers->capacity),
+                               sizeof(*peers->groups), TAG)) {
             return;
         }
         *number = (uint16_t)++peers->groups_count;
@@ -165,8 +165,8 @@ void peers_rtt_set(struct peers *peers, const struct peer *peer, struct rtt rtt)
 /* Few peers are DEAD, so their list is a separate, smaller allocation. */
 static bool reserve_dead(struct peers *peers, uint8_t status) {
     return status != HENGE_DEAD ||
-           memory_make_room(peers->memory, &peers->dead.slots, &peers->dead_capacity,
-                            peers->dead.count, peers->capacity_max, sizeof(uint16_t), TAG);
+           memory_grow_array(peers->memory, &peers->dead.slots, &peers->dead_capacity,
+                             peers->dead.count, peers->capacity_max, sizeof(uint16_t), TAG);
 }
 
 bool peers_is_probed(uint8_t status) {

@@ -20,8 +20,8 @@ void late_answers_deinit(struct late_answers *answers) {
 }
 
 void late_answers_expect(struct late_answers *answers, const struct late_ping *ping) {
-    if (memory_make_room(answers->memory, &answers->pings, &answers->capacity, answers->count,
-                         LATE_PINGS_MAX, sizeof(*ping), HENGE_MEMORY_MEMBER)) {
+    if (memory_grow_array(answers->memory, &answers->pings, &answers->capacity, answers->count,
+                          LATE_PINGS_MAX, sizeof(*ping), HENGE_MEMORY_MEMBER)) {
         answers->pings[answers->count++] = *ping;
     } else if (answers->count > 0) {
         answers->pings[answers->oldest] = *ping;
@@ -438,7 +438,7 @@ uint64_t probing_deadline(const struct detector *detector) {
 }
 
 bool probing_grow(struct detector *detector) {
-    return memory_make_room(detector->memory, &detector->probes, &detector->probes_count,
-                            detector->probes_count, PROBES_MAX, sizeof(struct probe),
-                            HENGE_MEMORY_MEMBER);
+    return memory_grow_array(detector->memory, &detector->probes, &detector->probes_count,
+                             detector->probes_count, PROBES_MAX, sizeof(struct probe),
+                             HENGE_MEMORY_MEMBER);
 }

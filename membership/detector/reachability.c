@@ -27,9 +27,9 @@ static struct unanswered *find(const struct unanswered_peers *unanswered_peers, 
 /* Returns an entry for a new peer, or NULL if out of memory. In a full table it replaces the peer
  * with the fewest failures, which is usually one of many that have just crashed. */
 static struct unanswered *free_entry(struct unanswered_peers *unanswered_peers) {
-    if (memory_make_room(unanswered_peers->memory, &unanswered_peers->peers,
-                         &unanswered_peers->capacity, unanswered_peers->count, UNANSWERED_MAX,
-                         sizeof(struct unanswered), TAG)) {
+    if (memory_grow_array(unanswered_peers->memory, &unanswered_peers->peers,
+                          &unanswered_peers->capacity, unanswered_peers->count, UNANSWERED_MAX,
+                          sizeof(struct unanswered), TAG)) {
         return &unanswered_peers->peers[unanswered_peers->count++];
     }
     struct unanswered *least = unanswered_peers->peers;

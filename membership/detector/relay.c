@@ -26,8 +26,8 @@ static struct relay *free_entry(struct relays *relays) {
         }
     }
     const uint32_t first = relays->capacity;
-    return memory_make_room(relays->memory, &relays->table, &relays->capacity, first, RELAYS_MAX,
-                            sizeof(struct relay), TAG)
+    return memory_grow_array(relays->memory, &relays->table, &relays->capacity, first, RELAYS_MAX,
+                             sizeof(struct relay), TAG)
                ? &relays->table[first]
                : NULL;
 }

@@ -8,8 +8,8 @@
 bool member_interning_reserve(struct record_store *store, uint32_t count) {
     struct member_interning *members = &store->members;
     while (members->capacity < MEMBER_ID_FIRST + members->used + count) {
-        if (!memory_make_room(store->memory, &members->all, &members->capacity, members->capacity,
-                              MEMBER_ID_MAX, sizeof(*members->all), HENGE_MEMORY_MEMBER)) {
+        if (!memory_grow_array(store->memory, &members->all, &members->capacity, members->capacity,
+                               MEMBER_ID_MAX, sizeof(*members->all), HENGE_MEMORY_MEMBER)) {
             return false;
         }
     }

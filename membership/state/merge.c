@@ -409,7 +409,7 @@ struct merge_result merge_update(struct node_state *state, const struct update *
     ASSERT(slot != 0);
     struct update received = *update;
     const struct member *member = member_at(state, slot);
-    const bool is_unverified = state->settings.verifies_verdicts &&
+    const bool is_unverified = state->settings.verifies_deaths &&
                                (origin == MERGE_GOSSIP || origin == MERGE_SYNC) &&
                                downgrade_unproven(member, &received, sender);
     const bool is_suspicion = is_unverified || (origin == MERGE_SYNC &&

@@ -36,7 +36,7 @@ void node_state_reconfigure(struct node_state *state, const struct membership_se
     settings->slow_percent = wanted.slow_percent;
     settings->failing_percent = wanted.failing_percent;
     settings->shedding_members_percent = wanted.shedding_members_percent;
-    settings->verifies_verdicts = wanted.verifies_verdicts;
+    settings->verifies_deaths = wanted.verifies_deaths;
     settings->rejoins_after_eviction = wanted.rejoins_after_eviction;
     settings->publish_delay_ms = wanted.publish_delay_ms;
     memcpy(settings->shared, wanted.shared, sizeof(settings->shared));

@@ -59,7 +59,7 @@ struct membership_settings {
     uint32_t shared[SHARED_SETTINGS]; /* as configured; only compared */
     uint32_t publish_delay_ms;        /* how long the owner may delay a new ring */
     bool rejoins_after_eviction;
-    bool verifies_verdicts;
+    bool verifies_deaths;
     bool verifies_members; /* member_check.h; requires the previous two */
     /* The peers from before the last restart, which the node keeps contacting for as long as it
      * runs. Read only by membership_create. */
@@ -159,7 +159,7 @@ enum membership_leave_state { LEAVE_NONE = 0, LEAVE_IN_PROGRESS, LEAVE_DONE };
 struct membership_counters {
     uint64_t malformed, misdirected, unknown_type;
     uint64_t accusations, verdicts;
-    uint64_t updates_sent, updates_received, updates_news, updates_refused;
+    uint64_t updates_sent, updates_received, updates_applied, updates_refused;
     uint64_t syncs_started, records_received;
     uint64_t conflicts; /* name conflicts, of this node and of others */
     /* Members that were queried directly after a possibly stale peer reported them. */

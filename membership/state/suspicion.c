@@ -47,9 +47,9 @@ void suspicions_deinit(struct suspicions *suspicions) {
 bool suspicions_reserve(struct suspicions *suspicions) {
     return map_reserve(&suspicions->by_slot) &&
            (suspicions->free_first != NO_SLOT ||
-            memory_make_room(suspicions->memory, &suspicions->entries, &suspicions->capacity,
-                             suspicions->reached, TABLE_SLOTS_MAX, sizeof(*suspicions->entries),
-                             HENGE_MEMORY_MEMBER));
+            memory_grow_array(suspicions->memory, &suspicions->entries, &suspicions->capacity,
+                              suspicions->reached, TABLE_SLOTS_MAX, sizeof(*suspicions->entries),
+                              HENGE_MEMORY_MEMBER));
 }
 
 uint32_t suspicion_of(const struct suspicions *suspicions, uint32_t slot) {
@@ -164,8 +164,8 @@ static struct suspicion_rate_limit *entry_for(struct suspicion_rate_limits *budg
         return oldest;
     }
     const uint32_t first = budgets->count;
-    return memory_make_room(budgets->memory, &budgets->entries, &budgets->count, first,
-                            REPORTERS_TRACKED_MAX, sizeof(*oldest), HENGE_MEMORY_MEMBER)
+    return memory_grow_array(budgets->memory, &budgets->entries, &budgets->count, first,
+                             REPORTERS_TRACKED_MAX, sizeof(*oldest), HENGE_MEMORY_MEMBER)
                ? &budgets->entries[first]
                : oldest;
 }

@@ -83,9 +83,9 @@ static struct henge_address former_peer(struct tombstones *tombstones) {
  * first entry cannot be allocated. */
 static uint32_t take(struct tombstones *tombstones, struct henge_address *dropped_out) {
     bool has_space = tombstones->free_first != NO_SLOT ||
-                     memory_make_room(tombstones->memory, &tombstones->entries,
-                                      &tombstones->capacity, tombstones->reached, tombstones->max,
-                                      sizeof(*tombstones->entries), HENGE_MEMORY_MEMBER);
+                     memory_grow_array(tombstones->memory, &tombstones->entries,
+                                       &tombstones->capacity, tombstones->reached, tombstones->max,
+                                       sizeof(*tombstones->entries), HENGE_MEMORY_MEMBER);
     if (!has_space && tombstones->oldest != NO_SLOT) {
         *dropped_out = former_peer(tombstones);
         remove_entry(tombstones, tombstones->oldest);

@@ -413,9 +413,9 @@ static void relieve_member(struct search *search, uint16_t member, int64_t moved
     struct assignment *assignment = search->assignment;
     const struct owner *owner = &assignment->owners[member];
     while (owner->load > owner->bounds.highest && assignment->moved < moved_max) {
-        const uint32_t thrifty = smaller((uint32_t)(moved_max - assignment->moved),
-                                         owner->load - owner->bounds.highest + 1);
-        search->size_max = moved_max == UNLIMITED ? UNLIMITED : thrifty;
+        const uint32_t affordable = smaller((uint32_t)(moved_max - assignment->moved),
+                                            owner->load - owner->bounds.highest + 1);
+        search->size_max = moved_max == UNLIMITED ? UNLIMITED : affordable;
         const struct move move = best_push(search, member);
         if (move.cost >= (moved_max == UNLIMITED ? NO_MOVE : PEERS_PENALTY / 2)) {
             return;

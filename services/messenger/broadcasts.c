@@ -15,8 +15,9 @@ struct outgoing_broadcast {
 };
 
 struct messenger_broadcasts {
-    struct broadcast_taker subscriber; /* its queue is NULL if the messenger has not subscribed */
-    struct broadcast_item last;        /* backs the payload of the last event */
+    /* Its queue is NULL if the messenger has not subscribed. */
+    struct broadcast_subscriber subscriber;
+    struct broadcast_item last; /* backs the payload of the last event */
     struct outgoing_broadcast outgoing[OUTGOING_MAX];
 };
 
@@ -53,7 +54,7 @@ enum henge_status broadcasts_subscribe(struct henge_messenger *messenger, uint64
     if (!create(messenger)) {
         return HENGE_NO_MEMORY;
     }
-    struct broadcast_taker *subscriber = &messenger->broadcasts->subscriber;
+    struct broadcast_subscriber *subscriber = &messenger->broadcasts->subscriber;
     subscriber->inbox = messenger->inbox;
     subscriber->waiting_max = (uint32_t)waiting_max;
     subscriber->queue = queue_create(messenger->memory, capacity_of(waiting_max),

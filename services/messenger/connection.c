@@ -92,9 +92,9 @@ static bool stream_adopt(struct henge_messenger *messenger, struct connection *c
     bool has_capacity = stream != TRANSPORT_NO_STREAM;
     while (has_capacity && slot >= messenger->connections_capacity) {
         has_capacity =
-            memory_make_room(messenger->memory, &messenger->connections,
-                             &messenger->connections_capacity, messenger->connections_capacity,
-                             UINT16_MAX, sizeof(struct connection *), HENGE_MEMORY_NET);
+            memory_grow_array(messenger->memory, &messenger->connections,
+                              &messenger->connections_capacity, messenger->connections_capacity,
+                              UINT16_MAX, sizeof(struct connection *), HENGE_MEMORY_NET);
     }
     if (!has_capacity || !map_set(index, key, stream)) {
         stream_close(messenger->transport, stream);

@@ -120,7 +120,7 @@ static void streams_return(struct henge_messenger *messenger) {
     for (uint32_t slot = 0; slot < messenger->connections_capacity; slot++) {
         while (messenger->connections[slot] != NULL) {
             if (control_is_open(&runtime->controls)) {
-                program_pause(NS_PER_MS);
+                app_loop_pause(NS_PER_MS);
             } else { /* the runtime has stopped */
                 (void)transport_poll(messenger->transport, clock_monotonic_ns(), NS_PER_MS);
             }

@@ -125,7 +125,7 @@ static bool has_pending_work(const struct henge_messenger *messenger) {
 static void process_inbox(struct henge_messenger *messenger) {
     const struct henge_view *view;
     struct inbox_connection *accepted = inbox_take_all(messenger->inbox);
-    inbox_read_news(messenger->inbox);
+    inbox_clear_notification(messenger->inbox);
     henge_reader_begin(messenger->reader, &view);
     messenger_check_view(messenger, view);
     for (; accepted != NULL; accepted = inbox_release(messenger->inbox, accepted)) {
@@ -165,7 +165,7 @@ static void poll_once(struct henge_messenger *messenger, uint64_t now_ns, uint64
     if (!messenger->shares_transport) {
         yield_and_wait(messenger, now_ns, may_sleep ? until_ns - now_ns : 0);
     } else if (may_sleep) {
-        program_pause(until_ns - now_ns);
+        app_loop_pause(until_ns - now_ns);
     }
 }
 

@@ -43,9 +43,9 @@ const struct peer *peer_at(struct henge_shard *shard, uint32_t slot) {
     struct peers *peers = &shard->peers;
     while (slot >= peers->slots_capacity) {
         if (slot >= HENGE_NO_SLOT ||
-            !memory_make_room(&shard->blocks.memory, &peers->by_slot, &peers->slots_capacity,
-                              peers->slots_capacity, HENGE_NO_SLOT, sizeof(struct peer),
-                              HENGE_MEMORY_CORE)) {
+            !memory_grow_array(&shard->blocks.memory, &peers->by_slot, &peers->slots_capacity,
+                               peers->slots_capacity, HENGE_NO_SLOT, sizeof(struct peer),
+                               HENGE_MEMORY_CORE)) {
             return &none;
         }
     }
@@ -61,9 +61,9 @@ static struct peer_link *link_create(struct henge_shard *shard, uint64_t key, ui
     struct peers *peers = &shard->peers;
     struct peer_link *link = blocks_alloc(&shard->blocks, sizeof(*link));
     if (link == NULL ||
-        !memory_make_room(&shard->blocks.memory, &peers->links, &peers->links_capacity,
-                          peers->links_count, UINT32_MAX / 2, sizeof(struct peer_link *),
-                          HENGE_MEMORY_CORE) ||
+        !memory_grow_array(&shard->blocks.memory, &peers->links, &peers->links_capacity,
+                           peers->links_count, UINT32_MAX / 2, sizeof(struct peer_link *),
+                           HENGE_MEMORY_CORE) ||
         !map_set(&peers->link_index, key, peers->links_count)) {
         blocks_release(&shard->blocks, link, sizeof(*link));
         return NULL;

@@ -183,7 +183,7 @@ static bool take_events(struct henge_shard *shard) {
         if (event.type == HENGE_REQUEST_ENDED && calls_take(shard, &event)) {
             continue;
         }
-        if (event.type == HENGE_MESSAGE_ROOM) {
+        if (event.type == HENGE_MESSAGE_WRITABLE) {
             peers_resend(shard);
         }
         if (event.type == HENGE_REQUEST_RECEIVED &&

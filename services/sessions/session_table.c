@@ -12,7 +12,7 @@ bool session_table_init(struct session_table *table, struct memory *memory,
     *table = (struct session_table){.memory = memory,
                                     .sessions_max = max,
                                     .pass = PASS_DONE,
-                                    .again_ns = TIME_NEVER,
+                                    .rescan_ns = TIME_NEVER,
                                     .move_ns = NS_PER_S / options->moves_per_second};
     const bool has_owners = owners_init(&table->owners, memory, options->calm_ms * NS_PER_MS);
     /* Not zeroed, so only the pages of the sessions in use become resident. */
@@ -80,7 +80,7 @@ static void withdraw_moves(struct session_table *table) {
 
 void session_table_sweep(struct session_table *table) {
     withdraw_moves(table);
-    table->again_ns = TIME_NEVER;
+    table->rescan_ns = TIME_NEVER;
     begin_pass(table, PASS_GONE);
 }
 
@@ -128,7 +128,7 @@ static bool must_move(struct session_table *table, const struct session *session
         cause_of(table, session) != HENGE_SESSION_REBALANCED) {
         return true;
     }
-    table->again_ns = calm_ns < table->again_ns ? calm_ns : table->again_ns;
+    table->rescan_ns = calm_ns < table->rescan_ns ? calm_ns : table->rescan_ns;
     return false;
 }
 
@@ -221,19 +221,19 @@ uint64_t session_table_poll(struct session_table *table, const struct henge_ring
         return table->now_ns;
     }
     table->moves_count = table->moves_taken = 0;
-    if (table->again_ns <= table->now_ns) {
+    if (table->rescan_ns <= table->now_ns) {
         session_table_sweep(table);
     }
-    for (uint32_t looked = 0; looked < SESSION_LOOKUPS_MAX && table->pass != PASS_DONE;) {
+    for (uint32_t lookups = 0; lookups < SESSION_LOOKUPS_MAX && table->pass != PASS_DONE;) {
         if (table->left == 0) {
             begin_pass(table, table->pass + 1);
         } else if (sweep_batch(table, ring)) {
-            looked += SESSION_BATCH;
+            lookups += SESSION_BATCH;
         } else {
             break;
         }
     }
-    return table->pass == PASS_DONE ? table->again_ns : continue_ns(table);
+    return table->pass == PASS_DONE ? table->rescan_ns : continue_ns(table);
 }
 
 enum henge_status session_table_next(struct session_table *table,

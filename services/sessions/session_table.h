@@ -60,9 +60,9 @@ struct session_table {
     uint32_t closed_count;
     /* The sweep. */
     enum session_pass pass;
-    uint32_t at;       /* the next session */
-    uint32_t left;     /* sessions remaining in this pass */
-    uint64_t again_ns; /* when the next member that sessions are waiting for becomes calm */
+    uint32_t at;        /* the next session */
+    uint32_t left;      /* sessions remaining in this pass */
+    uint64_t rescan_ns; /* when the next member that sessions are waiting for becomes calm */
     /* The rate limit. */
     uint64_t move_ns; /* the cost of one move */
     uint64_t pace_ns; /* the available budget */

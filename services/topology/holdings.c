@@ -39,11 +39,12 @@ static bool add_owned(struct henge_topology *topology, enum henge_ring_which whi
     const struct ring_member self = topology_ring_member(topology->self, which);
     const uint32_t slot = henge_view_self(topology->view);
     const size_t points = henge_ring_points_count(ring);
-    const size_t room = (size_t)self.vnodes * self.weight;
-    uint32_t *own = memory_alloc_array(memory, room, sizeof(*own), HENGE_MEMORY_CORE);
+    const size_t capacity = (size_t)self.vnodes * self.weight;
+    uint32_t *own = memory_alloc_array(memory, capacity, sizeof(*own), HENGE_MEMORY_CORE);
     bool has_memory = own != NULL;
-    const size_t count = has_memory && room > 0 ? henge_ring_ranges_of(ring, slot, own, room) : 0;
-    ASSERT(count <= room);
+    const size_t count =
+        has_memory && capacity > 0 ? henge_ring_ranges_of(ring, slot, own, capacity) : 0;
+    ASSERT(count <= capacity);
     for (size_t i = 0; has_memory && i < count; i++) {
         const size_t previous = own[(i + count - 1) % count];
         size_t index = own[i];
@@ -62,7 +63,7 @@ static bool add_owned(struct henge_topology *topology, enum henge_ring_which whi
             index = (index + points - 1) % points;
         } while (has_memory && index != previous);
     }
-    memory_release(memory, own, room * sizeof(*own), HENGE_MEMORY_CORE);
+    memory_release(memory, own, capacity * sizeof(*own), HENGE_MEMORY_CORE);
     return has_memory;
 }
 

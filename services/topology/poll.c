@@ -7,7 +7,7 @@
 /* Nothing signals that the transfers of gossip mode have settled. */
 #define TRANSFERS_NS (200 * NS_PER_MS)
 /* A member that cannot sync for this long withdraws its report, so that it is marked down. */
-#define SAVE_PATIENCE_NS (1 * NS_PER_S)
+#define SAVE_GRACE_NS (1 * NS_PER_S)
 /* All members together report progress at most a hundred times per second. */
 #define PROGRESS_NS_PER_MEMBER (10 * NS_PER_MS)
 enum { MEMBERS_MAX_DEFAULT = 8192 };
@@ -49,8 +49,7 @@ enum henge_status report_publish(struct henge_topology *topology) {
     report->store = topology->steering.health;
     report_limits(&topology->node->config, report->limits);
     if (!topology->has_withdrawn && !placement_is_wrong(&topology->placement) &&
-        (!readiness->has_save_failed ||
-         topology->now_ns - readiness->failed_ns < SAVE_PATIENCE_NS)) {
+        (!readiness->has_save_failed || topology->now_ns - readiness->failed_ns < SAVE_GRACE_NS)) {
         topology_report_write(report, text);
     }
     const enum henge_status status = advertise(topology, text);

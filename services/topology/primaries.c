@@ -6,7 +6,7 @@
 #include "services/topology/topology_internal.h"
 
 static void terms_clear(struct terms *terms, struct memory *memory) {
-    memory_release(memory, terms->all, terms->room * sizeof(struct term), HENGE_MEMORY_CORE);
+    memory_release(memory, terms->all, terms->capacity * sizeof(struct term), HENGE_MEMORY_CORE);
     *terms = (struct terms){.count = 0};
 }
 
@@ -16,8 +16,8 @@ static bool terms_append(struct terms *terms, struct memory *memory, struct term
         last->range.last = term.range.last;
         return true;
     }
-    if (!memory_make_room(memory, &terms->all, &terms->room, terms->count, UINT32_MAX, sizeof(term),
-                          HENGE_MEMORY_CORE)) {
+    if (!memory_grow_array(memory, &terms->all, &terms->capacity, terms->count, UINT32_MAX,
+                           sizeof(term), HENGE_MEMORY_CORE)) {
         return false;
     }
     terms->all[terms->count++] = term;

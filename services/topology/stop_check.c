@@ -107,10 +107,10 @@ static enum henge_stop_result explain_no_coordinator(const struct henge_topology
     return HENGE_STOP_STORE_UNUSABLE;
 }
 
-static enum henge_stop_result judge(const struct henge_topology *topology,
-                                    const struct stop_set *set,
-                                    const struct henge_stop_report *report, const char *failing,
-                                    char *reason) {
+static enum henge_stop_result evaluate(const struct henge_topology *topology,
+                                       const struct stop_set *set,
+                                       const struct henge_stop_report *report, const char *failing,
+                                       char *reason) {
     const struct roll_call_result *roll_call = &topology->roll_call.finished;
     const struct failover_margin margin = stop_set_margin(set);
     if (roll_call->latest_epoch > report->epoch || roll_call->has_fork) {
@@ -170,7 +170,7 @@ static enum henge_status check(struct henge_topology *topology,
         quorums_count(&set, query, HENGE_RING_CURRENT, report);
         quorums_count(&set, query, HENGE_RING_NEXT, report);
         report->epoch = topology->record->epoch;
-        report->result = judge(topology, &set, report, failing, reason);
+        report->result = evaluate(topology, &set, report, failing, reason);
     }
     stop_set_release(&set);
     return status;

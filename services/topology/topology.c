@@ -11,7 +11,7 @@
 enum { EVENTS_CAPACITY = 16, FETCHES_MAX = 1024, CHANGES_MAX = 65535 };
 
 static const uint32_t events_mask =
-    1u << HENGE_EPOCH_CHANGED | 1u << HENGE_TOPOLOGY_CHANGED | 1u << HENGE_MEMBER_JOINED |
+    1u << HENGE_EPOCH_CHANGED | 1u << HENGE_RING_CHANGED | 1u << HENGE_MEMBER_JOINED |
     1u << HENGE_MEMBER_UPDATED | 1u << HENGE_MEMBER_LEFT | 1u << HENGE_MEMBER_FAILED |
     1u << HENGE_MEMBER_EVICTED | 1u << HENGE_MEMBER_SUSPECTED | 1u << HENGE_MEMBER_RECOVERED;
 
@@ -252,7 +252,7 @@ static bool next_release(struct henge_topology *topology, struct henge_topology_
     if (holdings_next_delete(topology, event_out)) {
         return true;
     }
-    topology->drained = DRAINED_TOLD;
+    topology->drained = DRAINED_REPORTED;
     *event_out = (struct henge_topology_event){.type = HENGE_TOPOLOGY_DRAINED, .reason = ""};
     return true;
 }

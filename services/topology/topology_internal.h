@@ -152,7 +152,7 @@ struct terms {
         struct range range;
         uint64_t token;
     } * all; /* ascending */
-    uint32_t count, room;
+    uint32_t count, capacity;
 };
 
 struct primaries {
@@ -273,7 +273,7 @@ struct henge_topology {
     struct topology_report report;
     char report_text[TOPOLOGY_REPORT_BYTES]; /* as advertised; empty: there is no pair */
     uint64_t progress_ns;                    /* when the reported progress may change next */
-    enum { DRAINED_NOT = 0, DRAINED_DUE, DRAINED_TOLD } drained;
+    enum { DRAINED_NOT = 0, DRAINED_DUE, DRAINED_REPORTED } drained;
 
     struct placement placement;
     struct readiness readiness;

@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "services/transfers/transfers_internal.h"
 
-#define ASK_AGAIN_NS (250 * NS_PER_MS)
+#define RETRY_NS (250 * NS_PER_MS)
 #define OFFER_FIRST_NS (250 * NS_PER_MS)
 #define OFFER_LAST_NS (4 * NS_PER_S)
 #define OFFERS_FORGOTTEN_NS (30 * NS_PER_S)
@@ -92,7 +92,7 @@ static uint64_t request_markers(struct henge_transfers *transfers, struct store_
         message_add_range(&message, (struct range){0, 0});
         message_flush(&message);
         peer->request_wait_ns =
-            time_earlier(peer->request_wait_ns * 3 / 2 + ASK_AGAIN_NS / 2, REQUEST_LAST_NS);
+            time_earlier(peer->request_wait_ns * 3 / 2 + RETRY_NS / 2, REQUEST_LAST_NS);
         peer->request_ns = transfers->now_ns + peer->request_wait_ns;
     }
     return peer->request_ns;
@@ -339,7 +339,7 @@ static void send_questions(struct henge_transfers *transfers, struct store_peer 
             struct candidate *candidate = &inquiry->plan.candidates[k];
             if (candidate->id == peer->id && candidate->state == CANDIDATE_UNASKED) {
                 candidate->state = CANDIDATE_ASKED;
-                inquiry->ask_ns = transfers->now_ns + ASK_AGAIN_NS;
+                inquiry->ask_ns = transfers->now_ns + RETRY_NS;
                 message_add_range(&message, inquiry->plan.range);
             }
         }
@@ -368,7 +368,7 @@ static uint64_t ask_all(struct henge_transfers *transfers) {
                 inquiry->plan.candidates[k].state == CANDIDATE_UNASKED) {
                 send_questions(transfers, peer, i);
             }
-            next_ns = transfers->now_ns + ASK_AGAIN_NS;
+            next_ns = transfers->now_ns + RETRY_NS;
         }
     }
     return next_ns;

@@ -99,14 +99,16 @@ static bool note_moves(struct henge_transfers *transfers, struct change *change,
 }
 
 /* The pending owners have a drained member's data, even if they do not own it right away. */
-static bool note_heirs(struct henge_transfers *transfers, const void *unused, struct range *piece) {
-    struct owners heirs = {.count = 0};
+static bool note_successors(struct henge_transfers *transfers, const void *unused,
+                            struct range *piece) {
+    struct owners successors = {.count = 0};
     bool has_memory = true;
     (void)unused;
-    owners_add(transfers, transfers->rings[HENGE_RING_NEXT], transfers->replicas, piece, &heirs);
-    for (uint32_t i = 0; i < heirs.count; i++) {
-        has_memory &= heirs.all[i] == transfers->self || heirs.all[i]->is_out ||
-                      peer_table_add_holds(&transfers->peers, heirs.all[i], *piece);
+    owners_add(transfers, transfers->rings[HENGE_RING_NEXT], transfers->replicas, piece,
+               &successors);
+    for (uint32_t i = 0; i < successors.count; i++) {
+        has_memory &= successors.all[i] == transfers->self || successors.all[i]->is_out ||
+                      peer_table_add_holds(&transfers->peers, successors.all[i], *piece);
     }
     return has_memory;
 }
@@ -146,7 +148,7 @@ static bool prepare(struct henge_transfers *transfers, struct change *change, bo
            ranges_subtract(&change->lost, memory, &change->owned) &&
            ranges_intersect(&change->moved, memory, &transfers->stored) &&
            for_each_piece(transfers, &change->moved, owe_new_owners, rings) &&
-           for_each_piece(transfers, &change->drained, note_heirs, NULL) &&
+           for_each_piece(transfers, &change->drained, note_successors, NULL) &&
            (MUTANT(DELETES_WITHOUT_EVIDENCE) ||
             for_each_piece(transfers, &change->lost, owe_all_owners, rings)) &&
            (change->lost.count == 0 || keep_owned(transfers, &change->owned)) &&

@@ -25,8 +25,8 @@ struct store_peer *peer_table_get(struct peer_table *peers, const char *name) {
     const uint64_t id = hash64_text(name);
     struct store_peer *peer = peer_table_find(peers, id);
     if (peer != NULL || !map_reserve(&peers->by_id) ||
-        !memory_make_room(peers->memory, &peers->all, &peers->capacity, peers->count, UINT32_MAX,
-                          sizeof(struct store_peer *), HENGE_MEMORY_CORE)) {
+        !memory_grow_array(peers->memory, &peers->all, &peers->capacity, peers->count, UINT32_MAX,
+                           sizeof(struct store_peer *), HENGE_MEMORY_CORE)) {
         return peer;
     }
     peer = memory_alloc_zeroed(peers->memory, sizeof(*peer), HENGE_MEMORY_CORE);

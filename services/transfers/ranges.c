@@ -23,8 +23,8 @@ uint32_t ranges_search(const struct ranges *ranges, uint64_t hash) {
 
 static bool insert(struct ranges *ranges, struct memory *memory, uint32_t index,
                    struct range range) {
-    if (!memory_make_room(memory, &ranges->all, &ranges->capacity, ranges->count, UINT32_MAX,
-                          sizeof(range), HENGE_MEMORY_CORE)) {
+    if (!memory_grow_array(memory, &ranges->all, &ranges->capacity, ranges->count, UINT32_MAX,
+                           sizeof(range), HENGE_MEMORY_CORE)) {
         return false;
     }
     struct range *at = &ranges->all[index];

@@ -56,7 +56,7 @@ static enum henge_status attach(struct henge_transfers *transfers, const char *n
                               .awaits_data = transfers->awaits_data};
     const enum henge_status status = store_call(transfers, &call);
     transfers->link = call.link;
-    if (status == HENGE_OK && call.link->has_namesake) {
+    if (status == HENGE_OK && call.link->has_name_clash) {
         log_write(&transfers->node->runtime->log, HENGE_LOG_WARN,
                   "%s: two transfers are both named '%s', so every member must create them in the "
                   "same order. Give each a distinct name",

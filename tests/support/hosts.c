@@ -162,7 +162,7 @@ static uint64_t wall_ms(void *context) {
 
 void hosts_run(uint64_t ms) {
     for (const uint64_t until_ms = hosts_now_ms() + ms; hosts_now_ms() < until_ms;) {
-        program_pause((ms < STEP_MS ? ms : STEP_MS) * NS_PER_MS);
+        app_loop_pause((ms < STEP_MS ? ms : STEP_MS) * NS_PER_MS);
     }
 }
 

@@ -56,9 +56,9 @@ static struct peer_report *report_entry(struct anti_entropy *anti_entropy, struc
     if (anti_entropy->reports_count > 0 && !is_recent(state, oldest)) {
         return oldest;
     }
-    bool has_space = memory_make_room(anti_entropy->memory, &anti_entropy->reports,
-                                      &anti_entropy->reports_capacity, anti_entropy->reports_count,
-                                      PEER_REPORTS_MAX, sizeof(*oldest), HENGE_MEMORY_MEMBER);
+    bool has_space = memory_grow_array(anti_entropy->memory, &anti_entropy->reports,
+                                       &anti_entropy->reports_capacity, anti_entropy->reports_count,
+                                       PEER_REPORTS_MAX, sizeof(*oldest), HENGE_MEMORY_MEMBER);
     return has_space ? &anti_entropy->reports[anti_entropy->reports_count++] : oldest;
 }
 

@@ -91,9 +91,9 @@ static struct broadcast_origin *origin_take(struct broadcasts *broadcasts,
         origins_prune(broadcasts, state);
         index = origin_lower_bound(broadcasts, name_hash);
     }
-    if (!memory_make_room(broadcasts->memory, &broadcasts->origins, &broadcasts->origins_capacity,
-                          broadcasts->origins_count, state->settings.members_max,
-                          sizeof(*broadcasts->origins), HENGE_MEMORY_MEMBER)) {
+    if (!memory_grow_array(broadcasts->memory, &broadcasts->origins, &broadcasts->origins_capacity,
+                           broadcasts->origins_count, state->settings.members_max,
+                           sizeof(*broadcasts->origins), HENGE_MEMORY_MEMBER)) {
         return NULL;
     }
     struct broadcast_origin *origin = &broadcasts->origins[index];

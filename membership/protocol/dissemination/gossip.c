@@ -164,8 +164,8 @@ static void enqueue_slot(struct gossip *gossip, struct node_state *state, uint32
 void gossip_tombstone(struct gossip *gossip, struct node_state *state,
                       const struct update *update) {
     uint32_t id = gossip->tombstone_next;
-    if (!memory_make_room(gossip->memory, &gossip->tombstone_updates, &gossip->tombstone_capacity,
-                          id, TOMBSTONE_UPDATES_MAX, sizeof(*update), HENGE_MEMORY_MEMBER) ||
+    if (!memory_grow_array(gossip->memory, &gossip->tombstone_updates, &gossip->tombstone_capacity,
+                           id, TOMBSTONE_UPDATES_MAX, sizeof(*update), HENGE_MEMORY_MEMBER) ||
         !reserve(gossip, id)) {
         return;
     }

@@ -66,8 +66,8 @@ bool identity_queries_ask(struct identity_queries *queries, struct node_state *s
         }
         index = queries->all[i].name_hash == 0 ? i : index;
     }
-    if (!memory_make_room(state->memory, &queries->all, &queries->capacity, index,
-                          IDENTITY_QUERIES_MAX, sizeof(*queries->all), HENGE_MEMORY_MEMBER)) {
+    if (!memory_grow_array(state->memory, &queries->all, &queries->capacity, index,
+                           IDENTITY_QUERIES_MAX, sizeof(*queries->all), HENGE_MEMORY_MEMBER)) {
         return false;
     }
     queries->all[index] = identity_query_start(state, name_hash, address);

@@ -37,9 +37,9 @@ void partition_healing_former_add(struct partition_healing *healing, struct node
     }
     /* When the list is full, the new address replaces a random one, because the latest is not
      * always the most useful. */
-    if (memory_make_room(healing->memory, &healing->former, &healing->former_capacity,
-                         healing->former_count, FORMER_ADDRESSES_MAX, sizeof(*address),
-                         HENGE_MEMORY_MEMBER)) {
+    if (memory_grow_array(healing->memory, &healing->former, &healing->former_capacity,
+                          healing->former_count, FORMER_ADDRESSES_MAX, sizeof(*address),
+                          HENGE_MEMORY_MEMBER)) {
         healing->former[healing->former_count++] = *address;
     } else if (healing->former_count > 0) {
         healing->former[random_below(&state->random, healing->former_count)] = *address;

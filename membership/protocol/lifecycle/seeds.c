@@ -40,8 +40,8 @@ void seeds_set(struct seeds *seeds, const struct henge_address *addresses, size_
 
 void seeds_hint(struct seeds *seeds, const struct henge_address *address) {
     if (find(seeds, address) == NULL &&
-        memory_make_room(seeds->memory, &seeds->hints, &seeds->hints_capacity, seeds->hints_count,
-                         HINTS_MAX, sizeof(*seeds->hints), HENGE_MEMORY_MEMBER)) {
+        memory_grow_array(seeds->memory, &seeds->hints, &seeds->hints_capacity, seeds->hints_count,
+                          HINTS_MAX, sizeof(*seeds->hints), HENGE_MEMORY_MEMBER)) {
         seeds->hints[seeds->hints_count++] = (struct seed){.address = *address};
     }
 }
@@ -86,8 +86,8 @@ void seeds_failed(struct seeds *seeds, const struct henge_address *address) {
     uint32_t index = failed_index(seeds, address);
     seeds_note(seeds, address, SEED_STREAM_FAILED);
     if (index == seeds->failed_count) {
-        if (memory_make_room(seeds->memory, &seeds->failed, &seeds->failed_capacity, index,
-                             FAILED_MAX, sizeof(*address), HENGE_MEMORY_MEMBER)) {
+        if (memory_grow_array(seeds->memory, &seeds->failed, &seeds->failed_capacity, index,
+                              FAILED_MAX, sizeof(*address), HENGE_MEMORY_MEMBER)) {
             seeds->failed_count++;
         } else if (seeds->failed_count > 0) {
             index = 0; /* the list is full: replace the oldest */

@@ -21,8 +21,8 @@ static struct return_notice *find(const struct return_notices *notices, uint64_t
 
 /* Returns NULL if the first entry cannot be allocated. */
 static struct return_notice *take(struct return_notices *notices, struct node_state *state) {
-    if (memory_make_room(state->memory, &notices->all, &notices->capacity, notices->count,
-                         RETURN_NOTICES_MAX, sizeof(*notices->all), HENGE_MEMORY_MEMBER)) {
+    if (memory_grow_array(state->memory, &notices->all, &notices->capacity, notices->count,
+                          RETURN_NOTICES_MAX, sizeof(*notices->all), HENGE_MEMORY_MEMBER)) {
         return &notices->all[notices->count++];
     }
     return notices->count > 0 ? &notices->all[random_below(&state->random, notices->count)] : NULL;

@@ -19,8 +19,8 @@ static void request(struct suspicion_check *check, struct node_state *state, uin
                     bool reports_failure) {
     const struct member *member = member_at(state, slot);
     if (!is_able(check, state) ||
-        !memory_make_room(state->memory, &check->requests, &check->capacity, check->count,
-                          VERIFY_PENDING_MAX, sizeof(*check->requests), HENGE_MEMORY_MEMBER)) {
+        !memory_grow_array(state->memory, &check->requests, &check->capacity, check->count,
+                           VERIFY_PENDING_MAX, sizeof(*check->requests), HENGE_MEMORY_MEMBER)) {
         return;
     }
     check->requests[check->count++] =

@@ -18,7 +18,7 @@
 enum { GRPC_PERMISSION_DENIED = 7, GRPC_UNAVAILABLE = 14, GRPC_UNAUTHENTICATED = 16 };
 enum { ALARM_CHECK_MS = 5000 };
 
-static bool says(const struct http_response *response, const char *words) {
+static bool mentions(const struct http_response *response, const char *words) {
     return strstr(response->message, words) != NULL;
 }
 
@@ -27,8 +27,9 @@ static json_int_t code_of(const struct http_response *response) {
 }
 
 static bool needs_new_token(const struct http_response *response) {
-    return code_of(response) == GRPC_UNAUTHENTICATED || says(response, "invalid auth token") ||
-           says(response, "user name is empty") || says(response, "revision of auth store is old");
+    return code_of(response) == GRPC_UNAUTHENTICATED || mentions(response, "invalid auth token") ||
+           mentions(response, "user name is empty") ||
+           mentions(response, "revision of auth store is old");
 }
 
 static bool is_from_etcd(const struct http_response *response) {
@@ -44,16 +45,17 @@ static bool is_gateway_disconnected(const struct http_response *response) {
 /* Fails the call. Returns ATTEMPT_DONE only if etcd is done with the request. */
 static enum attempt fail(const struct network_store *store, struct store_call *call,
                          const struct http_response *response) {
-    if (needs_new_token(response) || says(response, "authentication failed")) {
+    if (needs_new_token(response) || mentions(response, "authentication failed")) {
         http_fail(store, call, HENGE_REFUSED, response, "check USER:PASSWORD in password_file");
     } else if (code_of(response) == GRPC_PERMISSION_DENIED) {
         http_fail(store, call, HENGE_REFUSED, response, "grant the user readwrite on the key");
-    } else if (says(response, "CommonName of client")) {
+    } else if (mentions(response, "CommonName of client")) {
         http_fail(store, call, HENGE_REFUSED, response,
                   "use password_file and a client certificate without a common name");
-    } else if (says(response, "request is too large") || says(response, "larger than max")) {
+    } else if (mentions(response, "request is too large") ||
+               mentions(response, "larger than max")) {
         http_fail(store, call, HENGE_FULL, response, "raise etcd's --max-request-bytes");
-    } else if (says(response, "database space exceeded")) {
+    } else if (mentions(response, "database space exceeded")) {
         http_fail(store, call, HENGE_FULL, response, QUOTA_REMEDY);
     } else if (response->status == 404 && code_of(response) == 0) {
         http_fail(store, call, HENGE_UNSUPPORTED, response,
@@ -102,7 +104,7 @@ static enum attempt log_in(struct network_store *store, struct store_call *call,
         store_call_fail(call, HENGE_INVALID, "the store's password_file is not UTF-8; convert it");
     } else if (http_exchange(store, call, &request, &response)) {
         const char *token = json_string_value(json_object_get(response.body, "token"));
-        if (is_valid_token(token) || says(&response, "authentication is not enabled")) {
+        if (is_valid_token(token) || mentions(&response, "authentication is not enabled")) {
             (void)snprintf(store->token, sizeof(store->token), "%s", token != NULL ? token : "");
             store->is_authenticated = true;
         } else {
@@ -282,7 +284,7 @@ static enum attempt transact(struct network_store *store, struct store_call *cal
         store_call_fail_stale(call);
     }
     bool is_settled = call->is_swap && outcome == ATTEMPT_DONE;
-    if (says(&response, "database space exceeded")) {
+    if (mentions(&response, "database space exceeded")) {
         store->alarm_check_ms = 0;
         is_settled = is_settled && settle_over_quota(store, call);
     }

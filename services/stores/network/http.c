@@ -9,9 +9,9 @@
 
 enum {
     RESPONSE_BYTES_MAX = 4 << 20, /* the largest record in base64, with ample metadata */
-    PATIENCE_MS_MIN = 400,
-    PATIENCE_MS_MAX = 60000,
-    WRITE_PATIENCE_MS = 600,
+    ATTEMPT_MS_MIN = 400,
+    ATTEMPT_MS_MAX = 60000,
+    WRITE_EXTRA_MS = 600,
     BACK_OFF_S_MAX = 30, /* a longer request would delay failover for too long */
     POLL_MS = 50         /* how soon an abandoned call is noticed */
 };
@@ -111,7 +111,7 @@ enum henge_status http_client_create(struct network_store *store, char *reason_o
     *client =
         (struct http_client){.curl = curl, .easy = curl->easy_init(), .exchange.method = "GET"};
     store->client = client;
-    store->patience_ms = PATIENCE_MS_MIN;
+    store->attempt_timeout_ms = ATTEMPT_MS_MIN;
     if (client->easy == NULL || !configure(client, store)) {
         return store_explain(HENGE_SYSTEM, reason_out, reason_bytes,
                              "cannot set up libcurl; check that it was built with HTTP and TLS");
@@ -212,9 +212,9 @@ static uint64_t timeout_of(const struct network_store *store, const struct store
                            bool is_write) {
     const uint64_t remaining_ms = store_call_remaining_ms(call);
     /* A write also waits for the servers' disks, and giving up on it leaves it in doubt. */
-    const uint64_t patience_ms = store->patience_ms + (is_write ? WRITE_PATIENCE_MS : 0);
+    const uint64_t attempt_timeout_ms = store->attempt_timeout_ms + (is_write ? WRITE_EXTRA_MS : 0);
     const bool has_others = store->url.endpoints_count > 1;
-    return has_others && patience_ms < remaining_ms ? patience_ms : remaining_ms;
+    return has_others && attempt_timeout_ms < remaining_ms ? attempt_timeout_ms : remaining_ms;
 }
 
 /* Sets *entry_out to what CURLOPT_RESOLVE needs, which is nothing for a numeric address. */
@@ -336,9 +336,9 @@ bool http_exchange(struct network_store *store, struct store_call *call,
     const CURLcode code = send_request(store, call, request);
     store->writes_in_doubt += request->is_write ? exchange->sends : 0;
 
-    /* Patience follows the observed latency, so a slow store is not mistaken for a stalled one. */
+    /* The timeout tracks the latency, so a slow store is not mistaken for a stalled one. */
     if (code == CURLE_OK) {
-        store->patience_ms = PATIENCE_MS_MIN + 4 * (store_now_ms() - start_ms);
+        store->attempt_timeout_ms = ATTEMPT_MS_MIN + 4 * (store_now_ms() - start_ms);
         (void)client->curl->easy_getinfo(client->easy, CURLINFO_RESPONSE_CODE,
                                          &response_out->status);
         response_out->body = json_loadb(exchange->body, exchange->body_bytes, 0, NULL);
@@ -346,8 +346,8 @@ bool http_exchange(struct network_store *store, struct store_call *call,
         take_back_off(store, response_out->status);
     } else {
         client->resolvers[store->endpoint].refresh_ms = 0; /* the server may have moved */
-        if (code == CURLE_OPERATION_TIMEDOUT && store->patience_ms < PATIENCE_MS_MAX) {
-            store->patience_ms *= 2;
+        if (code == CURLE_OPERATION_TIMEDOUT && store->attempt_timeout_ms < ATTEMPT_MS_MAX) {
+            store->attempt_timeout_ms *= 2;
         }
         fail_transfer(store, call, code, request->is_write);
     }

@@ -43,7 +43,7 @@ struct network_store {
     struct http_client *client;
     size_t endpoint;                        /* the one in use; it changes only after a failure */
     uint64_t retry_ms[STORE_ENDPOINTS_MAX]; /* until when each has asked for no requests */
-    uint64_t patience_ms;     /* how long to wait for an endpoint before trying the next */
+    uint64_t attempt_timeout_ms; /* how long to wait for an endpoint before trying the next */
     unsigned writes_in_doubt; /* sent for the current call, and not known to have been rejected */
     char token[STORE_SECRET_BYTES]; /* sent with each request unless empty */
     bool is_authenticated;          /* etcd: `token` is assumed to be valid */

@@ -110,7 +110,7 @@ void change_settle(struct coordinator *coordinator, struct round *round) {
     }
 }
 
-enum verdict { PROCEED, WAIT, REFUSE };
+enum decision { PROCEED, WAIT, REFUSE };
 
 /* Returns another member that reports a usable store, or NULL. The report of one that hangs or is
  * being declared lost is out of date. */
@@ -128,7 +128,7 @@ static const char *find_store_user(const struct change *change, const struct rou
     return NULL;
 }
 
-static enum verdict check_recovery(struct coordinator *coordinator, const struct round *round) {
+static enum decision check_recovery(struct coordinator *coordinator, const struct round *round) {
     struct change *change = &coordinator->change;
     if (round->awaited != NULL) {
         const struct peer *peer = survey_find(round->situation.survey, round->awaited);
@@ -166,7 +166,7 @@ static enum verdict check_recovery(struct coordinator *coordinator, const struct
     return coordinator->census.stage == CENSUS_CONFIRMED ? PROCEED : WAIT;
 }
 
-static enum verdict check(struct coordinator *coordinator, const struct round *round) {
+static enum decision check(struct coordinator *coordinator, const struct round *round) {
     struct change *change = &coordinator->change;
     const struct store_session *session = &coordinator->session;
     if (session->health == HENGE_STORE_UNKNOWN) {
@@ -215,11 +215,11 @@ static enum henge_status compose(struct coordinator *coordinator, struct draft *
 
 void change_advance(struct coordinator *coordinator, struct round *round) {
     struct change *change = &coordinator->change;
-    const enum verdict verdict = check(coordinator, round);
-    if (verdict == REFUSE) {
+    const enum decision decision = check(coordinator, round);
+    if (decision == REFUSE) {
         end(coordinator, round, HENGE_REFUSED, 0);
     }
-    if (verdict != PROCEED) {
+    if (decision != PROCEED) {
         return;
     }
     if (!proposal_prepare(coordinator, round)) {

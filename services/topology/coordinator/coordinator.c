@@ -93,7 +93,7 @@ static void take_outcome(struct coordinator *coordinator, struct round *round) {
                 record_epoch_of_proposal(&session->record, coordinator->change.proposal);
             session->floor = time_later(session->floor, epoch);
         }
-        store_session_judge(session, round->situation.survey);
+        store_session_validate(session, round->situation.survey);
     }
     const struct topology_record *stored = store_session_record(session);
     const bool is_usable =

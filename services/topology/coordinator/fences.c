@@ -17,8 +17,8 @@ struct spans {
 };
 
 static bool add_span(struct spans *spans, uint64_t first, uint64_t last) {
-    if (!memory_make_room(spans->survey->memory, (void *)&spans->all, &spans->capacity,
-                          spans->count, UINT32_MAX / 4, sizeof(*spans->all), HENGE_MEMORY_RING)) {
+    if (!memory_grow_array(spans->survey->memory, (void *)&spans->all, &spans->capacity,
+                           spans->count, UINT32_MAX / 4, sizeof(*spans->all), HENGE_MEMORY_RING)) {
         return false;
     }
     spans->all[spans->count++] = (struct span){.first = first, .last = last};

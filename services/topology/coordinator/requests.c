@@ -260,8 +260,8 @@ static enum henge_status fast_forward(struct draft *draft) {
 }
 
 /* Tries the batch on the ring to which it will be applied. HENGE_BUSY: as apply_checked. */
-static enum henge_status rehearse(const struct draft *draft, struct batch batch, bool must_wait,
-                                  struct henge_topology_plan *plan_out) {
+static enum henge_status dry_run(const struct draft *draft, struct batch batch, bool must_wait,
+                                 struct henge_topology_plan *plan_out) {
     struct draft before, after;
     if (!draft_fork(draft, &before)) {
         return HENGE_NO_MEMORY;
@@ -342,10 +342,10 @@ enum henge_status requests_apply(struct draft *draft, struct batch batch,
     }
     bool must_wait = draft->record.change_epoch != 0 ? !stages_is_preempted(draft, batch)
                                                      : draft->record.queue_count > 0;
-    enum henge_status status = rehearse(draft, batch, must_wait, plan_out);
+    enum henge_status status = dry_run(draft, batch, must_wait, plan_out);
     if (status == HENGE_BUSY) {
         must_wait = true;
-        status = rehearse(draft, batch, must_wait, plan_out);
+        status = dry_run(draft, batch, must_wait, plan_out);
     }
     if (status == HENGE_OK) {
         status = must_wait ? enqueue(draft, batch) : moves_apply(draft, batch);

@@ -280,7 +280,7 @@ static bool is_of_another_restore(const struct store_session *session,
            session->floor <= held->epoch;
 }
 
-void store_session_judge(struct store_session *session, const struct survey *survey) {
+void store_session_validate(struct store_session *session, const struct survey *survey) {
     const struct topology_record *stored = &session->record;
     if (session->content == CONTENT_LATER_FORMAT) {
         distrust(session, HENGE_STORE_CORRUPT,

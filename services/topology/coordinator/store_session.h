@@ -82,7 +82,7 @@ void store_session_swap(struct store_session *session, uint8_t *bytes, size_t si
 enum store_outcome store_session_complete(struct store_session *session,
                                           const struct henge_store_result *result, uint64_t now_ns);
 /* Sets the health after a read has succeeded. */
-void store_session_judge(struct store_session *session, const struct survey *survey);
+void store_session_validate(struct store_session *session, const struct survey *survey);
 
 /* Sets the health to BEHIND if this member or a live peer has seen two versions of an epoch, and no
  * recovery has followed. */

@@ -77,8 +77,8 @@ Test(memory, make_room_adds_half_up_to_a_limit_and_zeroes_new_elements) {
     memory_init(&memory, NULL);
     uint32_t capacity = 0, count = 0;
     uint64_t *array = NULL;
-    while (
-        memory_make_room(&memory, &array, &capacity, count, 64, sizeof *array, HENGE_MEMORY_CORE)) {
+    while (memory_grow_array(&memory, &array, &capacity, count, 64, sizeof *array,
+                             HENGE_MEMORY_CORE)) {
         cr_assert_lt(count, capacity);
         cr_assert_eq(array[count], 0);
         for (uint32_t i = 0; i < count; i++) {
@@ -100,7 +100,7 @@ Test(memory, make_room_leaves_the_array_alone_without_memory) {
     uint32_t capacity = 0;
     uint64_t *array = NULL;
     memory_fail_after(&memory, 0);
-    cr_assert_not(memory_make_room(&memory, &array, &capacity, 0, 64, 8, HENGE_MEMORY_CORE));
+    cr_assert_not(memory_grow_array(&memory, &array, &capacity, 0, 64, 8, HENGE_MEMORY_CORE));
     cr_assert_eq(capacity, 0);
     cr_assert_null(array);
 }

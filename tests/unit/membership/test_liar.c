@@ -69,7 +69,7 @@ Test(liar, one_among_100_ends_members_for_moments_only) {
 
 Test(liar, one_among_100_ends_nobody_and_takes_no_keys_where_verdicts_are_verified) {
     struct cluster *cluster = cluster_create(1);
-    cluster->settings.verifies_verdicts = true;
+    cluster->settings.verifies_deaths = true;
     cr_expect_eq(lie_in_all_ways(cluster), 0);
     for (uint32_t victim = 0; victim < VICTIMS; victim++) {
         cr_expect_eq(cluster_look(cluster, 50, victim)->record->payload_version, 0);
@@ -79,7 +79,7 @@ Test(liar, one_among_100_ends_nobody_and_takes_no_keys_where_verdicts_are_verifi
 
 Test(liar, a_crash_a_leave_and_an_eviction_of_the_dead_are_known_where_verdicts_are_verified) {
     struct cluster *cluster = cluster_create(2);
-    cluster->settings.verifies_verdicts = true;
+    cluster->settings.verifies_deaths = true;
     cluster->probes = true;
     cluster_form(cluster, 20);
     membership_leave(cluster->nodes[1].membership, cluster->now_ns, cluster->now_ns + NS_PER_S);

@@ -222,7 +222,7 @@ int res_search(const char *name, int class, int type, unsigned char *answer, int
 static unsigned refresh(struct henge_node *node) {
     struct henge_address addresses[HENGE_SEEDS_MAX];
     const unsigned before = fake_resolver_answers();
-    node->seeds->again_ns = 0;
+    node->seeds->refresh_ns = 0;
     cr_assert_eq(seed_names_refresh(node, addresses), 1u);
     cr_assert_eq(addresses[0].port, srv_port);
     return fake_resolver_answers() - before;

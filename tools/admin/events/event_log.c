@@ -20,7 +20,7 @@ static const struct event_kind {
     [HENGE_MEMBER_RECOVERED] = {HENGE_LOG_INFO, "more members recovered"},
     [HENGE_MEMBER_LEFT] = {HENGE_LOG_INFO, "more members left"},
     [HENGE_MEMBER_FAILED] = {HENGE_LOG_WARN, "more members are dead"},
-    [HENGE_TOPOLOGY_CHANGED] = {HENGE_LOG_DEBUG, "more ring changes"},
+    [HENGE_RING_CHANGED] = {HENGE_LOG_DEBUG, "more ring changes"},
     [HENGE_EPOCH_CHANGED] = {HENGE_LOG_DEBUG, "more topology epochs"},
     [HENGE_MEMBER_EVICTED] = {HENGE_LOG_WARN, "more members were evicted"},
     [HENGE_MEMBER_REMOVED] = {HENGE_LOG_INFO, "more dead members were removed"},
@@ -146,7 +146,7 @@ static void conflict_message(const struct henge_event *event, char *text_out, si
 static void message_of(const struct henge_event *event, const struct event_details *details,
                        char *text_out, size_t bytes) {
     switch (event->type) {
-    case HENGE_TOPOLOGY_CHANGED:
+    case HENGE_RING_CHANGED:
         snprintf(text_out, bytes, "ring version %llu -> %llu",
                  (unsigned long long)event->ring_version_old,
                  (unsigned long long)event->ring_version_new);

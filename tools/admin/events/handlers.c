@@ -50,7 +50,7 @@ static enum handler_kind kind_of_event(const struct henge_event *event) {
         return HANDLER_LEAVE;
     case HENGE_MEMBER_FAILED:
         return HANDLER_FAILURE;
-    case HENGE_TOPOLOGY_CHANGED:
+    case HENGE_RING_CHANGED:
         return HANDLER_RING;
     default:
         return HANDLER_KINDS;

@@ -359,7 +359,7 @@ json_t *json_event(const struct henge_event *event) {
     json_put_u64(object, "number", event->number);
     json_put_u64(object, "time_ms", event->time_ms);
     json_put_time(object, "time", event->time_ms);
-    if (event->type == HENGE_TOPOLOGY_CHANGED) {
+    if (event->type == HENGE_RING_CHANGED) {
         json_put_u64(object, "ring_version_old", event->ring_version_old);
         json_put_u64(object, "ring_version_new", event->ring_version_new);
         json_put_hex(object, "ring_fingerprint", event->ring_fingerprint);

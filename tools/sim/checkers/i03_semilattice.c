@@ -126,7 +126,7 @@ static struct membership *listener(const struct watch *watch, uint32_t host,
                                  .address = sim_address(watch->sim, host)};
     settings.self = &self;
     /* These take time, and none passes for these nodes. */
-    settings.verifies_verdicts = settings.verifies_members = false;
+    settings.verifies_deaths = settings.verifies_members = false;
     settings.removal_delay_ns = 0; /* a restarted member could not answer an offer to resume */
     /* Room for all: whom a full table takes depends on the order. */
     settings.members_max = 2 * (watch->hosts_count + 1);

@@ -43,9 +43,9 @@ static const struct used *first_of(struct installed *own, const struct used *now
     if (index != NULL) {
         return &own->versions[*index];
     }
-    if (!memory_make_room(&own->memory, &own->versions, &own->versions_capacity,
-                          own->versions_count, UINT32_MAX, sizeof(*own->versions),
-                          HENGE_MEMORY_MEMBER) ||
+    if (!memory_grow_array(&own->memory, &own->versions, &own->versions_capacity,
+                           own->versions_count, UINT32_MAX, sizeof(*own->versions),
+                           HENGE_MEMORY_MEMBER) ||
         !map_set(&own->first, now->version, own->versions_count)) {
         return NULL;
     }

@@ -1,5 +1,5 @@
-/* core/threads/program_loop.c - see program_loop.h. */
-#include "core/threads/program_loop.h"
+/* core/threads/app_loop.c - see app_loop.h. */
+#include "core/threads/app_loop.h"
 #include "base/clock.h"
 #include "io/transport/transport.h"
 #include <poll.h>
@@ -12,14 +12,14 @@
  * POLL_INTERVAL_NS. */
 enum { DESCRIPTORS_MAX = 64 };
 
-static _Thread_local struct program_loop *mine; /* started by this thread, and not stopped */
+static _Thread_local struct app_loop *mine; /* started by this thread, and not stopped */
 
-void app_loop_init(struct program_loop *loop) {
+void app_loop_init(struct app_loop *loop) {
     atomic_init(&loop->descriptor, -1);
 }
 
 /* The announcement makes other threads wake the owner, even before its first round. */
-enum henge_status app_loop_start(struct program_loop *loop) {
+enum henge_status app_loop_start(struct app_loop *loop) {
     if (!thread_adopt(loop->thread)) {
         return HENGE_SYSTEM;
     }
@@ -34,8 +34,8 @@ enum henge_status app_loop_start(struct program_loop *loop) {
     return HENGE_OK;
 }
 
-void app_loop_end(struct program_loop *loop) {
-    struct program_loop **link = &mine;
+void app_loop_end(struct app_loop *loop) {
+    struct app_loop **link = &mine;
     while (*link != NULL && *link != loop) {
         link = &(*link)->next;
     }
@@ -45,34 +45,34 @@ void app_loop_end(struct program_loop *loop) {
 }
 
 /* In a forked child the runtimes of the parent have stopped. */
-static bool is_running(const struct program_loop *loop) {
+static bool is_running(const struct app_loop *loop) {
     return atomic_load_explicit(&loop->thread->group->stop, memory_order_relaxed) == 0;
 }
 
-bool app_loop_is_mine(const struct program_loop *loop) {
-    const struct program_loop *each = mine;
+bool app_loop_is_mine(const struct app_loop *loop) {
+    const struct app_loop *each = mine;
     while (each != NULL && each != loop) {
         each = each->next;
     }
     return each != NULL;
 }
 
-bool app_loop_is_foreign(const struct program_loop *loop) {
+bool app_loop_is_foreign(const struct app_loop *loop) {
     return app_loop_descriptor(loop) >= 0 && !app_loop_is_mine(loop);
 }
 
-int app_loop_descriptor(const struct program_loop *loop) {
+int app_loop_descriptor(const struct app_loop *loop) {
     return atomic_load_explicit((_Atomic int *)(uintptr_t)&loop->descriptor, memory_order_relaxed);
 }
 
-static void round_at(struct program_loop *loop, uint64_t now_ns) {
+static void round_at(struct app_loop *loop, uint64_t now_ns) {
     loop->latest_ns = now_ns;
     loop->next_ns = thread_round(loop->thread, now_ns);
 }
 
 /* Keeps time monotonic: an application that reads its clock once per iteration may have blocked
  * since. */
-uint64_t app_loop_poll(struct program_loop *loop, uint64_t now_ns) {
+uint64_t app_loop_poll(struct app_loop *loop, uint64_t now_ns) {
     now_ns = now_ns > loop->latest_ns ? now_ns : loop->latest_ns;
     runtime_clock_set(&loop->clock, now_ns);
     round_at(loop, now_ns);
@@ -82,7 +82,7 @@ uint64_t app_loop_poll(struct program_loop *loop, uint64_t now_ns) {
 }
 
 /* Returns the time until the loop is due, by its own clock. */
-static uint64_t time_left(const struct program_loop *loop) {
+static uint64_t time_left(const struct app_loop *loop) {
     const uint64_t now_ns = runtime_clock_now(&loop->clock);
     if (loop->next_ns == TIME_NEVER) {
         return TIME_NEVER;
@@ -91,7 +91,7 @@ static uint64_t time_left(const struct program_loop *loop) {
 }
 
 static void simulated_time_pass(uint64_t passed_ns) {
-    for (struct program_loop *loop = mine; loop != NULL; loop = loop->next) {
+    for (struct app_loop *loop = mine; loop != NULL; loop = loop->next) {
         if (loop->clock.is_simulated) {
             runtime_clock_set(&loop->clock, runtime_clock_now(&loop->clock) + passed_ns);
         }
@@ -104,7 +104,7 @@ static void sleep_for_work(uint64_t timeout_ns) {
     struct pollfd descriptors[DESCRIPTORS_MAX];
     nfds_t count = 0;
     bool is_simulated = false;
-    for (const struct program_loop *loop = mine; loop != NULL; loop = loop->next) {
+    for (const struct app_loop *loop = mine; loop != NULL; loop = loop->next) {
         if (!is_running(loop)) {
             continue;
         }
@@ -127,14 +127,14 @@ static void sleep_for_work(uint64_t timeout_ns) {
 
 static void work(uint64_t timeout_ns) {
     sleep_for_work(timeout_ns);
-    for (struct program_loop *loop = mine; loop != NULL; loop = loop->next) {
+    for (struct app_loop *loop = mine; loop != NULL; loop = loop->next) {
         if (is_running(loop)) {
             round_at(loop, runtime_clock_now(&loop->clock));
         }
     }
 }
 
-void app_loop_wait_word(const struct program_loop *loop, _Atomic uint32_t *word) {
+void app_loop_wait_word(const struct app_loop *loop, _Atomic uint32_t *word) {
     if (app_loop_is_mine(loop) && is_running(loop)) {
         work(TIME_NEVER);
     } else if (mine != NULL) {
@@ -145,7 +145,7 @@ void app_loop_wait_word(const struct program_loop *loop, _Atomic uint32_t *word)
     }
 }
 
-void program_pause(uint64_t timeout_ns) {
+void app_loop_pause(uint64_t timeout_ns) {
     if (mine != NULL) {
         work(timeout_ns);
     } else {
