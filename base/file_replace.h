@@ -24,7 +24,7 @@ static inline bool file_write_all(int fd, const char *bytes, size_t size) {
     return true;
 }
 
-/* Always closes the descriptor. errno is that of the first failure. */
+/* Always closes the descriptor. errno reflects the first failure. */
 static inline bool file_close_after(int fd, bool is_good) {
     const int reason = errno;
     if (close(fd) != 0 && is_good) {
@@ -34,7 +34,7 @@ static inline bool file_close_after(int fd, bool is_good) {
     return is_good;
 }
 
-/* Without this, a power failure may undo a rename to `path`. */
+/* Syncs the directory of `path`. Without this, a power failure may undo a rename. */
 static inline bool file_sync_directory(const char *path) {
     char copy[PATH_MAX];
     (void)snprintf(copy, sizeof(copy), "%s", path);

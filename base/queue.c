@@ -109,7 +109,7 @@ SANITIZER_BLIND bool queue_pop(struct queue *queue, void *element_out) {
     return popped;
 }
 
-/* Consumer only. Wait-free. The load fence is that of queue_pop. */
+/* Consumer only. Wait-free. The load fence serves the same purpose as in queue_pop. */
 SANITIZER_BLIND bool queue_peek(struct queue *queue, uint32_t index, void *element_out) {
     const struct ck_ring *ring = &queue->ring;
     if (index >= ck_ring_size(ring)) {

@@ -35,8 +35,9 @@ void membership_departures_ask(struct membership *membership, const struct dead_
                                uint32_t count, uint64_t now_ns, struct outbox *outbox);
 void departures_receive_query(struct node_state *state, struct incoming_message *incoming);
 
-/* Evicts a member that is not in the table: in the given generation, or in that of its tombstone if
- * that is later. HENGE_NOT_FOUND: it has left already, or no generation of it is known. */
+/* Evicts a member that is not in the table. It uses the given generation, or that of the member's
+ * tombstone if that is later. Returns HENGE_NOT_FOUND if the member has already left, or if no
+ * generation of it is known. */
 enum henge_status membership_evict_forgotten(struct membership *membership,
                                              const struct dead_member_id *member, uint64_t now_ns);
 

@@ -206,8 +206,8 @@ const struct topology_blob *membership_topology(const struct membership *members
 const struct topology_diagnosis *membership_topology_diagnosis(const struct membership *membership);
 
 /* From the next step until membership_census_end, asks the listed members which record they hold
- * (census.h). on_answer is called at most once for each index. HENGE_BUSY: an earlier
- * census has not been ended. HENGE_NO_MEMORY. */
+ * (census.h). on_answer is called at most once for each index. Returns HENGE_BUSY if an earlier
+ * census has not been ended. May also return HENGE_NO_MEMORY. */
 enum henge_status membership_census_begin(struct membership *membership,
                                           const uint64_t *name_hashes, uint32_t count,
                                           census_answer_function *on_answer, void *context,

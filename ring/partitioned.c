@@ -7,7 +7,7 @@
  * functions that enumerate ranges work as they do for tokens. Its cells are unused. */
 #include "ring/partitioned.h"
 
-/* Beyond a partition's owners come those of the following ranges. */
+/* After a partition's own owners, the walk continues with those of the following ranges. */
 size_t partitioned_walk(const struct henge_ring *ring, uint64_t hash, size_t count,
                         uint16_t *slots_out) {
     const size_t wanted = count < ring->members_count ? count : ring->members_count;

@@ -15,7 +15,7 @@ struct primary_table {
     uint64_t *up_since;   /* by slot: the epoch since which the member is UP, or 0 if it is not */
     uint64_t *down_since; /* by slot: the epoch since which it is not UP, or 0 if it is */
     uint16_t *buckets;    /* by hash >> shift: the first fence that may cover the hash */
-    const struct topology_fence *fences; /* the record's */
+    const struct topology_fence *fences; /* borrowed from the record */
     uint32_t shift;
     uint32_t slots_count;
     uint16_t *index_by_slot; /* into the roster, or HENGE_NO_SLOT */

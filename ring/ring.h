@@ -65,7 +65,7 @@ struct ring_parameters {
     const _Atomic uint8_t *up_by_slot;
     bool is_compact;                   /* use few cells, trading lookup speed for memory */
     const struct token_source *tokens; /* NULL, except in tests that force equal tokens */
-    /* NULL: place keys by tokens. Each of its slots must be that of a member. */
+    /* If NULL, keys are placed by tokens. Every slot in the table must belong to a member. */
     const struct ring_partitions *partitions;
 };
 

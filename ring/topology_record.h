@@ -9,7 +9,7 @@
 
 enum { TOPOLOGY_HISTORY_MAX = 64, TOPOLOGY_QUEUE_MAX = 1024, TOPOLOGY_FENCES_MAX = 16384 };
 enum { TOPOLOGY_SUMMARY_BYTES = 1024 };  /* of a history entry, including the NUL */
-enum { TOPOLOGY_MEMBER_BYTES_MIN = 48 }; /* no member is encoded in fewer */
+enum { TOPOLOGY_MEMBER_BYTES_MIN = 48 }; /* the smallest encoded size of a member */
 
 /* The values of enum henge_roster_status. */
 enum topology_status { TOPOLOGY_UP = 0, TOPOLOGY_CATCHING_UP, TOPOLOGY_DOWN };
@@ -21,13 +21,14 @@ struct topology_member {
     uint8_t choices_bytes;
     uint16_t vnodes;
     uint16_t weight, next_weight; /* in the current and the next ring; 0: not in that ring */
-    uint16_t asked_weight;        /* the member's last request that was acted on or overruled */
-    uint16_t table_id;            /* names it in the tables; unique if the record is_partitioned */
+    uint16_t asked_weight;        /* its last request that was granted or overruled */
+    uint16_t table_id;            /* its ID in the tables; unique if is_partitioned */
 
-    uint8_t status;   /* enum topology_status */
-    bool is_empty;    /* has no vote and is no source; its status is never UP */
-    bool is_lost;     /* fetches do not wait for it */
-    bool is_excluded; /* taken out on request, or due to be; it does not join automatically */
+    uint8_t status; /* enum topology_status */
+    bool is_empty;  /* cannot vote or be a source; its status is never UP */
+    bool is_lost;   /* fetches do not wait for it */
+    /* Removed on request, or due to be removed. It does not rejoin automatically. */
+    bool is_excluded;
     uint64_t disk_id, run;
     /* While it is_empty: the disk that had its data, which may yet return, and that disk's last
      * run. Both are 0 if there is no such disk. */
@@ -86,7 +87,7 @@ struct topology_record {
     uint32_t partitions_max;         /* a power of two, or 0 for PARTITIONS_MAX */
 };
 
-/* The change in progress replaces tokens with partitions. */
+/* Returns true if the change in progress replaces tokens with partitions. */
 static inline bool topology_record_is_converting(const struct topology_record *record) {
     return record->is_partitioned && record->tables[HENGE_RING_CURRENT].partitions == 0;
 }
@@ -145,19 +146,20 @@ void topology_record_release(struct memory *memory, struct topology_record *reco
 /* Returns NULL if the roster has no such member. O(log members). */
 struct topology_member *topology_record_find(const struct topology_record *record,
                                              const char *name);
-/* Whether the history shows that the record does not descend from the one that `proposal` made at
- * `epoch`. False if the history does not span that epoch. */
+/* Returns true if the history shows that the record does not descend from the one that `proposal`
+ * created at `epoch`. Returns false if the history does not span that epoch. */
 bool topology_record_contradicts(const struct topology_record *record, uint64_t epoch,
                                  uint64_t proposal);
 /* Builds one of the record's rings, in which a member's slot is its index in the roster. Free it
  * with ring_destroy. Returns NULL if out of memory or if there are too many virtual nodes. */
 struct henge_ring *topology_record_ring(struct memory *memory, const struct topology_record *record,
                                         const uint8_t salt[16], enum henge_ring_which which);
-/* Hashes the owners that one ring's table assigns. 0: that ring has tokens. */
+/* Hashes the owners that one ring's table assigns. Returns 0 if that ring uses tokens. */
 uint64_t topology_record_table_hash(const struct topology_record *record,
                                     enum henge_ring_which which);
-/* Translates one ring's table to slots, which are by roster index, or NULL for those indexes
- * themselves. The result is all zero if that ring has tokens. Returns false if out of memory. */
+/* Translates one ring's table to slots. `slots` maps roster indexes to slots; if it is NULL, the
+ * indexes themselves are used. The result is all zero if that ring uses tokens. Returns false if
+ * out of memory. */
 bool topology_record_partitions(struct memory *memory, const struct topology_record *record,
                                 enum henge_ring_which which, const uint16_t *slots,
                                 struct ring_partitions *partitions_out);
@@ -176,8 +178,9 @@ uint32_t topology_record_fence_of(const struct topology_record *record, uint64_t
 uint32_t topology_record_primary(const struct topology_record *record,
                                  const struct henge_ring *ring, uint64_t hash,
                                  uint64_t *since_epoch_out);
-/* The rule behind it. `owners` are roster indexes in preference order. Returns the primary's
- * position among them, or HENGE_NO_SLOT. *since_epoch_out does not include the fence. */
+/* Applies the rule behind topology_record_primary. `owners` are roster indexes in preference order.
+ * Returns the primary's position among them, or HENGE_NO_SLOT. *since_epoch_out does not include
+ * the fence. */
 uint32_t topology_record_primary_among(const struct topology_record *record, const uint16_t *owners,
                                        size_t count, uint64_t *since_epoch_out);
 

@@ -74,7 +74,8 @@ static enum henge_status node_allocate(struct henge_runtime *runtime,
     node->runtime = runtime;
     pthread_mutex_init(&node->maintenance_lock, NULL);
     config_copy(&node->config, config);
-    explicit_bzero(node->config.key, sizeof(node->config.key));   /* the runtime's keyring has it */
+    /* The runtime's keyring has a copy. */
+    explicit_bzero(node->config.key, sizeof(node->config.key));
     (void)networks_parse(node->config.networks, &node->networks); /* already validated */
     node->seeds = seed_names_create(memory);
     node->subscriptions =
@@ -112,7 +113,7 @@ static enum henge_status node_prepare(struct henge_node *node, char *reason, siz
     node->link = own.link;
     const enum henge_status opened = endpoint_open(node->runtime->transport, &own.bind, node->link,
                                                    &node->endpoint, &node->bound, reason, capacity);
-    if (opened == HENGE_OK) { /* in a burst, silent clients then displace no others */
+    if (opened == HENGE_OK) { /* so that a burst of silent clients displaces no others */
         endpoint_defer_accept(node->runtime->transport, node->endpoint);
     }
     node->address = own.advertised;

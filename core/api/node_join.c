@@ -41,7 +41,7 @@ struct join_call {
     uint64_t until_ns;
 };
 
-/* Has the gossip thread join through these addresses. */
+/* Asks the gossip thread to join through these addresses. */
 static enum henge_status ask(struct henge_node *node, const struct join_call *call,
                              const struct henge_address *addresses, size_t count) {
     const uint64_t left_ns = time_left(node, call->until_ns);
@@ -88,7 +88,7 @@ static enum henge_status join_seeds(struct henge_node *node, struct join_call *c
     return status;
 }
 
-/* Kept for as long as no seed can be resolved. */
+/* A pending join, which is kept for as long as no seed can be resolved. */
 struct unresolved_join {
     struct join_call call;
     char seeds[HENGE_SEEDS_MAX][HENGE_ENDPOINT_BYTES]; /* call.seeds points here */

@@ -1,4 +1,4 @@
-/* core/api/node_join.h - henge_node_join: resolves the seeds and has the gossip thread contact
+/* core/api/node_join.h - henge_node_join: resolves the seeds and asks the gossip thread to contact
  * them.
  *
  * If no name can be resolved, the join starts without seeds and keeps the names, which maintenance

@@ -81,7 +81,7 @@ bool config_is_seed_source(const char *seed) {
 const char *config_seed_error(const char *seed) {
     struct host_port parsed;
     const char *error = host_port_parse(seed, &parsed);
-    /* Version 0.1.0 started with such a seed. It causes a warning. */
+    /* Version 0.1.0 accepted such a seed, so it only causes a warning. */
     const bool is_tolerated = parsed.is_malformed_ipv4 && parsed.has_port;
     if (config_is_seed_source(seed) || ((error == NULL || is_tolerated) && parsed.port != 0)) {
         return NULL;

@@ -172,7 +172,7 @@ char *typed_trim(char *text);
 char *typed_quote_end(char *text, bool (*is_end)(const char *behind));
 /* Removes the quotes around the whole text, in place. Returns NULL if the quote is never closed. */
 char *typed_unquote(char *text);
-/* Whether typed_trim or typed_unquote would change the text. */
+/* Returns whether typed_trim or typed_unquote would change the text. */
 bool typed_needs_quotes(const char *text);
 
 /* ---- files of `key = value` lines ---- */
@@ -192,8 +192,8 @@ struct config_file {
     size_t size;
 };
 
-/* HENGE_NOT_FOUND, _SYSTEM or _INVALID, each with its reason. The caller wipes file->bytes, which
- * may hold a key. */
+/* Returns HENGE_NOT_FOUND, HENGE_SYSTEM or HENGE_INVALID on failure, and reports the reason. The
+ * caller must wipe file->bytes, which may hold a key. */
 enum henge_status config_file_read(const char *path, struct config_file *file,
                                    struct report *report);
 

@@ -9,7 +9,7 @@
 #include <stddef.h>
 
 /* Writes up to `capacity` addresses of the members that the seed currently names, and returns their
- * number. Anything that went wrong is described in the query. */
+ * number. Any errors are described in the query. */
 size_t resolve_seed(const char *seed, struct henge_address *addresses_out, size_t capacity,
                     struct seed_query *query);
 

@@ -68,7 +68,7 @@ bool members_stalled_holds(const struct henge_node *node, uint64_t now_ns) {
     return (node->conditions.inputs.fault_flags & FAULTS_NOT_SERVING) != 0;
 }
 
-/* In order of cause and effect: a hung disk stalls a thread, which keeps its view. */
+/* In order of cause and effect: a hung disk stalls a thread, which then keeps its view pinned. */
 static const struct stall {
     uint32_t flag;
     const char *cause, *remedy;

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A rejected member or ring is offered again much sooner than this for as long as it exists. */
+/* As long as a rejected member or ring exists, it is offered again much more often than this. */
 #define RECENT_NS (300 * NS_PER_S)
 
 bool member_has_trouble(const struct record *record, enum member_trouble trouble) {
@@ -32,7 +32,8 @@ static void format_seeds(const struct henge_config *config, char *text, size_t b
     }
 }
 
-/* All nodes of a cluster may share one configuration, which makes the first its own seed. */
+/* All nodes of a cluster may share one configuration, in which case the first node is its own
+ * seed. */
 void condition_inputs_configure(struct henge_node *node, const struct henge_config *config) {
     struct condition_inputs *inputs = &node->conditions.inputs;
     format_seeds(config, inputs->seeds, sizeof(inputs->seeds));

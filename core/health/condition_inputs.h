@@ -9,9 +9,9 @@
 bool member_has_trouble(const struct record *record, enum member_trouble trouble);
 
 void condition_inputs_configure(struct henge_node *node, const struct henge_config *config);
-/* Follows every change of the membership table. */
+/* Call this for every change of the membership table. */
 void condition_inputs_note(struct henge_node *node, const struct member_change *change);
-/* Before each evaluation. Amortized O(1). */
+/* Call this before each evaluation. Amortized O(1). */
 void condition_inputs_sample(struct henge_node *node, uint64_t now_ns);
 /* Looks for zones that are down. O(members) if several members are down and any has changed. */
 void condition_inputs_scan(struct henge_node *node);

@@ -1,5 +1,5 @@
-/* core/health/condition_limits.h - the rule of the condition that a managed topology cannot grow.
- * condition_rules.h describes the two functions of a rule. Gossip thread only. */
+/* core/health/condition_limits.h - the health condition rule for a managed topology that cannot
+ * grow. condition_rules.h describes the two functions of a rule. Gossip thread only. */
 #ifndef CORE_HEALTH_CONDITION_LIMITS_H
 #define CORE_HEALTH_CONDITION_LIMITS_H
 

@@ -301,7 +301,7 @@ static void describe_down_owners(const struct henge_node *node, struct henge_con
                     names.count, members_are(names.count), record->epoch, name_list_finish(&names));
 }
 
-/* Whether a dead member may still have ranges, because no epoch has marked it down yet. */
+/* Returns whether a dead member may still have ranges, because no epoch has marked it down yet. */
 static bool is_any_owner_dead(const struct henge_node *node) {
     const struct down_member *down;
     for (uint32_t index = 0; node->gossip->topology != NULL &&

@@ -30,7 +30,7 @@ static inline bool condition_is_active(const struct conditions *conditions, enum
     return atomic_load_explicit(&conditions->each[id].is_active, memory_order_relaxed);
 }
 
-/* What is known about a condition without looking at a node. */
+/* Returns the parts of a condition's state that do not depend on a node. */
 static inline struct henge_condition_state condition_rule_state(const struct condition_rule *rule) {
     return (struct henge_condition_state){.name = rule->name,
                                           .severity = rule->severity,

@@ -1,4 +1,4 @@
-/* core/health/condition_text.h - how a rule writes the texts of a struct henge_condition_state. */
+/* core/health/condition_text.h - lets a rule write the texts of a struct henge_condition_state. */
 #ifndef CORE_HEALTH_CONDITION_TEXT_H
 #define CORE_HEALTH_CONDITION_TEXT_H
 

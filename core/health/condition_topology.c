@@ -7,7 +7,7 @@
 #include "henge/topology.h"
 #include <inttypes.h>
 
-/* A mismatch that persists is seen again well within this. */
+/* A persistent mismatch is observed again well within this interval. */
 #define MISMATCH_RECENT_NS (60 * NS_PER_S)
 #define UNSYNCED_NS (10 * NS_PER_S)
 #define NO_PROGRESS_NS (600 * NS_PER_S)

@@ -1,4 +1,4 @@
-/* core/health/condition_transfers.h - the rule of the condition that concerns henge/transfers.h.
+/* core/health/condition_transfers.h - the health condition rule for henge/transfers.h.
  * condition_rules.h describes the two functions of a rule. Gossip thread only. */
 #ifndef CORE_HEALTH_CONDITION_TRANSFERS_H
 #define CORE_HEALTH_CONDITION_TRANSFERS_H

@@ -44,7 +44,8 @@ static void log_raised(const struct henge_node *node, const struct condition_rul
               state.remedy);
 }
 
-/* Whether an exclusive condition hides the others, which are then not known to have cleared. */
+/* Returns whether an exclusive condition hides the others, which are then not known to have
+ * cleared. */
 static bool is_out_of_cluster(const struct conditions *conditions) {
     for (enum condition_id id = 0; id < CONDITION_COUNT; id++) {
         if (condition_rules[id].is_exclusive && condition_is_active(conditions, id)) {
@@ -130,7 +131,7 @@ static void update(struct henge_node *node, bool is_thorough, uint64_t now_ns) {
         conditions->report.conditions.is_current = false;
     }
     health_report_publish(node, is_thorough);
-    if (has_changed) { /* after the publication, which subscribers go on to read */
+    if (has_changed) { /* after publishing, since subscribers then read the report */
         struct henge_event event = {.type = HENGE_CONDITIONS_CHANGED};
         gossip_node_majority_set(node->gossip,
                                  !condition_is_active(conditions, CONDITION_NO_MAJORITY));

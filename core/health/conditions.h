@@ -14,7 +14,7 @@
 void conditions_step(struct henge_node *node, uint64_t now_ns, struct outbox *outbox);
 /* Brings the conditions and the down members up to date immediately. */
 void conditions_refresh(struct henge_node *node, uint64_t now_ns);
-/* When the node needs another step for its conditions; TIME_NEVER if it does not. */
+/* Returns when the node needs another step for its conditions, or TIME_NEVER. */
 uint64_t conditions_deadline(const struct henge_node *node);
 
 /* Restores `count` down members, and starts the health report. */

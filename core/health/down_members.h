@@ -25,7 +25,7 @@ struct down_member {
 void down_members_init(struct henge_node *node);
 void down_members_deinit(struct henge_node *node);
 
-/* Follows every change of the membership table. */
+/* Call this for every change of the membership table. */
 void down_members_note(struct henge_node *node, const struct member_change *change);
 /* Removes members that are now known to have left or been evicted, and emits HENGE_MEMBER_REMOVED
  * for each. O(down members) if the membership has accepted an update since the last call. */
@@ -34,12 +34,13 @@ void down_members_prune(struct henge_node *node);
 void down_members_end_grace(struct henge_node *node, uint64_t now_ns);
 /* Periodically asks a peer about departures that this node may have missed. */
 void down_members_query(struct henge_node *node, uint64_t now_ns, struct outbox *outbox);
-/* Evicts a member that the table no longer lists. Results as for henge_node_evict. */
+/* Evicts a member that the table no longer lists. Returns the same results as henge_node_evict. */
 enum henge_status down_members_evict(struct henge_node *node, const char *name, uint64_t now_ns);
 enum henge_status down_members_restore(struct henge_node *node,
                                        const struct henge_down_member *member, uint64_t now_ns);
 
-/* Iterates oldest first, without awaited members; start with *index 0. NULL at the end. */
+/* Iterates from the oldest entry, skipping awaited members. Start with *index = 0. Returns NULL at
+ * the end. */
 const struct down_member *down_members_next(const struct down_members *down, uint32_t *index);
 const char *down_member_zone(const struct down_member *member);
 

@@ -33,7 +33,7 @@ static void list_free(struct henge_node *node, struct report_list *list) {
     }
 }
 
-/* Callers read as many elements as are counted from an array of HENGE_CONDITIONS_MAX. */
+/* The count is capped, because callers copy the list into an array of HENGE_CONDITIONS_MAX. */
 static struct report_list *list_conditions(struct henge_node *node) {
     const struct conditions *conditions = &node->conditions;
     const size_t count = conditions->active_count < HENGE_CONDITIONS_MAX ? conditions->active_count

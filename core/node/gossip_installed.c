@@ -116,7 +116,7 @@ enum henge_status gossip_node_on_ring(void *context, struct installed_ring *ring
         publication_ring_installed(&node->publication, node->now_ns);
     }
     if (installed == NULL) {
-        /* For members that died in the meantime: gossip_node_publish_due. */
+        /* Makes gossip_node_publish_due remove the members that have died in the meantime. */
         node->removal_ns = node->now_ns;
     }
     return HENGE_OK;

@@ -1,5 +1,5 @@
-/* core/node/gossip_node.c - see gossip_node.h: creation, the reaction to each change of a member,
- * and the public functions. */
+/* core/node/gossip_node.c - creates the gossip half, reacts to member changes, and implements the
+ * functions of gossip_node.h. */
 #include "core/node/gossip_node.h"
 #include "base/assert.h"
 #include "base/mutant.h"
@@ -7,7 +7,7 @@
 
 #define PAUSE_MAX_NS (500 * NS_PER_MS)
 
-/* Metadata, address and generation are not in the ring. */
+/* Metadata, address and generation do not affect the ring. */
 static bool is_other_in_ring(const struct gossip_node *node, const struct member_change *change) {
     const uint32_t slot = change->slot;
     return change->before_record != NULL &&
@@ -125,8 +125,8 @@ static void on_conflict(void *context, uint32_t slot, const struct henge_address
     }
 }
 
-/* The detector must first learn that the member is suspected, because its probe tells the member
- * so. */
+/* The detector must first learn that the member is suspected, because its probe notifies the member
+ * of the suspicion. */
 static bool on_verify(void *context, uint32_t slot, bool reports_failure) {
     struct gossip_node *node = context;
     if (!gossip_node_detector_updates(node)) {

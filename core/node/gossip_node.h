@@ -275,7 +275,7 @@ void gossip_node_ring_renew_unread(struct gossip_node *node, uint64_t now_ns);
 void gossip_node_ring_note(struct gossip_node *node, const struct member_change *change);
 void gossip_node_rings_release(struct gossip_node *node);
 void shared_ring_release(struct gossip_node *node, struct shared_ring *ring); /* NULL is ignored */
-/* False: out of memory. */
+/* Returns false if out of memory. */
 bool gossip_node_roles_create(struct gossip_node *node, const char *text);
 void gossip_node_roles_destroy(struct gossip_node *node);
 /* Writes the members of one of the two rings to an array sized for all slots, and returns their

@@ -78,9 +78,9 @@ static void view_release(struct henge_view *view) {
     gossip_node_view_free(node, view);
 }
 
-/* No critical section holds the view any more, so only a thread that has pinned it can pin it
- * again. Acquire: pairs with the release in henge_view_unpin, so that the view is not freed before
- * that thread's last reads. */
+/* No critical section holds the view any more, so only a thread that has already pinned it can add
+ * a pin. The acquire load pairs with the release in henge_view_unpin, so that the view is not freed
+ * before that thread's last reads. */
 static void release_entry(struct epoch_entry *entry) {
     struct henge_view *view =
         (struct henge_view *)(void *)((char *)entry - offsetof(struct henge_view, entry));
@@ -139,7 +139,7 @@ static void announce_epoch(struct gossip_node *node) {
     }
 }
 
-/* Advances the numbers and fingerprints as if a view were published. */
+/* For a node without readers: advances the numbers and fingerprints as if a view were published. */
 static void publish_unread(struct gossip_node *node, uint64_t now_ns, bool with_ring) {
     if (with_ring) {
         gossip_node_ring_renew_unread(node, now_ns);
@@ -151,7 +151,7 @@ static void publish_unread(struct gossip_node *node, uint64_t now_ns, bool with_
 }
 
 static bool view_publish(struct gossip_node *node, uint64_t now_ns, bool with_ring) {
-    /* A view never pairs a record with the rings of another. */
+    /* A view must never combine one topology record with the rings of another. */
     with_ring |= node->is_epoch_pending && node->publication.ring_dirty;
     if (node->settings.is_unread) {
         publish_unread(node, now_ns, with_ring);
@@ -159,7 +159,7 @@ static bool view_publish(struct gossip_node *node, uint64_t now_ns, bool with_ri
     }
     struct henge_view *old = atomic_load_explicit(&node->view, memory_order_relaxed);
     if (node->retired_count + 1 >= node->settings.live_views_max) {
-        (void)epoch_poll(node->epochs); /* they may merely be awaiting the next reclamation pass */
+        (void)epoch_poll(node->epochs); /* retired views may only be awaiting reclamation */
     }
     if (node->retired_count + 1 >= node->settings.live_views_max) {
         counter_add(&node->counters.views_delayed, 1);
@@ -275,7 +275,8 @@ void gossip_node_publish_due(struct gossip_node *node, uint64_t now_ns) {
         !view_publish(node, now_ns, false)) {
         node->publish_not_before_ns = now_ns + PUBLICATION_RETRY_NS;
     }
-    /* A view with only some of the new members would soon be replaced. */
+    /* While catching up, do not publish: a view with only some of the new members would soon be
+     * replaced. */
     if (now_ns < node->publish_not_before_ns || membership_is_catching_up(node->membership)) {
         return;
     }
@@ -314,7 +315,7 @@ void gossip_node_count(struct gossip_node *node) {
     counter_set(&out->view_fingerprint, membership_fingerprint(node->membership));
     counter_set(&out->generation, member_generation(self));
     counter_set(&out->version, self->version);
-    /* Knowing a seed is not enough for a first join. */
+    /* For a first join, knowing a seed is not enough; the member list must have arrived too. */
     const bool has_list = node->has_joined || !membership_join_is_incomplete(node->membership);
     const bool is_joined = self->status != HENGE_LEFT && !node->is_silent &&
                            (membership_join_state(node->membership) == JOIN_DONE ||
@@ -343,7 +344,7 @@ uint64_t gossip_node_publish_deadline(const struct gossip_node *node) {
         return node->publish_not_before_ns;
     }
     if (membership_is_catching_up(node->membership)) {
-        return TIME_NEVER; /* the membership has a deadline for its pull */
+        return TIME_NEVER; /* the membership sets its own deadline for the pull */
     }
     uint64_t members_ns = publication_members_due(&node->publication);
     uint64_t ring_ns = ring_due(node);

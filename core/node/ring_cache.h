@@ -42,8 +42,9 @@ _Static_assert(10000 * RING_CACHE_CHANGE_NS < 250 * NS_PER_MS,
 /* Updating an unused table costs a hundredth as much as a copy into fresh memory, which is mostly
  * kernel time. Unused tables are freed when no ring has changed for a while. */
 enum { RING_CACHE_UNUSED_MAX = 32, RING_CACHE_NEWEST = 16 };
-/* The more nodes there are, the less worthwhile is a ring that few of them want. For every this
- * many nodes, a ring needs one more vote, or else waits for its cost once more. */
+/* The more nodes there are, the less worthwhile it is to build a ring that few of them want. For
+ * each multiple of this many nodes, a ring needs one more vote, or else its wait grows by its cost
+ * again. */
 enum { RING_CACHE_NODES_PER_VOTE = 100 };
 #define RING_CACHE_UNUSED_KEPT_NS (5 * NS_PER_S)
 

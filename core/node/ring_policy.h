@@ -15,18 +15,18 @@ bool ring_policy_is_live(uint8_t status);
 bool ring_policy_has_member(const struct table *table, uint32_t slot, uint64_t removal_delay_ns,
                             uint64_t now_ns);
 
-/* Whether the member counts as in the ring before and after a change. The end of a removal delay is
- * no change of the member, so a DEAD member counts as out, except before it leaves: that removes it
- * early. */
+/* Return whether the member counts as in the ring before and after a change. The end of a removal
+ * delay does not change the member, so a DEAD member counts as out of the ring. The exception is
+ * one that then leaves, because that removes it early. */
 bool ring_policy_was_in(const struct member_change *change, uint64_t removal_delay_ns);
 bool ring_policy_is_in(const struct member_change *change);
 
-/* When the next DEAD member drops out of the ring. TIME_NEVER if none is left in it. */
+/* Returns when the next DEAD member drops out of the ring, or TIME_NEVER if the ring has none. */
 uint64_t ring_policy_next_removal_ns(const struct table *table, uint64_t removal_delay_ns,
                                      uint64_t now_ns);
 
-/* The longest time for which any node's published ring may contain a dead member. 0 without a
- * removal delay. */
+/* Returns the longest time for which any node's published ring may contain a dead member, or 0
+ * without a removal delay. */
 uint64_t ring_policy_dead_owner_ns(const struct henge_config *config);
 
 #endif

@@ -22,10 +22,10 @@ struct shared_ring {
     struct ring_table *table;
     uint32_t references;
     uint64_t installed_version;          /* 0: the ring follows the membership */
-    struct installed_members *installed; /* NULL in that case. Holds the slots of its names */
+    struct installed_members *installed; /* NULL if that is 0; reserves its members' slots */
 };
 
-/* The rings of the members of one role. Both are NULL where there is no such role. */
+/* The rings built from the members that have one role. Both are NULL in an unused entry. */
 struct role_rings {
     const char *role; /* owned by the node */
     struct shared_ring *current;
@@ -33,8 +33,8 @@ struct role_rings {
     uint64_t version; /* of the current ring; node-local */
 };
 
-/* A member as of when the view was built. These values apply if the live status describes a later
- * generation than record->held_generation. */
+/* A member's state at the time the view was built. Readers fall back on these values if the live
+ * status describes a later generation than record->held_generation. */
 struct view_member {
     struct record *record; /* one reference */
     uint32_t version;

@@ -26,7 +26,7 @@ struct view_topology {
     uint32_t references;
 };
 
-/* Every member of the roster has a slot, even if it is in neither ring. */
+/* Returns the slot of a roster member. Every member has one, even if it is in neither ring. */
 static inline uint32_t view_topology_slot(const struct view_topology *topology, uint32_t index) {
     return topology->slots[index];
 }

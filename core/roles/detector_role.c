@@ -47,7 +47,8 @@ static void on_refused(struct detector_role *role, struct henge_node *node,
     }
 }
 
-/* Forwards ATTACH and DETACH to io. The queue is sized for one of each per node: role_queues. */
+/* Forwards ATTACH and DETACH to the I/O thread. The queue is sized for one of each per node (see
+ * role_queues.h). */
 static void pass_on(struct detector_role *role, const struct role_message *message) {
     bool pushed = queue_push(role->loop.to_io, message);
     ASSERT(pushed);
@@ -66,7 +67,8 @@ static void on_gossip_message(struct detector_role *role, const struct role_mess
         break;
     case ROLE_DETACH:
         if (node != NULL) {
-            /* The half is freed on the gossip thread, but its peers are shared on this one. */
+            /* The detector half is freed on the gossip thread, but its peers are shared with other
+             * nodes on this thread, so release them here. */
             detector_peers_clear(node->detector->detector);
         }
         loop->nodes[message->node].node = NULL;

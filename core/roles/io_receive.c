@@ -19,7 +19,7 @@ static void packet_hand_over(struct io_role *role, struct henge_node *node, stru
     io_role_notify(role, holder, &message);
 }
 
-/* The role that a channel belongs to; BUFFER_HOLDER_IO = none. */
+/* Returns the role that a channel belongs to, or BUFFER_HOLDER_IO if there is none. */
 static enum buffer_holder holder_of(uint8_t channel) {
     if (channel == CHANNEL_GOSSIP) {
         return BUFFER_HOLDER_GOSSIP;
@@ -162,7 +162,7 @@ static void connection_hand_over(struct io_role *role, struct henge_node *node,
     memcpy(connection.hello, buffer->packet + SEAL_HEADER_BYTES, buffer->payload_bytes);
     connection.stream = buffer->stream;
     connection.descriptor = is_shared ? -1 : stream_detach(transport, buffer->stream);
-    if (!is_shared && connection.descriptor < 0) { /* The stream is being closed. */
+    if (!is_shared && connection.descriptor < 0) { /* the stream is being closed */
         inbox_connection_discard(transport, &connection);
     } else if (inboxes == NULL || !has_capacity || !inboxes_give(inboxes, transport, &connection)) {
         inbox_connection_refuse(transport, &connection);

@@ -46,7 +46,7 @@ static bool may_send_to(struct io_role *role, struct henge_node *node,
 static void send_datagram(struct io_role *role, const struct role_message *message) {
     struct buffer *buffer = message->as.buffer;
     struct henge_node *node = role->nodes[message->node];
-    /* NULL: its ATTACH has not arrived yet. */
+    /* The node is NULL if its ATTACH has not arrived yet. */
     if (node == NULL || !may_send_to(role, node, &buffer->peer)) {
         io_role_return_sent(role, buffer);
         return;
@@ -246,16 +246,16 @@ static uint64_t deadline(const void *context) {
     return stream_hub_deadline(((const struct io_role *)context)->hub);
 }
 
-/* Io must not sleep while another role waits for the watermark, or while it may be behind. The next
- * poll decides both. */
+/* The I/O thread must not sleep while another role waits for the watermark, or while it may be
+ * behind. The next poll decides both. */
 static bool may_sleep(const struct io_role *role) {
     return !role->watermark_wanted[BUFFER_HOLDER_GOSSIP] &&
            !role->watermark_wanted[BUFFER_HOLDER_DETECTOR] &&
            counter_get(&role->runtime->backlog_since_ns) == 0;
 }
 
-/* Returned buffers wake io in batches, but one is enough if a stream is waiting for a frame
- * buffer. */
+/* Returned buffers wake the I/O thread in batches, but one is enough if a stream is waiting for a
+ * frame buffer. */
 static bool has_returns(const struct io_role *role, const struct queue *returns,
                         enum buffer_holder holder) {
     bool is_waited_for = role->frames_refused || stream_hub_is_short(role->hub);
@@ -272,7 +272,7 @@ static bool has_input(const void *context) {
            has_returns(role, queues->detector_returns, BUFFER_HOLDER_DETECTOR);
 }
 
-/* Notifies the roles that asked that everything received before this time is in their queues. */
+/* Notifies the waiting roles that everything received before this time is now in their queues. */
 static void watermark_grant(struct io_role *role, uint64_t now_ns, bool is_all) {
     bool *wanted = role->watermark_wanted;
     if (!wanted[BUFFER_HOLDER_GOSSIP] && !wanted[BUFFER_HOLDER_DETECTOR]) {

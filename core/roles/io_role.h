@@ -9,10 +9,10 @@ struct io_role *io_role_create(struct henge_runtime *runtime);
 void io_role_destroy(struct io_role *role);
 struct thread_role io_role_thread_role(struct io_role *role);
 
-/* With `threads = 0`: events of a stream go to `sink` until the stream has ended. Io thread. */
+/* With `threads = 0`: events of a stream go to `sink` until the stream has ended. I/O thread. */
 void io_role_stream_claim(struct io_role *role, uint32_t stream, const struct transport_sink *sink);
 /* With `threads = 0`: whether messengers may use one more stream. The remaining streams are
- * reserved for gossip and the detector. Io thread. */
+ * reserved for gossip and the detector. I/O thread. */
 bool io_role_has_messenger_stream(const struct io_role *role);
 
 #endif

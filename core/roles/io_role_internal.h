@@ -1,5 +1,5 @@
 /* core/roles/io_role_internal.h - the state of the io role, and the functions that its files
- * share. Io thread only. */
+ * share. I/O thread only. */
 #ifndef CORE_ROLES_IO_ROLE_INTERNAL_H
 #define CORE_ROLES_IO_ROLE_INTERNAL_H
 

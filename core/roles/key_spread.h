@@ -25,9 +25,9 @@ struct key_round {
     /* Set by the caller. */
     enum key_change change;
     struct seal_key key;
-    struct key_set_id id; /* of the set that it has saved */
+    struct key_set_id id; /* the key set that the caller has saved */
     /* Results. */
-    bool must_repeat; /* the set has changed: save it, and begin another round */
+    bool must_repeat; /* the set has changed: save it and start another round */
     uint32_t missing; /* members that have not confirmed */
     char first_missing[HENGE_NAME_BYTES];
 
@@ -50,12 +50,12 @@ bool key_spread_takes(const struct key_spread *spread, const struct buffer *buff
 /* `controls` are the calls in progress. These functions act on the node loop->current. */
 void key_spread_receive(struct key_spread *spread, const struct buffer *buffer,
                         const struct control *controls, uint64_t now_ns);
-/* Call it after any other packet. */
+/* Call this after receiving any other packet. */
 void key_spread_notice(struct key_spread *spread, const struct buffer *buffer, uint64_t now_ns);
 /* Returns the key for packets that are not replies, or 0 for the active key. */
 uint8_t key_spread_key_id(struct key_spread *spread, uint64_t now_ns);
-/* Returns true when the round has finished, with control->result. Otherwise it continues at its
- * ask_ns. */
+/* Returns true when the round has finished, and sets control->result. Otherwise, call it again at
+ * the round's ask_ns. */
 bool key_spread_round(struct key_spread *spread, struct control *control, uint64_t now_ns);
 
 #endif

@@ -6,8 +6,8 @@
 #include <pthread.h>
 #include <sched.h>
 
-/* The node of this id if it has something to save. The registry's lock keeps it from being freed
- * while its flag is read. */
+/* Returns the node with this ID if it has something to save. The registry's lock keeps it from
+ * being freed while its flag is read. */
 static struct henge_node *node_take(struct henge_runtime *runtime, uint32_t id) {
     registry_lock();
     struct henge_node *node = runtime_node(runtime, id);

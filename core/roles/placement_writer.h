@@ -1,10 +1,10 @@
 /* core/roles/placement_writer.h - saves tokens, installed rings and keys as soon as they change.
  *
- * All can change without a call by the application. Tokens and rings determine ownership after a
- * restart, and a key rotation waits for the keys to be saved, so none may wait for the maintenance
- * thread, which may be blocked on the resolver. The runtime's threads must not block
- * on the disk, so the gossip thread starts a short-lived thread, at most one per runtime at a time.
- * With `threads = 0`, or if no thread can be started, maintenance saves them. */
+ * All three can change without any call from the application. Tokens and rings determine ownership
+ * after a restart, and a key rotation waits for the keys to be saved, so none of them can wait for
+ * the maintenance thread, which may be blocked on the resolver. The runtime's threads must not
+ * block on the disk, so the gossip thread starts a short-lived thread, at most one per runtime at a
+ * time. With `threads = 0`, or if no thread can be started, maintenance saves them. */
 #ifndef CORE_ROLES_PLACEMENT_WRITER_H
 #define CORE_ROLES_PLACEMENT_WRITER_H
 

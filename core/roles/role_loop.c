@@ -208,10 +208,10 @@ uint32_t role_loop_collect(struct role_loop *loop) {
 }
 
 void role_loop_return(struct role_loop *loop, struct buffer *buffer) {
-    const bool is_frame = buffer->stream != 0; /* read first: the push hands the buffer to io */
+    const bool is_frame = buffer->stream != 0; /* read before the push gives the buffer away */
     loop->received = NULL;
     bool pushed = queue_push(loop->returns, &buffer);
-    ASSERT(pushed); /* as large as all received buffers: role_queues */
+    ASSERT(pushed); /* the queue can hold all receive buffers: role_queues */
     if (is_frame || queue_count(loop->returns) >= loop->runtime->sizes.returns_wake[loop->holder]) {
         loop->wakes |= 1u << ROLE_IO;
     }

@@ -1,7 +1,7 @@
 /* core/roles/store_link.h - connects a struct henge_transfers (a "store") to the gossip thread.
  *
- * A store polls when its application does, but it must not miss anything: a ring that was in force
- * between two polls decides where writes may have gone. So the gossip thread records every
+ * A store polls when its application does, but it must not miss anything: a ring that was in effect
+ * between two polls determines where writes may have gone. So the gossip thread records every
  * published ring and every death for it, next to the datagrams that other stores send. The store
  * collects them, and sends its own datagrams, through control calls.
  *
@@ -36,8 +36,8 @@ struct store_note {
     enum store_note_kind kind;
     uint64_t member; /* name hash */
     uint64_t generation;
-    uint32_t size;   /* of the datagram's body, */
-    uint8_t bytes[]; /* which begins with the instance of the receiving store, as a u32 */
+    uint32_t size;   /* the size of the datagram's body */
+    uint8_t bytes[]; /* the body; starts with the receiving store's instance (u32) */
 };
 
 struct store_notes {
@@ -73,10 +73,10 @@ struct store_link {
     bool has_name_clash; /* another store had the same role and name */
     _Atomic bool has_input;
     _Atomic bool is_settled;        /* written by the store: no data has to move; relaxed */
-    _Atomic uint64_t recorded_view; /* the rings of this view and all before it are recorded */
+    _Atomic uint64_t recorded_view; /* rings are recorded up to and including this view */
 
     struct store_link *next;
-    struct henge_events *events; /* whose descriptor wakes the store */
+    struct henge_events *events; /* its descriptor wakes the store */
     char role[HENGE_LABEL_BYTES];
     uint32_t index; /* in the key of its marker */
     struct {
@@ -152,11 +152,11 @@ bool store_links_receive(struct henge_node *node, const uint8_t *message, size_t
 void store_links_published(struct henge_node *node);
 /* Removes all markers from the fields, which gives their space to the application's metadata. */
 void store_links_unlist(struct henge_node *node, struct record_fields *fields);
-/* A hook of gossip_node: `context` is the node. */
+/* A gossip_node hook. `context` is the node. */
 void store_links_member_changed(void *context, const struct member_change *change);
 /* Evicts a member that the table no longer lists. Returns whether any store was waiting for it. */
 bool store_links_evict(struct henge_node *node, const char *name);
-/* Before the gossip half of the node is destroyed. */
+/* Call this before the gossip half of the node is destroyed. */
 void store_links_destroy(struct henge_node *node);
 
 #endif

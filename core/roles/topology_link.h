@@ -1,5 +1,5 @@
-/* core/roles/topology_link.h - what a struct henge_topology needs to know from the gossip thread,
- * through the control call CONTROL_TOPOLOGY_LINK. */
+/* core/roles/topology_link.h - the state that a struct henge_topology obtains from the gossip
+ * thread, through the control call CONTROL_TOPOLOGY_LINK. */
 #ifndef CORE_ROLES_TOPOLOGY_LINK_H
 #define CORE_ROLES_TOPOLOGY_LINK_H
 

@@ -14,14 +14,14 @@
 struct broadcast_item {
     _Alignas(8) uint8_t payload[HENGE_BROADCAST_BYTES_MAX];
     uint32_t payload_bytes;
-    uint32_t slot; /* of the origin, as views show it */
+    uint32_t slot; /* the sender's slot in views */
 };
 
 /* A messenger that has subscribed to broadcasts. */
 struct broadcast_subscriber {
     struct broadcast_subscriber *next; /* gossip thread */
     struct queue *queue;
-    uint32_t waiting_max; /* the queue's capacity is rounded up */
+    uint32_t waiting_max; /* the limit; the queue's capacity may be larger */
     struct inbox *inbox;  /* the messenger's, used to wake it */
     _Atomic uint64_t missed;
 };
@@ -33,8 +33,9 @@ void broadcast_subscriber_remove(struct henge_node *node,
 /* A hook of gossip_node: `context` is the node. */
 void broadcasts_publish(void *context, const struct broadcast_message *message);
 
-/* The messenger's thread. Takes the next broadcast and sets *missed_out to 0, or else sets it to
- * the number of missed broadcasts. Returns false if there is neither. */
+/* Messenger thread only. Dequeues the next broadcast and sets *missed_out to 0. If the queue is
+ * empty, sets it to the number of missed broadcasts instead. Returns false if there is nothing to
+ * report. */
 bool broadcast_take(struct broadcast_subscriber *subscriber, struct broadcast_item *item_out,
                     uint64_t *missed_out);
 bool broadcast_is_waiting(const struct broadcast_subscriber *subscriber);

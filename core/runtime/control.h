@@ -78,7 +78,7 @@ struct control {
     uint32_t number;  /* the weight, enum henge_ring_state or henge_health */
     struct store_call *store;
     struct topology_link_call *link;
-    struct node_census *census; /* to begin; NULL ends the one in progress */
+    struct node_census *census; /* the one to start; NULL ends the current one */
     const struct conditions_call *conditions;
     struct henge_events *events;
     struct broadcast_subscriber *subscriber;

@@ -19,7 +19,7 @@ struct henge_watchdog {
     struct henge_watchdog *next;
     _Atomic bool is_in_use;
 
-    /* Written by its user. */
+    /* Written by the thread that uses the watchdog. */
     counter progress;    /* odd while the thread is working */
     counter sync_ns;     /* when the sync in progress began; 0: there is none */
     counter slow_ns;     /* when the last of a series of slow syncs ended */
@@ -30,7 +30,7 @@ struct henge_watchdog {
 };
 
 struct evidence {
-    /* The topology's: `progress` counts its polls. */
+    /* The topology's watchdog, whose `progress` counts its polls. */
     struct henge_watchdog own;
     char padding[EVIDENCE_LINE_BYTES]; /* all threads read what follows */
 
@@ -42,7 +42,7 @@ struct evidence {
     /* The members whose last request failed, by slot % EVIDENCE_LINKS; 0: none. A member whose
      * entry is taken goes unrecorded, which is harmless because only a few can be reported. */
     _Atomic uint64_t links[EVIDENCE_LINKS];
-    /* The same for large packets, about which an ordinary answer says nothing. */
+    /* The same for large packets, which can be lost even though small ones are answered. */
     _Atomic uint64_t black_holes[EVIDENCE_LINKS];
     char end_padding[EVIDENCE_LINE_BYTES];
 };
@@ -54,7 +54,7 @@ struct failing_link {
     uint64_t span_ns; /* from its first to its last failure */
 };
 
-/* Whether the node has a struct henge_topology that is more than an observer. */
+/* Returns whether the node has a struct henge_topology that is more than an observer. */
 static inline bool evidence_is_watched(const struct evidence *evidence) {
     return atomic_load_explicit(&evidence->is_watched, memory_order_relaxed);
 }
@@ -66,14 +66,14 @@ struct henge_watchdog *evidence_add_watchdog(struct evidence *evidence, struct m
 /* The first of the application's watchdogs, including destroyed ones, which are idle. */
 struct henge_watchdog *evidence_watchdogs(const struct evidence *evidence);
 
-/* As henge_watchdog_request. */
+/* See henge_watchdog_request. */
 void evidence_answered(struct evidence *evidence, uint32_t slot);
 void evidence_failed(struct evidence *evidence, uint32_t slot);
 /* Records whether a member that accepts small packets has also received large ones. */
 void evidence_large_packets(struct evidence *evidence, uint32_t slot, bool have_arrived);
 /* Returns an entry of `black_holes`, and removes it instead if its last failure is too old. */
 struct failing_link evidence_black_hole_at(struct evidence *evidence, uint32_t index);
-/* The same for both tables: returns the longer series. */
+/* The same for both tables. Returns the longer series. */
 struct failing_link evidence_link_at(struct evidence *evidence, uint32_t index);
 
 #endif

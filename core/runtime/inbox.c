@@ -102,9 +102,9 @@ void inbox_set_open_count(struct inbox *inbox, uint32_t count) {
     atomic_store_explicit(&inbox->open_count, count, memory_order_relaxed);
 }
 
-/* Either the io thread sees that the inbox is closed and discards its connection, or the connection
- * is seen here. Each side stores and then loads what the other stores, and all four operations are
- * sequentially consistent. */
+/* Either the I/O thread sees that the inbox is closed and discards its connection, or the
+ * connection is seen here. Each side stores and then loads what the other stores, and all four
+ * operations are sequentially consistent. */
 void inbox_close(struct inbox *inbox, struct transport *transport) {
     atomic_store_explicit(&inbox->state, INBOX_CHANGING, memory_order_seq_cst);
     discard_all(inbox, transport);

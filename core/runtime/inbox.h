@@ -1,9 +1,9 @@
 /* core/runtime/inbox.h - what the runtime's threads hand to a node's messengers: incoming
  * connections, and notifications that members have changed.
  *
- * The io thread accepts a connection and reads its first frame. If that is an authentic hello for a
- * messenger, the io thread puts the connection in an inbox and wakes its owner. It does not touch
- * the connection again.
+ * The I/O thread accepts a connection and reads its first frame. If that is an authentic hello for
+ * a messenger, the I/O thread puts the connection in an inbox and wakes its owner. It does not
+ * touch the connection again.
  *
  * An inbox belongs to its node and outlives its messengers, so the runtime's threads may write to
  * it at any time. Pending connections are on a lock-free stack, and the thread that exchanges the
@@ -46,10 +46,11 @@ struct inbox {
     _Atomic(struct inbox_connection *) pending; /* newest first */
     _Atomic uint32_t pending_count;
     _Atomic uint32_t open_count; /* the owner's connections, which also count against pending_max */
-    uint64_t last_given;         /* io thread: the sequence number of its last connection */
-    /* Members may have gone. Set by the gossip thread, and cleared by the owner. */
+    uint64_t last_given;         /* I/O thread: the sequence number of its last connection */
+    /* Members may have left or failed. Set by the gossip thread, and cleared by the owner. */
     _Atomic uint32_t is_notified;
-    /* Identifies the owner among the node's messengers: index + the stride * earlier owners. */
+    /* Identifies the owner among the node's messengers. It is the inbox's index, plus the stride
+     * times the number of earlier owners. */
     uint16_t owner_id;
     struct inboxes *all; /* NULL: the inbox has never been opened, so its memory is untouched */
     int wake_descriptor; /* an eventfd; -1 with `threads = 0` */
@@ -58,7 +59,7 @@ struct inbox {
 /* A node's inboxes, created with its first messenger. */
 struct inboxes {
     struct inbox all[INBOXES_MAX];
-    uint64_t given; /* io thread: counts connections */
+    uint64_t given; /* I/O thread: counts connections */
     struct memory *memory;
     bool *wake_flag; /* with `threads = 0`: set instead of writing to a descriptor */
 };
@@ -80,27 +81,27 @@ bool inboxes_are_open(const struct inboxes *inboxes);
 
 /* Application threads. Returns NULL if all are in use, or if no descriptor is available. */
 struct inbox *inbox_open(struct inboxes *inboxes);
-/* The owner. Starts receiving the connections for this service. */
+/* Owner only. Starts receiving the connections for this service. */
 void inbox_serve(struct inbox *inbox, uint16_t service, uint32_t pending_max);
-/* The owner, whenever it opens or closes a connection. */
+/* The owner calls this whenever it opens or closes a connection. */
 void inbox_set_open_count(struct inbox *inbox, uint32_t count);
 /* Closes any pending connections. */
 void inbox_close(struct inbox *inbox, struct transport *transport);
 /* The owner calls this before reading the view, so that later notifications wake it again. */
 void inbox_clear_notification(struct inbox *inbox);
-/* The owner. Returns the pending connections as a list, oldest first, or NULL. */
+/* Owner only. Returns the pending connections as a list, oldest first, or NULL. */
 struct inbox_connection *inbox_take_all(struct inbox *inbox);
 /* Frees the first element of such a list and returns the rest. */
 struct inbox_connection *inbox_release(struct inbox *inbox, struct inbox_connection *connection);
 
-/* Io thread. Returns false if no messenger accepts the connection, which the caller then still
+/* I/O thread. Returns false if no messenger accepts the connection, which the caller then still
  * owns. */
 bool inboxes_give(struct inboxes *inboxes, struct transport *transport,
                   const struct inbox_connection *connection);
 /* Gossip thread. Wakes all owners, or one, unless a notification is already pending. */
 void inboxes_notify(struct inboxes *inboxes);
 void inbox_notify(struct inbox *inbox);
-/* The owner. Returns true if connections are pending, or there has been a notification since
+/* Owner only. Returns true if connections are pending, or there has been a notification since
  * inbox_clear_notification. The wake-up is edge-triggered and any poll of the transport consumes
  * it, so check this after polling. */
 bool inbox_has_work(const struct inbox *inbox);

@@ -6,7 +6,7 @@
 /* A member counts twice, for its datagrams and its streams, and each of its messengers once. */
 enum { SENDERS_PER_MEMBER = 2, SENDERS_MIN = 1024 };
 
-#define SENDER_OF_STREAMS (UINT64_C(1) << 63) /* they are slower than datagrams */
+#define SENDER_OF_STREAMS (UINT64_C(1) << 63) /* streams are slower than datagrams */
 #define CHALLENGE_NS (2 * NS_PER_S)
 #define HEARD_NS (2 * NS_PER_S)
 
@@ -119,17 +119,17 @@ uint32_t admission_receiver(const struct heard_runs *heard, const struct henge_a
 
 uint32_t admission_receiver_of(const struct admission *admission, const struct heard_runs *heard,
                                const struct buffer *buffer, uint64_t now_ns) {
-    /* A NOT_ME declares a member dead immediately. Only the process at the address may therefore be
-     * able to answer a PING, whatever was heard from there, since source addresses can be
-     * forged. */
+    /* A NOT_ME reply gets a member declared dead immediately, so only the process that really has
+     * the address must be able to answer a PING. The run last heard from there is no guide, since
+     * source addresses can be forged. */
     if (buffer->channel == CHANNEL_DETECTOR && buffer->packet[SEAL_HEADER_BYTES] == MESSAGE_PING) {
         return seal_address_tag(&buffer->peer);
     }
     if (buffer->run_tag != 0) {
         return buffer->run_tag;
     }
-    /* With verify_members, silence gets a member declared dead. The challenge shows who is at the
-     * address now. */
+    /* With verify_members, a silent member is declared dead. The challenge reveals which process is
+     * at the address now. */
     if (admission->run.is_private && buffer->channel == CHANNEL_GOSSIP &&
         buffer->packet[SEAL_HEADER_BYTES] == MESSAGE_IDENTITY_QUERY) {
         return 0;

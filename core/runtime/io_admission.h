@@ -1,5 +1,5 @@
 /* core/runtime/io_admission.h - replay protection: which authentic packets a node accepts, and how
- * its own packets name their receivers. Io thread only. docs/protocol.md specifies the format.
+ * its own packets name their receivers. I/O thread only. docs/protocol.md specifies the format.
  *
  * A node accepts a packet that names it and whose counter it has not seen from that sender. A
  * recorded packet is therefore useless: its receiver has seen it, and it names no other node.
@@ -19,7 +19,7 @@
 #include "io/crypto/replay_window.h"
 #include "io/crypto/seal.h"
 
-/* Per node. */
+/* Per-node state. */
 struct admission {
     struct seal_run run;
     uint32_t address_tag; /* of the advertised address */
@@ -43,7 +43,7 @@ struct heard_runs {
 /* `address` is the advertised one. Allocates nothing. */
 void admission_init(struct admission *admission, const struct henge_config *config,
                     const struct henge_address *address, struct memory *memory);
-/* Any thread, once the io thread is done with the node. It also accepts a zeroed struct. */
+/* Any thread, once the I/O thread is done with the node. It also accepts a zeroed struct. */
 void admission_deinit(struct admission *admission);
 uint64_t admission_bytes_max(uint32_t members_max);
 

@@ -10,19 +10,20 @@
 struct node_census;
 
 struct census_answer {
-    uint32_t index;        /* in name_hashes */
-    struct topology_id id; /* all 0: the member holds no record, perhaps only for the moment */
+    uint32_t index;        /* index into name_hashes */
+    struct topology_id id; /* all 0 if the member currently holds no record */
 };
 
-/* Asks the members until node_census_end; this node may be one of them. wake_fd is an eventfd, or
- * -1. It is signaled by the first answer, and by the first one after node_census_next has returned
- * false. HENGE_BUSY: the node has a census. HENGE_STOPPED, HENGE_NO_MEMORY. [may block] */
+/* Queries the given members, which may include this node, until node_census_end. wake_fd is an
+ * eventfd, or -1. It is signaled by the first answer, and again by the first answer after
+ * node_census_next has returned false. Returns HENGE_BUSY if the node is already running a census,
+ * and may also return HENGE_STOPPED or HENGE_NO_MEMORY. [may block] */
 enum henge_status node_census_begin(struct henge_node *node, const uint64_t *name_hashes,
                                     uint32_t count, int wake_fd, struct node_census **census_out);
 /* Takes the next answer; each member answers at most once. [wait-free] */
 bool node_census_next(struct node_census *census, struct census_answer *answer_out);
-/* Frees the census, which may be NULL. The node may have stopped; pass NULL if it no longer exists
- * in this process. [may block] */
+/* Frees the census, which may be NULL. The node may have stopped. Pass a NULL node if it no longer
+ * exists in this process. [may block] */
 void node_census_end(struct henge_node *node, struct node_census *census);
 
 /* Gossip thread: carries out CONTROL_CENSUS. */

@@ -35,10 +35,10 @@ struct node_log {
     } peers[NODE_LOG_PEERS];
 };
 
-/* PROBE_FAILED and PEER_FAR, from the detector. */
+/* Logs the detector's PROBE_FAILED and PEER_FAR reports. */
 void node_log_detector_message(struct node_log *log, const struct gossip_node *node,
                                const struct role_message *message, uint64_t now_ns);
-/* After each step of the node. */
+/* Call this after each step of the node. */
 void node_log_step(struct node_log *log, const struct gossip_node *node, uint64_t now_ns);
 /* Called when a join attempt has failed or succeeded, respectively. */
 void node_log_not_joined(struct node_log *log, const struct gossip_node *node, bool is_refused,
@@ -50,7 +50,7 @@ enum {
     REFUSAL_LINES = 10
 };
 
-/* Io thread. Logs which host sends packets that a node rejects, and why. Without this, a wrong key
+/* I/O thread. Logs which host sends packets that a node rejects, and why. Without this, a wrong key
  * or label looks like a dead network on both sides. A flood is cheap and produces few lines: all
  * senders share a burst of REFUSAL_LINES lines, and one more per minute. */
 struct refusal_log {

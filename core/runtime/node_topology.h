@@ -1,4 +1,4 @@
-/* core/runtime/node_topology.h - what the topology service asks of its node.
+/* core/runtime/node_topology.h - the node functions that the topology service uses.
  *
  * Any application thread. The record itself is in the view: view->topology. */
 #ifndef CORE_RUNTIME_NODE_TOPOLOGY_H
@@ -18,7 +18,7 @@ enum henge_status node_topology_adopt(struct henge_node *node, const void *bytes
 /* The same for a record from data_dir: see membership_topology_restored. */
 enum henge_status node_topology_restore(struct henge_node *node, const void *bytes, size_t size);
 
-/* Whether the member with this index in the view is SUSPECT, and the suspicion is firm. */
+/* Returns whether the member with this index in the view is SUSPECT, and the suspicion is firm. */
 bool node_suspicion_is_firm(const struct henge_view *view, size_t index);
 
 /* See struct live_status. Wait-free. */

@@ -8,7 +8,7 @@
 enum replica_problem {
     REPLICA_STORAGE_FULL = 1 << 0,
     REPLICA_STORAGE_ERROR = 1 << 1,
-    REPLICA_IN_DOUBT = 1 << 2, /* these three: of operations, in the last few seconds */
+    REPLICA_IN_DOUBT = 1 << 2, /* this and the next two describe recent operations */
     REPLICA_NOT_EXECUTED = 1 << 3,
     REPLICA_REJECTING = 1 << 4,
     REPLICA_FETCH_STALLED = 1 << 5,

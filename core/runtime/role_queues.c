@@ -43,7 +43,7 @@ struct pool_sizes pool_sizes_of(const struct henge_config *config) {
     sizes.received = received;
     sizes.sends = clamp(SENDS_PER_NODE * config->nodes_max, SENDS_MIN, SENDS_MAX);
     sizes.streams = clamp(STREAMS_PER_NODE * config->nodes_max, STREAMS_MIN, STREAMS_MAX);
-    if (config->threads == 0) { /* Messengers share the runtime's transport. */
+    if (config->threads == 0) { /* messengers share the runtime's transport */
         sizes.streams = STREAMS_MAX;
         sizes.messenger_streams =
             clamp(MESSENGER_STREAMS_PER_NODE * config->nodes_max, 0, MESSENGER_STREAMS_MAX);
@@ -75,15 +75,15 @@ bool role_queues_create(struct role_queues *queues, const struct pool_sizes *siz
         sizes->received_quota[BUFFER_HOLDER_GOSSIP] + sizes->frames_quota[BUFFER_HOLDER_GOSSIP];
     const uint32_t detector_received =
         sizes->received_quota[BUFFER_HOLDER_DETECTOR] + sizes->frames_quota[BUFFER_HOLDER_DETECTOR];
-    /* STREAM_PAYLOAD_DONE, STREAM_ENDED per stream and per refused request */
+    /* A STREAM_PAYLOAD_DONE and a STREAM_ENDED for each stream and each refused request. */
     const uint32_t of_streams = 4 * sizes->streams + 2 * sizes->sends;
-    /* packets, frames + of streams + ATTACHED, DETACHED per node + WATERMARK */
+    /* Packets and frames, stream messages, ATTACHED and DETACHED for each node, and WATERMARK. */
     const uint32_t to_gossip = gossip_received + of_streams + 2 * sizes->nodes + 2;
-    /* packets, frames + of streams + WATERMARK + REFUSED */
+    /* Packets and frames, stream messages, WATERMARK and REFUSED. */
     const uint32_t to_detector = detector_received + of_streams + 2 + IO_REFUSALS_MAX;
-    /* SEND + STREAM_REQUEST, STREAM_ANSWER (as many again as sends, see role_loop.c) + FLUSH */
+    /* SEND, an equal number of STREAM_REQUEST and STREAM_ANSWER (see role_loop.c), and FLUSH. */
     const uint32_t from_gossip = 2 * sizes->sends + 4;
-    /* the same + ATTACH, DETACH per node */
+    /* The same, plus ATTACH and DETACH for each node. */
     const uint32_t from_detector = from_gossip + 2 * sizes->nodes;
     const uint32_t peers =
         clamp(power_of_two(PEERS_PER_NODE * sizes->nodes), GOSSIP_DETECTOR_CAPACITY, PEERS_MAX);

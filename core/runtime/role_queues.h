@@ -1,11 +1,11 @@
 /* core/runtime/role_queues.h - the queues between the three roles, and their sizes.
  *
- * Each pair of roles has one message queue in each direction. Io also has one queue in each
- * direction for the buffers that it exchanges with each of the other two. A buffer queue is never
- * full, because it is as large as the pools that feed it.
+ * Each pair of roles has one message queue in each direction. The I/O role also has one queue in
+ * each direction for the buffers that it exchanges with each of the other two. A buffer queue is
+ * never full, because it is as large as the pools that feed it.
  *
- * Gossip may hold half of the received datagrams and the detector three eighths, and io keeps the
- * rest. A stalled gossip thread therefore cannot starve the detector. */
+ * Gossip may hold half of the received datagrams and the detector three eighths, and the I/O role
+ * keeps the rest. A stalled gossip thread therefore cannot starve the detector. */
 #ifndef CORE_RUNTIME_ROLE_QUEUES_H
 #define CORE_RUNTIME_ROLE_QUEUES_H
 

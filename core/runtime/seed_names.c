@@ -21,7 +21,8 @@
 #define LATE_NS (120 * NS_PER_S)
 
 #define REFRESH_NS (60 * NS_PER_S)
-/* Until the node has joined. The seeds that resolved may be down, or may be this node itself. */
+/* The refresh interval until the node has joined. It is short because the seeds that resolved may
+ * be down, or may be this node itself. */
 #define REFRESH_UNJOINED_NS (3 * NS_PER_S)
 #define REFRESH_TIMEOUT_NS (1 * NS_PER_S)
 /* In a healthy cluster, the targets of unchanged SRV records are resolved only this often. */
@@ -69,7 +70,7 @@ static bool is_named(const char *seed) {
 struct seed {
     char text[HENGE_ENDPOINT_BYTES];
     struct lookup **srv_result;     /* its entry in srv_results; NULL outside a periodic refresh */
-    bool may_reuse;                 /* the addresses in that entry */
+    bool may_reuse;                 /* the addresses in that entry are still usable */
     struct henge_address address;   /* for a numeric seed */
     struct lookup *lookup;          /* for a name; NULL if no lookup could be started */
     struct seed_addresses resolved; /* the addresses to contact */
@@ -324,7 +325,8 @@ void seed_names_configured(struct henge_node *node, struct configured_seeds *see
     }
 }
 
-/* Seed addresses heal partitions, so they need to be fresh only if members are missing. */
+/* Seed addresses are used to heal partitions, so they need to be fresh only if members are
+ * missing. */
 enum standing { STANDING_UNJOINED, STANDING_INCOMPLETE, STANDING_HEALTHY };
 
 /* henge_node_destroy frees node->gossip before it waits for this call, but cannot begin while the

@@ -12,7 +12,8 @@ static inline struct epoch_reader *epoch_of(const struct henge_reader *reader) {
 struct henge_reader *node_next_reader(const struct henge_node *node, uint32_t *index);
 /* Returns a reader of the node that is in a read-side critical section, or NULL. Any thread. */
 const struct henge_reader *node_reader_inside(const struct henge_node *node);
-/* Returns whether the application still holds a view. Gossip thread, or any once it has exited. */
+/* Returns whether the application still holds a view. Gossip thread, or any thread after that one
+ * has exited. */
 bool node_is_held(const struct henge_node *node);
 
 #endif

@@ -29,7 +29,7 @@ struct data_file {
 
 enum { DATA_PATH_BYTES = HENGE_PATH_BYTES + HENGE_NAME_BYTES + 32 };
 
-/* Writes its path; returns path_out. */
+/* Writes the file's path to path_out, and returns path_out. */
 const char *data_file_path(const struct data_file *file, char path_out[DATA_PATH_BYTES]);
 /* Reads the whole file, and appends a NUL. Returns HENGE_NOT_FOUND if it does not exist, and
  * HENGE_CORRUPT if it has `capacity` bytes or more, contains a NUL, or is not a regular file. After

@@ -16,7 +16,7 @@
 #include "membership/state/installed_ring.h"
 
 /* Returns one reference, or NULL if there is no file. Fails with HENGE_CORRUPT if the file is
- * malformed, HENGE_SYSTEM and errno if it is unreadable, or HENGE_NO_MEMORY. */
+ * malformed, with HENGE_SYSTEM (and sets errno) if it is unreadable, or with HENGE_NO_MEMORY. */
 enum henge_status installed_file_read(struct memory *memory, const char *directory,
                                       const char *name, struct installed_ring **ring_out);
 /* After HENGE_SYSTEM, errno has the cause. */

@@ -24,16 +24,17 @@ struct node_files {
     const struct runtime_clock *clock;
     const struct henge_log *log;
     struct memory *memory;
-    struct shared_keys *keys; /* NULL: there are none to save */
+    struct shared_keys *keys; /* NULL if there are no keys to save */
 
-    _Atomic uint64_t keys_digest; /* of the set in the file; relaxed, read by the gossip thread */
+    _Atomic uint64_t keys_digest; /* digest of the saved set; relaxed, read by the gossip thread */
 
-    pthread_mutex_t lock;           /* protects the fields below; the callers take it */
+    pthread_mutex_t lock;           /* protects the fields below; taken by the caller */
     struct generations generations; /* of this process */
     struct ring_settings ring;      /* for the next start */
     /* The current contents of the files. */
     struct generations generations_written;
-    uint64_t previous_generation; /* of the run before this one, or 0; constant after the start */
+    /* The generation of the previous process, or 0. Constant after startup. */
+    uint64_t previous_generation;
     struct ring_settings ring_written;
     struct tokens tokens;
     struct installed_ring *installed; /* NULL: none */

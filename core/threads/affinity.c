@@ -24,7 +24,7 @@ static int nth_cpu(const cpu_set_t *allowed, uint32_t index) {
  * random CPU. The process ID alone is not enough, because in containers every daemon has ID 1. It
  * is only the fallback if no random bytes are available. */
 static uint32_t process_start(void) {
-    /* 0: not drawn yet. A forked child inherits it, but has another ID. */
+    /* 0 until it has been chosen. A forked child inherits it, but has a different process ID. */
     static _Atomic uint64_t drawn;
     uint64_t number = 0;
     uint64_t fresh;
@@ -39,7 +39,7 @@ static uint32_t process_start(void) {
 }
 
 static void choose_auto(const cpu_set_t *allowed, uint32_t count, int *cpus) {
-    static _Atomic uint32_t taken; /* by this process's runtimes, which get consecutive CPUs */
+    static _Atomic uint32_t taken; /* CPUs taken by this process's runtimes, consecutively */
     const uint32_t usable = (uint32_t)CPU_COUNT(allowed);
     const bool has_one_each = usable >= CPUS_FOR_ONE_EACH;
     const uint32_t before =

@@ -23,7 +23,7 @@ struct app_loop {
     struct app_loop *next;  /* owned by the same thread */
     _Atomic int descriptor; /* read by any thread; -1: not started */
     uint64_t latest_ns;     /* time of the last round */
-    uint64_t next_ns;       /* when the next one is due */
+    uint64_t next_ns;       /* when the next round is due */
     /* A round has left work for a messenger. The next app_loop_poll reports it, once. */
     bool has_messenger_work;
 };
@@ -38,8 +38,8 @@ void app_loop_end(struct app_loop *loop);
 bool app_loop_is_mine(const struct app_loop *loop);
 /* Returns whether another thread has started it. That thread may still be running. */
 bool app_loop_is_foreign(const struct app_loop *loop);
-/* Readable when there is work. Returns -1 before the start, or if the runtime has threads. Any
- * thread. */
+/* Returns a descriptor that is readable when there is work, or -1 before the start or if the
+ * runtime has threads. Any thread. */
 int app_loop_descriptor(const struct app_loop *loop);
 /* Owner only. now_ns is the application's clock. Returns when to poll again. */
 uint64_t app_loop_poll(struct app_loop *loop, uint64_t now_ns);

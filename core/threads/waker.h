@@ -2,7 +2,7 @@
  *
  *     the thread that sleeps                           a thread that gives it work
  *     waker_announce: state = SLEEPING, then a fence   push to a queue
- *     look at every queue once more                    waker_wake: a fence, then look at the state;
+ *     check every queue once more                      waker_wake: a fence, then load the state;
  *     sleep, if all are empty                          if it is SLEEPING: set WOKEN, and wake it
  *
  * Both fences are in the single total order of seq_cst operations. If the announcement comes first,
@@ -11,7 +11,7 @@
  * while the queues are read. Both sides would then see the old state, and the thread would sleep
  * with work in its queue.
  *
- * The io thread sleeps in its transport, and the others on a futex. A wake-up costs one system
+ * The I/O thread sleeps in its transport, and the others on a futex. A wake-up costs one system
  * call, or none while the consumer is awake. */
 #ifndef CORE_THREADS_WAKER_H
 #define CORE_THREADS_WAKER_H

@@ -381,8 +381,8 @@ CASE(an_endpoint_without_sockets_has_streams_only) {
     check_end(check);
 }
 
-/* Writes more than any network buffers. The writer learns how much was accepted, and continues from
- * there. */
+/* Writes more than any network can buffer. The writer learns how much was accepted, and continues
+ * from there. */
 CASE(a_write_that_does_not_fit_reports_its_bytes) {
     enum { BYTES = 8 << 20 };
     struct pair pair = pair_create(check, &check->settings);

@@ -81,7 +81,7 @@ void stream_abort(struct stream_hub *hub, uint32_t stream);
  * frame has arrived. */
 bool stream_release(struct stream_hub *hub, uint32_t stream);
 void stream_buffer_give(struct stream_hub *hub, struct buffer *buffer);
-/* The consumer can accept frames again. */
+/* Call this when the consumer can accept frames again. */
 void stream_hub_resume(struct stream_hub *hub);
 
 /* Forward the transport sink's stream callbacks to these. */

@@ -72,7 +72,7 @@ struct proactor_endpoint {
 
 struct proactor_stream {
     uint32_t state; /* enum stream_state */
-    uint32_t id;    /* of the slot's current use */
+    uint32_t id;    /* identifies the slot's current use */
     uint32_t endpoint;
     int descriptor;         /* -1 if there is none */
     uint32_t pending;       /* started by the caller, but not yet passed to the driver */

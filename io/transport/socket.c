@@ -18,7 +18,7 @@
 enum {
     /* All members may connect at the same moment. The kernel caps it at net.core.somaxconn. */
     LISTEN_BACKLOG = 4096,
-    DEFER_ACCEPT_S = 7, /* The kernel rounds it up to a SYN-ACK retransmission: 1, 3, 7, 15 s. */
+    DEFER_ACCEPT_S = 7, /* the kernel rounds up to a SYN-ACK retransmission: 1, 3, 7, 15 s */
     /* Best effort. The queue must absorb a loop iteration of several milliseconds at 100,000
      * packets/s, even if scheduling is delayed. The kernel caps it at net.core.rmem_max. */
     RECEIVE_QUEUE_BYTES = 4 << 20,

@@ -40,7 +40,8 @@ bool socket_is_unresponsive(int descriptor) {
     }
     const bool is_silent = info.tcpi_last_ack_recv >= SILENCE_MS;
     if (info.tcpi_unacked == 0 && info.tcpi_backoff > 0) {
-        /* The peer's window is closed. By default the probes back off to one in two minutes. */
+        /* Limit the backoff of window probes, which are sent while the peer's window is closed. By
+         * default, their interval grows to two minutes. */
         set_option(descriptor, IPPROTO_TCP, TCP_RTO_MAX_MS, WINDOW_PROBE_INTERVAL_MAX_MS);
         return is_silent && info.tcpi_probes >= WINDOW_PROBES_MIN;
     }

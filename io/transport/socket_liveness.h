@@ -11,16 +11,16 @@
 
 #include <stdbool.h>
 
-/* Covers a socket with nothing to send: a read fails after 10 s without an answer to keepalives. */
+/* For a socket with nothing to send: makes a read fail after 10 s of unanswered keepalives. */
 void socket_keep_alive(int descriptor);
 
-/* Covers a socket with data to send. True if repeated retransmissions or window probes are
+/* For a socket with data to send: returns true if repeated retransmissions or window probes are
  * unanswered and nothing has been acknowledged for 4 s. An acknowledgment may be in flight, so call
  * it once a second and act on the second consecutive true. */
 bool socket_is_unresponsive(int descriptor);
 
-/* An earlier sign of the same, which packet loss also causes: a retransmission or a probe is
- * unanswered, and nothing has been acknowledged for 0.5 s. */
+/* An earlier warning sign, which packet loss can also cause. Returns true if a retransmission or a
+ * probe is unanswered, and nothing has been acknowledged for 0.5 s. */
 bool socket_is_retransmitting(int descriptor);
 
 /* True if the peer has already closed or reset the connection, and no input is left. */

@@ -195,7 +195,7 @@ bool kernel_probe_io_uring(struct kernel_features *features_out, char *reason_ou
                     receives_multishot(&prober);
         io_uring_queue_exit(&prober.ring);
     }
-    /* Only after the ring is closed, since its requests reference the sockets and the buffer
+    /* Close the sockets only after the ring, whose requests reference them and the buffer
      * memory. */
     (void)close(prober.sockets[0]);
     (void)close(prober.sockets[1]);

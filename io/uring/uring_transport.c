@@ -26,7 +26,7 @@
 #define SENDS_WAIT_NS NS_PER_MS
 
 enum {
-    DESTROY_WAITS = 200, /* of DESTROY_WAIT_MS each, for canceled operations to complete */
+    DESTROY_WAITS = 200, /* waits of DESTROY_WAIT_MS for canceled operations to complete */
     DESTROY_WAIT_MS = 10
 };
 

@@ -20,7 +20,8 @@ enum {
     LAMBDA = 4,
     TRANSMISSIONS_MAX = 24,
     REPEAT_WINDOWS = 10, /* before the first retransmission, so that the first wave has finished */
-    /* Duplicates that stop the retransmission of an update that need not reach every member. */
+    /* An update that need not reach every member is no longer retransmitted after this many
+     * duplicates. */
     FEEDBACK_ENOUGH = 3,
     REPEAT_PACKETS_MAX = 4, /* retransmitted to one peer at a time; beyond that it gets a SYNC */
     FANOUT_MAX = 16,

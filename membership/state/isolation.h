@@ -1,5 +1,5 @@
-/* membership/state/isolation.h - detects that this node is partitioned from its cluster, and
- * suspends its declaration of deaths meanwhile.
+/* membership/state/isolation.h - detects that this node is partitioned from its cluster, and stops
+ * it from declaring members dead in the meantime.
  *
  * In a cluster of at least ISOLATION_MEMBERS_MIN members, a node considers itself isolated in two
  * cases:

@@ -11,7 +11,8 @@ enum {
     CONFIRMATIONS_PER_PERIOD = 10,
     BURST_OWN = 1, /* in periods */
     BURST_OTHER = 2,
-    /* With the failed probe, a process must stall for 1.2 periods before a suspicion is firm. */
+    /* Including the failed probe, a process must stall for 1.2 periods before a suspicion is
+     * firm. */
     FIRM_PERIOD_PERCENT = 90,
     STALL_PERIODS = 3 /* a process that stalls for less is never declared dead */
 };
@@ -67,7 +68,7 @@ void suspicion_start(struct suspicions *suspicions, uint32_t slot, uint64_t now_
     }
     suspicions->entries[id] = (struct suspicion){
         .started_ns = now_ns, .gossiped_ns = now_ns, .slot = slot, .next_free = NO_SLOT};
-    (void)map_set(&suspicions->by_slot, slot, id); /* reserved */
+    (void)map_set(&suspicions->by_slot, slot, id); /* cannot fail: already reserved */
     suspicions->count++;
     suspicions->begun++;
     suspicions->next_ns = 0; /* computed by the next pass */

@@ -86,7 +86,7 @@ static inline struct link *owner_link(const struct owner *owner, uint16_t peer) 
 bool assignment_open(struct assignment *assignment, struct memory *memory,
                      const struct partition_layout *layout, const struct partition_shares *shares,
                      const uint16_t *previous);
-/* Whether the rules allow the member in this cell, in place of its owner. */
+/* Returns whether the rules allow the member in this cell, in place of its owner. */
 bool assignment_fits(const struct assignment *assignment, uint32_t cell, uint16_t member);
 /* Gives a cell to a member. The caller has removed it from its former owner's list. */
 void assignment_give(struct assignment *assignment, uint32_t cell, uint16_t member);

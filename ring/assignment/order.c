@@ -8,8 +8,8 @@
 
 enum {
     PASSES_MAX = 8,
-    PRIMARY_WEIGHT = 3,    /* in a cost, relative to the fill after a failover */
-    OVERLOAD_WEIGHT = 32,  /* the same, for the part of that fill that is too high */
+    PRIMARY_WEIGHT = 3,    /* cost weight, relative to the fill after a failover */
+    OVERLOAD_WEIGHT = 32,  /* cost weight of the excess part of that fill */
     GAIN_PERMILLE_MIN = 10 /* a new order must be this much cheaper */
 };
 
@@ -139,7 +139,7 @@ static void find_inherited_max(struct assignment *assignment) {
 
 static bool reorder_strained(struct assignment *assignment) {
     bool has_changed = false;
-    struct row settled = {{0}}; /* equal rows that follow it need no evaluation */
+    struct row settled = {{0}}; /* identical rows that follow need no evaluation */
     for (uint32_t i = 0; i < assignment->partitions; i++) {
         struct row *row = &assignment->rows[i];
         if (memcmp(row, &settled, sizeof(*row)) == 0) {
@@ -218,7 +218,8 @@ void assignment_order_owners(struct assignment *assignment) {
         }
         count_row(assignment, &assignment->rows[i], 1);
     }
-    /* The first pass relieves a failover by other means than taking primaries from its target. */
+    /* The first pass reduces the load after a failover without taking primaries away from the
+     * member that inherits it. */
     for (uint32_t pass = 0; pass < PASSES_MAX && (reorder_strained(assignment) || pass == 0);
          pass++) {
         find_inherited_max(assignment);

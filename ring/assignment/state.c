@@ -159,8 +159,8 @@ void assignment_give(struct assignment *assignment, uint32_t cell, uint16_t memb
     assignment->moved += !was_owner(assignment, partition, member);
 }
 
-/* Whether another owner of the row is in the same zone as the one at `position`. Looks only at the
- * first `count`. */
+/* Returns whether another owner of the row is in the same zone as the one at `position`. Looks only
+ * at the first `count`. */
 static bool repeats_zone(const struct assignment *assignment, const struct row *row,
                          uint32_t position, uint32_t count) {
     const uint16_t member = row->owners[position];
@@ -173,7 +173,7 @@ static bool repeats_zone(const struct assignment *assignment, const struct row *
     return false;
 }
 
-/* Whether the row spans enough zones, or can once its vacancies are filled. */
+/* Returns whether the row spans enough zones, or can once its vacancies are filled. */
 static bool is_spread(const struct assignment *assignment, const struct row *row) {
     uint32_t repeats = 0;
     for (uint32_t i = 1; i < assignment->width; i++) {

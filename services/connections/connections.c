@@ -20,7 +20,7 @@ struct henge_connections {
     struct memory memory; /* separate, because the runtime may be destroyed first */
     struct connection_table table;
     struct henge_reader *reader;
-    struct henge_events *events; /* only wake the application; changes are read from the view */
+    struct henge_events *events; /* used only as wake-ups; changes are read from the view */
 };
 
 static struct henge_connections *allocate(const struct henge_node *node, uint32_t capacity) {

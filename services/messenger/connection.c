@@ -5,11 +5,11 @@
  *                  +-- RETRYING <
  *     server   OPEN -> CLOSING
  *
- * The client sends its hello first, and the peer's io thread hands the connection to one of its
+ * The client sends its hello first, and the peer's I/O thread hands the connection to one of its
  * messengers (core/runtime/inbox.h). That messenger replies with its own hello, after which both
  * sides have the session keys.
  *
- * The io thread drops a connection whose hello is late, or that arrives in a large burst. No
+ * The I/O thread drops a connection whose hello is late, or that arrives in a large burst. No
  * message has been sent by then, so the client keeps its queue and reconnects. */
 #include "base/hash.h"
 #include "services/messenger/messenger_internal.h"
@@ -227,7 +227,7 @@ static void receive_hello(struct henge_messenger *messenger, struct connection *
     const enum handshake_result result = handshake_receive(messenger, connection);
     if (result == HANDSHAKE_FAILED) {
         uint32_t *inbox = map_find(&messenger->inbox_of_member, connection_key(connection));
-        if (inbox != NULL) { /* That messenger may be full, so do not insist on it. */
+        if (inbox != NULL) { /* that messenger may be full, so accept any */
             *inbox = HELLO_ANY_INBOX;
         }
         connection_close(messenger, connection, HENGE_REFUSED);

@@ -21,7 +21,7 @@
 #define LINKS_TICK_NS (500 * NS_PER_MS)
 /* After a longer gap between polls, the state of the connections is out of date. */
 #define LATE_NS (2 * NS_PER_S)
-#define TRIAL_NS NS_PER_S /* from connecting until a trial is given up */
+#define TRIAL_NS NS_PER_S /* how long a trial may take, from its connect */
 /* More than a jumbo frame, but within TCP's initial congestion window. */
 enum { TRIAL_BYTES = 10 * 1024 };
 enum { CONTROL_PEERS = 2 };
@@ -65,7 +65,7 @@ void links_trial_received(struct henge_messenger *messenger, struct connection *
     }
 }
 
-/* A trial that is merely slow proves nothing, and makes way for the next one. */
+/* A trial that is merely slow proves nothing, and is replaced by the next one. */
 static void trial_check(struct henge_messenger *messenger, struct connection *trial,
                         uint64_t now_ns) {
     if (trial->state == CONNECTION_OPEN &&

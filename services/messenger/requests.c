@@ -21,7 +21,7 @@ static uint32_t index_of(const struct henge_messenger *messenger, const struct r
 bool requests_init(struct henge_messenger *messenger) {
     const uint32_t count = messenger->settings.requests_max;
     uint32_t numbers = 2;
-    while (numbers < 2 * count) { /* At most every second id is skipped. */
+    while (numbers < 2 * count) { /* at most every second ID is skipped */
         numbers *= 2;
     }
     list_init(&messenger->free_requests);
@@ -143,7 +143,7 @@ void request_abandon(struct henge_messenger *messenger, const struct request *re
     }
 }
 
-/* The sum keeps a duplicate reply from being taken for one that is still missing. */
+/* Tracking the sum keeps a duplicate reply from being mistaken for one that is still missing. */
 void request_answered_late(struct connection *connection, uint32_t number) {
     if (connection->abandoned_id != 0) {
         connection->abandoned_count--;
@@ -199,7 +199,8 @@ static void time_out(struct henge_messenger *messenger, struct request *request)
     request_end(messenger, request, HENGE_TIMEOUT, in_doubt);
 }
 
-/* Its connection is served next, so that input from other members does not delay the outcome. */
+/* The request's connection is served next, so that input from other members does not delay the
+ * outcome. */
 static void make_overdue(struct henge_messenger *messenger, struct request *request,
                          uint32_t unread_bytes) {
     struct connection *connection = request->connection;

@@ -11,7 +11,7 @@
 enum {
     TIMEOUT_MS = 1000,         /* the default for a request */
     EARLY_FLUSH_REQUESTS = 32, /* see flush_early */
-    LONG_TIMEOUT_MS = 500      /* or more: see deadline_after */
+    LONG_TIMEOUT_MS = 500      /* the shortest long timeout: see deadline_after */
 };
 
 enum henge_status connection_to(struct henge_messenger *messenger, const struct henge_view *view,
@@ -157,7 +157,8 @@ HOT_PATH SLOW_PATH enum henge_status henge_send_with_header(struct henge_messeng
     if (status != HENGE_OK) {
         return status;
     }
-    /* The member may return this message, too, and its new owner has no capacity: redirects.c. */
+    /* The member may return this message too, and the key's new owner has no capacity for it. See
+     * redirects.c. */
     if (connection->throttled_by != NULL && message->target != HENGE_TO_MEMBER &&
         !message->no_redirect) {
         connection->owes_writable = true;

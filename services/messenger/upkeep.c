@@ -38,7 +38,7 @@ void connection_ping(struct henge_messenger *messenger, struct connection *conne
     if ((connection->features & FEATURE_PING) != 0 && connection->ping_block == 0 &&
         outbox_add(messenger, connection, &ping, NULL, NULL) == HENGE_OK) {
         connection->ping_block = connection->blocks_made;
-        outbox_write(messenger, connection); /* Later messages go into another block. */
+        outbox_write(messenger, connection); /* later messages go into another block */
     }
 }
 
@@ -129,7 +129,7 @@ void messenger_check_view(struct henge_messenger *messenger, const struct henge_
     connections_check(messenger, view);
 }
 
-/* Request numbers that are about to wrap around: see requests.c. */
+/* Handles request numbers that are about to wrap around. See requests.c. */
 
 SLOW_PATH void requests_check_wrap(struct henge_messenger *messenger) {
     messenger->wrap_check_id = UINT64_MAX;

@@ -23,7 +23,8 @@ void yield_and_wait(struct henge_messenger *messenger, uint64_t now_ns, uint64_t
     const uint64_t begin_ns = clock_monotonic_ns();
     (void)transport_poll(messenger->transport, now_ns, timeout_ns);
     const uint64_t woken_ns = transport_now(messenger->transport);
-    /* Blocking has given other threads the CPU, which saves the next check its system call. */
+    /* Blocking has already given other threads the CPU, so the next check can skip its system
+     * call. */
     if (woken_ns != now_ns && woken_ns > begin_ns + HAS_BLOCKED_NS) {
         messenger->slice_checked_ns = woken_ns;
     }

@@ -69,7 +69,8 @@ static void begin_pass(struct session_table *table, enum session_pass pass) {
     table->left = table->sessions_used;
 }
 
-/* Moves that the application has not taken may lead to a member that no longer owns the key. */
+/* A move that the application has not dequeued may point to a member that no longer owns the
+ * key. */
 static void withdraw_moves(struct session_table *table) {
     for (uint32_t i = table->moves_taken; i < table->moves_count; i++) {
         table->sessions[table->moves[i].index].is_moving = false;

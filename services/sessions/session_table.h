@@ -55,14 +55,14 @@ struct session_table {
     const struct henge_view *primaries;
     struct session *sessions;
     uint32_t sessions_max;
-    uint32_t sessions_used; /* those from here on have never been opened */
+    uint32_t sessions_used; /* entries from this index on have never been opened */
     uint32_t *closed;       /* a stack of indexes */
     uint32_t closed_count;
     /* The sweep. */
     enum session_pass pass;
     uint32_t at;        /* the next session */
     uint32_t left;      /* sessions remaining in this pass */
-    uint64_t rescan_ns; /* when the next member that sessions are waiting for becomes calm */
+    uint64_t rescan_ns; /* when the next member with waiting sessions becomes calm */
     /* The rate limit. */
     uint64_t move_ns; /* the cost of one move */
     uint64_t pace_ns; /* the available budget */
@@ -88,8 +88,8 @@ void session_table_close(struct session_table *table, struct session *session);
 /* Starts a sweep and withdraws the moves that have not been taken. Call it when the ring or
  * table->owners has changed. */
 void session_table_sweep(struct session_table *table);
-/* Finds the next moves. Returns when to call it again, or TIME_NEVER if only after the next
- * change. */
+/* Finds the next moves. Returns when to call it again, or TIME_NEVER if there is nothing to do
+ * until the next change. */
 uint64_t session_table_poll(struct session_table *table, const struct henge_ring *ring,
                             uint64_t now_ns);
 /* Returns HENGE_EMPTY once all moves of the last poll have been dequeued. */

@@ -68,7 +68,7 @@ static bool uses_primaries(const struct henge_sessions *sessions, const struct h
     return sessions->follows_primary && henge_view_epoch(view) != 0;
 }
 
-/* Changes whenever a key may have another owner. */
+/* Returns a value that changes whenever a key may have a different owner. */
 static uint64_t placement_of(const struct henge_sessions *sessions, const struct henge_view *view) {
     return uses_primaries(sessions, view)
                ? henge_view_epoch(view)

@@ -23,7 +23,7 @@ enum {
  * set, if the system has no random numbers. */
 bool envelope_stamp(char *envelope, size_t bytes);
 
-/* Returns NULL if the envelope is intact, or else the predicate of a sentence about it. */
+/* Returns NULL if the envelope is intact, or else a phrase that completes a sentence about it. */
 const char *envelope_problem(const char *envelope, size_t bytes);
 
 #endif

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 enum {
-    GRACE_MS_MAX = 50, /* a backend stops this much early, so that its own reason is reported */
+    GRACE_MS_MAX = 50, /* a backend times out this much earlier, to report its own reason */
     CLOSE_WAIT_S = 1
 };
 
@@ -146,7 +146,7 @@ static void finish(struct store_worker *worker) {
     set_timer(worker, 1);
 }
 
-/* A running call passes to the thread, which frees it when the backend returns. */
+/* Ownership of a running call passes to the thread, which frees it when the backend returns. */
 static void drop_call(struct store_worker *worker) {
     if (worker->phase == PHASE_RUNNING) {
         atomic_store_explicit(&worker->call->is_abandoned, true, memory_order_relaxed);

@@ -9,7 +9,7 @@
 #include <henge/topology_store.h>
 #include <stdatomic.h>
 
-/* One operation. It owns copies of its input, because it may outlive the caller's interest. */
+/* One operation. It owns copies of its input, because the caller may abandon it. */
 struct store_call {
     bool is_swap;
     char revision[HENGE_REVISION_BYTES];

@@ -46,7 +46,8 @@ static const struct topology_member *first_of(const struct writer *writer, struc
     return NULL;
 }
 
-/* How many more members may leave. The coordinator refuses a change that would make it negative. */
+/* Returns how many more members may leave. The coordinator refuses a change that would make this
+ * negative. */
 static int64_t spare_owners(const struct writer *writer) {
     const struct topology_record *record = writer->facts->record;
     int64_t owners = 0, staying = 0;
@@ -80,7 +81,7 @@ static void say_each(struct writer *writer, struct group group, const char *sepa
     }
 }
 
-/* "restart n1, n2" */
+/* Writes, for example, "restart n1, n2". */
 static void say_names(struct writer *writer, const char *verb, struct group group) {
     const uint32_t count = count_of(writer, group);
     say(writer, "%s ", verb);
@@ -91,7 +92,8 @@ static void say_names(struct writer *writer, const char *verb, struct group grou
     }
 }
 
-/* "run 'henge topology recover --lost n1 --lost n2'", where `prefix` is " --lost ". */
+/* Writes, for example, "run 'henge topology recover --lost n1 --lost n2'", where `prefix` is "
+ * --lost ". */
 static void say_command(struct writer *writer, const char *command, const char *prefix,
                         struct group group) {
     say(writer, "run 'henge topology %s%s", command, prefix);
@@ -123,7 +125,8 @@ static void say_loss(struct writer *writer) {
     }
 }
 
-/* Members that are only partitioned would keep acknowledging writes, hence "stop". */
+/* The text says "stop" because members that are only partitioned would keep acknowledging
+ * writes. */
 static void say_last_resort(struct writer *writer, const char *command, const char *prefix,
                             struct group lost) {
     say(writer, "; only if %s gone for good, stop %s and ",
@@ -232,8 +235,8 @@ static bool advise_majority(struct writer *writer) {
 
 /* --- Keys are unavailable --- */
 
-/* A range needs only some of its missing owners, so these are alternatives. Whichever returns, the
- * next advice no longer names it, and puts fewer keys at risk or none. */
+/* A range needs only some of its missing owners, so these are alternatives. Once any of them
+ * returns, the next advice no longer names it, and puts fewer keys at risk, or none. */
 static bool advise_data(struct writer *writer) {
     const struct group needed = {.all = MEMBER_NEEDED};
     const struct group stopped = {.all = MEMBER_NEEDED | MEMBER_GONE};
@@ -417,7 +420,7 @@ static bool advise_waiting(struct writer *writer) {
     return true;
 }
 
-/* This may take a restart, so it comes up only when the data is safe. */
+/* Fixing this may require a restart, so it is suggested only when the data is safe. */
 static void say_store_access(struct writer *writer) {
     const struct store_access *access = &writer->facts->access;
     say(writer, "correct the topology.store of %s, or its access to the store",

@@ -20,18 +20,18 @@ enum member_mark {
     MEMBER_SUSPECT = 1 << 1,     /* suspected, and not marked down yet */
     MEMBER_LOST = 1 << 2,        /* declared lost, and down */
     MEMBER_EMPTY = 1 << 3,       /* has lost its disk */
-    MEMBER_UNMOUNTED = 1 << 4,   /* runs empty, but its former disk would count again */
+    MEMBER_UNMOUNTED = 1 << 4,   /* running empty; its former disk would still count */
     MEMBER_NEEDED = 1 << 5,      /* a range cannot be read or copied without its data */
-    MEMBER_IMPAIRED = 1 << 6,    /* runs, but is failing, silent or marked down */
+    MEMBER_IMPAIRED = 1 << 6,    /* running, but failing, silent or marked down */
     MEMBER_FETCHING = 1 << 7,    /* catching up, refilling or gaining ranges */
     MEMBER_JOINING = 1 << 8,     /* only in the next ring */
     MEMBER_LEAVING = 1 << 9,     /* not in the next ring, or its removal is queued */
     MEMBER_UNSTARTED = 1 << 10,  /* a replacement that has never run */
-    MEMBER_MISPLACED = 1 << 11,  /* advertises another zone than the recorded one */
-    MEMBER_UNRECORDED = 1 << 12, /* has restarted, and no epoch says so */
+    MEMBER_MISPLACED = 1 << 11,  /* advertises a zone other than the recorded one */
+    MEMBER_UNRECORDED = 1 << 12, /* has restarted, and no epoch records that */
     MEMBER_UNANSWERED = 1 << 13, /* reports a failing link */
-    MEMBER_REMOVED = 1 << 14,    /* runs, but was drained or taken out on request */
-    MEMBER_ROLLED_BACK = 1 << 15 /* runs on a backup of its disk, and no epoch says so */
+    MEMBER_REMOVED = 1 << 14,    /* running, but drained or removed on request */
+    MEMBER_ROLLED_BACK = 1 << 15 /* on a backup of its disk; not yet recorded */
 };
 
 /* What declaring members lost would put at risk, as fractions of all keys. */
@@ -46,7 +46,7 @@ struct advice_facts {
     enum henge_store_health store;
     struct store_access access;
     const char *foreign; /* a member that holds another cluster's record, or NULL */
-    bool lacks_quorum, next_lacks_quorum;      /* some range of the current ring, and of the next */
+    bool lacks_quorum, next_lacks_quorum;      /* for some range of each ring */
     bool is_change_stalled;                    /* the condition change_stalled */
     const struct topology_queued *replacement; /* queued, and its new member is not running */
     struct loss loss;                          /* if every MEMBER_NEEDED were declared lost */

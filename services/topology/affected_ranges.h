@@ -7,7 +7,7 @@
 #include "henge/primary.h"
 
 struct affected_range {
-    double share; /* of all hashes */
+    double share; /* fraction of the hash space */
     uint32_t owners_count;
     uint16_t owners[HENGE_ROUTE_OWNERS_MAX]; /* roster indexes, in preference order */
 };

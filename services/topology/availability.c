@@ -81,7 +81,8 @@ static uint32_t outage_ignoring(uint32_t ignored, const struct topology_record *
                : 0;
 }
 
-/* A failing member may still serve, so a range that merely depends on one has no other cause. */
+/* A failing member may still serve, so this cause is reported only for a range that has no
+ * other. */
 static uint32_t outage_of(const struct topology_record *record, const uint8_t *impairments,
                           const uint16_t *owners, uint32_t count, bool needs_primary) {
     if (outage_ignoring(0, record, impairments, owners, count, needs_primary) == 0) {
@@ -92,16 +93,16 @@ static uint32_t outage_of(const struct topology_record *record, const uint8_t *i
     return certain != 0 ? certain : OUTAGE_FAILING;
 }
 
-/* What the fault reports say about one member's links. */
+/* The state of one member's links, according to the fault reports. */
 struct links {
     struct fault_report faults;
     uint32_t id;
-    bool is_named;       /* by some member */
+    bool is_named;       /* some member reports a failing link to it */
     bool is_unreachable; /* from a member that serves clients, and is not itself at fault */
 };
 
-/* Whether failing links separate the primary from its quorum, or from the members that forward to
- * it. Without those links, the range would be available. */
+/* Returns true if failing links separate the primary from its quorum, or from the members that
+ * forward to it, and the range would otherwise be available. */
 static bool is_cut(const struct topology_record *record, const uint8_t *impairments,
                    const struct links *links, const struct affected_range *range) {
     uint64_t token;
@@ -121,7 +122,7 @@ static bool is_cut(const struct topology_record *record, const uint8_t *impairme
 struct outage {
     const struct topology_record *record;
     const uint8_t *impairments;
-    const struct links *links; /* NULL: none is failing */
+    const struct links *links; /* NULL if no link is failing */
     bool needs_primary;
     uint32_t causes;
     double share;
@@ -157,7 +158,7 @@ static double ring_outage(const struct henge_topology *topology, enum henge_ring
     return outage.share;
 }
 
-/* Returns an entry for each member of the roster, or NULL if there is no memory. */
+/* Returns an entry for each member of the roster, or NULL if out of memory. */
 static struct links *links_survey(struct henge_topology *topology) {
     const struct topology_record *record = topology->record;
     struct links *links = memory_alloc_array(&topology->memory, record->members_count,
@@ -179,8 +180,9 @@ static struct links *links_survey(struct henge_topology *topology) {
     return links;
 }
 
-/* A suspect normally counts as present, because it soon refutes or is replaced. Without a majority
- * there is no failover, and too few members may be left to confirm the suspicion quickly. */
+/* A suspect normally counts as present, because it soon refutes the suspicion or is replaced.
+ * Without a majority there is no failover, and too few members may be left to confirm the suspicion
+ * quickly. */
 static void impair_suspects(const struct henge_topology *topology, uint8_t *impairments) {
     for (uint32_t i = 0; i < topology->record->members_count; i++) {
         impairments[i] |= presence_of(topology, i).kind == HENGE_PRESENCE_SUSPECT ? OUTAGE_GONE : 0;

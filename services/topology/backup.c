@@ -233,7 +233,7 @@ static enum henge_status save(struct import *import, const uint8_t *bytes, size_
     if (!member_file_save(&import->memory, &import->file, &import->content.identity, bytes, size)) {
         return fail_system(import, "write", import->path);
     }
-    /* For an import by root. Any other user has created the files as their owner. */
+    /* Needed for an import by root. Any other user already owns the files that it has created. */
     (void)!chown(data_file_path(&file, other), before.st_uid, before.st_gid);
     (void)!chown(import->path, before.st_uid, before.st_gid);
     return HENGE_OK;

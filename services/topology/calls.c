@@ -69,7 +69,7 @@ enum henge_status henge_topology_call(struct henge_topology *topology,
     return status;
 }
 
-/* Setting the result aside lets the application request its own changes, even if no later call
+/* Moving the result aside lets the application request its own changes, even if no later call
  * collects it. */
 static void set_result_aside(struct steering *steering, struct calls *calls) {
     if (steering->has_change_ended && steering->change_id == calls->change_id) {

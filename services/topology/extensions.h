@@ -5,7 +5,8 @@
 
 #include "henge/topology.h"
 
-/* The value is "SHARDS SERVICE": their number, and the messenger service of the first one. */
+/* The value is "SHARDS SERVICE": the number of shards, and the messenger service of the first
+ * one. */
 #define REPLICA_METADATA_KEY "henge.replica"
 
 /* The value is "ID PARTITIONS_MAX". A member that uses henge_ring_hash has no such pair. */
@@ -35,8 +36,8 @@ struct topology_disk topology_disk_of(const struct henge_topology *topology);
 /* Sets how many bytes a running fetch has received. It affects only the reported progress. */
 void topology_count_bytes(struct henge_topology *topology, uint64_t id, uint64_t bytes);
 
-/* Withdraws the member's report for good, so that a coordinator marks it down immediately. It goes
- * on following the epochs and voting. */
+/* Withdraws the member's report permanently, so that a coordinator marks it down immediately. The
+ * member keeps following the epochs and voting. */
 void topology_withdraw(struct henge_topology *topology);
 
 #endif

@@ -8,7 +8,7 @@
  * include one that has it, and a member that has kept its disk counts as one of those.
  *
  * Only fetches_max fetches are open at a time. One that waits for dead sources would keep its place
- * forever, so it is started last and gives way to any fetch that can make progress. */
+ * forever, so it is started last and yields to any fetch that can make progress. */
 #include "base/hash.h"
 #include "services/topology/extensions.h"
 #include "services/topology/topology_internal.h"
@@ -52,7 +52,7 @@ static struct sources sources_of(const struct henge_topology *topology, enum job
     if (MUTANT(TOO_FEW_SOURCES) && sources.needed > 1) {
         sources.needed--;
     }
-    /* An operator has given up the writes that the remaining sources lack. */
+    /* An operator has accepted the loss of the writes that the remaining sources lack. */
     if (has_lost && sources.needed > sources.count) {
         sources.needed = sources.count;
     }
@@ -204,8 +204,8 @@ static void jobs_identify(struct henge_topology *topology) {
             epochs[JOB_GAIN] = change_epoch > self->disk_epoch ? change_epoch : self->disk_epoch;
         }
     }
-    /* A refill survives a down mark, but not its own report: the member may have been up since, and
-     * have been declared empty again. */
+    /* A refill survives a down mark, but not once it has been reported: the member may have come up
+     * since, and have been declared empty again. */
     const bool is_refill_spent = topology->jobs[JOB_CATCH_UP].is_reported &&
                                  topology->jobs[JOB_CATCH_UP].epoch != epochs[JOB_CATCH_UP];
     for (enum job_kind kind = 0; kind < JOB_COUNT; kind++) {
@@ -267,7 +267,7 @@ static uint64_t missed_since(const struct henge_topology *topology, enum job_kin
     if (kind != JOB_CATCH_UP) {
         return 0;
     }
-    /* The refill has brought everything from before the new disk was recorded. */
+    /* The refill has fetched everything that was written before the new disk was recorded. */
     if (self->is_empty) {
         return self->disk_epoch;
     }
@@ -303,7 +303,7 @@ static struct fetch *fetch_in(const struct henge_topology *topology, enum fetch_
     return NULL;
 }
 
-/* Returns the open fetch that should give way to one of this job, or NULL. That is one with a worse
+/* Returns the open fetch that should yield to one of this job, or NULL. That is one with a worse
  * outlook or, if the job has no fetch at all, one of a job with a lower priority. */
 static struct fetch *fetch_to_displace(const struct henge_topology *topology, enum job_kind kind) {
     const enum outlook pass = topology->jobs[kind].pass;
@@ -371,8 +371,8 @@ static bool job_plan(struct henge_topology *topology, enum job_kind kind) {
 
 static bool job_must_wait(const struct henge_topology *topology, enum job_kind kind) {
     const struct readiness *readiness = &topology->readiness;
-    /* Leftovers may be dropped only once no earlier write is in flight, and the epoch names this
-     * run: until then, an arrival that the previous run reported could still cause the switch. */
+    /* Stale data may be dropped only once no earlier write is in flight and the epoch names this
+     * run. Until then, an arrival that the previous run reported could still trigger the switch. */
     if (kind == JOB_GAIN) {
         return readiness->run_epoch == 0 || readiness->ready_epoch < topology->jobs[kind].epoch;
     }
@@ -402,7 +402,7 @@ bool fetches_plan(struct henge_topology *topology) {
                 return false;
             }
             if (job->pass == pass) {
-                return true; /* nothing less urgent may take the fetch that it waits for */
+                return true; /* keep less urgent jobs from taking the next free fetch */
             }
         }
     }

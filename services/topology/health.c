@@ -1,13 +1,15 @@
-/* services/topology/health.c - passes what only this thread knows to the node's metrics and
- * conditions: see struct topology_health. */
+/* services/topology/health.c - publishes this thread's private state to the node's metrics and
+ * conditions. See struct topology_health. */
 #include "core/health/condition_advice.h"
 #include "services/topology/topology_internal.h"
 #include <stdio.h>
 
 #define SAMPLE_NS (500 * NS_PER_MS)
-/* Comparing the record with gossip takes every member's report, so a larger roster waits longer. */
+/* Comparing the record with gossip requires parsing every member's report, so it runs less often
+ * for a larger roster. */
 #define AVAILABILITY_NS_PER_MEMBER NS_PER_MS
-/* Following a change takes every member's report, so in a larger roster only coordinators do it. */
+/* Tracking a change requires parsing every member's report, so in a larger roster only coordinators
+ * do it. */
 enum { WATCHED_ROSTER_MAX = 64 };
 
 static struct topology_health *health_of(const struct henge_topology *topology) {
@@ -33,7 +35,7 @@ static void change_sample(struct henge_topology *topology) {
     counter_set(&health->is_blocked, is_blocked);
 }
 
-/* If no coordinator can use the store, store_unusable or store_unreachable says so instead. */
+/* If no coordinator can use the store, store_unusable or store_unreachable reports that instead. */
 static void store_access_sample(struct henge_topology *topology) {
     const struct coordinator_cluster cluster = steering_cluster(topology);
     const struct store_access access = coordinator_store_access(&cluster);

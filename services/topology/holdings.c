@@ -1,4 +1,4 @@
-/* services/topology/holdings.c - which ranges this member owns, and which it may delete.
+/* services/topology/holdings.c - tracks which ranges this member owns, and which it may delete.
  *
  * A range that it does not own moves from `stored` to `expiring` once no thread can still admit a
  * write there, and to `deletable` keep_ms later. Owning it again takes it out of both. */
@@ -115,7 +115,8 @@ bool holdings_step(struct henge_topology *topology) {
     }
     if (holdings_are_quiesced(topology)) {
         holdings->quiesced_ns = time_earlier(holdings->quiesced_ns, topology->now_ns);
-        /* Under a wrong salt, the ranges that it seems not to own would be the ones it has. */
+        /* With a wrong salt, the ranges that the member appears not to own would be exactly those
+         * that it stores. */
         if (holdings->expiring.count == 0 &&
             holdings->rings_epoch != topology->placement.assumed_epoch &&
             ranges_find_difference(&holdings->stored, &holdings->owned, 0, &surplus)) {

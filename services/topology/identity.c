@@ -1,9 +1,9 @@
 /* services/topology/identity.c - identifies this member's disk and process, and detects a disk that
- * has been rolled back, as by a backup or a snapshot.
+ * has been rolled back, for example to a backup or a snapshot.
  *
- * The record says two things that were on the disk before any coordinator heard of them: the
- * member's run, and an epoch that it had synced. A disk that lacks either has lost writes, so it
- * takes a new ID, with which it is recorded as empty. */
+ * The record contains two facts that were written to the disk before any coordinator learned of
+ * them: the member's run, and an epoch that it had synced. A disk that lacks either has lost
+ * writes, so it takes a new ID, with which it is recorded as empty. */
 #include "services/topology/coordinator/restore.h"
 #include "services/topology/topology_internal.h"
 #include <inttypes.h>
@@ -55,7 +55,7 @@ bool identity_knows_run(const struct disk_identity *identity, uint64_t run) {
     return is_known || (is_displaced && !MUTANT(CRASH_LOOP_DISCARDS_DISK));
 }
 
-/* Returns what the record says that the disk should have and does not, or NULL. */
+/* Returns a description of what the disk should have according to the record but lacks, or NULL. */
 static const char *missing_evidence(const struct henge_topology *topology) {
     const struct readiness *readiness = &topology->readiness;
     const struct topology_member *self = topology->self;
@@ -128,7 +128,8 @@ static bool shares_range_with_down_owner(const struct henge_topology *topology) 
 void identity_vouch(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
     const uint32_t members = topology->record->members_count;
-    /* Only an epoch that names this run is certain to have all notes about the earlier ones. */
+    /* Only an epoch that names this run is certain to include everything that earlier runs have
+     * reported. */
     if (readiness->run_epoch == 0 || readiness->synced_epoch < readiness->run_epoch ||
         topology->self->is_empty || topology->options.has_no_data ||
         disk_is_volatile(readiness->identity.disk_id)) {

@@ -25,8 +25,8 @@ struct member_file {
 };
 
 struct data_file member_file_of(const struct henge_config *config);
-/* Release the result even after a failure. HENGE_NOT_FOUND, HENGE_CORRUPT, HENGE_UNSUPPORTED (a
- * later format), HENGE_NO_MEMORY. HENGE_SYSTEM: errno has the cause. */
+/* Release the result even after a failure. Fails with HENGE_NOT_FOUND, HENGE_CORRUPT,
+ * HENGE_UNSUPPORTED (for a later format), HENGE_NO_MEMORY, or HENGE_SYSTEM and errno. */
 enum henge_status member_file_load(struct memory *memory, const struct data_file *file,
                                    struct member_file *content_out);
 void member_file_release(struct memory *memory, struct member_file *content);
@@ -36,7 +36,7 @@ bool member_file_save(struct memory *memory, const struct data_file *file,
                       size_t record_bytes);
 
 /* Marks the file's directory as in use until the returned descriptor is closed. Any number of
- * members may do so. -1: there is no data_dir, or it cannot be locked. */
+ * members may do so. Returns -1 if there is no data_dir, or if it cannot be locked. */
 int member_directory_hold(const struct data_file *file);
 bool member_directory_is_held(int directory_fd);
 

@@ -30,7 +30,7 @@ static void outdated_sample(struct henge_topology *topology, struct topology_hea
     advice_post(&health->outdated, names);
 }
 
-/* The default cannot be told from an explicit "ring", so that case raises no condition. */
+/* The default is indistinguishable from an explicit "ring", so that case raises no condition. */
 static void setting_check(struct henge_topology *topology, struct topology_health *health) {
     const bool has_partitions = topology_tables_are_needed(topology->record);
     const bool wants_partitions = topology->options.placement == HENGE_PLACEMENT_PARTITIONS;

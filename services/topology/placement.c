@@ -1,13 +1,15 @@
-/* services/topology/placement.c - keeps a member from using a record under which its keys are not
- * where it has stored them. Quorums would find them absent, and DELETE would remove them.
+/* services/topology/placement.c - prevents a member from using a record whose placement does not
+ * match the data that it has stored. Quorum reads would not find those keys, and DELETE would
+ * remove them.
  *
- * The record has every input of ownership except the ring salt, and the coordinator checks the
+ * The record contains every input of ownership except the ring salt, and the coordinator checks the
  * first epoch against the members' data (coordinator/conversion.c). That leaves three cases:
  *
- * - The application hashes its keys with another function than the record names.
- * - The salt has changed. The cluster's ID shows that (coordinator/salt_tag.h). If 0.2.0 chose the
- *   ID, NAME.salt has a hash of the first salt with which this release was recorded as a member.
- * - A coordinator of 0.2.0 has converted the cluster with the wrong number of replicas. */
+ * - The application hashes its keys with a different function from the one that the record names.
+ * - The salt has changed. The cluster's ID reveals that (coordinator/salt_tag.h). If 0.2.0 chose
+ *   the ID, NAME.salt has a hash of the first salt with which this release was recorded as a
+ *   member.
+ * - A 0.2.0 coordinator has converted the cluster with the wrong number of replicas. */
 #include "ring/owned_digest.h"
 #include "services/topology/coordinator/salt_tag.h"
 #include "services/topology/topology_internal.h"
@@ -235,8 +237,8 @@ void placement_describe(struct henge_topology *topology) {
     }
 }
 
-/* Returns how many replicas this member's data had in gossip mode, if the record has another number
- * for the same ring. Otherwise 0. */
+/* Returns how many replicas this member's data had in gossip mode, if the record specifies a
+ * different number for the same ring. Otherwise returns 0. */
 static uint32_t other_replicas(const struct henge_topology *topology) {
     const struct placement *placement = &topology->placement;
     const struct topology_record *record = topology->record;

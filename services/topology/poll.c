@@ -135,7 +135,7 @@ static bool member_step(struct henge_topology *topology) {
     }
     topology->report.cluster_id = topology->record->cluster_id;
     readiness_step(topology);
-    if (topology->readiness.run != run) { /* the evidence was about another disk */
+    if (topology->readiness.run != run) { /* the evidence concerned another disk */
         topology->report.arrived_epoch = topology->report.caught_up_epoch = 0;
     }
     if (topology->followed_epoch != topology->record->epoch) {
@@ -200,7 +200,7 @@ static enum henge_status work(struct henge_topology *topology) {
 
 /* --- Polling --- */
 
-/* The events only say that something has changed. */
+/* The events only indicate that something has changed. */
 static enum henge_status drain_events(struct henge_topology *topology, bool *had_any_out) {
     struct henge_event event;
     enum henge_status status;
@@ -208,7 +208,7 @@ static enum henge_status drain_events(struct henge_topology *topology, bool *had
     while ((status = henge_events_next(topology->events, &event)) == HENGE_OK) {
         *had_any_out = true;
     }
-    topology->peers_version += *had_any_out; /* a suspicion makes no new view */
+    topology->peers_version += *had_any_out; /* a suspicion does not create a new view */
     return status;
 }
 

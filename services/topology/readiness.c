@@ -16,7 +16,7 @@
 
 #define SAVE_RETRY_NS (250 * NS_PER_MS)
 #define GRACE_RETRY_MAX_NS (20 * NS_PER_MS)
-/* How long gossip gets to deliver the current record to a member that has restarted. */
+/* How long to wait for gossip to deliver the current record to a member that has restarted. */
 #define VETTING_NS (2 * NS_PER_S)
 enum { CLUSTER_SAMPLE = 15 }; /* reports that decide whether data_dir is of this cluster */
 
@@ -71,8 +71,8 @@ static enum henge_status adopt_saved(struct henge_topology *topology,
     return explain_file(status, path, reason);
 }
 
-/* The application's data may be on another volume than data_dir, and return after a start without
- * it. `saved` is NULL in gossip mode. */
+/* The application's data may be on a different volume from data_dir, and may reappear after a start
+ * without it. `saved` is NULL in gossip mode. */
 static enum henge_status match_data(struct henge_topology *topology,
                                     const struct topology_record *saved, const char *path,
                                     char *reason) {
@@ -208,7 +208,7 @@ static void await_readers(struct henge_topology *topology) {
         readiness->quiesced_epoch = readiness->synced_epoch;
         return;
     }
-    /* Nothing signals the end of a section. Most are over within microseconds. */
+    /* Nothing signals the end of a read-side critical section, but most end within microseconds. */
     const uint64_t waited_ns = topology->now_ns - readiness->awaited_ns;
     wake_at(topology,
             topology->now_ns + time_earlier(NS_PER_MS + waited_ns / 8, GRACE_RETRY_MAX_NS));
@@ -251,7 +251,7 @@ static void cluster_check(struct henge_topology *topology) {
     }
 }
 
-/* Reveals a refill once no earlier request can still write, and holds requests back until the
+/* Announces a refill once no earlier request can still write, and holds requests back until the
  * application has reacted to it. */
 static void refill_follow(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
@@ -275,9 +275,10 @@ enum henge_status henge_topology_confirm_refill(struct henge_topology *topology,
     return HENGE_OK;
 }
 
-/* The saved record names this disk even if it has since been swapped or rolled back. Only the
- * current one can tell, which an epoch that names this run certainly is. The store may be down, so
- * a complete disk does not wait long for that. An empty one has no vote to lose. */
+/* The saved record names this disk even if the disk has since been swapped or rolled back. Only the
+ * current record can reveal that, and an epoch that names this run is certain to be current. The
+ * store may be down, so a complete disk does not wait long for such an epoch. An empty disk has no
+ * vote to lose. */
 static bool is_vetted(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
     if (readiness->run_epoch != 0 || MUTANT(VOTES_BEFORE_VETTING) ||

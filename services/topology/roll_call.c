@@ -61,7 +61,7 @@ static void begin(struct henge_topology *topology) {
 }
 
 /* A member that lags behind, perhaps because it cannot adopt the record, does not count. Neither
- * does one for whose answer there is no memory. */
+ * does one whose answer cannot be stored for lack of memory. */
 static void collect(struct roll_call *call) {
     struct roll_call_result *result = &call->running;
     struct census_answer answer;

@@ -1,12 +1,12 @@
 /* services/topology/status.c - the status, roster and history of henge/topology.h.
  *
- * Holding a view between polls would delay readiness, so these work on a copy of the record. Only
- * members that are asked make one. */
+ * Holding a view between polls would delay readiness, so these work on a copy of the record. A
+ * member makes the copy only when it is queried. */
 #include "base/caller_struct.h"
 #include "services/topology/topology_internal.h"
 #include <stdio.h>
 
-/* An estimate from less than this would mostly measure the start-up delay. */
+/* An estimate based on less progress than this would mostly measure the startup delay. */
 #define ESTIMATE_PROGRESS_MIN 0.03
 enum { ESTIMATE_ELAPSED_MS_MIN = 2000 };
 

@@ -43,14 +43,14 @@ static void candidates_sort(struct candidate *candidates, uint32_t count) {
 /* --- The ranges of each member --- */
 
 struct range_index {
-    size_t *starts;   /* by slot: where its part of `ranges` begins; one more for the end */
+    size_t *starts;   /* by slot: its first index in `ranges`, plus an end entry */
     uint32_t *ranges; /* indexes into `spare` */
     int8_t *spare;    /* see stop_set_spare_owners */
     size_t entries_count, ranges_count;
 };
 
-/* The first pass counts each member's ranges. The second fills its part of the array from the back,
- * which turns its end into its start. */
+/* The first pass counts each member's ranges. The second fills each member's part of the array
+ * backward, so that its end index becomes its start index. */
 static void index_pass(struct range_index *index, const struct stop_set *set) {
     struct henge_ring_diff_cursor cursor;
     struct henge_ring_move move;

@@ -132,7 +132,8 @@ static bool select_member(struct stop_set *set, const char *name) {
     return true;
 }
 
-/* A member that has moved is still placed by its recorded zone, but stops with its actual one. */
+/* A member that has changed zones is still placed by its recorded zone, but is stopped along with
+ * its actual one. */
 static bool select_zone(struct stop_set *set, const char *zone) {
     bool is_known = false;
     for (uint32_t slot = 0; slot < set->slots; slot++) {
@@ -186,7 +187,8 @@ void stop_set_walk(const struct stop_set *set, enum henge_ring_which which,
     ASSERT(status == HENGE_OK);
 }
 
-/* Half of the electors would do for a running coordinator, but not for one that reconnects. */
+/* Half of the electors are enough for a running coordinator, but not for one that has to
+ * reconnect. */
 struct failover_margin stop_set_margin(const struct stop_set *set) {
     struct failover_margin margin = {0};
     uint32_t all = 0;

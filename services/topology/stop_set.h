@@ -1,5 +1,5 @@
-/* services/topology/stop_set.h - the members as a check of henge/maintenance.h sees them, and the
- * ranges that they own. It borrows from the entered view, so it lasts for one call. */
+/* services/topology/stop_set.h - the members and their ranges, as seen by a check of
+ * henge/maintenance.h. It borrows from the entered view, so it is valid for only one call. */
 #ifndef SERVICES_TOPOLOGY_STOP_SET_H
 #define SERVICES_TOPOLOGY_STOP_SET_H
 
@@ -26,12 +26,13 @@ struct stop_set {
     uint32_t slots;
 };
 
-/* Call stop_set_release whatever the result. Returns false if out of memory. */
+/* Returns false if out of memory. Call stop_set_release in either case. */
 bool stop_set_survey(struct stop_set *set, struct henge_topology *topology,
                      const struct roll_call_result *roll_call);
 void stop_set_release(struct stop_set *set);
 
-/* Marks the members of the query as stopping. HENGE_NOT_FOUND: `reason` has the unknown name. */
+/* Marks the members in the query as stopping. Returns HENGE_NOT_FOUND, and names the member in
+ * `reason`, if one is unknown. */
 enum henge_status stop_set_select(struct stop_set *set, const struct henge_stop_query *query,
                                   char reason[HENGE_REASON_BYTES]);
 
@@ -40,8 +41,8 @@ enum henge_status stop_set_select(struct stop_set *set, const struct henge_stop_
 void stop_set_walk(const struct stop_set *set, enum henge_ring_which which,
                    struct henge_ring_diff_cursor *cursor_out);
 
-/* How many more of these owners than a quorum are healthy; negative if there is no quorum. Those
- * that are stopping count only if `is_before_stop`. */
+/* Returns how many of these owners are healthy in excess of a quorum, which is negative if there is
+ * no quorum. Owners that are stopping count only if `is_before_stop`. */
 static inline int stop_set_spare_owners(const struct stop_set *set, const uint16_t *slots,
                                         uint32_t count, bool is_before_stop) {
     int spare = -(int)(count / 2 + 1);
@@ -52,7 +53,7 @@ static inline int stop_set_spare_owners(const struct stop_set *set, const uint16
     return spare;
 }
 
-/* What remains for a failover once the members have stopped. */
+/* The margin that remains for a failover once the members have stopped. */
 struct failover_margin {
     uint32_t coordinators;
     uint32_t electors, needed_electors;

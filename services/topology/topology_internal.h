@@ -26,7 +26,7 @@
  *     poll.c         henge_topology_poll and the report
  *     topology.c     the other public functions
  *
- * Functions that return bool return false when there is no memory, unless they say otherwise. */
+ * Functions that return bool return false when out of memory, unless they say otherwise. */
 #ifndef SERVICES_TOPOLOGY_TOPOLOGY_INTERNAL_H
 #define SERVICES_TOPOLOGY_TOPOLOGY_INTERNAL_H
 
@@ -69,7 +69,7 @@ struct readiness {
     bool has_old_records;   /* the disk is recorded as empty, and the refill is not confirmed */
     bool is_unconfirmed;    /* the record came from data_dir, and no epoch has named this run yet */
     bool is_in_own_cluster; /* nothing suggests that data_dir belongs to another cluster */
-    bool is_foreign;        /* the members that this node sees say that it does */
+    bool is_foreign;        /* the members that this node sees indicate that it does */
     struct log_pace save_log, foreign_log;
 };
 
@@ -126,7 +126,7 @@ struct job {
     enum outlook pass;
     uint64_t plan_from;
     uint64_t arrivals, bytes; /* of the fetches that have arrived */
-    bool has_displaced;       /* one of its fetches has given way, and must be planned again */
+    bool has_displaced;       /* one of its fetches was displaced, and must be replanned */
     bool lacks_sources;
     bool is_reported;
 };
@@ -135,7 +135,7 @@ enum fetch_state {
     FETCH_UNUSED = 0,
     FETCH_PLANNED, /* the application has not taken the event */
     FETCH_RUNNING,
-    FETCH_CANCELLED /* the application has yet to learn that */
+    FETCH_CANCELLED /* the application has not been notified yet */
 };
 
 struct fetch {
@@ -300,7 +300,8 @@ static inline bool has_node(const struct henge_topology *topology) {
            !atomic_load_explicit(&topology->events->has_ended, memory_order_relaxed);
 }
 
-/* Pins the latest view. Unlike a section, a pin does not hold up other nodes during a sync. */
+/* Pins the latest view. Unlike a read-side critical section, a pin does not block other nodes
+ * during a sync. */
 static inline void view_enter(struct henge_topology *topology) {
     henge_reader_begin(topology->reader, &topology->view);
     henge_view_pin(topology->view);
@@ -337,7 +338,7 @@ static inline const struct henge_log *log_of(const struct henge_topology *topolo
     return &topology->node->runtime->log;
 }
 
-/* During a poll. */
+/* Call this only during a poll. */
 static inline void wake_at(struct henge_topology *topology, uint64_t ns) {
     topology->next_ns = time_earlier(topology->next_ns, ns);
 }
@@ -382,7 +383,7 @@ void identity_renew_disk(struct henge_topology *topology);
  * it does not. */
 bool identity_reclaim_disk(const struct topology_member *self, uint64_t disk_id,
                            struct disk_identity *identity_out);
-/* Whether the disk has a trace of this run. */
+/* Returns whether the disk has any record of this run. */
 bool identity_knows_run(const struct disk_identity *identity, uint64_t run);
 /* Checks the record against the disk's identity, before it is synced. */
 void identity_vet(struct henge_topology *topology);
@@ -390,7 +391,7 @@ void identity_vet(struct henge_topology *topology);
 void identity_vouch(struct henge_topology *topology);
 
 /* placement.c */
-/* `saved` is the record in data_dir, or NULL. As henge_topology_create. */
+/* `saved` is the record in data_dir, or NULL. Fails as henge_topology_create does. */
 enum henge_status placement_open(struct henge_topology *topology,
                                  const struct topology_record *saved,
                                  char reason[HENGE_REASON_BYTES]);
@@ -408,11 +409,11 @@ static inline bool placement_is_wrong(const struct placement *placement) {
 }
 
 /* readiness.c */
-/* Loads the file, adopts its record and saves the new run. As henge_topology_create. */
+/* Loads the file, adopts its record and saves the new run. Fails as henge_topology_create does. */
 enum henge_status readiness_open(struct henge_topology *topology, char reason[HENGE_REASON_BYTES]);
 /* Asks the gossip thread, and updates topology->link. */
 enum henge_status readiness_ask_node(struct henge_topology *topology);
-/* Needs a record. */
+/* Requires a record. */
 void readiness_step(struct henge_topology *topology);
 
 /* holdings.c */
@@ -427,12 +428,13 @@ void holdings_destroy(struct henge_topology *topology);
 void ring_cut(const struct henge_ring *ring, struct range *range);
 
 /* fetches.c */
-/* Returns true also if there is no such job. */
+/* Also returns true if there is no such job. */
 bool job_is_done(const struct henge_topology *topology, enum job_kind kind);
-/* All that the job covers, as a fraction of all hashes. */
+/* Returns the fraction of the hash space that the job covers. */
 double job_share(const struct henge_topology *topology, enum job_kind kind);
 double job_progress(const struct henge_topology *topology, enum job_kind kind);
-/* What its fetches have received, including those that are running. */
+/* Returns the bytes that the job's fetches have received, including those that are still
+ * running. */
 uint64_t job_bytes(const struct henge_topology *topology, enum job_kind kind);
 /* Brings the jobs and open fetches in line with a new epoch. */
 bool fetches_follow(struct henge_topology *topology);
@@ -450,7 +452,7 @@ void primaries_clear(struct primaries *primaries, struct memory *memory);
 /* roll_call.c; `node` is as for steering_close. */
 /* Returns a roll call that began after the first call with this ticket, or NULL until one ends. */
 const struct roll_call_result *roll_call_request(struct henge_topology *topology, uint64_t *ticket);
-/* Needs a record. */
+/* Requires a record. */
 void roll_call_step(struct henge_topology *topology);
 /* Frees the node's census. The roll call starts over when that is free again. */
 void roll_call_cancel(struct henge_topology *topology, struct henge_node *node);
@@ -459,7 +461,7 @@ void roll_call_close(struct henge_topology *topology, struct henge_node *node);
 /* steering.c */
 /* Describes the entered view for the coordinator. */
 struct coordinator_cluster steering_cluster(const struct henge_topology *topology);
-/* Takes over steering.store. As henge_topology_create. */
+/* Takes ownership of steering.store. Fails as henge_topology_create does. */
 enum henge_status steering_open(struct henge_topology *topology, char reason[HENGE_REASON_BYTES]);
 /* May move on to a newer view. */
 void steering_step(struct henge_topology *topology);
@@ -470,7 +472,7 @@ void steering_close(struct henge_topology *topology, struct henge_node *node);
 struct presence {
     enum henge_presence kind;
     bool is_failing, is_in_other_zone;
-    bool has_fault;                /* it reports a gray failure, of its own or of a link */
+    bool has_fault;                /* it reports a gray failure, in itself or in a link */
     struct topology_report report; /* all zero if it has none */
     struct fault_report faults;
 };
@@ -486,7 +488,7 @@ struct presence presence_of(const struct henge_topology *topology, uint32_t inde
 /* O(members) while all are healthy, otherwise O(virtual nodes). */
 bool availability_measure(struct henge_topology *topology, struct availability *result_out);
 
-/* The member has failed or restarted, and the epoch does not say so. */
+/* Returns true if the member has failed or restarted, and the epoch does not reflect that. */
 static inline bool presence_is_unrecorded(enum henge_presence presence,
                                           const struct topology_member *member) {
     return presence > HENGE_PRESENCE_SUSPECT && member->status != TOPOLOGY_DOWN;
@@ -501,16 +503,16 @@ void survey_clear(struct survey *survey, struct memory *memory);
 /* Updates topology->advice.text. `remedy_out` is the same, or "" if the step is optional. */
 bool assessment_advise(struct henge_topology *topology, enum henge_store_health store,
                        char remedy_out[HENGE_CONDITION_TEXT_BYTES]);
-/* What the HENGE_CHANGE_LOST among the changes put at risk. */
+/* Computes what the HENGE_CHANGE_LOST entries among the changes put at risk. */
 bool assessment_loss(struct henge_topology *topology, const struct henge_change *changes,
                      size_t count, struct loss *loss_out);
 
 /* journal.c */
-/* Needs a record. */
+/* Requires a record. */
 void journal_step(struct henge_topology *topology);
 
 /* health.c */
-/* Needs an entered view. */
+/* Requires an entered view. */
 void health_publish(struct henge_topology *topology);
 void health_withdraw(struct henge_topology *topology);
 /* partition_health.c. The topology has a record. */

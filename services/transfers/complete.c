@@ -10,7 +10,7 @@
 #define PUBLISH_NS (20 * NS_PER_MS)
 
 struct complete_set {
-    struct epoch_entry entry; /* first */
+    struct epoch_entry entry; /* must be first */
     struct henge_allocator allocator;
     uint32_t absences;                       /* of the view for which it is valid */
     uint64_t ring_version, next_fingerprint; /* likewise */
@@ -40,7 +40,7 @@ void complete_publish(struct henge_transfers *transfers) {
     }
     struct memory memory;
     memory_init(&memory, &transfers->memory.allocator);
-    /* Without memory nothing is reported as complete, which is safe. */
+    /* If out of memory, nothing is reported as complete, which is safe. */
     struct complete_set *set =
         had->count == 0 ? NULL : memory_alloc(&memory, set_bytes(had->count), HENGE_MEMORY_CORE);
     if (set != NULL) {

@@ -45,7 +45,7 @@ bool owe_new_owners(struct henge_transfers *transfers, const void *rings, struct
         }
     }
     for (uint32_t i = 0; has_changed && i < after.count; i++) {
-        /* An open offer may have said that the other owners can stand in for this member. */
+        /* An open offer may have stated that the other owners can substitute for this member. */
         if (!owners_have(&before, after.all[i]) || ranges_overlap(&after.all[i]->debt, *piece)) {
             has_memory &= owe(transfers, after.all[i], *piece);
         }
@@ -105,7 +105,7 @@ static bool add_owed_all(struct henge_transfers *transfers) {
     return true;
 }
 
-/* Where only one owner is behind, it finds this member's writes on the other owners as well. A
+/* If only one owner is behind, it can fetch this member's writes from the other owners as well. A
  * draining member does not rely on that, because its receipts are the evidence for DRAINED. */
 static bool find_uncontested(struct henge_transfers *transfers) {
     struct memory *memory = &transfers->memory;

@@ -199,7 +199,8 @@ static void take_offer(struct henge_transfers *transfers, struct store_peer *pee
                        struct range range) {
     struct memory *memory = &transfers->memory;
     struct ranges parts = {0};
-    /* Where this member is complete, it need not remember the holder: that will offer again. */
+    /* If this member has the range complete, it need not remember the holder, which will offer it
+     * again. */
     if (ranges_add_part(&parts, memory, range, &transfers->owned) &&
         ranges_subtract(&parts, memory, &transfers->had) &&
         ranges_subtract(&parts, memory, &peer->taken)) {
@@ -389,7 +390,7 @@ static void ask_silent(struct henge_transfers *transfers) {
 }
 
 /* A drained member must not leave before another one knows that it has handed off, or it would be
- * taken for a missing holder. */
+ * mistaken for a missing holder. */
 static bool needs_confirmation(const struct henge_transfers *transfers) {
     return transfers->self->state == HENGE_RING_DRAINING && transfers->self->marker.is_clear &&
            !transfers->is_clear_known;

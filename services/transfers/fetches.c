@@ -1,8 +1,8 @@
 /* services/transfers/fetches.c - hands fetches to the application, and decides what an arrival
  * proves.
  *
- * henge_transfers_arrived names no source. So an arrival counts only for what the application had
- * to read, given every list of sources that it was shown for the fetch. */
+ * henge_transfers_arrived does not name a source, so an arrival counts only for what the
+ * application had to read, given every list of sources that it was shown for the fetch. */
 #include "services/transfers/transfers_internal.h"
 #include <string.h>
 
@@ -86,7 +86,7 @@ static struct survey survey_of(const struct henge_transfers *transfers,
             survey_holder(view, peer, owners_have(&owners, peer), answer_of(plan, peer), &survey);
         }
     }
-    /* Further members have said that they store some of it. */
+    /* Other members have reported that they store some of the range. */
     for (uint32_t i = 0; i < plan->candidates_count; i++) {
         const struct store_peer *peer = peer_table_find(&transfers->peers, plan->candidates[i].id);
         if (peer != NULL && !peer->is_out && (plan->candidates[i].flags & ANSWER_STORED) != 0 &&
@@ -97,7 +97,7 @@ static struct survey survey_of(const struct henge_transfers *transfers,
     return survey;
 }
 
-/* Returns whether reading these sources achieves what the plan is for. */
+/* Returns whether reading these sources fulfills the plan. */
 static bool is_enough(const struct plan *plan, const struct survey *survey) {
     return survey->complete > 0 || survey->down == 0 ||
            (MUTANT(UNKNOWN_IS_EMPTY) && !plan->is_direct);

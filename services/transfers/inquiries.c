@@ -6,7 +6,7 @@
  *
  *     a source is complete                     ready
  *     none is, and every holder has answered   ready; the application must read all of them
- *     none is, and a holder is down or silent  deferred: unknown is not empty
+ *     none is, and a holder is down or silent  deferred: it may still hold data
  *     not all holders can be listed            deferred until they have handed off
  *
  * Inquiries are cheap to repeat, so they are dropped whenever the owners or the holders change.
@@ -18,7 +18,7 @@
 #define STARTING_NS (1500 * NS_PER_MS)
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
 #define RETRY_LAST_NS (10 * NS_PER_S)
-/* Degraded fills make way for other ranges when nothing has arrived for this long. */
+/* Degraded fills yield to other ranges when nothing has arrived for this long. */
 #define STUCK_NS (2 * NS_PER_S)
 
 enum { OPENED_PER_CALL = 256 };
@@ -53,7 +53,7 @@ static void add_candidate(const struct henge_transfers *transfers, struct inquir
     }
 }
 
-/* A member outside the ring may hold data or, if it is clear, at least remember who does. */
+/* A member outside the ring may hold data or, if it is clear, at least know which members do. */
 static void add_outsiders(const struct henge_transfers *transfers, struct inquiry *inquiry,
                           bool is_clear) {
     for (uint32_t i = 0; i < transfers->peers.count; i++) {
@@ -195,7 +195,8 @@ static void evaluate(struct henge_transfers *transfers, struct inquiry *inquiry)
     }
     const bool is_unknown = tally.complete == 0 && tally.blocker != NULL;
     const bool is_direct = has_one && transfers->replicas <= 2;
-    /* Short of two complete sources, every holder must be read, listed in the FETCH or not. */
+    /* With fewer than two complete sources, every holder must be read, whether or not the FETCH
+     * lists it. */
     const bool omits_sources =
         tally.complete < 2 && tally.sources > (is_direct ? 1 : HENGE_ROUTE_OWNERS_MAX);
     if ((is_unknown && !MUTANT(UNKNOWN_IS_EMPTY)) ||

@@ -1,5 +1,5 @@
-/* services/transfers/ownership.c - works out what a ring change means for a store: which ranges it
- * owns, whom it owes them, and which members may still hold them.
+/* services/transfers/ownership.c - applies a ring change to a store. It determines which ranges the
+ * store owns, to which members it owes them, and which members may still hold them.
  *
  * The work is proportional to the ranges that move, after one pass over the rings. A change has two
  * phases. The first allocates and is idempotent, so it can be repeated when memory runs out; the
@@ -113,7 +113,7 @@ static bool note_successors(struct henge_transfers *transfers, const void *unuse
     return has_memory;
 }
 
-/* What is not owned is neither complete nor fetched. */
+/* A range that is not owned is neither complete nor being fetched. */
 static bool keep_owned(struct henge_transfers *transfers, const struct ranges *owned) {
     struct memory *memory = &transfers->memory;
     bool has_memory = ranges_intersect(&transfers->had, memory, owned) &&

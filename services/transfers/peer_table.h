@@ -19,7 +19,7 @@ struct store_peer {
     uint64_t id; /* hash of the name */
     char name[HENGE_NAME_BYTES];
 
-    /* From the view. */
+    /* These fields come from the view. */
     uint64_t generation;      /* 0: never seen, as for a name that is only in an installed ring */
     struct marker marker;     /* of the store that pairs with this one; instance 0: none */
     uint32_t instance;        /* the last one that was not 0 in this generation */
@@ -36,20 +36,22 @@ struct store_peer {
     bool is_out;    /* evicted, or gone after a handoff: it holds nothing */
     bool is_behind; /* it is in the next ring and does not have all its data for it */
 
-    /* If its markers are unlisted. */
+    /* These fields are used if its markers are unlisted. */
     struct requested_markers *requested;  /* NULL: it has never answered */
     bool lacks_markers;                   /* those of its current record have not been received */
     uint64_t request_ns, request_wait_ns; /* when to ask for them, and the backoff after that */
 
-    /* From the rings, by enum henge_ring_which. A digest identifies the set of owned ranges. */
+    /* These fields come from the rings, and are indexed by enum henge_ring_which. A digest
+     * identifies the set of owned ranges. */
     bool is_in_ring[2];
     uint64_t digest[2], digest_change[2];
 
-    /* As a holder. */
-    struct ranges holds; /* may have writes that no owner has, apart from the ranges it owns */
+    /* The peer's state as a holder. */
+    /* Ranges that it does not own, but for which it may have writes that no owner has. */
+    struct ranges holds;
     struct store_peer *next_holder; /* see struct peer_table */
     bool is_listed_holder;
-    uint64_t asked_ns;    /* since when a question has been unanswered; 0: there is none */
+    uint64_t asked_ns;    /* when the unanswered query was sent, or 0 */
     uint64_t offer;       /* the serial of its offers, to which the next four sets belong */
     struct ranges wanted; /* to be fetched from it alone */
     struct ranges taken;  /* being fetched, or fetched */
@@ -57,8 +59,8 @@ struct store_peer {
     struct ranges unreported; /* fetched, and a receipt is due */
     uint64_t offered_ns;
 
-    /* As an owner. */
-    struct ranges debt; /* stored here, and it has yet to fetch them from here */
+    /* The peer's state as an owner. */
+    struct ranges debt; /* ranges that it has yet to fetch from this store */
     bool is_owed_all;   /* `debt` must be extended to everything stored here that it owns */
     uint64_t serial;    /* rises with every new debt, which invalidates earlier receipts */
     uint64_t offer_ns, offer_wait_ns; /* when to send the next offer, and the backoff after it */
@@ -111,14 +113,14 @@ struct holder_walk holder_walk_of(const struct peer_table *peers, const struct o
 /* Returns NULL at the end. */
 const struct store_peer *holder_walk_next(struct holder_walk *walk);
 
-/* Drops the offers that the peer has made, and what was done about them. */
+/* Drops the peer's offers, and the progress made on them. */
 void peer_forget_offers(struct store_peer *peer, struct memory *memory);
 
 static inline bool peer_is_in_a_ring(const struct store_peer *peer) {
     return peer->is_in_ring[HENGE_RING_CURRENT] || peer->is_in_ring[HENGE_RING_NEXT];
 }
 
-/* What its marker says once it has all of its next ranges. Never 0. */
+/* Returns the digest that its marker will have once it has all of its next ranges. Never 0. */
 static inline uint32_t peer_digest(const struct store_peer *peer) {
     return (uint32_t)peer->digest[HENGE_RING_NEXT] | 1;
 }

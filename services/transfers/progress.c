@@ -1,4 +1,4 @@
-/* services/transfers/progress.c - henge_transfers_poll: takes in what has changed, announces this
+/* services/transfers/progress.c - henge_transfers_poll: processes what has changed, announces this
  * store's progress, and decides when the member may become ACTIVE, leave, or delete.
  *
  *     a JOINING member   becomes ACTIVE when all joining members have their ranges
@@ -80,7 +80,7 @@ static void react(struct henge_transfers *transfers) {
     }
 }
 
-/* Changes come before datagrams, so that a receipt never cancels a debt that arose after it. */
+/* Process changes before datagrams, so that a receipt never cancels a debt that arose after it. */
 static enum henge_status take_input(struct henge_transfers *transfers, uint32_t *released_out) {
     struct memory *memory = &transfers->node->runtime->memory;
     struct store_call input = {.operation = STORE_TAKE, .unlisted = &transfers->unlisted};
@@ -110,7 +110,8 @@ static enum henge_status take_input(struct henge_transfers *transfers, uint32_t 
 
 /* --- Output --- */
 
-/* The gossip thread answers henge_node_evict, so it needs to know whom the store waits for. */
+/* The gossip thread answers henge_node_evict, so it needs to know which members the store is
+ * waiting for. */
 static void list_missing(struct henge_transfers *transfers, struct store_call *output) {
     const struct peer_table *peers = &transfers->peers;
     uint32_t count = 0;
@@ -326,7 +327,7 @@ static uint64_t next_time(const struct henge_transfers *transfers, bool is_soon)
     return next_ns;
 }
 
-/* The events only say that the view has changed, or will. */
+/* The events only indicate that the view has changed, or is about to. */
 static enum henge_status read_events(struct henge_transfers *transfers, bool *had_any_out) {
     struct henge_event event;
     enum henge_status status;

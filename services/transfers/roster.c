@@ -1,12 +1,12 @@
-/* services/transfers/roster.c - keeps the table of peers in step with the membership: who is up,
- * who has restarted, who has its data, and who no longer counts as a holder. */
+/* services/transfers/roster.c - keeps the peer table in sync with the membership: which members are
+ * up, have restarted, have their data, or no longer count as holders. */
 #include "base/hash.h"
 #include "services/transfers/transfers_internal.h"
 #include "henge/versions.h"
 #include <stdlib.h>
 #include <string.h>
 
-/* Evicted members that are remembered for the sake of stores that missed the eviction. */
+/* How many evicted members are remembered, for stores that missed the eviction. */
 enum { OUT_MAX = 1024 };
 
 static void holders_changed(struct henge_transfers *transfers) {
@@ -299,7 +299,8 @@ bool roster_scan(struct henge_transfers *transfers, const struct henge_view *vie
     if (henge_members_by_slot(view, henge_view_self(view), &self) != HENGE_OK) {
         return false;
     }
-    /* A drain ends with the loss of this disk, which is too much to stake on the state file. */
+    /* A drain ends with the loss of this disk, so it is too risky to rely on the state file
+     * alone. */
     if (self.ring_state == HENGE_RING_DRAINING && transfers->is_content_restored &&
         !debts_assume_the_worst(transfers)) {
         return false;

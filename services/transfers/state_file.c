@@ -140,7 +140,8 @@ static void save(struct henge_transfers *transfers) {
     const int reason = is_encoded ? errno : ENOMEM;
     memory_release(&transfers->memory, bytes, size, HENGE_MEMORY_CORE);
     if (!is_saved) {
-        /* Without a file the next start assumes the worst, which beats trusting an old one. */
+        /* Without a file, the next start assumes the worst, which is safer than trusting an
+         * outdated one. */
         (void)unlink(data_file_path(&file, path));
         transfers->save_ns = transfers->now_ns + RETRY_NS;
     }
@@ -168,7 +169,7 @@ void state_file_step(struct henge_transfers *transfers) {
 
 /* --- Loading --- */
 
-/* Adds to the set. HENGE_CORRUPT, HENGE_NO_MEMORY. */
+/* Adds the ranges to the set. Fails with HENGE_CORRUPT or HENGE_NO_MEMORY. */
 static enum henge_status get_ranges(struct bytes_reader *reader, struct memory *memory,
                                     struct ranges *ranges) {
     for (uint32_t count = bytes_get_u32(reader); count > 0 && !reader->failed; count--) {
@@ -248,7 +249,8 @@ struct content {
     struct bytes_reader reader;
 };
 
-/* Release the bytes even after a failure. HENGE_NOT_FOUND, HENGE_CORRUPT, HENGE_NO_MEMORY. */
+/* Release the bytes even after a failure. Fails with HENGE_NOT_FOUND, HENGE_CORRUPT or
+ * HENGE_NO_MEMORY. */
 static enum henge_status content_read(struct memory *memory, const struct data_file *file,
                                       struct content *content) {
     char path[DATA_PATH_BYTES];
@@ -349,12 +351,13 @@ bool state_file_load(struct henge_transfers *transfers, bool is_empty) {
     if (is_empty) {
         ranges_clear(&transfers->stored, &transfers->memory);
     }
-    /* The saved debts are void without the data, and worked out again for unknown data. */
+    /* The saved debts are meaningless without the data, and are recomputed if the content is
+     * unknown. */
     for (uint32_t i = 0; (is_empty || transfers->is_content_unknown) && i < transfers->peers.count;
          i++) {
         ranges_clear(&transfers->peers.all[i]->debt, &transfers->memory);
     }
-    /* The first ring then takes away, and so hands off, whatever is stored and not owned. */
+    /* Applying the first ring then hands off everything that is stored but not owned. */
     return status != HENGE_NO_MEMORY &&
            ranges_unite(&transfers->owned, &transfers->memory, &transfers->stored);
 }

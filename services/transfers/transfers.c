@@ -11,7 +11,7 @@
 
 enum { EVENTS_CAPACITY = 16 };
 
-/* A change of a view that can concern a transfer comes with one of these. */
+/* Every view change that can affect a transfer is accompanied by one of these events. */
 static const uint32_t events_mask = 1u << HENGE_RING_CHANGED | 1u << HENGE_MEMBER_JOINED |
                                     1u << HENGE_MEMBER_UPDATED | 1u << HENGE_MEMBER_LEFT |
                                     1u << HENGE_MEMBER_FAILED | 1u << HENGE_MEMBER_EVICTED |
@@ -39,7 +39,7 @@ static bool options_read(const struct henge_transfers_options *given,
            strlen(options->role) < HENGE_LABEL_BYTES;
 }
 
-/* Returns whether the node makes the rings that the options name. */
+/* Returns whether the node builds the rings that the options name. */
 static bool has_rings(const struct henge_transfers *transfers) {
     const struct henge_view *view;
     henge_reader_begin(transfers->reader, &view);
@@ -148,7 +148,7 @@ static bool is_attached(const struct henge_transfers *transfers) {
 }
 
 static void detach(struct henge_transfers *transfers) {
-    /* A member that has handed off everything must still say so when it leaves. */
+    /* A member that has handed off everything must still advertise that when it leaves. */
     const bool is_clear = transfers->is_open && transfers->self->marker.is_clear;
     struct store_call call = {.operation = STORE_DETACH, .marker = is_clear ? "" : NULL};
     if (transfers->is_open) {

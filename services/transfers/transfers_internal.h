@@ -28,7 +28,7 @@
  *     progress.c     henge_transfers_poll: markers, joins, drains and deletes
  *     transfers.c    the other public functions
  *
- * Functions that return bool return false when there is no memory, unless they say otherwise. */
+ * Functions that return bool return false when out of memory, unless they say otherwise. */
 #ifndef SERVICES_TRANSFERS_TRANSFERS_INTERNAL_H
 #define SERVICES_TRANSFERS_TRANSFERS_INTERNAL_H
 

@@ -86,7 +86,8 @@ static void put(struct bytes_writer *writer, const struct comparison *comparison
     }
 }
 
-/* A setting that only one side knows counts as equal. Returns the flags. */
+/* Decodes a comparison and returns its flags. A setting that only one side knows counts as
+ * equal. */
 static uint8_t get(struct bytes_reader *reader, const struct node_state *state,
                    struct difference *other) {
     const uint8_t flags = bytes_get_u8(reader);

@@ -38,7 +38,7 @@ static bool is_join_table(const struct node_state *state, const struct pulls *pu
            is_answer(state, pulls, PULL_FOR_JOIN, incoming);
 }
 
-/* True if this generation began early enough to have seen a death that this node has not. */
+/* True if this generation started early enough to have seen a death that this node has not. */
 static bool is_senior(const struct node_state *state, uint64_t generation) {
     return generation + suspicion_min_ns(state) / NS_PER_MS < member_generation(member_own(state));
 }

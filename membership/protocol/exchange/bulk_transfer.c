@@ -6,7 +6,7 @@
 
 /* The maximum wait for a part. Longer than the stream layer's own timeouts. */
 #define FETCH_TIMEOUT_NS (15 * NS_PER_S)
-/* For parts that are still queued when the end of the stream is reported. */
+/* The extra wait for parts that are still queued when the end of the stream is reported. */
 #define FETCH_GRACE_NS NS_PER_S
 
 /* The size of a message, excluding its part. */

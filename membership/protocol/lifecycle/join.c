@@ -270,7 +270,7 @@ static bool is_busy(struct join *join, struct node_state *state, bool can_stream
            (!token_bucket_take(&join->joiners, state->now_ns) || !can_stream);
 }
 
-/* A node that could not fetch the member list must not pass off its own as complete. */
+/* A node that could not fetch the member list must not present its own list as complete. */
 static bool is_partial(const struct join *join, const struct node_state *state) {
     return !join->had_members && state->table.live_count > 0 && join_is_stalled(join, state);
 }

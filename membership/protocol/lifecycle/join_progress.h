@@ -1,5 +1,5 @@
-/* join_progress.h - whether a joining node still lacks members of a cluster
- * that it has reached.
+/* join_progress.h - tracks whether a joining node still lacks members of a cluster that it has
+ * reached.
  *
  * Knowing a seed is not the same as having joined: the member list may be stuck behind a closed TCP
  * port, or on a path that drops large packets. The list is complete when a whole table has been
@@ -28,10 +28,12 @@ struct join_progress {
     bool is_incomplete;
 };
 
-/* A seed with this many members has admitted the node without sending all of them. */
+/* Call this when a seed with this many members has admitted the node without sending all of
+ * them. */
 void join_progress_admitted(struct join_progress *progress, const struct node_state *state,
                             const struct henge_address *seed, uint32_t members);
-/* A member has sent something other than a reply to the join. Call before applying it. */
+/* Call this when a member has sent something other than a reply to the join, before applying the
+ * message. */
 void join_progress_contacted(struct join_progress *progress, const struct node_state *state,
                              const struct henge_address *member);
 /* The cluster size according to a recent reply, or 0 if there is none. */

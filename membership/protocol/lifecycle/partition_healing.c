@@ -56,7 +56,7 @@ void partition_healing_remember(struct partition_healing *healing, struct node_s
     }
     healing->startup_left = STARTUP_ROUNDS * healing->former_count;
     if (healing->startup_left > 0) {
-        /* By then a seed's table has shown which of them are alive. */
+        /* By then, a seed's table will have shown which of them are alive. */
         healing->startup_ns = state->now_ns + state->settings.probe_period_ns;
     }
 }

@@ -1,10 +1,10 @@
 /* partition_healing.h - contacts seeds, dead members and former members, so
  * that the sides of a partition find each other again.
  *
- * A contact is a SYNC, which every node answers. A dead member is first sent its DEAD, so that it
- * can refute it. The cluster as a whole makes about one attempt per second, indefinitely: each of N
- * nodes waits for an exponentially distributed time with a mean of N seconds. The candidates are
- * seeds, DEAD members, tombstones with an address, and former peers.
+ * A contact is a SYNC, which every node answers. A dead member is first sent its own DEAD update,
+ * so that it can refute it. The cluster as a whole makes about one attempt per second,
+ * indefinitely: each of N nodes waits for an exponentially distributed time with a mean of N
+ * seconds. The candidates are seeds, DEAD members, tombstones with an address, and former peers.
  *
  * A restarted node may be the only one that still knows a member's address. At startup it therefore
  * contacts all former peers that are not alive in its table, in two rounds and at two per probe
@@ -19,7 +19,7 @@ struct node_state;
 
 struct healing_contact {
     struct henge_address address;
-    /* The member's DEAD, for it to refute. The generation is 0 if there is none. */
+    /* The DEAD update that the member is to refute. Its generation is 0 if there is none. */
     struct update death;
 };
 
@@ -47,8 +47,8 @@ void partition_healing_remember(struct partition_healing *healing, struct node_s
 uint32_t partition_healing_known_addresses(const struct partition_healing *healing,
                                            const struct node_state *state,
                                            struct henge_address *addresses_out, uint32_t max);
-/* Returns the next member to contact, or false if none is due. The caller sends it the DEAD, if
- * there is one, and then a SYNC. */
+/* Returns the next member to contact, or false if none is due. The caller sends it the DEAD update,
+ * if there is one, and then a SYNC. */
 bool partition_healing_next(struct partition_healing *healing, struct node_state *state,
                             const struct seeds *seeds, struct healing_contact *out);
 uint64_t partition_healing_deadline(const struct partition_healing *healing);

@@ -6,7 +6,7 @@
 #include "membership/state/suspicion.h"
 #include <string.h>
 
-enum side { SIDE_MINORITY, SIDE_UNCLEAR /* or one of two halves */, SIDE_MAJORITY };
+enum side { SIDE_MINORITY, SIDE_UNCLEAR /* or the split is exactly even */, SIDE_MAJORITY };
 
 static uint32_t smaller(uint32_t left, uint32_t right) {
     return left < right ? left : right;
@@ -241,7 +241,7 @@ static bool mark_advance(struct absence_mark *mark, const struct node_state *sta
 static struct absence_result take(struct absence *absence, const struct node_state *state,
                                   const struct report *report, bool may_be_removed) {
     struct absence_result result = {0};
-    /* The majority has missed nothing, whatever the other side says. */
+    /* A node in the majority has missed nothing, regardless of what the other side reports. */
     if (report->side == SIDE_MAJORITY || !node_state_is_active(state)) {
         return result;
     }

@@ -61,20 +61,21 @@ struct absence_result {
     bool is_new_death;    /* with was_removed: no earlier removal was for this version */
 };
 
-/* A live member was declared DEAD. `members_before` includes this node. */
+/* Call this when a live member is declared DEAD. `members_before` includes this node. */
 void absence_lost(struct absence *absence, const struct node_state *state, uint32_t members_before);
-/* A DEAD member is back on this node's side: it has just restarted. */
+/* Call this when a DEAD member on this node's side has just restarted. */
 void absence_recovered(struct absence *absence, const struct node_state *state);
-/* A member that was considered dead for `dead_ns` turns out to have been running. */
+/* Call this when a member that was considered dead for `dead_ns` proves to have been running. */
 void absence_returned(struct absence *absence, const struct node_state *state, uint64_t name_hash,
                       uint64_t dead_ns);
-/* A member has refuted a suspicion that lasted `suspect_ns`. */
+/* Call this when a member has refuted a suspicion that lasted `suspect_ns`. */
 void absence_refuted(struct absence *absence, const struct node_state *state, uint64_t name_hash,
                      uint64_t suspect_ns);
-/* A member was not known before. While a partition heals, it counts as part of the other side. */
+/* Call this for a previously unknown member. While a partition heals, it counts as part of the
+ * other side. */
 void absence_discovered(struct absence *absence, const struct node_state *state,
                         uint64_t name_hash);
-/* This process was paused for long enough to be declared dead. */
+/* Call this when this process was paused for long enough to be declared dead. */
 void absence_paused(struct absence *absence, const struct node_state *state, uint64_t pause_ns);
 void absence_new_generation(struct absence *absence);
 
@@ -85,10 +86,10 @@ bool absence_doubts_death(const struct absence *absence, const struct node_state
 /* The number of members that this node stayed in contact with, for its return notices. */
 uint32_t absence_side(const struct absence *absence, const struct node_state *state);
 
-/* `sender` considers this node DEAD in its current generation. */
+/* Call this when `sender` considers this node DEAD in its current generation. */
 struct absence_result absence_declared_dead(struct absence *absence, const struct node_state *state,
                                             const struct update *death, uint64_t sender);
-/* `sender` considered this node dead and has seen it return. */
+/* Call this when `sender` considered this node dead and has seen it return. */
 struct absence_result absence_notified(struct absence *absence, const struct node_state *state,
                                        const struct update *update, uint64_t sender);
 

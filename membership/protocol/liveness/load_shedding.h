@@ -1,5 +1,4 @@
-/* load_shedding.h - a node sheds keys while its application reports it as
- * degraded.
+/* load_shedding.h - makes a node shed keys while its application reports it as degraded.
  *
  *     SLOW or FAILING -> waits 2 D         -> lowers its vnodes, or its weight to 0, if allowed
  *     recovered       -> waits rejoin_hold -> restores them

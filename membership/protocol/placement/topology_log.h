@@ -35,8 +35,9 @@ static inline struct topology_id topology_log_id(const struct topology_log *log)
 /* Adopts a whole record and computes its delta. HENGE_NO_MEMORY, or the observer's result. */
 enum henge_status topology_log_adopt(struct topology_log *log, const struct node_state *state,
                                      const struct topology_id *id, const void *bytes, size_t size);
-/* Adopts the record `id` by applying deltas from any source to the one held. HENGE_NOT_FOUND: they
- * do not lead there. HENGE_NO_MEMORY, or the observer's result. */
+/* Adopts the record `id` by applying deltas from any source to the one held. Returns
+ * HENGE_NOT_FOUND if they do not lead to that record, and otherwise HENGE_NO_MEMORY or the
+ * observer's result. */
 enum henge_status topology_log_apply(struct topology_log *log, const struct node_state *state,
                                      const struct topology_id *id, const uint8_t *deltas,
                                      size_t size);

@@ -178,8 +178,8 @@ static void reject(struct topology_spread *spread, const struct topology_id *id,
     spread->diagnosis.rejected_epoch = id->epoch;
 }
 
-/* Adopts a later record of this cluster from another member. HENGE_NOT_FOUND: the content does not
- * yield that record. */
+/* Adopts a later record of this cluster from another member. Returns HENGE_NOT_FOUND if the content
+ * does not yield that record. */
 static enum henge_status adopt_received(struct topology_spread *spread, struct node_state *state,
                                         const struct peer_report *peer, const uint8_t *content,
                                         size_t size) {

@@ -17,7 +17,7 @@ static void pause_before_retry(const struct store_call *call) {
     }
 }
 
-/* Unlike most failures, these are not worth retrying within a call. */
+/* Unlike most failures, bad credentials are not worth retrying within a call. */
 static bool has_bad_credentials(const struct store_call *call) {
     const enum henge_status status = call->result.status;
     return status == HENGE_REFUSED || status == HENGE_INVALID;
@@ -63,7 +63,8 @@ static void fail_unsent(const struct network_store *store, struct store_call *ca
     }
 }
 
-/* A server cannot tell why a client presents no valid certificate, but the files can. */
+/* A server does not report why it rejected a client certificate, so look for the cause in the local
+ * files. */
 static void blame_tls_files(struct network_store *store, struct store_call *call) {
     char reason[HENGE_REASON_BYTES];
     if (!tls_paths_check(&store->tls, reason)) {
@@ -86,7 +87,8 @@ static void run(void *state, struct store_call *call) {
     if (call->result.status == HENGE_REFUSED) {
         blame_tls_files(store, call);
     }
-    /* What a retry found proves nothing about an earlier write, which may even have caused it. */
+    /* The result of a retry proves nothing about an earlier write, which may even have caused that
+     * result. */
     if (store->writes_in_doubt > 0 && call->result.status != HENGE_OK) {
         const struct henge_store_result last = call->result;
         store_call_fail(call, last.status == HENGE_SYSTEM ? HENGE_SYSTEM : HENGE_TIMEOUT,

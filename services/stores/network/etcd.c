@@ -42,7 +42,8 @@ static bool is_gateway_disconnected(const struct http_response *response) {
     return code_of(response) == GRPC_UNAVAILABLE && !is_from_etcd(response);
 }
 
-/* Fails the call. Returns ATTEMPT_DONE only if etcd is done with the request. */
+/* Fails the call. Returns ATTEMPT_DONE only if etcd is certain to have finished processing the
+ * request. */
 static enum attempt fail(const struct network_store *store, struct store_call *call,
                          const struct http_response *response) {
     if (needs_new_token(response) || mentions(response, "authentication failed")) {

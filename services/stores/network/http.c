@@ -12,7 +12,7 @@ enum {
     ATTEMPT_MS_MIN = 400,
     ATTEMPT_MS_MAX = 60000,
     WRITE_EXTRA_MS = 600,
-    BACK_OFF_S_MAX = 30, /* a longer request would delay failover for too long */
+    BACK_OFF_S_MAX = 30, /* honoring a longer Retry-After would delay failover */
     POLL_MS = 50         /* how soon an abandoned call is noticed */
 };
 

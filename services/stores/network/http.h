@@ -26,7 +26,7 @@ enum henge_status http_client_create(struct network_store *store, char *reason_o
 void http_client_destroy(struct http_client *client);
 
 /* Reads the TLS files, and closes all connections if they have changed, because a server
- * authenticates a connection by the certificate of its handshake. Files that cannot work, as in the
+ * authenticates a connection by the certificate of its handshake. Unusable files, as found in the
  * middle of a rotation, do not replace those in use. Returns false if memory runs out. */
 bool http_client_refresh(struct network_store *store);
 /* Makes the next refresh adopt whatever the files contain. */

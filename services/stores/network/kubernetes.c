@@ -122,7 +122,8 @@ static bool set_entry(json_t *object, const char *field, const char *key, json_t
     return json_object_set_new(json_object_get(object, field), key, value) == 0;
 }
 
-/* Whether a creation failed because the Role does not allow it, or the namespace does not exist. */
+/* Returns whether a creation failed because the Role does not allow it, or the namespace does not
+ * exist. */
 static bool cannot_create(const struct http_response *response) {
     return (response->status == 403 && strstr(response->message, "cannot create") != NULL) ||
            (response->status == 404 &&
@@ -175,7 +176,7 @@ static enum attempt write_record(struct network_store *store, struct store_call 
     return outcome;
 }
 
-/* A token contains no spaces, so what surrounds it was copied along with it. */
+/* A token contains no spaces, so any surrounding whitespace was copied by accident. */
 static bool read_token(const char *path, char token_out[STORE_SECRET_BYTES],
                        char reason_out[HENGE_REASON_BYTES]) {
     if (!credential_read_line("password_file", path, token_out, reason_out)) {

@@ -1,4 +1,4 @@
-/* services/stores/network/network_store.h - what the etcd and Kubernetes stores have in common: the
+/* services/stores/network/network_store.h - the parts shared by the etcd and Kubernetes stores: the
  * URL, the credentials, and retries with failover between endpoints.
  *
  * After it has been opened, a store belongs to its worker thread. The main invariant is that a swap
@@ -42,7 +42,7 @@ struct network_store {
 
     struct http_client *client;
     size_t endpoint;                        /* the one in use; it changes only after a failure */
-    uint64_t retry_ms[STORE_ENDPOINTS_MAX]; /* until when each has asked for no requests */
+    uint64_t retry_ms[STORE_ENDPOINTS_MAX]; /* the end of the backoff that each has requested */
     uint64_t attempt_timeout_ms; /* how long to wait for an endpoint before trying the next */
     unsigned writes_in_doubt; /* sent for the current call, and not known to have been rejected */
     char token[STORE_SECRET_BYTES]; /* sent with each request unless empty */
@@ -50,7 +50,7 @@ struct network_store {
     uint64_t alarm_check_ms;        /* etcd: when to check its alarms again */
 };
 
-/* All that differs between the kinds of store. store_open.c maps URL schemes to these. */
+/* Everything that differs between the kinds of store. store_open.c maps URL schemes to these. */
 struct store_protocol {
     /* Checks the URL, applies defaults and sets `place`. Returns NULL, or what is wrong. */
     const char *(*prepare)(struct network_store *store);
@@ -64,7 +64,7 @@ struct store_protocol {
 
 extern const struct store_protocol etcd_protocol, kubernetes_protocol;
 
-/* backend.c. With is_strict, TLS files that cannot work at present are an error. */
+/* backend.c. With is_strict, TLS files that are currently unusable are an error. */
 enum henge_status network_store_open(const struct store_scheme *scheme, const char *url,
                                      const struct henge_store_credentials *credentials,
                                      bool is_strict, struct henge_topology_store *store_out,

@@ -53,7 +53,8 @@ static char *copy_body(char *to, const char *from, const char *end) {
 }
 
 char *pem_normalize(const char *text) {
-    /* A block gains one byte in 64, and three more, which is less than its boundaries take. */
+    /* A block grows by one byte in 64, plus three, which is less than the size of its boundary
+     * lines. */
     char *pem = malloc(2 * strlen(text) + 1);
     if (pem == NULL) {
         return NULL;

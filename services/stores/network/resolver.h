@@ -11,15 +11,16 @@
 
 enum { RESOLVER_ADDRESSES_BYTES = 512 };
 
-/* All zeros is a name that has not been looked up. */
+/* A zeroed struct represents a name that has not been looked up yet. */
 struct resolver {
     struct name_lookup *lookup; /* in flight, or NULL */
     uint64_t refresh_ms;        /* when the addresses become outdated; 0 forces a lookup */
     char addresses[RESOLVER_ADDRESSES_BYTES]; /* separated by commas; empty if none are known */
 };
 
-/* Makes the addresses of HOST:PORT available, and returns NULL or why there are none. Waits, at
- * most until limit_ms, only if none are known. They stay empty for a host that needs no lookup. */
+/* Resolves HOST:PORT into `addresses`. Returns NULL on success, or else the reason for the failure.
+ * It waits, until limit_ms at most, only if no addresses are known yet. They stay empty for a host
+ * that needs no lookup. */
 const char *resolver_run(struct resolver *resolver, const char *endpoint,
                          const struct store_call *call, uint64_t limit_ms);
 

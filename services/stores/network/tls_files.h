@@ -1,5 +1,5 @@
 /* services/stores/network/tls_files.h - the contents of a store's CA, certificate and key files,
- * and whether they can work.
+ * and whether they are usable.
  *
  * libcurl finds out only during a handshake, so they are checked with the OpenSSL that it has
  * loaded. If it uses another library, only the PEM structure is checked. Any thread. */
@@ -28,7 +28,7 @@ bool tls_files_read(const struct tls_paths *paths, struct tls_files *files_out,
 void tls_files_release(struct tls_files *files);
 bool tls_files_are_equal(const struct tls_files *one, const struct tls_files *other);
 
-/* Returns false, with a reason, if no handshake can succeed with these files at present. */
+/* Returns false, with a reason, if no handshake can currently succeed with these files. */
 bool tls_files_check(const struct tls_files *files, char reason_out[HENGE_REASON_BYTES]);
 
 /* Reads and checks the files. */
