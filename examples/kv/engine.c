@@ -6,7 +6,11 @@
 
 static bool execute(void *self, enum operation_kind kind, struct slice key, struct slice value,
                     operation_done done, void *context) {
-    return cluster_execute(self, kind, key, value, done, context);
+    struct cluster *cluster = self;
+    if (kind != SET) {
+        store_prefetch(&cluster->store, henge_ring_hash(key.bytes, key.size));
+    }
+    return cluster_execute(cluster, kind, key, value, done, context);
 }
 
 static uint64_t count_keys(void *self) {

@@ -19,6 +19,7 @@
 
 /* --- store.c: the local copy, in memory (table.c) or on disk (disk.c) --- */
 enum { STORE_SHIFT = 44, STORE_BUCKETS = 1 << (64 - STORE_SHIFT), STORE_STRIPES = 1 << 16 };
+enum { STORE_PREFETCHES = 4 };
 #define NO_VALUE UINT32_MAX
 
 /* One version of a key, in both its stored and its wire format. The higher version wins, regardless
@@ -103,7 +104,8 @@ struct store {
     uint64_t changed_in[STORE_STRIPES]; /* by hash: the last batch that may have changed the key */
     bool is_dirty;                      /* the open batch has changes */
     uint64_t rollbacks;                 /* how often the undurable batches were discarded */
-    struct table tables[2];             /* on disk, the memtables */
+    uint64_t prefetched[STORE_PREFETCHES], prefetches; /* the latest hashes, and their total */
+    struct table tables[2];                            /* on disk, the memtables */
 };
 
 enum visit { KEEP, STOP };
@@ -111,6 +113,9 @@ typedef enum visit (*store_visitor)(void *context, uint64_t hash, const struct r
 
 /* Returns the key's record, or NULL. Valid until the store is modified or polled. */
 const struct record *store_find(struct store *store, uint64_t hash, struct slice key);
+/* Announces a lookup, so that its cache misses overlap those of others. It first loads the hash's
+ * bucket, and STORE_PREFETCHES calls later the bucket's first entry. */
+void store_prefetch(struct store *store, uint64_t hash);
 /* Copies the record into the store, unless a newer version is already there. Returns false if the
  * store is full. */
 bool store_put(struct store *store, uint64_t hash, const struct record *record);

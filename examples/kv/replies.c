@@ -51,8 +51,7 @@ static void reply_free(struct reply *reply) {
     free(reply);
 }
 
-static void reply_write(struct reply *reply, const struct result *last) {
-    struct buffer *text = &reply->text;
+static void reply_write(const struct reply *reply, const struct result *last, struct buffer *text) {
     /* A multi-key DEL that fails has changed something if any of its other parts has. */
     const bool is_in_doubt = reply->is_in_doubt || (reply->deletes && reply->sum > 0);
     if (reply->outcome == UNAVAILABLE && !is_in_doubt && reply->queue->is_cluster_port) {
@@ -86,11 +85,15 @@ void reply_part(void *context, const struct result *result) {
     if (--reply->parts > 0) {
         return;
     }
-    if (reply->queue == NULL) {
+    struct replies *replies = reply->queue;
+    if (replies == NULL) {
         reply_free(reply);
+    } else if (reply == replies->first) {
+        reply_write(reply, result, &replies->out);
+        replies_flush(replies);
+        replies->completed(replies);
     } else {
-        reply_write(reply, result);
-        reply->queue->completed(reply->queue);
+        reply_write(reply, result, &reply->text); /* nothing can be sent before the first one */
     }
 }
 

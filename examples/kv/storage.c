@@ -100,6 +100,9 @@ static void continue_write(struct storage *storage) {
     bool is_ok = true;
     for (; is_ok && storage->write.next < storage->write.end; storage->write.next++) {
         const struct henge_record *record = storage->write.next;
+        if (storage->write.end - record > 2 * (ptrdiff_t)STORE_PREFETCHES) {
+            store_prefetch(storage->store, record[2 * (size_t)STORE_PREFETCHES].hash);
+        }
         if (store_must_wait(storage->store,
                             sizeof(struct record) + record->key_bytes + record->value_bytes + 7)) {
             return;

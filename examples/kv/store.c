@@ -46,6 +46,15 @@ const struct record *store_find(struct store *store, uint64_t hash, struct slice
                                : table_find(store->tables, hash, key);
 }
 
+void store_prefetch(struct store *store, uint64_t hash) {
+    uint64_t *earlier = &store->prefetched[store->prefetches++ % STORE_PREFETCHES];
+    for (const struct table *table = store->tables; table < store->tables + 2; table++) {
+        __builtin_prefetch(&table->buckets[hash >> STORE_SHIFT]);
+        __builtin_prefetch(table->buckets[*earlier >> STORE_SHIFT]);
+    }
+    *earlier = hash;
+}
+
 bool store_put(struct store *store, uint64_t hash, const struct record *record) {
     if (store->disk != NULL) {
         return record->time != 0 && disk_write(store, hash, record); /* 0 marks a control record */
