@@ -11,6 +11,10 @@
  * Invariant: the log holds every acknowledged change since the seed in kv.lmdb, and only the last
  * step of a checkpoint replaces that seed. Replaying the log over earlier steps is harmless.
  *
+ * Even a small checkpoint rewrites most pages of a large tree, so segments grow with the tree.
+ * Writes that outrun a checkpoint wait briefly for each of its steps, instead of filling the log
+ * and then waiting for all of the rest.
+ *
  * If a sync fails, the active memtable is rebuilt from the log. That discards exactly the writes on
  * which no reply has depended yet. If a checkpoint fails, it is retried, and nothing is
  * discarded. */
@@ -26,9 +30,12 @@
 #include <unistd.h>
 
 enum {
-    SEGMENT_BYTES = 64 * 1024 * 1024, /* from which a checkpoint begins */
-    SEGMENTS_PER_MAP = 8,             /* ... at least, so that a full map is noticed in time */
+    SEGMENT_BYTES = 64 * 1024 * 1024,      /* from which a checkpoint of a small tree begins */
+    SEGMENT_BYTES_MAX = 224 * 1024 * 1024, /* ... and of a large one; the log's area has 256 MiB */
+    UNPACED_BYTES = 144 * 1024 * 1024, /* of a segment, before it has to follow the checkpoint */
+    SEGMENTS_PER_MAP = 8,              /* at least, so that a full map is noticed in time */
     STEPS_PER_SEGMENT = 8,
+    STEP_NS_MAX = 1000000000, /* writes do not wait for a step that takes longer */
     CHECKPOINT_RETRY_NS = 1000000000
 };
 
@@ -46,7 +53,9 @@ struct disk {
     struct worker worker;
     struct checkpoint checkpoint;
     struct store_state base; /* at the start of the log's current segment */
-    size_t segment_bytes;
+    size_t segment_bytes, segment_bytes_max;
+    size_t buckets_written; /* by the completed steps of the checkpoint */
+    uint64_t paced_until_ns;
     uint64_t read_only_until_ns; /* after a failed sync */
     uint64_t retry_ns;           /* of a checkpoint that has failed; otherwise 0 */
     int logged_error;
@@ -130,6 +139,7 @@ static void freeze(struct store *store) {
     disk->checkpoint = (struct checkpoint){.table = disk->frozen,
                                            .state = store->state,
                                            .step_bytes = disk->segment_bytes / STEPS_PER_SEGMENT};
+    disk->paced_until_ns = 0;
     disk->phase = SEALING;
 }
 
@@ -154,6 +164,8 @@ static void advance_checkpoint(struct disk *disk, bool waits) {
         disk->phase = IDLE;
     } else if (was_busy) {
         tree_refresh(disk->tree);
+        disk->buckets_written = disk->checkpoint.bucket;
+        disk->paced_until_ns = now_ns() + STEP_NS_MAX;
         disk->retry_ns = 0;
     }
     if (disk->phase == WRITING && disk->checkpoint.bucket == STORE_BUCKETS) {
@@ -248,7 +260,9 @@ bool disk_finish_sync(struct store *store, bool waits) {
 
 void disk_start_sync(struct store *store) {
     struct disk *disk = store->disk;
-    const bool seals = disk->phase == IDLE && log_bytes(disk->log) >= disk->segment_bytes;
+    const size_t bytes = log_bytes(disk->log);
+    const bool seals = disk->phase == IDLE && bytes >= disk->segment_bytes &&
+                       (bytes >= store->state.bytes / 2 || bytes >= disk->segment_bytes_max);
     if (seals) {
         freeze(store);
     }
@@ -270,7 +284,7 @@ static bool is_writable(struct disk *disk) {
     return disk->read_only_until_ns == 0;
 }
 
-bool disk_must_wait(struct store *store, size_t bytes) {
+static bool is_log_full(struct store *store, size_t bytes) {
     struct disk *disk = store->disk;
     if (log_has_space(disk->log, bytes) || !is_writable(disk) || disk->retry_ns != 0) {
         return false;
@@ -281,11 +295,20 @@ bool disk_must_wait(struct store *store, size_t bytes) {
     return !log_has_space(disk->log, bytes);
 }
 
+bool disk_must_wait(struct store *store, size_t bytes) {
+    const struct disk *disk = store->disk;
+    const uint64_t earned_bytes =
+        (uint64_t)(SEGMENT_BYTES_MAX - UNPACED_BYTES) * disk->buckets_written / STORE_BUCKETS;
+    return (disk->phase == WRITING && log_bytes(disk->log) > UNPACED_BYTES + earned_bytes &&
+            now_ns() < disk->paced_until_ns) ||
+           is_log_full(store, bytes);
+}
+
 bool disk_write(struct store *store, uint64_t hash, const struct record *record) {
     struct disk *disk = store->disk;
     const size_t size = record_size(record);
     const uint64_t rollbacks = store->rollbacks;
-    while (disk_must_wait(store, size)) {
+    while (is_log_full(store, size)) {
         disk_finish_sync(store, true);
         await_checkpoint(disk);
     }
@@ -390,6 +413,7 @@ int disk_open(struct store *store, const char *directory, size_t map_bytes) {
     }
     const size_t share = map_bytes / SEGMENTS_PER_MAP;
     disk->segment_bytes = share < SEGMENT_BYTES ? share : SEGMENT_BYTES;
+    disk->segment_bytes_max = share < SEGMENT_BYTES_MAX ? share : SEGMENT_BYTES_MAX;
     disk->active = &store->tables[0];
     disk->spare = &store->tables[1];
     disk->tree = tree_open(directory, map_bytes, &store->state);
