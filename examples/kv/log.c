@@ -13,6 +13,9 @@
  * begins. It is therefore exact after a crash of the process, and may lag within its segment after
  * one of the machine. It is never ahead.
  *
+ * A sync is fastest if it bypasses the page cache and allocates no blocks. So small batches are
+ * written with O_DIRECT where possible, into space that has been filled with zeros in advance.
+ *
  * The checksum of a batch with control records is inverted, so that the versions of kv that predate
  * them reject the log instead of misreading it. */
 #include "examples/kv/disk.h"
@@ -21,6 +24,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -31,6 +35,8 @@ enum {
     SECOND_AREA = FIRST_AREA + AREA_BYTES,
     BASIC_LOG_BYTES = 64 * 1024 * 1024 /* as far as the first versions of kv read */
 };
+
+enum { BLOCK_BYTES = 4096, DIRECT_BYTES = 1024 * 1024 }; /* the alignment and limit of O_DIRECT */
 
 struct header {
     uint64_t checksum; /* of the other fields */
@@ -60,6 +66,11 @@ struct log {
     /* The worker reads these, and `synced`, during a sync. */
     struct buffer syncing;
     struct position next; /* once the sync has succeeded; equal to `synced` without one */
+    /* Only the worker uses these. */
+    int direct_fd;      /* -1: the file system has no direct I/O */
+    char *blocks;       /* DIRECT_BYTES, aligned */
+    size_t blocks_end;  /* `blocks` begins with the partial block that ends at this offset; or 0 */
+    size_t prepared[2]; /* how far each area is known to have been written */
 };
 
 static uint64_t checksum_of(const struct batch *batch) {
@@ -105,6 +116,9 @@ struct log *log_open(const char *path, int wake_fd) {
         free(log);
         return NULL;
     }
+    log->blocks = aligned_alloc(BLOCK_BYTES, DIRECT_BYTES);
+    log->direct_fd =
+        log->blocks != NULL ? open(path, O_WRONLY | O_DIRECT | O_DSYNC | O_CLOEXEC) : -1;
     return log;
 }
 
@@ -134,11 +148,59 @@ void log_add(struct log *log, const struct record *record) {
     log->open_has_controls |= record->time == 0;
 }
 
+static size_t smaller(size_t a, size_t b) {
+    return a < b ? a : b;
+}
+
+static size_t round_up(size_t offset) {
+    return (offset + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES;
+}
+
+/* Allocates the blocks that follow a batch, if they will hold many more of its size. A failure
+ * only makes those batches slower. */
+static void prepare_space(struct log *log, size_t batch_bytes) {
+    static _Alignas(BLOCK_BYTES) char zeros[DIRECT_BYTES];
+    const struct position *at = &log->synced;
+    size_t *prepared = &log->prepared[at->start == SECOND_AREA];
+    const size_t end = round_up(at->end + batch_bytes);
+    const size_t size =
+        smaller(smaller(end - at->start, sizeof(zeros)), at->start + AREA_BYTES - end);
+    if (end > *prepared && size >= 8 * batch_bytes) {
+        (void)write_at(log->direct_fd, zeros, size, end);
+        *prepared = end + size;
+    }
+}
+
+/* Rewrites the last block of the previous batch, as the page cache would. EINVAL: not possible. */
+static int write_directly(struct log *log, const char *batch, size_t size) {
+    const size_t offset = log->synced.end, kept = offset % BLOCK_BYTES;
+    const size_t used = kept + size, padded = round_up(used);
+    const bool has_kept = kept == 0 || log->blocks_end == offset;
+    log->blocks_end = 0;
+    if (log->direct_fd < 0 || padded > DIRECT_BYTES ||
+        (!has_kept && pread(log->fd, log->blocks, kept, (off_t)(offset - kept)) != (ssize_t)kept)) {
+        return EINVAL;
+    }
+    memcpy(log->blocks + kept, batch, size);
+    memset(log->blocks + used, 0, padded - used);
+    const int error = write_at(log->direct_fd, log->blocks, padded, offset - kept);
+    if (error == 0) {
+        memmove(log->blocks, log->blocks + used - used % BLOCK_BYTES, used % BLOCK_BYTES);
+        log->blocks_end = offset + size;
+        prepare_space(log, size);
+    }
+    return error;
+}
+
 static int write_batch(void *context) {
-    const struct log *log = context;
+    struct log *log = context;
+    const char *batch = buffer_bytes(&log->syncing);
+    const size_t size = buffer_size(&log->syncing);
     const bool seals = log->next.start != log->synced.start;
-    const int error =
-        write_at(log->fd, buffer_bytes(&log->syncing), buffer_size(&log->syncing), log->synced.end);
+    int error = write_directly(log, batch, size);
+    if (error == EINVAL) {
+        error = write_at(log->fd, batch, size, log->synced.end);
+    }
     return error != 0 ? error : write_header(seals ? log->fd : log->unsynced_fd, &log->next);
 }
 
@@ -164,7 +226,10 @@ int log_finish(struct log *log, bool waits) {
     if (error != EINPROGRESS) {
         log->synced = log->next = error == 0 ? log->next : log->synced;
         log->limit = log->synced.end;
-        buffer_take(&log->syncing, buffer_size(&log->syncing));
+        log->syncing.end = 0; /* unlike buffer_take, this keeps the memory for the next batch */
+        if (log->syncing.room > DIRECT_BYTES) {
+            buffer_free(&log->syncing);
+        }
     }
     return error;
 }
