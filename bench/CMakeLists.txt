@@ -91,6 +91,13 @@ foreach(name lookup balance ring_change sessions swap queue seal wire net messag
         add_dependencies(integration_tests bench_${name})
     endif()
 endforeach()
+set(counted malloc calloc realloc posix_memalign pthread_mutex_lock pthread_mutex_trylock)
+list(TRANSFORM counted PREPEND LINKER:--wrap=)
+henge_bench(replica/replica LINK henge_static henge_stores_static Threads::Threads)
+target_sources(bench_replica PRIVATE replica/calls.c)
+target_link_options(bench_replica PRIVATE ${counted})
+add_executable(bench_store_load store/grpc.c store/load.c store/resp.c) # for bench/store/run
+target_include_directories(bench_store_load PRIVATE ${PROJECT_SOURCE_DIR})
 henge_bench(daemon/daemons LINK daemons)
 henge_bench(daemon/metrics LINK crowd henge_static Threads::Threads)
 henge_bench(daemon/daemon LINK control_client tools_common crowd henge_static Threads::Threads)
