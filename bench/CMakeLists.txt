@@ -96,6 +96,14 @@ list(TRANSFORM counted PREPEND LINKER:--wrap=)
 henge_bench(replica/replica LINK henge_static henge_stores_static Threads::Threads)
 target_sources(bench_replica PRIVATE replica/calls.c)
 target_link_options(bench_replica PRIVATE ${counted})
+if(HENGE_SANITIZE STREQUAL "thread") # for bench/replica/sharing
+    add_executable(bench_sharing EXCLUDE_FROM_ALL replica/calls.c replica/lines.c replica/replica.c)
+    set_source_files_properties(replica/lines.c PROPERTIES
+        COMPILE_OPTIONS "-fno-sanitize=thread;-Wno-unused-parameter")
+    target_link_libraries(bench_sharing PRIVATE bench_report henge_stores_static)
+    target_link_options(bench_sharing PRIVATE ${counted} -fno-sanitize=thread -no-pie
+        LINKER:--wrap=memcpy,--wrap=memmove,--wrap=memset)
+endif()
 add_executable(bench_store_load store/grpc.c store/load.c store/resp.c) # for bench/store/run
 target_include_directories(bench_store_load PRIVATE ${PROJECT_SOURCE_DIR})
 henge_bench(daemon/daemons LINK daemons)

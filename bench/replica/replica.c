@@ -16,7 +16,6 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { MEMBERS = 3, SHARDS_MAX = 2 };
 enum { KEYS = 1 << 14, KEY_BYTES = 16, VALUE_BYTES = 256, ROUNDS_MAX = 99, START_MS = 60000 };
 enum { WARM_UP_MS = 300, WAIT_MS = 10, CACHE_LINE_BYTES = 128 };
 
@@ -38,7 +37,7 @@ struct worker {
     _Alignas(CACHE_LINE_BYTES) struct henge_shard *shard;
     struct henge_node *node;
     pthread_t thread;
-    size_t index;
+    size_t member, index;
     size_t in_flight, keys_count, next_key;
     uint64_t writes;
     struct counts measured;
@@ -172,9 +171,11 @@ static void *run_worker(void *context) {
         step(worker);
     }
     const struct counts before = {worker->writes, probes_allocations, probes_locks};
+    lines_begin(worker->member, worker->index);
     while (atomic_load(&phase) == MEASURING) {
         step(worker);
     }
+    lines_end();
     worker->measured =
         (struct counts){worker->writes - before.writes, probes_allocations - before.allocations,
                         probes_locks - before.locks};
@@ -221,6 +222,7 @@ static struct henge_replica *start_member(size_t member, const char *directory) 
         struct worker *worker = memset(&workers[member][i], 0, sizeof(*worker));
         worker->shard = henge_replica_shard(replica, (uint32_t)i);
         worker->node = node;
+        worker->member = member;
         worker->index = i;
         check(pthread_create(&worker->thread, NULL, run_worker, worker) == 0, "no thread");
     }
@@ -269,6 +271,9 @@ static void run_round(size_t ms, double samples[METRICS][ROUNDS_MAX], size_t rou
     }
     (void)nftw(directory, remove_file, 8, FTW_DEPTH | FTW_PHYS); /* NOLINT(concurrency-mt-unsafe) */
     check(total.writes > 0, "no write has completed; raise --ms");
+    if (shards > 1) {
+        lines_report(total.writes);
+    }
     const double writes = (double)total.writes;
     samples[CPU][round] = (double)cpu_ns / MEMBERS / writes;
     samples[RATE][round] = writes / (double)ms;
