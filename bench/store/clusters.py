@@ -129,9 +129,9 @@ def start_henge(cluster: Cluster, program: pathlib.Path, *flags: str) -> None:
                  if line.startswith("pid ")]
         return lines if len(lines) == 3 else []
 
-    script = cluster.start([ROOT / "examples/kv/run", "--managed", *flags, 0, 0, 0],
+    script = cluster.start([ROOT / "examples/kv/run", "--partitions", *flags, 0, 0, 0],
                            KV_PROGRAM=str(program.resolve()), KV_DIRECTORY=str(cluster.directory))
-    for _, pid, _, port in cluster.wait_until(announced):
+    for _, pid, _, _, _, port in cluster.wait_until(announced):
         cluster.pids.append(int(pid))
         cluster.ports.append(int(port))
     # The script removes its temporary files once its processes have exited.

@@ -68,6 +68,10 @@ static const struct record *find_in_memtables(struct disk *disk, uint64_t hash, 
     return record != NULL || disk->frozen == NULL ? record : table_find(disk->frozen, hash, key);
 }
 
+struct table *disk_memtable(const struct disk *disk) {
+    return disk->active;
+}
+
 const struct record *disk_find(struct disk *disk, uint64_t hash, struct slice key) {
     const struct record *record = find_in_memtables(disk, hash, key);
     if (record == NULL) {
@@ -203,9 +207,7 @@ static void apply(struct store *store, uint64_t hash, const struct record *old,
 
 static void apply_again(void *context, const struct record *record) {
     struct store *store = context;
-    const uint64_t hash = store->slot_hash != NULL
-                              ? store->slot_hash(record->bytes, record->key_size)
-                              : record_hash(record);
+    const uint64_t hash = store_hash(store, record_key(record));
     const struct record *old = disk_find(store->disk, hash, record_key(record));
     if (record->time == 0 || old == NULL || record_is_newer(record, old)) {
         apply(store, hash, old, record);

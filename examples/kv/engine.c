@@ -8,7 +8,7 @@ static bool execute(void *self, enum operation_kind kind, struct slice key, stru
                     operation_done done, void *context) {
     struct cluster *cluster = self;
     if (kind != SET) {
-        store_prefetch(&cluster->store, henge_ring_hash(key.bytes, key.size));
+        store_prefetch(&cluster->store, store_hash(&cluster->store, key));
     }
     return cluster_execute(cluster, kind, key, value, done, context);
 }

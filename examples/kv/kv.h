@@ -19,7 +19,7 @@
 
 /* --- store.c: the local copy, in memory (table.c) or on disk (disk.c) --- */
 enum { STORE_SHIFT = 44, STORE_BUCKETS = 1 << (64 - STORE_SHIFT), STORE_STRIPES = 1 << 16 };
-enum { STORE_PREFETCHES = 4 };
+enum { STORE_PREFETCHES = 8 };
 #define NO_VALUE UINT32_MAX
 
 /* One version of a key, in both its stored and its wire format. The higher version wins, regardless
@@ -113,6 +113,7 @@ typedef enum visit (*store_visitor)(void *context, uint64_t hash, const struct r
 
 /* Returns the key's record, or NULL. Valid until the store is modified or polled. */
 const struct record *store_find(struct store *store, uint64_t hash, struct slice key);
+uint64_t store_hash(const struct store *store, struct slice key);
 /* Announces a lookup, so that its cache misses overlap those of others. It first loads the hash's
  * bucket, and STORE_PREFETCHES calls later the bucket's first entry. */
 void store_prefetch(struct store *store, uint64_t hash);
@@ -157,6 +158,7 @@ bool table_scan(struct table *table, struct table *older, uint64_t first, uint64
 /* Returns a descriptor that is written to when store_poll has work. Exits on failure. */
 int disk_open(struct store *store, const char *directory, size_t map_bytes);
 void disk_close(struct store *store); /* leaves files that every version of kv can open */
+struct table *disk_memtable(const struct disk *disk); /* the one that takes the writes */
 const struct record *disk_find(struct disk *disk, uint64_t hash, struct slice key);
 bool disk_scan(struct disk *disk, uint64_t first, uint64_t last, store_visitor visit,
                void *context);

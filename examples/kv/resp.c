@@ -12,14 +12,16 @@ enum { LENGTH_LINE_MAX = 24 };
 
 /* Parses the line "<type><number>\r\n". This and the following parsers return like resp_read. */
 static ssize_t read_length(const char *bytes, size_t size, size_t max, size_t *length_out) {
-    const char *end = memchr(bytes, '\n', size < LENGTH_LINE_MAX ? size : LENGTH_LINE_MAX);
-    char *rest;
-    if (end == NULL) {
-        return size < LENGTH_LINE_MAX ? 0 : -1;
+    const size_t limit = size < LENGTH_LINE_MAX ? size : LENGTH_LINE_MAX;
+    size_t at = 1, length = 0;
+    for (; at < limit && bytes[at] >= '0' && bytes[at] <= '9' && length <= max; at++) {
+        length = 10 * length + (size_t)(bytes[at] - '0');
     }
-    *length_out = strtoul(bytes + 1, &rest, 10);
-    const bool is_number = bytes[1] >= '0' && bytes[1] <= '9' && *rest == '\r' && rest + 1 == end;
-    return is_number && *length_out <= max ? end + 1 - bytes : -1;
+    if (at > 1 && at + 2 <= limit && bytes[at] == '\r' && bytes[at + 1] == '\n' && length <= max) {
+        *length_out = length;
+        return (ssize_t)at + 2;
+    }
+    return size < LENGTH_LINE_MAX && memchr(bytes, '\n', size) == NULL ? 0 : -1;
 }
 
 static ssize_t read_array(const char *bytes, size_t size, struct command *command) {

@@ -5,7 +5,7 @@
 
 #define MEMORY_BYTES_MAX ((size_t)1 << 30) /* of all records, without a data directory */
 
-enum { DELETION_PAGE_BYTES = 1024 * 1024 };
+enum { DELETION_PAGE_BYTES = 1024 * 1024, LINE_BYTES = 64, PREFETCH_BYTES = 6 * LINE_BYTES };
 
 size_t record_size(const struct record *record) {
     const size_t value = record->value_size == NO_VALUE ? 0 : record->value_size;
@@ -46,12 +46,18 @@ const struct record *store_find(struct store *store, uint64_t hash, struct slice
                                : table_find(store->tables, hash, key);
 }
 
+uint64_t store_hash(const struct store *store, struct slice key) {
+    return (store->slot_hash != NULL ? store->slot_hash : henge_ring_hash)(key.bytes, key.size);
+}
+
 void store_prefetch(struct store *store, uint64_t hash) {
+    struct table *table = store->disk != NULL ? disk_memtable(store->disk) : store->tables;
     uint64_t *earlier = &store->prefetched[store->prefetches++ % STORE_PREFETCHES];
-    for (const struct table *table = store->tables; table < store->tables + 2; table++) {
-        __builtin_prefetch(&table->buckets[hash >> STORE_SHIFT]);
-        __builtin_prefetch(table->buckets[*earlier >> STORE_SHIFT]);
+    const char *entry = (const char *)table->buckets[*earlier >> STORE_SHIFT];
+    for (size_t offset = 0; entry != NULL && offset < PREFETCH_BYTES; offset += LINE_BYTES) {
+        __builtin_prefetch(entry + offset);
     }
+    __builtin_prefetch(&table->buckets[hash >> STORE_SHIFT]);
     *earlier = hash;
 }
 

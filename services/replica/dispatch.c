@@ -84,6 +84,8 @@ bool dispatch_scheduled(struct henge_shard *shard) {
         struct queue *queue = LIST_ITEM(scheduled.next, struct queue, pending);
         list_remove(&queue->pending);
         begin(shard, queue);
+        /* If the engine has answered already, continue while the queue is in the CPU's cache. */
+        (void)storage_complete(shard);
     }
     return has_any;
 }
