@@ -3,11 +3,18 @@
 #include "base/log.h"
 #include "services/messenger/messenger_internal.h"
 #include "core/runtime/registry.h"
+#include <string.h>
 
 enum { OPTIONS_FIRST_BYTES = CALLER_STRUCT_FIRST_BYTES(struct henge_messenger_options, is_client) };
 
 /* A closed connection stops counting immediately, but keeps its stream for one more poll. */
 enum { CLOSING_STREAMS = 64 };
+
+/* One thread often creates the messengers of others, so each gets whole cache lines. */
+enum {
+    LINE_BYTES = 64,
+    MESSENGER_BYTES = (sizeof(struct henge_messenger) + LINE_BYTES - 1) / LINE_BYTES * LINE_BYTES
+};
 
 static struct messenger_settings settings_of(const struct henge_messenger_options *options) {
     struct messenger_settings settings = {.connections_max = options->connections_max,
@@ -167,7 +174,7 @@ static void messenger_free(struct henge_messenger *messenger) {
     map_deinit(&messenger->inbox_of_member);
     memory_release(memory, messenger->connections, count * sizeof(struct connection *),
                    HENGE_MEMORY_NET);
-    memory_release(memory, messenger, sizeof(*messenger), HENGE_MEMORY_NET);
+    memory_release(memory, messenger, MESSENGER_BYTES, HENGE_MEMORY_NET);
 }
 
 static enum henge_status messenger_create(struct henge_node *node,
@@ -182,10 +189,11 @@ static enum henge_status messenger_create(struct henge_node *node,
         return HENGE_UNSUPPORTED; /* its connections cannot be passed between threads */
     }
     struct henge_messenger *messenger =
-        memory_alloc_zeroed(memory, sizeof(*messenger), HENGE_MEMORY_NET);
+        memory_alloc_aligned(memory, MESSENGER_BYTES, LINE_BYTES, HENGE_MEMORY_NET);
     if (messenger == NULL) {
         return HENGE_NO_MEMORY;
     }
+    memset(messenger, 0, sizeof(*messenger));
     messenger->node = node;
     messenger->memory = memory;
     messenger->settings = settings;
