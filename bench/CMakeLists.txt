@@ -101,7 +101,7 @@ if(HENGE_SANITIZE STREQUAL "thread") # for bench/replica/sharing
     set_source_files_properties(replica/lines.c PROPERTIES
         COMPILE_OPTIONS "-fno-sanitize=thread;-Wno-unused-parameter")
     target_link_libraries(bench_sharing PRIVATE bench_report henge_stores_static)
-    target_link_options(bench_sharing PRIVATE ${counted} -fno-sanitize=thread -no-pie
+    target_link_options(bench_sharing PRIVATE ${counted} -fno-sanitize=thread
         LINKER:--wrap=memcpy,--wrap=memmove,--wrap=memset)
 endif()
 add_executable(bench_store_load store/grpc.c store/load.c store/resp.c) # for bench/store/run

@@ -7,6 +7,7 @@
  * of other libraries. */
 #include "bench/replica/probes.h"
 
+#include <dlfcn.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -59,6 +60,13 @@ void lines_end(void) {
     own_table = NULL;
 }
 
+/* As addr2line expects it. */
+static size_t offset_of(const void *code) {
+    Dl_info info = {0};
+    (void)dladdr(code, &info);
+    return (uintptr_t)code - (uintptr_t)info.dli_fbase;
+}
+
 void lines_report(uint64_t operations) {
     for (size_t member = 0; member < MEMBERS; member++) {
         size_t written = 0, shared = 0;
@@ -71,9 +79,9 @@ void lines_report(uint64_t operations) {
                 has_control = other->number != 0;
             } else if (one->number != 0 && other->number != 0) {
                 shared++;
-                printf("line %#zx: %.0f writes, last at %p, and %.0f, last at %p\n",
-                       (size_t)one->number * LINE_BYTES, (double)one->writes, one->writer,
-                       (double)other->writes, other->writer);
+                printf("line %#zx: %.0f writes, last at %#zx, and %.0f, last at %#zx\n",
+                       (size_t)one->number * LINE_BYTES, (double)one->writes,
+                       offset_of(one->writer), (double)other->writes, offset_of(other->writer));
             }
         }
         printf("member %zu: during %.0f operations, shard 0 wrote %zu cache lines, and shard 1 "
@@ -142,6 +150,15 @@ ATOMIC_HOOKS(64)
 COPY_HOOK(memcpy, const void *)
 COPY_HOOK(memmove, const void *)
 COPY_HOOK(memset, int)
+
+#define IGNORED_HOOK(name)                                                                         \
+    HOOK(void, name, const char *file, int line) {                                                 \
+    }
+
+IGNORED_HOOK(AnnotateIgnoreReadsBegin)
+IGNORED_HOOK(AnnotateIgnoreReadsEnd)
+IGNORED_HOOK(AnnotateIgnoreWritesBegin)
+IGNORED_HOOK(AnnotateIgnoreWritesEnd)
 
 HOOK(void, __tsan_init, void) {
 }
