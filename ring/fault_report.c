@@ -18,13 +18,18 @@ bool fault_report_names(const struct fault_report *report, uint32_t peer_id) {
 
 void fault_report_write(const struct fault_report *report, char text_out[FAULT_REPORT_BYTES]) {
     text_out[0] = '\0';
-    if (report->flags == 0 && report->peers_count == 0) {
+    if (report->flags == 0 && report->peers_count == 0 && report->silent_peer == 0) {
         return;
     }
     size_t used = (size_t)snprintf(text_out, FAULT_REPORT_BYTES, "%" PRIx32, report->flags);
     for (uint32_t i = 0; i < report->peers_count; i++) {
         used += (size_t)snprintf(text_out + used, FAULT_REPORT_BYTES - used, " %" PRIx32,
                                  report->peers[i]);
+    }
+    /* It is omitted rather than truncated if the peers have used up the space. */
+    if (report->silent_peer != 0 && used + sizeof(" s") + DIGITS_MAX <= FAULT_REPORT_BYTES) {
+        (void)snprintf(text_out + used, FAULT_REPORT_BYTES - used, " s%" PRIx32,
+                       report->silent_peer);
     }
 }
 
@@ -48,6 +53,9 @@ struct fault_report fault_report_read(const char *text) {
             if (!fault_report_names(&report, peer_id)) {
                 report.peers[report.peers_count++] = peer_id;
             }
+        }
+        if (*text++ == 's') {
+            (void)number_read(&text, &report.silent_peer);
         }
     }
     return report;

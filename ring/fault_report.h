@@ -1,6 +1,6 @@
 /* ring/fault_report.h - what a member of a managed topology has observed on its data path.
  *
- *     henge.faults = FLAGS [PEER]...
+ *     henge.faults = FLAGS [PEER]... [sSILENT]
  *
  * The fields are hexadecimal numbers. The metadata pair exists only while there is a fault, so a
  * healthy cluster gossips nothing. Any thread. */
@@ -34,6 +34,9 @@ struct fault_report {
     uint32_t flags;
     uint32_t peers_count;
     uint32_t peers[FAULT_PEERS_MAX]; /* members that do not answer it, by fault_peer_id */
+    /* A member whose traffic has stopped and that has failed a probe, by fault_peer_id; 0: none.
+     * Older releases stop reading at this field. */
+    uint32_t silent_peer;
 };
 
 /* `name_hash` is the hash64 of the member's name. */

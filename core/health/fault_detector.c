@@ -2,6 +2,7 @@
 #include "core/health/fault_detector.h"
 #include "core/node/own_record.h"
 #include "base/hash.h"
+#include "base/log.h"
 #include <string.h>
 
 #define SAMPLE_NS (250 * NS_PER_MS) /* while something may be wrong */
@@ -16,6 +17,9 @@ enum { PUNCTUAL_POLLS_MIN = 3 };
 /* Links that failed together recover one by one, as TCP retries each of them. */
 #define MANY_LINKS_HOLD_NS (15 * NS_PER_S)
 enum { REPORTERS_MAX = 3 }; /* further reports about the same member would add nothing */
+/* A silent member is reported for at most this many probe periods. By then it is suspected. */
+enum { SILENT_PERIODS_MAX = 5 };
+#define SILENT_STEP_NS (25 * NS_PER_MS) /* in which a report reaches most members */
 
 /* --- The node itself --- */
 
@@ -93,27 +97,33 @@ static uint32_t storage_faults(const struct henge_node *node) {
 /* --- Links --- */
 
 /* All members may lose the same peer at the same moment. Each waits for a time whose distribution
- * doubles the number of reporters per sample, so that the first few reports suppress the rest
+ * doubles the number of reporters per step, so that the first few reports suppress the rest
  * (Nonnenmacher and Biersack, "Scalable Feedback for Large Groups"). */
-static uint64_t report_delay_ns(const struct henge_node *node, const struct record *peer) {
+static uint64_t suppression_ns(const struct henge_node *node, const struct record *peer,
+                               uint64_t step_ns) {
     const struct membership *membership = node->gossip->membership;
     const uint64_t hash =
         hash64_pair(membership_member(membership, 0)->record->name_hash, peer->name_hash);
     uint64_t delay_ns = 0;
     for (uint64_t rank = hash % membership_slots(membership) / 8; rank > 0; rank /= 2) {
-        delay_ns += SAMPLE_NS;
+        delay_ns += step_ns;
     }
-    return node->evidence.stall_ns * 2 / 3 + delay_ns;
+    return delay_ns;
 }
 
-static bool has_enough_reporters(const struct henge_node *node, const struct record *peer) {
+static uint64_t report_delay_ns(const struct henge_node *node, const struct record *peer) {
+    return node->evidence.stall_ns * 2 / 3 + suppression_ns(node, peer, SAMPLE_NS);
+}
+
+static bool has_enough_reporters(const struct henge_node *node, const struct record *peer,
+                                 bool (*names)(const struct fault_report *, uint32_t peer_id)) {
     const struct membership *membership = node->gossip->membership;
     uint32_t count = 0;
     for (uint32_t slot = 1; slot < membership_slots(membership) && count < REPORTERS_MAX; slot++) {
         const struct member *member = membership_member(membership, slot);
         if (member->record != NULL && member->status < HENGE_DEAD) {
             const struct fault_report report = fault_report_of(member->record);
-            count += fault_report_names(&report, fault_peer_id(peer->name_hash));
+            count += names(&report, fault_peer_id(peer->name_hash));
         }
     }
     return count == REPORTERS_MAX;
@@ -160,9 +170,10 @@ static void links_sample(struct henge_node *node, struct fault_report *report, u
         const struct record *peer = peer_of(node, watch);
         active += watch->is_active;
         failing += peer != NULL && link.span_ns >= evidence->stall_ns / 3;
-        watch->is_reported = peer != NULL && report->peers_count < FAULT_PEERS_MAX &&
-                             (watch->is_reported || (link.span_ns >= report_delay_ns(node, peer) &&
-                                                     !has_enough_reporters(node, peer)));
+        watch->is_reported =
+            peer != NULL && report->peers_count < FAULT_PEERS_MAX &&
+            (watch->is_reported || (link.span_ns >= report_delay_ns(node, peer) &&
+                                    !has_enough_reporters(node, peer, fault_report_names)));
         if (watch->is_reported) {
             report->peers[report->peers_count++] = fault_peer_id(peer->name_hash);
             report->flags |= watch->has_contact ? 0u : FAULT_NO_CONTACT;
@@ -178,6 +189,63 @@ static void links_sample(struct henge_node *node, struct fault_report *report, u
     if (report->peers_count > 0 && now_ns < detector->many_links_ns) {
         report->flags |= FAULT_MANY_LINKS;
     }
+}
+
+/* --- A silent member --- */
+
+/* Returns NULL if there is none, or it has shown a sign of life, or gossip has taken over. */
+static const struct record *silent_record(const struct henge_node *node, uint64_t now_ns) {
+    const struct silent_peer *silent = &node->faults.silent;
+    const struct membership *membership = node->gossip->membership;
+    if (silent->slot == 0 || silent->slot >= membership_slots(membership) ||
+        now_ns >
+            silent->failed_ns + node->config.probe_period_ms * NS_PER_MS * SILENT_PERIODS_MAX) {
+        return NULL;
+    }
+    const struct member *member = membership_member(membership, silent->slot);
+    const bool is_silent =
+        member->record != NULL && member->status < HENGE_DEAD &&
+        member_generation(member) == silent->generation && member->version == silent->version &&
+        live_status_read(&node->live_status, silent->slot).last_seen_ns < silent->probed_ns;
+    return is_silent ? member->record : NULL;
+}
+
+/* A node reports one member at a time. Several at once suggest a wider problem. */
+void fault_detector_peer_silent(struct henge_node *node, const struct detector_report *report,
+                                uint64_t now_ns) {
+    if (silent_record(node, now_ns) == NULL) {
+        node->faults.silent = (struct silent_peer){.slot = report->slot,
+                                                   .version = report->version,
+                                                   .generation = report->generation,
+                                                   .probed_ns = report->time_ns,
+                                                   .failed_ns = now_ns};
+        node->faults.due_ns = now_ns;
+    }
+}
+
+static bool names_as_silent(const struct fault_report *report, uint32_t peer_id) {
+    return report->silent_peer == peer_id;
+}
+
+static void silence_sample(struct henge_node *node, struct fault_report *report, uint64_t now_ns) {
+    struct fault_detector *detector = &node->faults;
+    struct silent_peer *silent = &detector->silent;
+    const struct record *peer = silent_record(node, now_ns);
+    if (peer == NULL ||
+        (!silent->is_reported && has_enough_reporters(node, peer, names_as_silent))) {
+        silent->slot = 0;
+        return;
+    }
+    const uint64_t report_ns = silent->failed_ns + suppression_ns(node, peer, SILENT_STEP_NS);
+    if (!silent->is_reported && now_ns >= report_ns) {
+        silent->is_reported = true;
+        log_write(&node->runtime->log, HENGE_LOG_INFO,
+                  "%s: %s has stopped sending and does not answer probes; reporting it to the "
+                  "coordinators",
+                  node->config.name, peer->name);
+    }
+    report->silent_peer = silent->is_reported ? fault_peer_id(peer->name_hash) : 0;
+    detector->due_ns = silent->is_reported ? now_ns + SAMPLE_NS : report_ns;
 }
 
 /* --- The report --- */
@@ -219,6 +287,7 @@ void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     if (is_watching) {
         detector->report.flags |= own_faults(node, now_ns);
         links_sample(node, &detector->report, now_ns);
+        silence_sample(node, &detector->report, now_ns);
     }
     node->conditions.inputs.has_unscanned_changes |= detector->is_unpublished;
     detector->is_unpublished = !advertise(node, &detector->report, now_ns);

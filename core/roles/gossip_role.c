@@ -126,6 +126,10 @@ static bool on_message(struct henge_node *node, const struct role_message *messa
         node->wall_due_ns = now_ns;
         sync_wall_clock(node, now_ns);
     }
+    if (message->kind == ROLE_REPORT && message->as.report.kind == REPORT_PEER_SILENT) {
+        fault_detector_peer_silent(node, &message->as.report, now_ns);
+        return true;
+    }
     node_log_detector_message(&node->log, node->gossip, message, now_ns);
     return gossip_node_message(node->gossip, message, now_ns);
 }

@@ -14,6 +14,16 @@ struct link_watch {
     bool is_reported;
 };
 
+/* The last REPORT_PEER_SILENT, while it still applies. */
+struct silent_peer {
+    uint32_t slot; /* 0: none */
+    uint32_t version;
+    uint64_t generation;
+    uint64_t probed_ns; /* when the failed probe started */
+    uint64_t failed_ns;
+    bool is_reported;
+};
+
 struct fault_detector {
     uint64_t sampled_ns;
     uint64_t due_ns;     /* of a sample before the next tick of the conditions; 0: none */
@@ -23,6 +33,7 @@ struct fault_detector {
         oldest_ns;          /* of the views that are held, and since when it is outdated */
     uint64_t many_links_ns; /* until when FAULT_MANY_LINKS applies */
     struct link_watch links[EVIDENCE_LINKS];
+    struct silent_peer silent;
     struct fault_report report;
     bool is_unpublished; /* the node's metadata has no space for the report */
 };

@@ -1,5 +1,5 @@
 /* core/runtime/node_hints.h - passes hints that a member may have failed from application threads
- * to the detector (detector_hint).
+ * to the detector (detector_hint and detector_check_silence).
  *
  * Neither side waits. Hints that do not fit are dropped, and the periodic probes remain. */
 #ifndef CORE_RUNTIME_NODE_HINTS_H
@@ -9,6 +9,7 @@
 
 /* Any thread. */
 void node_hint(struct henge_node *node, const char *member_name);
+void node_hint_silence(struct henge_node *node, const char *member_name);
 
 /* Detector thread. Returns whether any node has new hints, and resets that. */
 bool runtime_hints_take(struct henge_runtime *runtime);

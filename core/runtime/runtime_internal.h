@@ -228,6 +228,7 @@ struct henge_node {
     _Atomic uint64_t broadcasts_full_ns; /* of the token bucket for them: broadcasts.c */
 
     _Atomic uint64_t hints[NODE_HINTS_MAX]; /* node_hints.h: name hashes; 0: free */
+    _Atomic uint64_t silence_hints[NODE_HINTS_MAX];
 
     struct evidence evidence; /* any thread */
 

@@ -181,6 +181,14 @@ void detector_hint(struct detector *detector, uint64_t name_hash, uint64_t now_n
     }
 }
 
+void detector_check_silence(struct detector *detector, uint64_t name_hash, uint64_t now_ns) {
+    advance_clock(detector, now_ns);
+    const struct peer *peer = peers_find(&detector->peers, name_hash);
+    if (peer != NULL && !detector->is_silent && detector->settings.profile->takes_hints) {
+        schedule_silence_check(detector, peer);
+    }
+}
+
 /* How a peer differs from the previous occupant of its slot. */
 struct difference {
     bool is_other_member, is_other_generation, is_other_version, has_moved, has_died;

@@ -63,6 +63,12 @@ void detector_refused(struct detector *detector, const struct henge_address *add
  * decides, and its success does not improve local health. Hints are limited to two per peer and
  * eight in total per period; the others are dropped. */
 void detector_hint(struct detector *detector, uint64_t name_hash, uint64_t now_ns);
+/* This peer's other traffic has stopped, so it is probed immediately. Such a *silence check* has no
+ * effect on membership: it starts no suspicion, and changes neither local health nor round-trip
+ * estimates. It ends in REPORT_PEER_SILENT only if this node was healthy and on schedule
+ * throughout, and a majority of the relays have confirmed the failure with NACKs. A peer whose
+ * round-trip time is unknown is not checked. */
+void detector_check_silence(struct detector *detector, uint64_t name_hash, uint64_t now_ns);
 /* Reports this thread's load since the last call: its scheduling delay, how full its inbox was, and
  * how many packets the socket dropped. Overload worsens local health, by at most one point per
  * period, before any replies are missed. */

@@ -30,13 +30,14 @@ enum {
     RELAYS_MAX = 64,
     RELAY_NACK_PERCENT = 80, /* of the remaining time, so the NACK arrives before the probe ends */
     PENDING_REPORTS_MAX = 64,
-    HINTED_PEERS_MAX = 4, /* peers that may be probed on a hint within half a period */
-    PROBE_RELAYS_MAX = 8, /* the limit of probe.indirect in henge/config.h */
-    PROBE_RETRIES_MAX = 5 /* pings after the first: one per timeout until the probe ends */
+    HINTED_PEERS_MAX = 4,   /* peers that may be probed on a hint within half a period */
+    SILENCE_CHECKS_MAX = 4, /* at a time; they count toward VERIFICATIONS_MAX */
+    PROBE_RELAYS_MAX = 8,   /* the limit of probe.indirect in henge/config.h */
+    PROBE_RETRIES_MAX = 5   /* pings after the first: one per timeout until the probe ends */
 };
 
-/* One probe (SWIM, DSN 2002, section 3.1): the periodic probe, the verification of a suspect, or a
- * hinted probe.
+/* One probe (SWIM, DSN 2002, section 3.1): the periodic probe, the verification of a suspect, a
+ * hinted probe, or a silence check.
  *
  *   IDLE -> (ASKED ->) UNSENT -> DIRECT -> INDIRECT -> (WAITING ->) failed, IDLE
  *                       ping sent   timeout        end of the probe
@@ -62,8 +63,9 @@ struct probe_target {
 
 struct probe {
     enum probe_stage stage;
-    bool reports_failure; /* a full verification, rather than a single ping */
-    bool is_hinted;       /* without reports_failure, it fails only on a closed port */
+    bool reports_failure;  /* a full verification, rather than a single ping */
+    bool is_hinted;        /* without reports_failure, it fails only on a closed port */
+    bool is_silence_check; /* detector_check_silence; is_hinted is set too */
     bool is_refused; /* the target's host reported a closed port, so waiting longer is useless */
     struct probe_target target;
     uint64_t end_ns;  /* replies received up to this time count */
@@ -219,6 +221,7 @@ struct detector {
 void schedule_step(struct detector *detector);
 uint64_t schedule_deadline(const struct detector *detector);
 void schedule_hint(struct detector *detector, const struct peer *peer);
+void schedule_silence_check(struct detector *detector, const struct peer *peer);
 bool schedule_is_verification_due(const struct detector *detector);
 /* The timeout of a probe's direct ping. */
 uint64_t schedule_direct_timeout(const struct detector *detector, const struct peer *peer);
@@ -246,13 +249,15 @@ struct probe *probing_find(struct detector *detector, uint32_t sequence, uint64_
                            uint64_t generation);
 /* Completes a probe on a reply: either the target is alive, or another incarnation answered. */
 void probing_answered(struct detector *detector, struct probe *probe, uint32_t sequence);
+/* Silence checks do not count, so that they never delay a suspicion. */
 bool probing_is_active(const struct detector *detector, uint32_t slot);
 /* Abandons the probes of a peer that has changed, since they are now meaningless. */
 void probing_abandon(struct detector *detector, uint32_t slot);
 /* Ends all probes without a result. */
 void probing_end_all(struct detector *detector);
 
-/* When the direct ping with this sequence number was sent, or 0 if there is none. */
+/* When the direct ping with this sequence number was sent, or 0 if there is none or its
+ * round trip is not measured. */
 uint64_t probe_sent_ns(const struct probe *probe, uint32_t sequence);
 /* Counts a relay's NACK, at most once. Returns false if this probe did not use that relay. */
 bool probe_nacked(struct probe *probe, uint32_t sequence, uint64_t relay_name_hash);

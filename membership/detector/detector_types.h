@@ -59,7 +59,9 @@ enum report_kind {
     REPORT_PEER_SLOW, /* the peer replied late (slow_reports.h) */
     /* The fingerprint of the peer's member table. time_ns is its age, and `number` has enum
      * peer_mismatch flags. */
-    REPORT_PEER_FINGERPRINT
+    REPORT_PEER_FINGERPRINT,
+    /* This incarnation has failed the probe that detector_check_silence started at time_ns. */
+    REPORT_PEER_SILENT
 };
 
 enum peer_mismatch { MISMATCH_RING = 1, MISMATCH_SETTINGS = 2 };

@@ -106,7 +106,7 @@ static void send_direct(struct detector *detector, struct probe *probe) {
     if (is_periodic(detector, probe)) {
         detector->counters.probes_sent++;
     } else if (probe->is_hinted) {
-        detector->counters.hinted_sent++;
+        detector->counters.hinted_sent += !probe->is_silence_check;
     } else {
         detector->counters.verifications_sent++;
     }
@@ -117,6 +117,7 @@ void probing_begin(struct detector *detector, struct probe *probe, struct probe_
     *probe = (struct probe){.stage = PROBE_UNSENT,
                             .reports_failure = probe->reports_failure,
                             .is_hinted = probe->is_hinted,
+                            .is_silence_check = probe->is_silence_check,
                             .target = target,
                             .end_ns = detector->now_ns + length_ns,
                             .next_ns = detector->now_ns};
@@ -240,7 +241,25 @@ static void adjust_health(struct detector *detector, const struct probe *probe) 
     }
 }
 
+/* Each NACK shows both that this node's network works, and that another member cannot reach the
+ * target either. */
+static void conclude_silence_check(struct detector *detector, struct probe *probe) {
+    const struct detector_report report = {.kind = REPORT_PEER_SILENT,
+                                           .slot = probe->target.slot,
+                                           .version = probe->target.version,
+                                           .generation = probe->target.generation,
+                                           .time_ns = probe->direct_sent_ns};
+    probe->stage = PROBE_IDLE;
+    if (2 * (uint32_t)__builtin_popcount(probe->nacked) > probe->relays_asked) {
+        (void)notify(detector, &report);
+    }
+}
+
 static void conclude(struct detector *detector, struct probe *probe) {
+    if (probe->is_silence_check) {
+        conclude_silence_check(detector, probe);
+        return;
+    }
     /* An unhealthy node's traffic stalls with every peer, so its hints need corroboration. */
     if (probe->is_hinted && !probe->reports_failure && !probe->is_refused) {
         abandon(detector, probe);
@@ -299,6 +318,11 @@ static bool is_deferred(const struct detector *detector, struct probe *probe) {
 
 static void advance(struct detector *detector, struct probe *probe, uint64_t watermark_ns) {
     const bool is_due = probe->next_ns <= detector->now_ns;
+    /* Whatever has delayed this thread may have stalled the target too. */
+    if (probe->is_silence_check && probe->stage >= PROBE_DIRECT &&
+        detector->now_ns > probe->next_ns + probe->timeout_ns) {
+        probe->stage = PROBE_IDLE;
+    }
     switch (probe->stage) {
     case PROBE_IDLE:
     case PROBE_ASKED:
@@ -340,7 +364,8 @@ void probing_step(struct detector *detector, uint64_t watermark_ns) {
 /* Replies. */
 
 uint64_t probe_sent_ns(const struct probe *probe, uint32_t sequence) {
-    if (sequence == 0) {
+    /* A silence check tends to coincide with a stall, so it would be a biased sample. */
+    if (sequence == 0 || probe->is_silence_check) {
         return 0;
     }
     if (sequence == probe->sequence_direct) {
@@ -364,6 +389,10 @@ bool probe_nacked(struct probe *probe, uint32_t sequence, uint64_t relay_name_ha
 }
 
 void probing_answered(struct detector *detector, struct probe *probe, uint32_t sequence) {
+    if (probe->is_silence_check) {
+        probe->stage = PROBE_IDLE;
+        return;
+    }
     if (probe_sent_ns(probe, sequence) == 0) {
         expect_late(detector, probe);
     }
@@ -406,7 +435,8 @@ struct probe *probing_find(struct detector *detector, uint32_t sequence, uint64_
 
 bool probing_is_active(const struct detector *detector, uint32_t slot) {
     for (uint32_t i = 0; i < detector->probes_count; i++) {
-        if (detector->probes[i].stage != PROBE_IDLE && detector->probes[i].target.slot == slot) {
+        const struct probe *probe = &detector->probes[i];
+        if (probe->stage != PROBE_IDLE && probe->target.slot == slot && !probe->is_silence_check) {
             return true;
         }
     }

@@ -225,6 +225,28 @@ void schedule_hint(struct detector *detector, const struct peer *peer) {
     }
 }
 
+void schedule_silence_check(struct detector *detector, const struct peer *peer) {
+    const struct probe_target target = target_of(detector, peer);
+    uint32_t checks = 0;
+    for (uint32_t i = 1; i < detector->probes_count; i++) {
+        const struct probe *other = &detector->probes[i];
+        if (other->stage != PROBE_IDLE && other->is_silence_check) {
+            checks += other->target.slot == target.slot ? SILENCE_CHECKS_MAX : 1;
+        }
+    }
+    /* A peer that has never been measured may be more distant than the timeout allows for. */
+    if (checks >= SILENCE_CHECKS_MAX || detector->health.score > VERIFY_HEALTH_MAX ||
+        !peers_is_probed(peers_known(&detector->peers, peer)->status) ||
+        peers_rtt(&detector->peers, peer).smoothed == 0) {
+        return;
+    }
+    struct probe *probe = free_verification(detector);
+    if (probe != NULL) {
+        *probe = (struct probe){
+            .stage = PROBE_ASKED, .is_hinted = true, .is_silence_check = true, .target = target};
+    }
+}
+
 static void begin_verification(struct detector *detector, struct probe *probe) {
     const struct peer *peer = peers_at(&detector->peers, probe->target.slot);
     const bool is_refuted = peers_known(&detector->peers, peer)->version > probe->target.version;

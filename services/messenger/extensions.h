@@ -11,6 +11,9 @@ enum henge_status messenger_request_to_service(struct henge_messenger *messenger
                                                const void *header, size_t header_bytes,
                                                uint64_t *id_out);
 
+/* From now on, a member whose traffic stops is checked for silence (silence.c). */
+void messenger_watch_silence(struct henge_messenger *messenger);
+
 /* Makes the descriptor readable. Whatever the caller has stored before is visible after the next
  * henge_messenger_poll. Any thread, and async-signal-safe, unless the runtime has `threads = 0`. */
 void messenger_wake(struct henge_messenger *messenger);

@@ -183,6 +183,12 @@ struct connection {
     uint32_t silent_ticks;
     bool has_timed_out; /* a request has timed out since the last input or hint */
 
+    /* silence.c */
+    uint64_t received_at_sample;
+    uint8_t input_history;  /* one bit per sample, set if it had input; bit 0 is the latest */
+    uint8_t missed_samples; /* in a row without input, while some was expected */
+    bool is_check_due;
+
     /* Requests that have timed out or were cancelled, and may still be answered: requests.c. */
     uint64_t abandoned_count;
     uint32_t abandoned_sum; /* of their numbers */
@@ -260,10 +266,13 @@ struct henge_messenger {
     /* Clients with input but no requests. It cannot contain events, so polling processes it: an
      * application that only sends need not take events. */
     struct list_link unattended;
-    bool is_managed;         /* the view of view_number has an epoch */
-    bool is_reconnecting;    /* see polling.c */
-    uint64_t tick_ns;        /* of upkeep.c; meaningful while there are live connections */
-    uint64_t hints_ns;       /* the next tick of hints.c; 0: none */
+    bool is_managed;      /* the view of view_number has an epoch */
+    bool is_reconnecting; /* see polling.c */
+    uint64_t tick_ns;     /* of upkeep.c; meaningful while there are live connections */
+    uint64_t hints_ns;    /* the next tick of hints.c; 0: none */
+    uint64_t silence_ns;  /* the next sample of silence.c; 0: none */
+    bool watches_silence; /* messenger_watch_silence */
+    bool has_unsampled_input;
     uint64_t links_ns;       /* the next tick of links.c */
     uint64_t probing_ns;     /* probe until this time, after a failure; 0 = not probing */
     uint16_t probed_service; /* of the connection that failed last */
@@ -370,6 +379,9 @@ void input_free(struct henge_messenger *messenger, struct connection *connection
 void hints_connection_failed(struct henge_messenger *messenger,
                              const struct connection *connection);
 void hints_tick(struct henge_messenger *messenger, uint64_t now_ns);
+
+/* silence.c */
+void silence_tick(struct henge_messenger *messenger, uint64_t now_ns);
 
 /* links.c */
 #define LINKS_PROBING_NS (10 * NS_PER_S)

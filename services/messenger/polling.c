@@ -42,6 +42,7 @@ static void on_read(void *context, uint32_t stream, int32_t bytes) {
     struct connection *connection = connection_find(messenger, stream);
     if (connection != NULL && bytes > 0) {
         link_answered(messenger, connection);
+        messenger->has_unsampled_input = true;
         connection_received(messenger, connection, (uint32_t)bytes);
         if (link_is_trial(messenger, connection)) {
             links_trial_received(messenger, connection);
@@ -140,6 +141,9 @@ static uint64_t deadline(const struct henge_messenger *messenger) {
     if (messenger->hints_ns != 0) {
         deadline_ns = time_earlier(deadline_ns, messenger->hints_ns);
     }
+    if (messenger->silence_ns != 0) {
+        deadline_ns = time_earlier(deadline_ns, messenger->silence_ns);
+    }
     if (messenger->probing_ns != 0) {
         deadline_ns = time_earlier(deadline_ns, messenger->links_ns);
     }
@@ -149,6 +153,7 @@ static uint64_t deadline(const struct henge_messenger *messenger) {
 static void poll_once(struct henge_messenger *messenger, uint64_t now_ns, uint64_t until_ns) {
     process_inbox(messenger);
     hints_tick(messenger, now_ns);
+    silence_tick(messenger, now_ns);
     requests_expire(messenger, now_ns);
     receive_unattended(messenger);
     connections_retry(messenger, now_ns);

@@ -10,6 +10,7 @@
  * first of several that have the other end in common. */
 #define BLAMED_NS NS_PER_S
 #define ONE_LINK_NS (2500 * NS_PER_MS)
+#define SETTLED_NS NS_PER_S /* by when reports about an earlier process have been withdrawn */
 enum { REPLICAS_MIN = 3 }; /* with fewer, every quorum needs the faulty member */
 enum { EXAMINED_MAX = BLOCKERS_MAX - 4 };
 
@@ -107,12 +108,30 @@ static bool may_reverse_return(const struct draft *draft, const struct peer *pee
            draft_is_due(draft, watch_reversal_ns(watch));
 }
 
+static bool heeds_reports(const struct draft *draft) {
+    /* A coordinator that ignores fault reports would bring the member back immediately. */
+    return !draft->situation->survey->has_older_coordinator &&
+           draft->record.replicas >= REPLICAS_MIN && !MUTANT(FAULTS_IGNORED);
+}
+
+bool aside_for_silence(const struct draft *draft, const struct topology_member *member,
+                       const struct peer *peer, const struct watch *watch) {
+    if (!peer_is_silent(peer) || !heeds_reports(draft)) {
+        return false;
+    }
+    if (member->status != TOPOLOGY_UP) {
+        return member->status == TOPOLOGY_DOWN;
+    }
+    /* The reports name no process, so they may concern one that has just been replaced. */
+    return draft_is_due(draft, watch->status_ns + SETTLED_NS) &&
+           draft->situation->now_ns >= draft->situation->watches->cautious_ns &&
+           can_others_serve(draft) && leaves_primaries(draft, member);
+}
+
 static const char *fault_reason(const struct draft *draft, const struct topology_member *member,
                                 const struct peer *peer, const struct watch *watch) {
-    /* A coordinator that ignores fault reports would bring the member back immediately. */
-    if (draft->situation->survey->has_older_coordinator || draft->record.replicas < REPLICAS_MIN ||
-        (!member_is_in_a_ring(member) && member->status != TOPOLOGY_DOWN) ||
-        MUTANT(FAULTS_IGNORED)) {
+    if (!heeds_reports(draft) ||
+        (!member_is_in_a_ring(member) && member->status != TOPOLOGY_DOWN)) {
         return NULL;
     }
     if (peer->blame == BLAME_NONE) {

@@ -13,4 +13,9 @@
 const char *aside_reason(const struct draft *draft, const struct topology_member *member,
                          const struct peer *peer, const struct watch *watch);
 
+/* Whether a member should be marked down, or stay down, because its peers report it as silent. This
+ * precedes a firm suspicion by about a probe period, and is skipped after a recent wrong mark. */
+bool aside_for_silence(const struct draft *draft, const struct topology_member *member,
+                       const struct peer *peer, const struct watch *watch);
+
 #endif

@@ -44,6 +44,16 @@ static void visit_links(const struct survey *survey, const struct map *by_id,
     }
 }
 
+static void count_silence_reports(const struct survey *survey, const struct map *by_id) {
+    for (const struct peer *from = survey->peers; from < survey->peers + survey->count; from++) {
+        const uint32_t id = from->faults.silent_peer;
+        const uint32_t *index = id != 0 && peer_is_alive(from) ? map_find(by_id, id) : NULL;
+        if (index != NULL && &survey->peers[*index] != from) {
+            survey->peers[*index].silence_reports++;
+        }
+    }
+}
+
 static bool blame_links(const struct survey *survey) {
     struct map by_id = map_of(survey->memory, HENGE_MEMORY_RING);
     bool has_memory = true;
@@ -55,6 +65,7 @@ static bool blame_links(const struct survey *survey) {
     if (has_memory) {
         visit_links(survey, &by_id, count_link);
         visit_links(survey, &by_id, blame_link);
+        count_silence_reports(survey, &by_id);
     }
     map_deinit(&by_id);
     return has_memory;
@@ -69,7 +80,7 @@ static bool blame_assign(struct survey *survey) {
                       : (peer->faults.flags & FAULTS_STORAGE) != 0    ? BLAME_STORAGE
                       : (peer->faults.flags & FAULT_VIEW_PINNED) != 0 ? BLAME_PINNED
                                                                       : BLAME_NONE;
-        has_failing_links |= peer->faults.peers_count > 0;
+        has_failing_links |= peer->faults.peers_count > 0 || peer->faults.silent_peer != 0;
     }
     if (has_failing_links && !blame_links(survey)) {
         return false;

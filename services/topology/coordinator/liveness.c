@@ -116,7 +116,8 @@ static bool has_failed(const struct draft *draft, const struct topology_member *
         return false;
     }
     if (peer != NULL &&
-        (!peer_is_live(peer) || !peer_has_report(peer) || peer_is_foreign(peer, draft->base))) {
+        (!peer_is_live(peer) || !peer_has_report(peer) || peer_is_foreign(peer, draft->base) ||
+         aside_for_silence(draft, member, peer, watch))) {
         return true;
     }
     return watch->missing_ns != TIME_NEVER && draft_is_due(draft, watch->missing_ns + MISSING_NS);
@@ -136,7 +137,7 @@ static void update_member(struct draft *draft, struct topology_member *member) {
     if (follows && is_new_run(member, peer)) {
         record_run(draft, member, peer);
     } else if (member->status == TOPOLOGY_DOWN) {
-        if (is_present && aside == NULL) {
+        if (is_present && aside == NULL && !aside_for_silence(draft, member, peer, watch)) {
             set_status(draft, member, TOPOLOGY_CATCHING_UP);
             member->is_lost &= member->is_empty;
             draft_note(draft, "returned", member->name);

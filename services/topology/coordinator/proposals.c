@@ -80,13 +80,24 @@ static bool compose(struct coordinator *coordinator, struct draft *draft) {
     return draft_has_notes(draft);
 }
 
+/* The number of coordinators that this one waits for. A silent one is not worth waiting for. */
+static uint32_t rank_of(const struct coordinator *coordinator, const struct survey *survey) {
+    const struct peer *self = survey_find(survey, coordinator->name);
+    uint32_t rank = coordinator->election.rank;
+    for (const struct peer *peer = survey->peers; rank > 0 && self != NULL && peer < self; peer++) {
+        rank -= peer_is_silent(peer) && peer->report.may_propose;
+    }
+    return rank;
+}
+
 static bool is_my_turn(struct coordinator *coordinator, const struct draft *draft) {
     if (coordinator->work_ns == TIME_NEVER || coordinator->work_epoch != draft->record.epoch) {
         coordinator->work_ns = draft->situation->now_ns;
         coordinator->work_epoch = draft->record.epoch;
     }
     const struct store_session *session = &coordinator->session;
-    return draft_is_due(draft, coordinator->work_ns + coordinator->election.rank * TAKEOVER_NS) &&
+    const uint32_t rank = rank_of(coordinator, draft->situation->survey);
+    return draft_is_due(draft, coordinator->work_ns + rank * TAKEOVER_NS) &&
            (session->write_health == HENGE_STORE_UNKNOWN ||
             draft_is_due(draft, session->write_failed_ns + RETRY_NS));
 }

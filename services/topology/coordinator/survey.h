@@ -22,6 +22,7 @@ struct peer {
     struct topology_report report; /* all zero if it has none */
     struct fault_report faults;
     uint32_t links_out, links_in; /* failing links that it reports, and that others report to it */
+    uint32_t silence_reports;     /* live members that report it as silent */
     enum blame blame;
 };
 
@@ -49,6 +50,12 @@ static inline bool peer_is_live(const struct peer *peer) {
 
 static inline bool peer_is_alive(const struct peer *peer) {
     return peer != NULL && peer->gossip.status == HENGE_ALIVE;
+}
+
+/* Gossip still lists it as live, but it has stopped sending and fails probes. One reporter is not
+ * enough, because that member may be the faulty one. */
+static inline bool peer_is_silent(const struct peer *peer) {
+    return peer != NULL && peer->silence_reports >= 2;
 }
 
 static inline bool peer_has_report(const struct peer *peer) {

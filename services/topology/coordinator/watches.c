@@ -23,6 +23,12 @@ enum { SETBACKS_MAX = 7 };
 #define BACKOFF_NS (2 * NS_PER_S)
 #define RELAPSE_MEMORY_NS (300 * NS_PER_S)
 enum { RELAPSES_MAX = 6 };
+/* How long silence reports are ignored once a member that was marked down has turned out to be
+ * running. This applies to all members, because the cause may be an overloaded cluster. It doubles
+ * each time, up to 16 minutes, and starts over once reports have counted for CAUTION_MEMORY_NS. */
+#define CAUTION_NS (30 * NS_PER_S)
+#define CAUTION_MEMORY_NS (1800 * NS_PER_S)
+enum { WRONG_MARKS_MAX = 6 };
 /* After a longer gap between updates, this member was paused and has observed nothing. */
 #define PAUSE_NS (10 * NS_PER_S)
 
@@ -69,6 +75,7 @@ static bool follow_roster(struct watches *watches, struct memory *memory,
                                      .blamed_ns = TIME_NEVER,
                                      .return_ns = TIME_NEVER,
                                      .status_ns = now_ns,
+                                     .run = record->members[i].run,
                                      .status = record->members[i].status};
         (void)snprintf(next.all[i].name, HENGE_NAME_BYTES, "%s", record->members[i].name);
     }
@@ -85,6 +92,24 @@ static void count_setbacks(struct watch *watch, const struct topology_member *me
     } else if (now_ns - watch->setback_ns >= SETBACK_MEMORY_NS) {
         watch->setbacks = 0;
     }
+}
+
+/* A member that catches up without having restarted was marked down, even if this coordinator has
+ * missed that epoch. */
+static void count_wrong_marks(struct watches *watches, struct watch *watch,
+                              const struct topology_member *member, uint64_t now_ns) {
+    const bool has_returned = member->run == watch->run && member->status != TOPOLOGY_DOWN &&
+                              member->status != watch->status &&
+                              watch->status != TOPOLOGY_CATCHING_UP;
+    watch->run = member->run;
+    if (!has_returned || now_ns < watches->cautious_ns) {
+        return;
+    }
+    if (now_ns - watches->cautious_ns >= CAUTION_MEMORY_NS) {
+        watches->wrong_marks = 0;
+    }
+    watches->wrong_marks += watches->wrong_marks < WRONG_MARKS_MAX;
+    watches->cautious_ns = now_ns + (CAUTION_NS << (watches->wrong_marks - 1));
 }
 
 static void observe_blame(struct watch *watch, const struct topology_member *member,
@@ -154,6 +179,7 @@ bool watches_update(struct watches *watches, const struct survey *survey,
         const struct topology_member *member = &record->members[i];
         const bool is_gaining = record->change_epoch != 0 && watches->all[i].is_gainer;
         count_setbacks(&watches->all[i], member, is_gaining, now_ns);
+        count_wrong_marks(watches, &watches->all[i], member, now_ns);
         observe(&watches->all[i], member, survey_find(survey, member->name), now_ns);
     }
     return true;

@@ -22,6 +22,7 @@ struct watch {
     uint64_t return_ns;  /* when it last ceased to be DOWN */
     uint64_t setback_ns; /* when `setbacks` last grew */
     uint64_t synced_epoch; /* the latest that a recorded run has reported, or 0 */
+    uint64_t run;          /* as recorded at the last update */
     uint8_t setbacks;      /* recent down marks while it was gaining ranges */
     uint8_t status;        /* enum topology_status */
     uint8_t flaps;         /* recent down marks */
@@ -42,6 +43,8 @@ struct watches {
     uint32_t count;
     uint64_t epoch, gainers_epoch;
     uint64_t updated_ns;
+    uint64_t cautious_ns; /* until when silence reports are ignored, after a wrong down mark */
+    uint8_t wrong_marks;  /* recent ones */
     struct blocker blockers[BLOCKERS_MAX];
     uint32_t blockers_added;
 };

@@ -131,3 +131,75 @@ Test(gray, nothing_is_set_aside_while_an_older_coordinator_would_undo_it) {
     node_of('c')->report.ignores_faults = false;
     expect_down("e");
 }
+
+/* --- Silence --- */
+
+enum { PROMPT_MS = 400 }; /* less than a standby coordinator waits for its turn */
+
+/* A `silent` of 0 withdraws the reports. */
+static void report_silence(const char *reporters, char silent) {
+    const struct fault_report faults = {
+        .silent_peer = silent != 0 ? fault_peer_id(hash64_text(node_of(silent)->name)) : 0};
+    for (; *reporters != '\0'; reporters++) {
+        fault_report_write(&faults, node_of(*reporters)->faults);
+    }
+    world_run(PROMPT_MS);
+}
+
+static void begin_settled(uint32_t count) {
+    world_begin_managed(count, 1);
+    world_run(LONG_MS);
+}
+
+Test(gray, the_silent_peer_follows_the_fields_that_older_releases_read) {
+    world_begin(1, 1);
+    char text[FAULT_REPORT_BYTES];
+    fault_report_write(&(struct fault_report){.peers_count = 1, .peers = {10}, .silent_peer = 11},
+                       text);
+    cr_expect_str_eq(text, "0 a sb");
+    cr_expect(fault_report_read(text).peers_count == 1 &&
+              fault_report_read(text).silent_peer == 11);
+    cr_expect_eq(fault_report_read("0 s").silent_peer, 0);
+    cr_expect_eq(fault_report_read("0 sbx").silent_peer, 0);
+}
+
+Test(gray, a_silent_member_is_down_for_as_long_as_two_others_report_it) {
+    begin_settled(5);
+    report_silence("bd", 'd');
+    expect_down("");
+    report_silence("c", 'd');
+    cr_expect_eq(entry('d')->status, TOPOLOGY_DOWN);
+    expect_down("d");
+    report_silence("c", 0);
+    expect_down("");
+}
+
+Test(gray, the_next_coordinator_does_not_wait_for_a_silent_one) {
+    begin_settled(3);
+    node_of('a')->is_stalled = true;
+    report_silence("bc", 'a');
+    cr_expect_eq(entry('a')->status, TOPOLOGY_DOWN);
+}
+
+Test(gray, wrong_marks_for_silence_become_rare_if_they_recur) {
+    begin_settled(5);
+    uint32_t marks = 0;
+    for (uint32_t i = 0; i < 60; i++) { /* ten minutes */
+        const char silent = "de"[i % 2];
+        report_silence("bc", silent);
+        marks += entry(silent)->status == TOPOLOGY_DOWN;
+        report_silence("bc", 0);
+        world_run(LONG_MS - 2 * PROMPT_MS);
+    }
+    cr_expect_eq(marks, 5, "the pauses last 30, 60, 120, 240 and 480 s");
+}
+
+Test(gray, a_restart_is_not_a_wrong_mark) {
+    begin_settled(5);
+    node_kill('e');
+    expect_down("e");
+    node_start('e');
+    world_settle();
+    report_silence("bc", 'd');
+    cr_expect_eq(entry('d')->status, TOPOLOGY_DOWN);
+}

@@ -119,6 +119,9 @@ static void note_report(struct world_node *node, const struct detector_report *r
         cr_assert_eq(report->generation, world.nodes[slot - 1].generation);
         node->far_ms[slot] = report->number;
         break;
+    case REPORT_PEER_SILENT:
+        node->silent[slot]++;
+        break;
     case REPORT_PEER_FINGERPRINT:
         node->fingerprints[slot]++;
         node->fingerprint = report->fingerprint;

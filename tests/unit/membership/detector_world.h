@@ -54,7 +54,7 @@ struct world_node {
     uint32_t closed_ports[WORLD_NODES_MAX + 1]; /* of the failed probes */
     uint32_t unreachable[WORLD_NODES_MAX + 1];  /* of failed */
     uint32_t not_me[WORLD_NODES_MAX + 1], contacts[WORLD_NODES_MAX + 1];
-    uint32_t fingerprints[WORLD_NODES_MAX + 1];
+    uint32_t fingerprints[WORLD_NODES_MAX + 1], silent[WORLD_NODES_MAX + 1];
     uint32_t rtt_us[WORLD_NODES_MAX + 1];
     uint64_t failed_ns, last_generation, fingerprint, fingerprint_age_ns;
     uint32_t last_version, alive_version, self_versions, self_version, refusals;

@@ -115,3 +115,70 @@ Test(hints, an_unhealthy_node_reports_only_a_closed_port, .fini = world_destroy)
     cr_expect(world_counters(0).probes_abandoned == 1);
     cr_expect(detector_health(world.nodes[0].detector) == 2, "node 3's answer does not count");
 }
+
+/* --- Silence checks --- */
+
+static void check_silence(uint32_t peer) {
+    detector_check_silence(world.nodes[0].detector, world_name(peer), world.now_ns);
+    world_run(0);
+}
+
+Test(hints, a_failed_silence_check_is_reported_but_starts_no_suspicion, .fini = world_destroy) {
+    settle(6);
+    world.nodes[5].is_crashed = true;
+    check_silence(4);
+    check_silence(5);
+    world_run(TIMEOUT);
+    check_silence(5);
+    world_run(5 * TIMEOUT - 1);
+    cr_expect(world.nodes[0].silent[6] == 0);
+    world_run(6 * TIMEOUT);
+    cr_expect(world.nodes[0].silent[6] == 1 && world.nodes[0].silent[5] == 0);
+    cr_expect(world_failures(0) == 0 && detector_health(world.nodes[0].detector) == 0);
+}
+
+Test(hints, a_silence_check_does_not_displace_a_hint, .fini = world_destroy) {
+    settle(6);
+    world.nodes[5].is_crashed = true;
+    check_silence(5);
+    hint(5);
+    refuse(5);
+    world_run(2 * TIMEOUT);
+    cr_expect(world.nodes[0].closed_ports[6] == 1);
+}
+
+Test(hints, a_silence_check_needs_the_nacks_of_most_relays, .fini = world_destroy) {
+    settle(5);
+    world.nodes[2].is_crashed = world.nodes[3].is_crashed = world.nodes[4].is_crashed = true;
+    check_silence(4);
+    world_run(7 * TIMEOUT);
+    cr_expect(world_counters(0).nacks_received == 1 && world.nodes[0].silent[5] == 0);
+}
+
+Test(hints, a_node_that_runs_late_or_is_unhealthy_reports_no_silence, .fini = world_destroy) {
+    settle(6);
+    world.nodes[5].is_crashed = true;
+    check_silence(5);
+    world_run(TIMEOUT + 1);
+    world.nodes[0].is_paused = true;
+    world_run(3 * TIMEOUT);
+    world.nodes[0].is_paused = false;
+    world_run(6 * TIMEOUT);
+    make_unhealthy();
+    check_silence(5);
+    world_run(20 * TIMEOUT);
+    cr_expect(world.nodes[0].silent[6] == 0);
+}
+
+Test(hints, a_distant_peer_is_not_silent) {
+    for (uint64_t latency_ms = 50; latency_ms <= 400; latency_ms *= 2) {
+        world_create(4, 4);
+        world.latency_ns = latency_ms * NS_PER_MS;
+        for (uint32_t i = 0; i < 200; i++) {
+            check_silence(3);
+            world_run(2 * TIMEOUT);
+        }
+        cr_expect(world.nodes[0].silent[4] == 0);
+        world_destroy();
+    }
+}
