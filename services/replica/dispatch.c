@@ -1,6 +1,7 @@
 /* services/replica/dispatch.c - begins each attempt at a batch, here or on another primary, and
  * enforces the deadlines. */
 #include "services/replica/requests.h"
+#include "services/replica/silence.h"
 
 #define TICK_NS (5 * NS_PER_MS)
 /* How long a write may still take after a new epoch has made its attempt obsolete. A live member
@@ -10,6 +11,7 @@
  * failed member never answers. Such a round is repeated, after a wait that doubles so that an owner
  * which is merely slow still gets to vote. */
 #define STALLED_NS (500 * NS_PER_MS)
+enum { SILENT_DIVISOR = 64 }; /* shortens that wait if an owner is known to be silent */
 
 /* --- Beginning --- */
 
@@ -123,7 +125,7 @@ static bool may_write(const struct queue *queue) {
 }
 
 /* Abandons an attempt that an epoch has made obsolete, instead of waiting for its timeout. */
-static void review(struct henge_shard *shard, struct queue *queue) {
+static void review(struct henge_shard *shard, struct queue *queue, struct silent_members *silent) {
     const bool is_forward = queue->state == QUEUE_FORWARDING;
     uint64_t token = 0;
     if ((henge_view_primary(shard->view, queue->hash, &token) == queue->primary &&
@@ -134,7 +136,8 @@ static void review(struct henge_shard *shard, struct queue *queue) {
     }
     queue->obsolete_ns = queue->obsolete_ns == 0 ? shard->now_ns : queue->obsolete_ns;
     if (shard->now_ns < queue->obsolete_ns + OBSOLETE_NS && may_write(queue) &&
-        henge_view_is_up(shard->view, queue->primary)) {
+        henge_view_is_up(shard->view, queue->primary) &&
+        !(is_forward && silent_members_has(silent, shard->view, queue->primary))) {
         return;
     }
     if (is_forward) {
@@ -144,11 +147,26 @@ static void review(struct henge_shard *shard, struct queue *queue) {
     }
 }
 
+static bool is_stalled(const struct henge_shard *shard, const struct queue *queue,
+                       struct silent_members *silent) {
+    const uint64_t wait_ns = STALLED_NS << queue->stalls;
+    if (!round_is_stalled(shard, queue->round, wait_ns / SILENT_DIVISOR)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < queue->quorum.count; i++) {
+        if (silent_members_has(silent, shard->view, queue->quorum.slots[i])) {
+            return true;
+        }
+    }
+    return round_is_stalled(shard, queue->round, wait_ns);
+}
+
 void dispatch_tick(struct henge_shard *shard) {
     struct queues *queues = &shard->queues;
     if (shard->now_ns < queues->tick_ns) {
         return;
     }
+    struct silent_members silent = {0};
     queues->tick_ns = shard->now_ns + TICK_NS;
     LIST_FOR_EACH(link, &queues->all) {
         struct queue *queue = LIST_ITEM(link, struct queue, all);
@@ -157,9 +175,8 @@ void dispatch_tick(struct henge_shard *shard) {
             queue_abandon(shard, queue);
             queue_advance(shard, queue);
         } else if (queue->state > QUEUE_WAITING && queue->epoch != shard->epoch) {
-            review(shard, queue);
-        } else if (queue->round != NULL &&
-                   round_is_stalled(shard, queue->round, STALLED_NS << queue->stalls)) {
+            review(shard, queue, &silent);
+        } else if (queue->round != NULL && is_stalled(shard, queue, &silent)) {
             queue->stalls++;
             queue_retry(shard, queue);
         }

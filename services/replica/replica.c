@@ -70,6 +70,9 @@ static enum henge_status shards_create(struct henge_replica *replica,
                         reason);
         }
         status = shard_create(replica, i, storage);
+        if (status == HENGE_OK) {
+            messenger_watch_silence(replica->shards[i]->messenger);
+        }
     }
     return status != HENGE_FULL
                ? status

@@ -44,7 +44,7 @@ struct watches {
     uint64_t epoch, gainers_epoch;
     uint64_t updated_ns;
     uint64_t cautious_ns; /* until when silence reports are ignored, after a wrong down mark */
-    uint8_t wrong_marks;  /* recent ones */
+    uint32_t wrong_marks; /* recent ones */
     struct blocker blockers[BLOCKERS_MAX];
     uint32_t blockers_added;
 };

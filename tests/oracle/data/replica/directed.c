@@ -9,6 +9,7 @@
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/silence.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/view.h"
 
@@ -544,6 +545,10 @@ const struct directed directed_scenarios[] = {
     SCENARIO(slow_handover, 4, 1),
     SCENARIO(deposed_primary, 3, 1),
     SCENARIO(silent_owner, 3, 1),
+    SCENARIO(silent_primary, 3, 1),
+    SCENARIO(silent_primary_of_direct_clients, 4, 1),
+    SCENARIO(silent_coordinator, 3, 1),
+    SCENARIO(brief_pauses, 4, 1),
     SCENARIO(fast_clock, 3, 1),
     SCENARIO(late_barrier, 3, 1),
     SCENARIO(slow_write, 3, 1),

@@ -13,25 +13,25 @@ struct stage stage;
 
 /* --- The key --- */
 
-static const struct client_operation *submit(struct member *member, enum action action,
-                                             uint32_t timeout_ms) {
+const struct client_operation *stage_submit(struct member *member, enum action action,
+                                            uint32_t timeout_ms) {
     const uint32_t shard = henge_shard_of(world.keys[STAGE_KEY].hash, process_shards(member));
     return member->is_open ? clients_submit(member, shard, STAGE_KEY, action, timeout_ms) : NULL;
 }
 
 void stage_begin(struct member *member, enum action action, uint32_t timeout_ms) {
-    (void)submit(member, action, timeout_ms);
+    (void)stage_submit(member, action, timeout_ms);
     world_run_ticks(4);
 }
 
 void stage_execute(struct member *member, enum action action, uint32_t timeout_ms) {
-    const struct client_operation *operation = submit(member, action, timeout_ms);
+    const struct client_operation *operation = stage_submit(member, action, timeout_ms);
     STAGE_AWAIT(operation == NULL || operation->ended != 0);
 }
 
 void stage_keep_writing(struct member *member) {
     if (clients_in_flight() < 4) {
-        (void)submit(member, ACTION_PUT, 0);
+        (void)stage_submit(member, ACTION_PUT, 0);
     }
 }
 

@@ -25,7 +25,10 @@ void stage_play(void (*scenario)(void));
         world_run(TICK_MS);                                                                        \
     }
 
-/* Submits an operation on the key, and lets it get going. */
+/* Submits an operation on the key. Returns NULL if the member is not serving. */
+const struct client_operation *stage_submit(struct member *member, enum action action,
+                                            uint32_t timeout_ms);
+/* The same, and lets it get going. */
 void stage_begin(struct member *member, enum action action, uint32_t timeout_ms);
 /* The same, but waits for its result. */
 void stage_execute(struct member *member, enum action action, uint32_t timeout_ms);

@@ -1,0 +1,84 @@
+/* tests/oracle/data/replica/silence.c - see silence.h. */
+#include "tests/oracle/data/replica/silence.h"
+#include "tests/oracle/data/network.h"
+#include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/stage.h"
+
+/* With the oracle's timeouts, a probe takes 1 s and a suspicion is firm 0.9 s later. */
+enum { WARM_UP_MS = 4000, MARK_MS = 1800, WRITE_MS = 450 };
+
+static void write_for(struct member *client, uint32_t duration_ms) {
+    for (uint32_t ms = 0; ms < duration_ms; ms += TICK_MS) {
+        stage_keep_writing(client);
+        world_run(TICK_MS);
+    }
+}
+
+static bool is_down(const struct member *member, const struct member *observer) {
+    return model_roster_entry(observer, member).status == HENGE_ROSTER_DOWN;
+}
+
+/* Pauses the victim or drops all of its packets, and expects the observer to see it marked down. */
+static void silence(struct member *victim, const struct member *observer) {
+    if (draw_chance(DICE_SCHEDULE, 50)) {
+        trace(victim, "FAULT process paused");
+        victim->paused_until_ms = NEVER;
+    } else {
+        trace(victim, "FAULT all its packets are dropped");
+        victim->is_powered_off = true;
+    }
+    for (uint32_t ms = 0; ms < MARK_MS && !is_down(victim, observer); ms += TICK_MS) {
+        world_run(TICK_MS);
+    }
+    if (!is_down(victim, observer)) {
+        fail(FAILURE_UNAVAILABLE, "%s is silent, but is not marked down", victim->name);
+    }
+}
+
+static void revive(struct member *victim) {
+    victim->paused_until_ms = 0;
+    victim->is_powered_off = false;
+    network_changed();
+}
+
+static void fail_over(struct member *client) {
+    write_for(client, WARM_UP_MS);
+    stage_keep_writing(client);
+    silence(stage.first, stage.third);
+    const struct client_operation *write = stage_submit(stage.third, ACTION_PUT, 0);
+    world_run(WRITE_MS);
+    if (write->ended == 0 || write->outcome != HENGE_DONE) {
+        fail(FAILURE_UNAVAILABLE, "a write waits for %s, which is down", stage.first->name);
+    }
+    revive(stage.first);
+}
+
+void silent_primary(void) {
+    fail_over(stage.third);
+}
+
+void silent_primary_of_direct_clients(void) {
+    fail_over(stage.first);
+}
+
+void silent_coordinator(void) {
+    write_for(&world.members[0], WARM_UP_MS);
+    world.takes_writes = true;
+    world_run(WARM_UP_MS);
+    silence(&world.members[0], &world.members[1]);
+    world.takes_writes = false;
+    revive(&world.members[0]);
+}
+
+void brief_pauses(void) {
+    write_for(stage.first, WARM_UP_MS);
+    const uint64_t epoch = model_status(stage.second).epoch;
+    for (uint32_t i = 0; i < 10; i++) {
+        stage.first->paused_until_ms = world.now_ms + draw_between(DICE_SCHEDULE, 100, 700);
+        STAGE_AWAIT(stage.first->paused_until_ms <= world.now_ms);
+        write_for(stage.first, 600);
+    }
+    if (model_roster_entry(stage.second, stage.first).status_epoch > epoch) {
+        fail(FAILURE_UNAVAILABLE, "%s was marked down for a brief pause", stage.first->name);
+    }
+}

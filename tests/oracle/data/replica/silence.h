@@ -1,0 +1,14 @@
+/* tests/oracle/data/replica/silence.h - directed scenarios in which a member under load goes
+ * silent. They check that it fails over sooner than a firm suspicion would allow. */
+#ifndef TESTS_ORACLE_DATA_REPLICA_SILENCE_H
+#define TESTS_ORACLE_DATA_REPLICA_SILENCE_H
+
+/* Another member forwards writes to the primary. */
+void silent_primary(void);
+/* The other owners see only that the primary's requests stop. */
+void silent_primary_of_direct_clients(void);
+void silent_coordinator(void);
+/* Pauses that are shorter than a probe mark no member down. */
+void brief_pauses(void);
+
+#endif
