@@ -13,7 +13,7 @@
 
 enum {
     SAMPLES_PER_PERIOD = 20,
-    STEADY_SAMPLES = 5, /* of the last eight had input */
+    STEADY_SAMPLES = 4, /* of the last eight had input */
     /* A check may be inconclusive, so it is repeated after twice as many samples each time. */
     FIRST_CHECK = 2,
     LAST_CHECK = 16

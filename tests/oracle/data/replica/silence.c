@@ -5,12 +5,21 @@
 #include "tests/oracle/data/replica/stage.h"
 
 /* With the oracle's timeouts, a probe takes 1 s and a suspicion is firm 0.9 s later. */
-enum { WARM_UP_MS = 4000, MARK_MS = 1800, WRITE_MS = 450 };
+enum { WARM_UP_MS = 4000, MARK_MS = 1800, WRITE_MS = 450, WRITES_PER_TICK = 3 };
 
 static void write_for(struct member *client, uint32_t duration_ms) {
     for (uint32_t ms = 0; ms < duration_ms; ms += TICK_MS) {
         stage_keep_writing(client);
         world_run(TICK_MS);
+    }
+}
+
+/* A key has one round at a time, and a round takes several ticks. So a steady stream of requests
+ * to every other member takes many keys. */
+static void write_all_keys(struct member *client) {
+    for (uint32_t i = 0; i < WARM_UP_MS / TICK_MS * WRITES_PER_TICK; i++) {
+        (void)clients_submit(client, 0, i % MANAGED_KEYS, ACTION_PUT, 0);
+        world_run(i % WRITES_PER_TICK == 0 ? TICK_MS : 0);
     }
 }
 
@@ -41,9 +50,7 @@ static void revive(struct member *victim) {
     network_changed();
 }
 
-static void fail_over(struct member *client) {
-    write_for(client, WARM_UP_MS);
-    stage_keep_writing(client);
+static void fail_over(void) {
     silence(stage.first, stage.third);
     const struct client_operation *write = stage_submit(stage.third, ACTION_PUT, 0);
     world_run(WRITE_MS);
@@ -54,19 +61,19 @@ static void fail_over(struct member *client) {
 }
 
 void silent_primary(void) {
-    fail_over(stage.third);
+    write_all_keys(stage.first);
+    (void)stage_submit(stage.third, ACTION_PUT, 0); /* never answered, and ahead of the next one */
+    fail_over();
 }
 
 void silent_primary_of_direct_clients(void) {
-    fail_over(stage.first);
+    write_for(stage.first, WARM_UP_MS);
+    fail_over();
 }
 
 void silent_coordinator(void) {
-    write_for(&world.members[0], WARM_UP_MS);
-    world.takes_writes = true;
-    world_run(WARM_UP_MS);
+    write_all_keys(&world.members[0]);
     silence(&world.members[0], &world.members[1]);
-    world.takes_writes = false;
     revive(&world.members[0]);
 }
 
