@@ -206,7 +206,7 @@ static const struct record *silent_record(const struct henge_node *node, uint64_
     const bool is_silent =
         member->record != NULL && member->status < HENGE_DEAD &&
         member_generation(member) == silent->generation && member->version == silent->version &&
-        live_status_read(&node->live_status, silent->slot).last_seen_ns < silent->probed_ns;
+        live_status_read(&node->live_status, silent->slot).last_seen_ns < silent->since_ns;
     return is_silent ? member->record : NULL;
 }
 
@@ -217,7 +217,7 @@ void fault_detector_peer_silent(struct henge_node *node, const struct detector_r
         node->faults.silent = (struct silent_peer){.slot = report->slot,
                                                    .version = report->version,
                                                    .generation = report->generation,
-                                                   .probed_ns = report->time_ns,
+                                                   .since_ns = report->time_ns,
                                                    .failed_ns = now_ns};
         node->faults.due_ns = now_ns;
     }

@@ -19,7 +19,7 @@ struct silent_peer {
     uint32_t slot; /* 0: none */
     uint32_t version;
     uint64_t generation;
-    uint64_t probed_ns; /* when the failed probe started */
+    uint64_t since_ns; /* any later message is a sign of life */
     uint64_t failed_ns;
     bool is_reported;
 };

@@ -60,7 +60,8 @@ enum report_kind {
     /* The fingerprint of the peer's member table. time_ns is its age, and `number` has enum
      * peer_mismatch flags. */
     REPORT_PEER_FINGERPRINT,
-    /* This incarnation has failed the probe that detector_check_silence started at time_ns. */
+    /* This incarnation has failed a check (detector_check_silence). Messages that arrived before
+     * time_ns may have been in flight when the check started, so they are no sign of life. */
     REPORT_PEER_SILENT
 };
 

@@ -248,7 +248,7 @@ static void conclude_silence_check(struct detector *detector, struct probe *prob
                                            .slot = probe->target.slot,
                                            .version = probe->target.version,
                                            .generation = probe->target.generation,
-                                           .time_ns = probe->direct_sent_ns};
+                                           .time_ns = probe->direct_sent_ns + probe->timeout_ns};
     probe->stage = PROBE_IDLE;
     if (2 * (uint32_t)__builtin_popcount(probe->nacked) > probe->relays_asked) {
         (void)notify(detector, &report);

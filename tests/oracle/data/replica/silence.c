@@ -4,8 +4,15 @@
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/stage.h"
 
+enum { BACKOFF_MS = 120000 };
 /* With the oracle's timeouts, a probe takes 1 s and a suspicion is firm 0.9 s later. */
 enum { WARM_UP_MS = 4000, MARK_MS = 1800, WRITE_MS = 450, WRITES_PER_TICK = 3 };
+
+/* A fault while the cluster formed may have caused a wrong mark, after which the coordinators
+ * ignore reports of silence for a while. */
+static void outwait_backoff(void) {
+    world_run(model_status(stage.first).epoch > 1 ? BACKOFF_MS : 0);
+}
 
 static void write_for(struct member *client, uint32_t duration_ms) {
     for (uint32_t ms = 0; ms < duration_ms; ms += TICK_MS) {
@@ -61,23 +68,27 @@ static void fail_over(void) {
 }
 
 void silent_primary(void) {
+    outwait_backoff();
     write_all_keys(stage.first);
     (void)stage_submit(stage.third, ACTION_PUT, 0); /* never answered, and ahead of the next one */
     fail_over();
 }
 
 void silent_primary_of_direct_clients(void) {
+    outwait_backoff();
     write_for(stage.first, WARM_UP_MS);
     fail_over();
 }
 
 void silent_coordinator(void) {
+    outwait_backoff();
     write_all_keys(&world.members[0]);
     silence(&world.members[0], &world.members[1]);
     revive(&world.members[0]);
 }
 
 void brief_pauses(void) {
+    outwait_backoff();
     write_for(stage.first, WARM_UP_MS);
     const uint64_t epoch = model_status(stage.second).epoch;
     for (uint32_t i = 0; i < 10; i++) {
