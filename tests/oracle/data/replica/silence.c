@@ -4,14 +4,14 @@
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/stage.h"
 
-enum { BACKOFF_MS = 120000 };
+enum { CALM_MS = 65000 };
 /* With the oracle's timeouts, a probe takes 1 s and a suspicion is firm 0.9 s later. */
-enum { WARM_UP_MS = 4000, MARK_MS = 1800, WRITE_MS = 450, WRITES_PER_TICK = 3 };
+enum { WARM_UP_MS = 4000, MARK_MS = 1800, WRITE_MS = 450 };
 
-/* A fault while the cluster formed may have caused a wrong mark, after which the coordinators
- * ignore reports of silence for a while. */
-static void outwait_backoff(void) {
-    world_run(model_status(stage.first).epoch > 1 ? BACKOFF_MS : 0);
+/* Faults while the cluster formed may have worsened local health, or caused a wrong mark. Both
+ * disable the early failover for a while. */
+static void calm_down(void) {
+    world_run(CALM_MS);
 }
 
 static void write_for(struct member *client, uint32_t duration_ms) {
@@ -21,12 +21,10 @@ static void write_for(struct member *client, uint32_t duration_ms) {
     }
 }
 
-/* A key has one round at a time, and a round takes several ticks. So a steady stream of requests
- * to every other member takes many keys. */
+/* Makes the client send a request to every other owner. */
 static void write_all_keys(struct member *client) {
-    for (uint32_t i = 0; i < WARM_UP_MS / TICK_MS * WRITES_PER_TICK; i++) {
-        (void)clients_submit(client, 0, i % MANAGED_KEYS, ACTION_PUT, 0);
-        world_run(i % WRITES_PER_TICK == 0 ? TICK_MS : 0);
+    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
+        (void)clients_submit(client, 0, key, ACTION_PUT, 0);
     }
 }
 
@@ -68,27 +66,28 @@ static void fail_over(void) {
 }
 
 void silent_primary(void) {
-    outwait_backoff();
-    write_all_keys(stage.first);
-    (void)stage_submit(stage.third, ACTION_PUT, 0); /* never answered, and ahead of the next one */
+    calm_down();
+    write_all_keys(stage.second);
+    write_all_keys(stage.third); /* one of these is never answered, and blocks the stage's key */
     fail_over();
 }
 
 void silent_primary_of_direct_clients(void) {
-    outwait_backoff();
+    calm_down();
     write_for(stage.first, WARM_UP_MS);
     fail_over();
 }
 
 void silent_coordinator(void) {
-    outwait_backoff();
-    write_all_keys(&world.members[0]);
+    calm_down();
+    write_all_keys(&world.members[1]);
+    write_all_keys(&world.members[2]);
     silence(&world.members[0], &world.members[1]);
     revive(&world.members[0]);
 }
 
 void brief_pauses(void) {
-    outwait_backoff();
+    calm_down();
     write_for(stage.first, WARM_UP_MS);
     const uint64_t epoch = model_status(stage.second).epoch;
     for (uint32_t i = 0; i < 10; i++) {

@@ -3,7 +3,7 @@
 #ifndef TESTS_ORACLE_DATA_REPLICA_SILENCE_H
 #define TESTS_ORACLE_DATA_REPLICA_SILENCE_H
 
-/* Another member forwards writes to the primary. */
+/* Other members forward writes to the primary. */
 void silent_primary(void);
 /* The other owners see only that the primary's requests stop. */
 void silent_primary_of_direct_clients(void);
