@@ -202,12 +202,30 @@ static bool step(struct henge_topology *topology, uint64_t *next_ns_out) {
     return output.record != NULL || output.store_request != NULL;
 }
 
+/* Under light load, only one member may have noticed the silence. A down mark takes two. */
+static void check_silence(struct henge_topology *topology, uint32_t peer_id) {
+    const struct topology_record *record = topology->record;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        if (member->status == TOPOLOGY_UP && fault_peer_id(hash64_text(member->name)) == peer_id) {
+            node_hint_silence(topology->node, member->name);
+        }
+    }
+}
+
 /* Whether a suspect's port is closed is not gossiped, so a coordinator finds out for itself. */
 static void probe_suspects(struct henge_topology *topology) {
     struct henge_member member;
+    uint32_t checked_id = 0;
     for (size_t i = 0; henge_members_at(topology->view, i, &member) == HENGE_OK; i++) {
         if (member.status == HENGE_SUSPECT && !node_suspicion_is_firm(topology->view, i)) {
             node_hint(topology->node, member.name);
+        }
+        const uint32_t silent_id =
+            fault_report_read(henge_member_metadata_get(&member, FAULT_REPORT_KEY)).silent_peer;
+        if (silent_id != 0 && silent_id != checked_id) {
+            check_silence(topology, silent_id);
+            checked_id = silent_id;
         }
     }
 }
