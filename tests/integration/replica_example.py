@@ -24,7 +24,8 @@ def start(root, ports, name):
     (root / name).mkdir(exist_ok=True)
     settings = dict(NAME=name, BIND=f"127.0.0.1:{ports[name]}", DATA_DIR=root / name,
                     INSECURE="yes", JOIN=",".join(f"127.0.0.1:{port}" for port in ports.values()),
-                    TOPOLOGY_STORE=f"file://{root}/topology", TOPOLOGY_INIT_MEMBERS=3)
+                    TOPOLOGY_STORE=f"file://{root}/topology", TOPOLOGY_INIT_MEMBERS=3,
+                    TOPOLOGY_STALL_MS=60000)  # a pause on a busy machine causes no failover
     environment = os.environ | {f"HENGE_{key}": str(value) for key, value in settings.items()}
     return subprocess.Popen([EXAMPLE], env=environment, stdin=subprocess.PIPE,
                             stdout=subprocess.PIPE, text=True)

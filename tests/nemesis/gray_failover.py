@@ -33,7 +33,8 @@ def parse_arguments():
     parser.add_argument("--steady", type=float, default=20,
                         help="for how many seconds no write may fail afterwards (20)")
     parser.add_argument("--no-targets", action="store_true",
-                        help=f"do not require {RESUME_TARGET_S} s and {NAMED_TARGET_S} s")
+                        help=f"for a busy machine: do not require {RESUME_TARGET_S} s and "
+                             f"{NAMED_TARGET_S} s, and lengthen the probe timeout")
     options = parser.parse_args()
     if not set(options.faults) <= set(FAULTS):
         parser.error("unknown fault")
@@ -70,6 +71,8 @@ def names_cause(verdict, fault, victim):
 def measure(options, fault):
     cluster = Cluster(f"{options.build}/examples/example_kv", f"{options.build}/tools", 5, "lan")
     cluster.variables = {"LD_PRELOAD": f"{options.build}/tests/nemesis/libhangs.so"}
+    if options.no_targets:  # a healthy member may then pause for a second without a down mark
+        cluster.variables["HENGE_PROBE_TIMEOUT_MIN_MS"] = "200"
     cluster.settle()
     victim = cluster.members[options.victim - 1]
     other = next(member for member in cluster.members if member is not victim)

@@ -22,7 +22,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / "tests/integration"))
 
-from kv_cluster import PATIENCE_S, TOOLS, Client, Load, until  # noqa: E402
+from kv_cluster import PATIENCE_S, STALL_MS, TOOLS, Client, Load, until  # noqa: E402
 from namespaces import SKIPPED, isolated  # noqa: E402
 
 DEPLOY = ROOT / "examples/kv/deploy"
@@ -66,6 +66,7 @@ class Machine:
         assert directive("EnvironmentFile") == ["/etc/kv/kv.env"]
         words = shlex.split(self.localize(" ".join(directive("Environment"))))
         self.environment = dict(word.split("=", 1) for word in words) | self.settings("kv.env")
+        self.environment["HENGE_TOPOLOGY_STALL_MS"] = str(STALL_MS)
 
     def localize(self, text):
         text = re.sub(r"(?<==)/(etc|var|run)/", rf"{self.root}/\1/", text).replace("%H", self.name)

@@ -8,6 +8,7 @@ import threading
 import time
 
 PATIENCE_S = int(os.environ.get("KV_PATIENCE_S", 120))
+STALL_MS = 60000
 COUNTERS = ("fetches_full", "fetches_missed", "keys_copied", "ranges_deleted")
 TOOLS = os.environ.get("HENGE_BIN", "build/release/tools")
 
@@ -125,12 +126,16 @@ class Member:
 
 
 class Cluster:
-    """Durable and managed by default. `settings` are HENGE_* variables without the prefix."""
+    """Durable and managed by default. `settings` are HENGE_* variables without the prefix.
+
+    Most scenarios expect no failover and no in-doubt write, so topology.stall_ms is raised until
+    the pauses of a busy machine cause neither a silence report nor a gray failure."""
 
     def __init__(self, program, directory, size=3, **settings):
         self.program, self.directory, self.size = program, directory, size
         self.settings = {"TOPOLOGY_STORE": f"file://{directory}/topology",
-                         "TOPOLOGY_INIT_MEMBERS": size, "PRESET": "lan"} | settings
+                         "TOPOLOGY_INIT_MEMBERS": size, "PRESET": "lan",
+                         "TOPOLOGY_STALL_MS": STALL_MS} | settings
         self.members, self.daemon = [], None
         for number in range(size):
             self.add(f"kv-{number}", f"zone-{number % 3}")

@@ -277,7 +277,8 @@ def failover(program, directory):
         return replies + client.pipeline([("incr", "n")] * 500)
 
     os.environ["KV_TIMEOUT_MS"] = "1000000"
-    with Cluster(program, directory) as cluster, ThreadPoolExecutor() as pool:
+    with Cluster(program, directory, TOPOLOGY_STALL_MS=3000) as cluster, \
+            ThreadPoolExecutor() as pool:
         least = most = 0
         for number in (signal.SIGKILL, signal.SIGSTOP):
             name = cluster.members[0].ask("primary", "n")

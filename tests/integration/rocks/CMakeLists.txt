@@ -16,4 +16,6 @@ if(TARGET example_kv)
         ARGUMENTS $<TARGET_FILE:example_kv> $<TARGET_FILE:example_rocks>:2
             $<TARGET_FILE:example_rocks>:4 --restart --rate 100)
     henge_waits(20 rolling_restart)
+    # No command may fail, so a pause on a busy machine must not cause a failover.
+    set_property(TEST rolling_restart APPEND PROPERTY ENVIRONMENT HENGE_TOPOLOGY_STALL_MS=60000)
 endif()
