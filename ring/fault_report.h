@@ -34,8 +34,7 @@ struct fault_report {
     uint32_t flags;
     uint32_t peers_count;
     uint32_t peers[FAULT_PEERS_MAX]; /* members that do not answer it, by fault_peer_id */
-    /* A member whose traffic has stopped and that has failed a probe, by fault_peer_id; 0: none.
-     * Older releases stop reading at this field. */
+    /* A member whose traffic has stopped and that has failed a probe, by fault_peer_id; 0: none. */
     uint32_t silent_peer;
 };
 

@@ -307,7 +307,8 @@ static const struct setting settings[] = {
     TIME("topology.stall_ms", topology_stall_ms, 1, 0, 600000, ALWAYS(3000),
          "How long the application, its disk or a connection may make no progress before this "
          "member reports a fault and primaries move; at least 2000 applies. Raise it above the "
-         "longest normal pause, at the cost of slower failover. 0 turns the detection off."),
+         "longest normal pause, at the cost of slower failover. Replicas probe a peer that has "
+         "been silent for a thirtieth of it. 0 turns the detection off."),
     TIME("topology.lease_ms", topology_lease_ms, 1, 0, 1000, ALWAYS(0),
          "Duration of read leases, with which a replicated store's primary reads without a round "
          "trip. Use 100, or at least four round-trip times; a failover takes at least this long. A "

@@ -11,6 +11,10 @@
 #include "henge/members.h"
 
 enum { REFUSED_TIMEOUTS = 2 }; /* an indirect reply takes two round trips */
+/* A silence check has no time for a refutation, so even with shorter timeouts it must outlast the
+ * pauses of a busy host. */
+#define SILENCE_TIMEOUT_MIN_NS (50 * NS_PER_MS)
+#define SILENCE_CHECK_MIN_NS (6 * SILENCE_TIMEOUT_MIN_NS)
 
 /* Late replies. */
 
@@ -102,6 +106,10 @@ static void send_direct(struct detector *detector, struct probe *probe) {
     probe->sequence_direct = sequence;
     probe->direct_sent_ns = detector->now_ns;
     probe->timeout_ns = schedule_direct_timeout(detector, peer);
+    if (probe->is_silence_check) {
+        probe->timeout_ns = time_later(probe->timeout_ns, SILENCE_TIMEOUT_MIN_NS);
+        probe->end_ns = time_later(probe->end_ns, detector->now_ns + SILENCE_CHECK_MIN_NS);
+    }
     probe->next_ns = detector->now_ns + probe->timeout_ns;
     if (is_periodic(detector, probe)) {
         detector->counters.probes_sent++;

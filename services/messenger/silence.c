@@ -13,6 +13,7 @@
 
 enum {
     SAMPLES_PER_PERIOD = 20,
+    SAMPLES_PER_STALL = 60,
     STEADY_SAMPLES = 4, /* of the last eight had input */
     /* A check may be inconclusive, so it is repeated after twice as many samples each time. */
     FIRST_CHECK = 2,
@@ -64,6 +65,12 @@ static bool check(struct henge_messenger *messenger, const struct connection *co
     return is_done;
 }
 
+/* A higher topology.stall_ms says that longer pauses are normal, so it delays the checks too. */
+static uint64_t sample_interval_ns(const struct henge_config *config) {
+    return time_later(config->probe_period_ms * NS_PER_MS / SAMPLES_PER_PERIOD,
+                      config->topology_stall_ms * NS_PER_MS / SAMPLES_PER_STALL);
+}
+
 void silence_tick(struct henge_messenger *messenger, uint64_t now_ns) {
     const struct henge_config *config = &messenger->node->config;
     if (!messenger->watches_silence || now_ns < messenger->silence_ns) {
@@ -84,6 +91,6 @@ void silence_tick(struct henge_messenger *messenger, uint64_t now_ns) {
         }
     }
     messenger->silence_ns = is_active && messenger->is_managed && config->topology_stall_ms != 0
-                                ? now_ns + config->probe_period_ms * NS_PER_MS / SAMPLES_PER_PERIOD
+                                ? now_ns + sample_interval_ns(config)
                                 : 0;
 }

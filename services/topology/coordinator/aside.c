@@ -11,7 +11,7 @@
 #define BLAMED_NS NS_PER_S
 #define ONE_LINK_NS (2500 * NS_PER_MS)
 #define SETTLED_NS NS_PER_S /* by when reports about an earlier process have been withdrawn */
-enum { REPLICAS_MIN = 3 }; /* with fewer, every quorum needs the faulty member */
+enum { REPLICAS_MIN = 3 };  /* with fewer, every quorum needs the faulty member */
 enum { EXAMINED_MAX = BLOCKERS_MAX - 4 };
 
 static bool can_vote(const struct topology_member *member, const struct peer *peer) {

@@ -85,7 +85,8 @@ static uint32_t rank_of(const struct coordinator *coordinator, const struct surv
     const struct peer *self = survey_find(survey, coordinator->name);
     uint32_t rank = coordinator->election.rank;
     for (const struct peer *peer = survey->peers; rank > 0 && self != NULL && peer < self; peer++) {
-        rank -= peer_is_silent(peer) && peer->report.may_propose;
+        /* The election has already passed over one that is not live. */
+        rank -= peer_is_silent(peer) && peer_is_live(peer) && peer->report.may_propose;
     }
     return rank;
 }

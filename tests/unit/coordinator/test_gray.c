@@ -151,7 +151,7 @@ static void begin_settled(uint32_t count) {
     world_run(LONG_MS);
 }
 
-Test(gray, the_silent_peer_follows_the_fields_that_older_releases_read) {
+Test(gray, the_silent_peer_is_the_last_field_of_a_report) {
     world_begin(1, 1);
     char text[FAULT_REPORT_BYTES];
     fault_report_write(&(struct fault_report){.peers_count = 1, .peers = {10}, .silent_peer = 11},

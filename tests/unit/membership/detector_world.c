@@ -152,13 +152,15 @@ static void on_contact(void *context, uint32_t slot, uint64_t now_ns, uint32_t r
     }
 }
 
+uint64_t world_timeout_min_ns = 50 * NS_PER_MS;
+
 static void start(struct world_node *node) {
     uint32_t number = (uint32_t)(node - world.nodes);
     struct detector_settings settings = {.profile = world.profile,
                                          .name_hash = world_name(number),
                                          .generation = node->generation,
                                          .period_ns = PERIOD,
-                                         .timeout_min_ns = 50 * NS_PER_MS,
+                                         .timeout_min_ns = world_timeout_min_ns,
                                          .timeout_max_ns = 600 * NS_PER_MS,
                                          .indirect = 3,
                                          .peers_max = 300,

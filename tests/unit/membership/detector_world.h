@@ -91,6 +91,7 @@ uint64_t world_name(uint32_t node);
 struct henge_address world_address(uint32_t node);
 /* Creates `count` nodes that hold each other ALIVE. Those from `ghosts_from` on are ghosts. */
 void world_create(uint32_t count, uint32_t ghosts_from);
+extern uint64_t world_timeout_min_ns; /* of the nodes that start from now on; 50 ms by default */
 void world_create_as(const struct profile *profile, uint32_t count, uint32_t ghosts_from);
 void world_destroy(void);
 /* Tells the node's detector about `peer`, as gossip would. */

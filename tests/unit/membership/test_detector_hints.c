@@ -137,6 +137,17 @@ Test(hints, a_failed_silence_check_is_reported_but_starts_no_suspicion, .fini = 
     cr_expect(world_failures(0) == 0 && detector_health(world.nodes[0].detector) == 0);
 }
 
+Test(hints, short_timeouts_do_not_shorten_a_silence_check, .fini = world_destroy) {
+    world_timeout_min_ns = TIMEOUT / 5;
+    settle(6);
+    world.nodes[5].is_crashed = true;
+    check_silence(5);
+    world_run(6 * TIMEOUT - 1);
+    cr_expect(world.nodes[0].silent[6] == 0);
+    world_run(TIMEOUT);
+    cr_expect(world.nodes[0].silent[6] == 1);
+}
+
 Test(hints, a_silence_check_does_not_displace_a_hint, .fini = world_destroy) {
     settle(6);
     world.nodes[5].is_crashed = true;
