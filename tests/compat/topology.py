@@ -81,6 +81,7 @@ def main(directory):
         upgrade.restart(second, OLD)
         upgrade.join_and_drain("kv-4", OLD)
         # The application of 0.2.0 runs with this library.
+        del cluster.settings["TOPOLOGY_STALL_MS"]  # its configuration has no such field
         upgrade.restart(second, OLD, LD_LIBRARY_PATH=BUILD)
         with open(f"/proc/{second.process.pid}/maps", encoding="utf-8") as maps:
             assert f"{BUILD}/libhenge.so" in maps.read()
