@@ -344,6 +344,14 @@ static void barrier_ended(struct henge_shard *shard, void *owner, struct round_r
 
 /* --- Beginning an attempt --- */
 
+/* Whether the base may be a write that has failed. Checking the shard's maximum first saves most
+ * reads a cache miss. */
+static bool may_lack_quorum(const struct henge_shard *shard, const struct queue *queue) {
+    const uint64_t sequence = record_in(&queue->base).version.low;
+    return queue->base.size > 0 && sequence <= shard->last_doubt &&
+           sequence <= shard->doubts[queue->hash % DOUBT_STRIPES].last;
+}
+
 static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue) {
     struct value value;
     const enum effect effect = apply(shard, queue, &value);
@@ -353,8 +361,7 @@ static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue) 
         write_version(shard, queue, value, true);
     } else if (MUTANT(READ_UNCONFIRMED)) {
         complete(shard, queue);
-    } else if (queue->base.size > 0 && record_in(&queue->base).version.low <=
-                                           shard->doubts[queue->hash % DOUBT_STRIPES].last) {
+    } else if (may_lack_quorum(shard, queue)) {
         read_versions(shard, queue, &queue->base, false, read_ended);
     } else if (leases_cover(shard, &queue->quorum, queue->hash)) {
         COUNT(shard, leased_reads, 1);

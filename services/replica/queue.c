@@ -132,6 +132,7 @@ static void record_doubt(struct henge_shard *shard, const struct queue *queue) {
         doubts->fork_last = time_later(doubts->fork_last, sequence);
     }
     doubts->last = time_later(doubts->last, sequence);
+    shard->last_doubt = time_later(shard->last_doubt, sequence);
 }
 
 void queue_abandon(struct henge_shard *shard, struct queue *queue) {

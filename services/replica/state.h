@@ -200,6 +200,7 @@ struct henge_shard {
     uint64_t forwarded_ns;    /* when the last FORWARD arrived */
     uint64_t submitted_ns;    /* the time of the operations submitted since the last poll, or 0 */
     uint64_t sequence;        /* of the last version */
+    uint64_t last_doubt;      /* the highest `last` in `doubts` */
 
     struct list_link servings; /* source.c */
     struct list_link pulls;    /* struct pull_window */
