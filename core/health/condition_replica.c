@@ -8,6 +8,26 @@ static bool has(const struct henge_node *node, enum replica_problem problems) {
     return (counter_get(&node->conditions.replica.problems) & problems) != 0;
 }
 
+bool not_initialized_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return has(node, REPLICA_NEEDS_TOPOLOGY) && node->gossip->topology == NULL;
+}
+
+void not_initialized_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    const unsigned members = node->config.topology_init_members;
+    CONDITION_CAUSE(out, "%s has no topology yet, so it cannot serve any key", node->config.name);
+    if (members == 0) {
+        CONDITION_REMEDY(out, "in a new cluster, run 'henge topology init' once all members have "
+                              "joined; otherwise check this member's seeds");
+    } else {
+        CONDITION_REMEDY(out,
+                         "a new cluster waits for %u members that own keys "
+                         "(topology.init_members): start the rest, and check their seeds; if all "
+                         "have joined, a coordinator's log has the reason",
+                         members);
+    }
+}
+
 bool operations_failing_holds(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
     return has(node, REPLICA_IN_DOUBT | REPLICA_NOT_EXECUTED | REPLICA_REJECTING);

@@ -5,6 +5,8 @@
 
 #include "henge/conditions.h"
 
+bool not_initialized_holds(const struct henge_node *node, uint64_t now_ns);
+void not_initialized_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool operations_failing_holds(const struct henge_node *node, uint64_t now_ns);
 void operations_failing_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool fetch_stalled_holds(const struct henge_node *node, uint64_t now_ns);

@@ -498,6 +498,8 @@ const struct condition_rule condition_rules[CONDITION_COUNT] = {
         .is_present = topology_conflict_holds, .describe = topology_conflict_describe},
     [CONDITION_STORE_UNUSABLE] = {"store_unusable", CRITICAL,
         .is_present = store_unusable_holds, .describe = store_unusable_describe},
+    [CONDITION_NOT_INITIALIZED] = {"not_initialized", CRITICAL, .hold_ms = FAILOVER_HOLD_MS,
+        .is_present = not_initialized_holds, .describe = not_initialized_describe},
     [CONDITION_KEYS_UNAVAILABLE] = {"keys_unavailable", CRITICAL, .hold_ms = FAILOVER_HOLD_MS,
         .is_present = keys_unavailable_holds, .describe = keys_unavailable_describe},
     [CONDITION_RINGS_DIFFER] = {"rings_differ", CRITICAL, UNSTABLE,

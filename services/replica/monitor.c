@@ -49,7 +49,9 @@ static bool has_changed(struct last_change *change, uint64_t value, uint64_t now
 static uint64_t problems_of(struct henge_replica *replica, const struct henge_replica_stats *stats,
                             uint64_t now_ns) {
     struct monitor *monitor = &replica->member.monitor;
-    uint64_t problems = 0;
+    const bool has_gossip_mode =
+        replica->options.message_event != NULL && replica->node->config.topology_init_members == 0;
+    uint64_t problems = has_gossip_mode ? 0 : REPLICA_NEEDS_TOPOLOGY;
     uint64_t pages = stats->fetches_full + stats->fetches_catching_up;
     for (uint32_t i = 0; i < replica->options.shards; i++) {
         const struct henge_shard *shard = replica->shards[i];

@@ -46,6 +46,17 @@ static void set_tables(bool is_full, bool fails_scans) {
     }
 }
 
+Test(conditions, too_few_members_to_initialize_the_topology) {
+    replicas.init_members = 3;
+    for (uint32_t i = 0; i < 2; i++) {
+        cr_assert_eq(replicas_open(replicas_add(i, 1), 1), HENGE_OK);
+    }
+    REPLICAS_AWAIT(has(0, "not_initialized", "m0") && has(1, "not_initialized", "m1"));
+    cr_assert_eq(replicas_open(replicas_add(2, 1), 1), HENGE_OK);
+    REPLICAS_AWAIT(replicas_are_settled() && !has(0, "not_initialized", "") &&
+                   !has(1, "not_initialized", ""));
+}
+
 Test(conditions, full_disks) {
     replicas_form(3, (uint32_t[]){1, 1, 1});
     write_for(20);

@@ -82,7 +82,8 @@ size_t show_topology_summary(const json_t *topology, FILE *out) {
     if (json_flag(topology, "is_managed")) {
         epoch_print(topology, out);
     } else {
-        fputs("topology   not initialized: the ring follows gossip until 'henge topology init'\n",
+        fputs("topology   not initialized: it waits for topology.init_members or 'henge topology "
+              "init'\n",
               out);
     }
     const size_t lines = 2 + change_print(topology, out);
