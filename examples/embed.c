@@ -1,5 +1,7 @@
 /* embed.c - embeds a henge node: opens it, sets metadata, looks up key owners and closes it.
- * Build: cc embed.c $(pkg-config --cflags --libs henge) */
+ * Build: cc embed.c $(pkg-config --cflags --libs henge)
+ *
+ * It runs alone, or joins a cluster that is named in the environment: HENGE_JOIN=HOST:PORT. */
 #include <henge/henge.h>
 #include <stdio.h>
 #include <string.h>
@@ -38,7 +40,11 @@ int main(void) {
         status = henge_config_set(&config, settings[i][0], settings[i][1], reason, sizeof(reason));
     }
     if (status != HENGE_OK ||
-        (status = henge_open(&config, NULL, 0, &node, reason, sizeof(reason))) != HENGE_OK) {
+        (status = henge_config_load_environment(&config, reason, sizeof(reason))) != HENGE_OK ||
+        (status = henge_open(&config, NULL, 5000, &node, reason, sizeof(reason))) != HENGE_OK) {
+        if (node != NULL) { /* no seed has answered */
+            henge_close(node, 0);
+        }
         fprintf(stderr, "embed: cannot open the node (%s): %s\n", henge_status_text(status),
                 reason);
         return 1;

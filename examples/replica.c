@@ -1,11 +1,10 @@
 /* replica.c - a complete replicated, durable and linearizable store: LMDB plus henge/replica.h.
  * Build: cc replica.c $(pkg-config --cflags --libs henge-stores henge lmdb)
- *
  * Start three of these, each with its own name, port and empty directory:
  *
  *     HENGE_NAME=a HENGE_BIND=127.0.0.1:7001 HENGE_DATA_DIR=a HENGE_JOIN=127.0.0.1:7001 \
  *     HENGE_INSECURE=yes HENGE_TOPOLOGY_STORE=file:///tmp/topology \
- *     HENGE_TOPOLOGY_INIT_MEMBERS=3 ./replica
+ *     HENGE_TOPOLOGY_INIT_MEMBERS=3 HENGE_TOPOLOGY_PLACEMENT=partitions ./replica
  *
  * Then type `put KEY VALUE`, `get KEY`, `delete KEY` or `append KEY TEXT` into any of them. At the
  * end of its input, a process hands over its primaries and exits. */
