@@ -27,6 +27,7 @@
  *   Order            Operations on one key that are submitted to one shard take effect in that
  *                    order, except that one in doubt may take effect at any later time.
  *   Availability     A key is available while a majority of its owners are healthy and connected.
+ *                    A primary that is only slow is reported, but not replaced.
  *                    Replacing a failed primary also needs the topology store. If all owners of
  *                    some range are faulty, or more than 12 members are, a faulty one may have to
  *                    remain a primary; the condition keys_unavailable then reports it.
@@ -202,8 +203,8 @@ HENGE_PUBLIC int henge_shard_fd(const struct henge_shard *shard);
  * remains. Poll promptly: a shard that stalls keeps its whole member from adopting an epoch. With
  * `threads = 0`, call henge_runtime_poll afterwards.
  *
- * Any status but HENGE_OK is final. All operations have completed by then, and every other shard
- * returns the same status.
+ * Any status but HENGE_OK is final. This shard's operations have completed by then. Keep polling
+ * the other shards until each has returned the same status, which completes theirs.
  *
  *   HENGE_STOPPED   After henge_replica_stop or a drain, or because the node has stopped.
  *   HENGE_CONFLICT  The member has to be refilled, but its storage has records from before it was
