@@ -16,12 +16,11 @@ enum { FAULT_PEERS_MAX = 8, FAULT_REPORT_BYTES = 9 * (1 + FAULT_PEERS_MAX) };
 enum fault_flag {
     FAULT_STALLED = 1 << 0, /* a thread of the application makes no progress */
     FAULT_DISK_HUNG = 1 << 1,
-    FAULT_VIEW_PINNED =
-        1 << 2, /* a view of an older epoch keeps it from adopting the current one */
+    FAULT_VIEW_PINNED = 1 << 2, /* a pinned old view blocks the current epoch */
     FAULT_DISK_SLOW = 1 << 3,
-    /* These qualify the peers. */
-    FAULT_NO_CONTACT = 1 << 4, /* no other member has answered since, either */
-    FAULT_MANY_LINKS = 1 << 5, /* several links have failed recently, so the fault may be its own */
+    /* These flags describe the links to `peers`. */
+    FAULT_NO_CONTACT = 1 << 4, /* no other member has answered since then */
+    FAULT_MANY_LINKS = 1 << 5, /* several links failed recently; the fault may be local */
     FAULT_STORAGE_FULL = 1 << 6,
     FAULT_STORAGE_ERROR = 1 << 7,
 
@@ -33,7 +32,7 @@ enum fault_flag {
 struct fault_report {
     uint32_t flags;
     uint32_t peers_count;
-    uint32_t peers[FAULT_PEERS_MAX]; /* members that do not answer it, by fault_peer_id */
+    uint32_t peers[FAULT_PEERS_MAX]; /* unresponsive members, by fault_peer_id */
     /* A member whose traffic has stopped and that has failed a probe, by fault_peer_id; 0: none. */
     uint32_t silent_peer;
 };
@@ -43,7 +42,7 @@ static inline uint32_t fault_peer_id(uint64_t name_hash) {
     return (uint32_t)name_hash;
 }
 
-/* True if several members do not answer it, and no other does. */
+/* Returns true if several members do not answer the reporter, and no other member does. */
 static inline bool fault_report_is_isolated(const struct fault_report *report) {
     return report->peers_count > 1 && (report->flags & FAULT_NO_CONTACT) != 0;
 }

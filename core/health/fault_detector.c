@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include <string.h>
 
-#define SAMPLE_NS (250 * NS_PER_MS) /* while something may be wrong */
+#define SAMPLE_NS (250 * NS_PER_MS) /* the interval while a fault is suspected */
 /* Samples are at most a second apart. After a longer gap, the whole process was paused or starved,
  * which says nothing about the application. */
 #define PAUSE_NS (2 * NS_PER_S)
@@ -49,8 +49,8 @@ static uint32_t watchdog_faults(struct henge_node *node, struct henge_watchdog *
            (slow_ns != 0 && now_ns < slow_ns + SLOW_DISK_HOLD_NS ? FAULT_DISK_SLOW : 0u);
 }
 
-/* An application may poll rarely by design. Unless it has a watchdog, a late poll is therefore a
- * fault only after punctual ones. */
+/* An application may poll rarely by design. Unless it has a watchdog, a late poll therefore counts
+ * as a fault only after a series of timely polls. */
 static uint32_t topology_faults(struct henge_node *node, uint64_t now_ns) {
     struct fault_detector *detector = &node->faults;
     struct henge_watchdog *own = &node->evidence.own;
@@ -87,7 +87,8 @@ static uint32_t own_faults(struct henge_node *node, uint64_t now_ns) {
     return faults | (is_view_pinned(node, now_ns) ? FAULT_VIEW_PINNED : 0u);
 }
 
-/* A storage's errors are facts, so they are reported even if topology.stall_ms is 0. */
+/* Storage errors are not inferred from timing, so they are reported even if topology.stall_ms is
+ * 0. */
 static uint32_t storage_faults(const struct henge_node *node) {
     const uint64_t problems = counter_get(&node->conditions.replica.problems);
     return ((problems & REPLICA_STORAGE_FULL) != 0 ? FAULT_STORAGE_FULL : 0u) |

@@ -1,17 +1,17 @@
-/* core/node/gossip_ring.c - which members make the rings of a node, and their renewal, by
+/* core/node/gossip_ring.c - selects the members of a node's rings, and rebuilds the rings from
  * tables that all nodes of the thread share (ring_cache.h).
  *
- * The present ring is made of the ACTIVE and DRAINING members. The next ring is made of the JOINING
- * and ACTIVE ones, each as if it were ACTIVE. So its fingerprint is that of the ring to come, when
- * the joining ones have joined and the draining ones have gone. While no member joins or drains,
- * both are one object.
+ * The current ring consists of the ACTIVE and DRAINING members. The next ring consists of the
+ * JOINING and ACTIVE ones, each treated as ACTIVE, so it has the fingerprint that the current ring
+ * will have once all joins and drains are complete. While no member is joining or draining, the two
+ * are the same object.
  *
- * A JOINING member that comes and goes does not change the present ring. But after a partition all
- * may come back together, each of them JOINING for a while (flap_damping.h).
- * Where no ACTIVE or DRAINING member has a weight, the JOINING ones own the keys.
+ * A JOINING member that comes and goes does not change the current ring. But after a partition, all
+ * members may return together, each JOINING for a while (flap_damping.h). If no ACTIVE or DRAINING
+ * member has a weight, the JOINING ones therefore own the keys.
  *
- * If the members have more points than a ring can have (ring.points_max), the last ring stays, and
- * views do not show who joins or drains. A first ring is empty then. */
+ * If the members have more than ring.points_max points, the last ring is kept, and views do not
+ * reflect joins or drains. If there is no earlier ring, an empty one is used. */
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "core/node/gossip_node.h"

@@ -9,21 +9,21 @@
 #include "core/roles/placement_writer.h"
 #include <string.h>
 
-/* Messages of each queue per turn. The detector may share this thread, and its probes are timed. So
- * a turn ends early when its packets, or its nodes, have taken ITERATION_MAX_NS; the rest waits for
- * the next one. The clock is read after CLOCK_CHECK_PACKETS packets, and after each node, which may
- * have made a ring. */
+/* The number of messages taken from each queue per loop iteration. The detector may share this
+ * thread, and its probes are timed, so an iteration ends early once its packets or its nodes have
+ * taken ITERATION_MAX_NS. The rest waits for the next iteration. The clock is read every
+ * CLOCK_CHECK_PACKETS packets, and after each node, which may have built a ring. */
 enum { BATCH = 256, CLOCK_CHECK_PACKETS = 16 };
 #define ITERATION_MAX_NS (5 * NS_PER_MS)
 
-/* The role is overloaded when it has been behind for this long. One stall counts for less. */
+/* The role is overloaded once it has been behind for this long. A single stall contributes less. */
 #define OVERLOAD_NS (100 * NS_PER_MS)
 #define BEHIND_STEP_MAX_NS (OVERLOAD_NS / 2)
 #define BEHIND_MAX_NS (10 * OVERLOAD_NS)
 
 #define WALL_SYNC_NS (10 * NS_PER_S)
-/* A look for views that can be freed is a barrier in all threads of the process, and reads a cache
- * line for each reader. While a thousand nodes publish views, it is not made in each turn. */
+/* Each reclamation pass issues a process-wide memory barrier, and reads a cache line per reader.
+ * While a thousand nodes are publishing views, it therefore does not run in every iteration. */
 #define RECLAIM_FIRST_NS (30 * NS_PER_MS)
 #define RECLAIM_LAST_NS (100 * NS_PER_MS)
 
@@ -110,7 +110,8 @@ static bool has_time(const struct gossip_role *role, uint32_t done, uint64_t unt
                             runtime_now_ns(role->loop.runtime) < until_ns);
 }
 
-/* The wall clock may have been set since the node started: NTP needs a while after a boot. */
+/* The wall clock may have been stepped since the node started, because NTP takes a while to
+ * synchronize after a boot. */
 static void sync_wall_clock(struct henge_node *node, uint64_t now_ns) {
     if (now_ns >= node->wall_due_ns) {
         node->wall_due_ns = now_ns + WALL_SYNC_NS;
@@ -118,8 +119,8 @@ static void sync_wall_clock(struct henge_node *node, uint64_t now_ns) {
     }
 }
 
-/* After a pause the wall clock is read at once: the machine may have slept, and now_ns stood still.
- */
+/* After a pause, the wall clock is read immediately, because now_ns does not advance while the
+ * machine is suspended. */
 static bool on_message(struct henge_node *node, const struct role_message *message,
                        uint64_t now_ns) {
     if (message->kind == ROLE_REPORT && message->as.report.kind == REPORT_PAUSED) {
@@ -134,9 +135,9 @@ static bool on_message(struct henge_node *node, const struct role_message *messa
     return gossip_node_message(node->gossip, message, now_ns);
 }
 
-/* The detector reports a sleep of the machine too, but only with its next probe. By then this half
- * may have answered for a name that another process has taken meanwhile. The second report only
- * repeats a question about such a name. */
+/* The detector also reports a suspend, but only with its next probe. By then the gossip half may
+ * have answered for a name that another process has taken in the meantime. The second report merely
+ * repeats the query about such a name. */
 static void check_suspend(struct gossip_role *role, uint64_t now_ns) {
     struct role_loop *loop = &role->loop;
     const uint64_t gap_ns = role_loop_suspended(loop);
@@ -178,7 +179,7 @@ static uint64_t reclaim_due(const struct gossip_role *role) {
     return is_waiting ? role->reclaimed_ns + role->reclaim_wait_ns : TIME_NEVER;
 }
 
-/* A turn that has done something may have made room for a view that a node has to publish. */
+/* An iteration that did any work may have freed a view, which allows a waiting node to publish. */
 static void reclaim(struct gossip_role *role, uint64_t now_ns, bool has_worked) {
     struct epoch_domain *epochs = role->loop.runtime->epochs;
     const bool is_due = now_ns >= reclaim_due(role);
@@ -194,7 +195,7 @@ static void reclaim(struct gossip_role *role, uint64_t now_ns, bool has_worked) 
     }
 }
 
-/* Packets or nodes have waited for this turn, or it comes late. */
+/* Returns true if packets or nodes had to wait for this iteration, or if it started late. */
 static bool is_behind(const struct gossip_role *role, uint64_t now_ns) {
     const struct role_loop *loop = &role->loop;
     const uint64_t due_ns = heap_deadline(&loop->timers);
@@ -213,7 +214,7 @@ static void measure_load(struct gossip_role *role, uint64_t now_ns) {
     }
 }
 
-/* Removes the nodes whose pulls have ended, and those that are gone. */
+/* Removes the nodes whose pulls have finished, and those that have been destroyed. */
 static void pullers_prune(struct gossip_role *role) {
     uint32_t kept = 0;
     for (uint32_t i = 0; i < role->pullers_count; i++) {

@@ -1,9 +1,9 @@
 /* core/runtime/runtime_internal.h - the structs of a runtime and of a node, and which thread owns
  * which field.
  *
- * The three roles (io_role.h, gossip_role.h, detector_role.h) share nothing but the queues, the
- * published views and the live status of members. Application threads come in by control calls
- * (control.h), readers and event queues; registry.h counts those that are inside. */
+ * The three roles (io_role.h, gossip_role.h, detector_role.h) share only the queues, the published
+ * views and the members' live status. Application threads interact through control calls
+ * (control.h), readers and event queues. registry.h counts the calls in progress. */
 #ifndef CORE_RUNTIME_RUNTIME_INTERNAL_H
 #define CORE_RUNTIME_RUNTIME_INTERNAL_H
 
@@ -49,10 +49,10 @@ enum runtime_phase {
 
 enum { READER_NAME_BYTES = 32, NODE_HINTS_MAX = 4 };
 
-/* One registered application reader; with cache lines of its own. */
+/* One registered application reader, aligned so that it shares no cache line. */
 struct henge_reader {
-    _Alignas(64) struct henge_inline_reader header; /* programs read and write it, too */
-    _Atomic(struct epoch_reader *) epoch; /* relaxed: those of a runtime last as long as it */
+    _Alignas(64) struct henge_inline_reader header; /* applications also read and write this */
+    _Atomic(struct epoch_reader *) epoch;           /* relaxed: it lasts as long as the runtime */
     struct gossip_node *gossip;
     _Atomic(struct henge_node *) node;
     _Atomic uint32_t in_use;
@@ -67,7 +67,7 @@ struct maintainer {
 };
 
 struct henge_runtime {
-    /* Set before the threads start, and not changed after. */
+    /* Set before the threads start, and constant afterwards. */
     struct henge_config config;
     struct henge_log log;
     struct henge_thread_hooks thread_hooks;
@@ -82,21 +82,21 @@ struct henge_runtime {
     struct gossip_role *gossip;
     struct detector_role *detector;
     struct waker *wakers[ROLE_COUNT]; /* of the thread that runs the role */
-    uint64_t destroy_wait_ns;         /* then a view that is still held is taken for a mistake */
+    uint64_t destroy_wait_ns;         /* after this, a view that is still held is fatal */
 
     struct shared_keys keys;               /* any thread */
     struct memory memory;                  /* any thread */
-    struct record_store *store;            /* gossip thread, or any when it has ended */
-    struct ring_cache *rings;              /* the same */
-    struct peer_interning *peer_interning; /* detector thread, or any when it has ended */
+    struct record_store *store;            /* gossip thread, or any thread once it has exited */
+    struct ring_cache *rings;              /* likewise */
+    struct peer_interning *peer_interning; /* detector thread, or any thread once it has exited */
     struct thread_group threads;
-    struct app_loop loop;                /* of a runtime without threads */
-    _Atomic(struct henge_node *) *nodes; /* by id; an id is taken by exchange */
+    struct app_loop loop;                /* used with `threads = 0` */
+    _Atomic(struct henge_node *) *nodes; /* by ID; an ID is claimed by compare-and-swap */
     struct control_list controls;
     struct henge_reader *readers; /* readers_max */
     counter steps[ROLE_COUNT];
-    counter receive_stalls, streams_refused; /* io thread: the transport's, as it last looked */
-    counter backlog_since_ns; /* io thread: all turns since then were full; 0: the last was not */
+    counter receive_stalls, streams_refused; /* I/O thread: last copied from the transport */
+    counter backlog_since_ns; /* I/O thread: every poll since then was full; 0: the last was not */
     _Atomic bool has_hints;   /* node_hints.h: a node has some */
     _Atomic uint32_t placement_requests; /* placement_writer.c; not 0: its thread runs */
     struct maintainer maintainer;
@@ -104,22 +104,22 @@ struct henge_runtime {
     /* registry.h, under its lock. */
     struct henge_runtime *next;
     enum runtime_phase phase;
-    uint32_t calls;    /* that are inside, those of its nodes too */
+    uint32_t calls;    /* in progress, including those on its nodes */
     bool is_ending;    /* henge_runtime_destroy has begun */
     bool is_inherited; /* its threads run in the parent process */
 };
 
-/* Does the program's own loop do the work (`threads = 0`)? */
+/* Returns true if the application's event loop drives the runtime (`threads = 0`). */
 static inline bool runtime_has_loop(const struct henge_runtime *runtime) {
     return runtime->loop.thread != NULL;
 }
 
-/* The time by which all deadlines are kept. Any thread. */
+/* Returns the clock that all deadlines use. Any thread. */
 static inline uint64_t runtime_now_ns(const struct henge_runtime *runtime) {
     return runtime_clock_now(&runtime->loop.clock);
 }
 
-/* The program's clock of the runtime options, else the system's. Any thread. */
+/* Reads the application's clock from the runtime options, or else the system's. Any thread. */
 static inline uint64_t wall_ms_of(const struct henge_clock *clock) {
     return clock->wall_ms != NULL ? clock->wall_ms(clock->context) : clock_wall_ms();
 }
@@ -129,7 +129,7 @@ static inline uint64_t runtime_wall_ms(const struct henge_runtime *runtime) {
     return wall_ms_of(&runtime->clock);
 }
 
-/* The source of nonces of the calling thread, ready for use. */
+/* Returns the calling thread's nonce source, after renewing it if that is due. */
 static inline struct seal_sender *runtime_sender(const struct henge_runtime *runtime,
                                                  struct seal_sender *sender, uint64_t now_ns) {
     if (seal_sender_is_due(sender, now_ns)) {
@@ -138,16 +138,16 @@ static inline struct seal_sender *runtime_sender(const struct henge_runtime *run
     return sender;
 }
 
-/* A burst is over sooner. */
+/* A shorter backlog is just a burst. */
 #define BACKLOG_LEAST_NS (5 * NS_PER_MS)
 
-/* How long io has not caught up with what arrives. */
+/* Returns how long the I/O thread has been behind with its input. */
 static inline uint64_t runtime_backlog(const struct henge_runtime *runtime, uint64_t now_ns) {
     const uint64_t since_ns = counter_get(&runtime->backlog_since_ns);
     return since_ns != 0 && since_ns + BACKLOG_LEAST_NS <= now_ns ? now_ns - since_ns : 0;
 }
 
-/* Counted by the io thread. */
+/* Counted by the I/O thread. */
 struct io_node_counters {
     counter packets_received, packets_sent, bytes_received, bytes_sent;
     counter refused[SEAL_REFUSAL_COUNT], misdirected, unprotected, challenges;
@@ -156,63 +156,65 @@ struct io_node_counters {
 };
 
 struct henge_node {
-    /* Set before the threads know the node, and not changed after. */
+    /* Set before the threads know the node, and constant afterwards. */
     struct henge_runtime *runtime;
     uint32_t id;
     uint32_t endpoint;
     uint32_t link; /* the interface of link-local addresses, 0: none */
     struct henge_address bound;
     struct henge_address address;     /* advertised */
-    uint8_t boot_id[SEAL_BOOT_BYTES]; /* random, of this start */
+    uint8_t boot_id[SEAL_BOOT_BYTES]; /* random, and new at each start */
     struct networks networks;
     uint64_t random_seed;
     uint64_t first_generation;
-    const struct henge_address *former; /* lent while the node is being made */
+    const struct henge_address *former; /* borrowed while the node is being created */
     uint32_t former_count;
 
     struct live_status live_status; /* live_status.h: one writer for each field */
 
     /* Gossip thread. */
-    struct gossip_node *gossip;        /* its view and its counters: anyone */
-    bool is_attached;                  /* the round of ATTACH is done */
-    bool is_detaching;                 /* silent, until the others have forgotten it */
-    bool is_detached;                  /* the round of DETACH is done */
-    uint64_t wall_due_ns;              /* when to look at the wall clock */
+    struct gossip_node *gossip;        /* any thread may read its view and counters */
+    bool is_attached;                  /* ATTACH has made its round trip */
+    bool is_detaching;                 /* silent until the other roles have dropped it */
+    bool is_detached;                  /* DETACH has made its round trip */
+    uint64_t wall_due_ns;              /* when to read the wall clock next */
     uint64_t placement_hash;           /* placement_writer.c: as last seen */
     _Atomic bool is_placement_unsaved; /* cleared by its thread */
     struct node_log log;
     struct address_watch address_watch;
     struct fault_detector faults;
-    struct conditions conditions;                                        /* `active`: anyone */
-    struct down_members down;                                            /* `count`: anyone */
-    counter keys_malformed;                                              /* read by anyone */
-    struct durations members_publication, ring_publication, convergence; /* read by anyone */
+    struct conditions conditions; /* any thread may read `active` */
+    struct down_members down;     /* any thread may read `count` */
+    counter keys_malformed;       /* any thread may read it */
+    /* Any thread may read them. */
+    struct durations members_publication, ring_publication, convergence;
     struct subscriptions *subscriptions;
     struct store_link *store_links; /* one for each struct henge_transfers */
     uint32_t store_instances;
-    struct broadcast_subscriber *broadcast_subscribers; /* messengers that get broadcasts */
-    struct henge_address named_seeds[HENGE_SEEDS_MAX];  /* the last join's, if they are not those */
-    size_t named_seeds_count;                           /* of the configuration */
-    _Atomic uint32_t leaves; /* leaves begun; each ends the joins that were called before it */
-    /* How joins and leaves end is told by events: gossip_role_outcomes. */
-    enum membership_join_state join_reported; /* JOIN_IN_PROGRESS: the program waits for the end */
-    uint64_t join_log_ns;                     /* when to log that no seed has accepted the node */
-    bool is_leave_open;                       /* the same of a leave */
-    bool had_peers;                           /* there were members to tell of the leave */
-    /* Views and rings are built from the first reader of the node on: in a process of a thousand
-     * nodes few have one. */
+    struct broadcast_subscriber *broadcast_subscribers; /* messengers subscribed to broadcasts */
+    struct henge_address named_seeds[HENGE_SEEDS_MAX];  /* the last join's explicit seeds */
+    size_t named_seeds_count;                           /* 0 if it used the configured ones */
+    _Atomic uint32_t leaves; /* leaves started; each cancels the joins called before it */
+    /* Events report the results of joins and leaves: see gossip_role_outcomes. */
+    /* JOIN_IN_PROGRESS: the result has yet to be reported. */
+    enum membership_join_state join_reported;
+    uint64_t join_log_ns; /* when to log that no seed has accepted the node */
+    bool is_leave_open;   /* a leave's result has yet to be reported */
+    bool had_peers;       /* there were members to notify of the leave */
+    /* Views and rings are built only once the node has a reader. In a process with a thousand
+     * nodes, few of them do. */
     _Atomic bool is_read;
 
     /* Detector thread. */
     struct detector_node *detector;
-    struct durations round_trips; /* read by anyone */
-    uint64_t drops_reported;      /* of io.dropped_kernel */
+    struct durations round_trips; /* any thread may read it */
+    uint64_t drops_reported;      /* the last value of io.dropped_kernel passed to the detector */
 
-    /* Io thread. */
+    /* I/O thread. */
     struct io_node_counters io;
     struct admission admission;
 
-    /* Made by the first messenger, and there until the node is freed. */
+    /* Created by the first messenger, and freed with the node. */
     _Atomic(struct inboxes *) inboxes;
 
     /* Application threads. */
@@ -223,39 +225,40 @@ struct henge_node {
     _Atomic uint32_t is_maintained;   /* 1: a thread is in henge_node_maintain */
     pthread_mutex_t maintenance_lock; /* between that thread and the maintenance thread */
     _Atomic uint32_t joins;     /* calls of henge_node_join; each supersedes the earlier ones */
-    _Atomic bool is_unresolved; /* the last try to join had no address to ask */
+    _Atomic bool is_unresolved; /* the last join attempt resolved no address */
     _Atomic(struct unresolved_join *) unresolved_join; /* node_join.c; NULL: there is none */
-    _Atomic uint64_t broadcasts_full_ns; /* of the token bucket for them: broadcasts.c */
+    _Atomic uint64_t broadcasts_full_ns; /* the broadcast token bucket: broadcasts.c */
 
     _Atomic uint64_t hints[NODE_HINTS_MAX]; /* node_hints.h: name hashes; 0: free */
     _Atomic uint64_t silence_hints[NODE_HINTS_MAX];
 
     struct evidence evidence; /* any thread */
 
-    uint32_t calls;         /* registry.h, under its lock: that are inside */
+    uint32_t calls;         /* in progress; under the registry's lock */
     bool is_created;        /* under the same lock: henge_node_create has succeeded */
     _Atomic bool is_ending; /* henge_node_destroy has begun */
 
-    /* Set before the threads know the node; reconfigure.c changes some of it, under the lock of
-     * `seeds`. It comes last, so that the fields of each packet are on one page or two. */
+    /* Set before the threads know the node. reconfigure.c changes parts of it, under the lock of
+     * `seeds`. It comes last, so that the fields used for each packet span at most two pages. */
     struct henge_config config;
 };
 
-/* The node of an id, or NULL. Acquire: pairs with the exchange in id_take (node.c). Without it
- * another thread could find the node before its fields. */
+/* Returns the node with this ID, or NULL. Acquire: pairs with the exchange in id_take (node.c), so
+ * that the node's fields are visible. */
 static inline struct henge_node *runtime_node(const struct henge_runtime *runtime, uint32_t id) {
     return atomic_load_explicit(&runtime->nodes[id], memory_order_acquire);
 }
 
-/* A join that was called when `leaves` leaves had begun is to end: the node is leaving, is being
- * destroyed, or its runtime stops. Relaxed: nothing is read that was written before these. */
+/* Returns true if a join that was called after `leaves` leaves must stop, because the node is
+ * leaving or being destroyed, or its runtime is stopping. Relaxed: these flags publish no other
+ * data. */
 static inline bool node_join_is_cancelled(const struct henge_node *node, uint32_t leaves) {
     return atomic_load_explicit(&node->is_ending, memory_order_relaxed) ||
            atomic_load_explicit(&node->runtime->threads.stop, memory_order_relaxed) != 0 ||
            atomic_load_explicit(&node->leaves, memory_order_relaxed) != leaves;
 }
 
-/* Has the gossip thread carry out a call. The caller has entered the node (registry.h). */
+/* Runs a call on the gossip thread. The caller has entered the node (registry.h). */
 static inline enum henge_status node_control(struct henge_node *node, struct control *control) {
     control->node = node;
     return control_run(&node->runtime->controls, control);

@@ -487,7 +487,7 @@ void outbox_free(struct henge_messenger *messenger, struct connection *connectio
 void blocks_free(struct henge_messenger *messenger);
 
 /* requests.c */
-/* Less than 2^32 by more than the ids that one request_begin can skip. */
+/* This is below 2^32 by more than the number of IDs that one request_begin can skip. */
 #define ABANDONED_AGE_MAX ((UINT64_C(1) << 32) - UINT64_C(4) * REQUESTS_MAX)
 /* Schedules requests_check_wrap for when this request is ABANDONED_AGE_MAX ids old. */
 void requests_wrap_check_schedule(struct henge_messenger *messenger, uint64_t abandoned_id);
@@ -525,7 +525,7 @@ void message_redirect(struct henge_messenger *messenger, struct connection *sour
                       const char owner[HENGE_NAME_BYTES], const void *payload);
 
 /* sending.c */
-/* The connection to a member; opens one if there is none. Inside a read-side critical section. */
+/* Finds the connection to a member, or opens one. Call it inside a read-side critical section. */
 enum henge_status connection_to(struct henge_messenger *messenger, const struct henge_view *view,
                                 uint32_t slot, uint64_t generation, uint16_t service,
                                 struct connection **connection_out);

@@ -1,12 +1,12 @@
 /* services/replica/absence.c - lets leases cover reads of absent keys.
  *
- * A key that the primary lacks may have been written under an earlier token without it. A repair
- * pass rules that out once it has copied what is lacking from enough owners to form a majority with
- * this one, each of which had stopped admitting earlier tokens. Later writes all include the
- * primary. A failed write may remain on another owner, as it may after a READ round; no client has
- * seen it, so it can still take effect later.
+ * A key that the primary lacks may have been written under an earlier token, by a quorum that did
+ * not include this member. A repair pass rules that out once it has copied the missing records from
+ * enough owners to form a majority with this one, each of which had already stopped admitting
+ * earlier tokens. All later writes include the primary. A failed write may remain on another owner,
+ * as it may after a READ round. No client has seen it, so it can still take effect later.
  *
- * Frequent misses start such a pass. Only reads rely on it, and only if leases are on. */
+ * Frequent misses start such a pass. Only reads rely on it, and only if leases are enabled. */
 #include "services/replica/requests.h"
 
 bool absence_is_proven(struct henge_shard *shard, uint64_t hash, uint64_t token,
@@ -18,7 +18,7 @@ bool absence_is_proven(struct henge_shard *shard, uint64_t hash, uint64_t token,
         return false;
     }
     if (token <= epoch || (epoch != 0 && MUTANT(ABSENCE_OUTLIVES_TOKEN))) {
-        /* A load that overlapped the pass may have missed what it copied. */
+        /* A load that overlapped the pass may have missed the records that the pass copied. */
         return load_number > absence->last_call || MUTANT(ABSENCE_OF_EARLIER_LOAD);
     }
     if (++absence->misses[region] >= MISSES_PER_PASS) {
@@ -60,8 +60,8 @@ static void synced(struct henge_shard *shard, void *owner, const struct answer *
     absence->last_call = shard->storage.calls_begun;
 }
 
-/* The pass has skipped the records that this shard had already, which a storage failure can roll
- * back until they are synced. */
+/* The pass has skipped the records that this shard already had. Until they are synced, a storage
+ * failure can roll them back. */
 void absence_end_pass(struct henge_shard *shard) {
     struct absence *absence = &shard->absence;
     if (shard->leases.duration_ms != 0 && absence->pass_regions != 0) {

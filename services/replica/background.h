@@ -1,12 +1,12 @@
-/* services/replica/background.h - moving, repairing and removing data, and what shard 0 does for
- * the whole member. See state.h. */
+/* services/replica/background.h - the background work that moves, repairs and removes data, and the
+ * work that shard 0 does for the whole member. See state.h. */
 #ifndef SERVICES_REPLICA_BACKGROUND_H
 #define SERVICES_REPLICA_BACKGROUND_H
 
 #include "services/replica/requests.h"
 
 enum {
-    PAGE_RECORDS = 1024, /* that one local scan examines, which bounds the delay of requests */
+    PAGE_RECORDS = 1024, /* examined per local scan; bounds the delay of requests */
     PAGE_BYTES_MIN = 4 << 10,
     PAGE_BYTES_MAX = 128 << 10,
     /* What repair and tombstone collection charge to the budget for each record that they read. */
@@ -17,7 +17,7 @@ enum {
 
 /* --- source.c --- */
 
-/* Takes a COMPARE, COPY, LIST or PULL. */
+/* Handles a COMPARE, COPY, LIST or PULL. */
 void source_receive(struct henge_shard *shard, const struct request *request, uint64_t id);
 void source_free(struct henge_shard *shard);
 
@@ -28,18 +28,19 @@ struct copy;
 struct copy_options {
     uint32_t source; /* a slot */
     uint64_t first, last;
-    uint64_t epoch;                   /* that the source must have adopted */
+    uint64_t epoch;                   /* the epoch that the source must have adopted */
     uint64_t missed_since;            /* as in the FETCH */
     bool is_repair;                   /* it fails if the rings change */
-    _Atomic uint64_t *received_bytes; /* is added to, unless NULL */
+    _Atomic uint64_t *received_bytes; /* incremented, unless NULL */
     void (*ended)(struct henge_shard *shard, void *owner, bool is_complete);
     void *owner;
 };
 
 /* Returns NULL if out of memory. */
 struct copy *copy_create(struct henge_shard *shard, const struct copy_options *options);
-/* Begins, or resumes where the last run has failed. `ended` is called once, by a later poll. When
- * the copy is complete, what it has merged is durable, but what it has only compared may not be. */
+/* Starts the copy, or resumes it where the last run failed. `ended` is called once, by a later
+ * poll. When the copy is complete, the records that it has merged are durable, but those that it
+ * has only compared may not be. */
 void copy_run(struct henge_shard *shard, struct copy *copy);
 /* Merges that it has queued are still applied. NULL is ignored. */
 void copy_destroy(struct henge_shard *shard, struct copy *copy);
@@ -51,14 +52,14 @@ struct purge {
     struct task task;
     uint64_t cursor, last, drop_before, covered;
     uint64_t removed;
-    uint64_t failures; /* of the storage, when the page began */
+    uint64_t failures; /* the storage's failure count when the page started */
     struct henge_storage_call *scan;
     struct call *commit;
     void (*ended)(struct henge_shard *shard, struct purge *purge);
 };
 
-/* Set all but the first field, and zero the rest. It retries until it is done, and `ended` is
- * called by a later poll. */
+/* The caller sets cursor, last, drop_before and `ended`, and zeroes the rest. The purge retries
+ * until it is done, and `ended` is called by a later poll. */
 void purge_begin(struct henge_shard *shard, struct purge *purge);
 void purge_cancel(struct purge *purge);
 
@@ -67,7 +68,7 @@ void purge_cancel(struct purge *purge);
 enum order_kind {
     ORDER_FETCH,
     ORDER_DELETE,
-    ORDER_SAVE,   /* the state */
+    ORDER_SAVE,   /* save the state */
     ORDER_INSPECT /* find out whether the storage has any record */
 };
 
@@ -91,7 +92,7 @@ void jobs_free(struct henge_shard *shard);
 /* --- repair.c --- */
 
 void repair_init(struct henge_shard *shard);
-/* Another shard reports writes that this one has missed. */
+/* Call this when another shard reports writes that this one has missed. */
 void repair_receive(struct henge_shard *shard, uint64_t regions, uint64_t id);
 void repair_step(struct henge_shard *shard);
 
@@ -144,7 +145,7 @@ void monitor_close(struct henge_replica *replica);
 
 /* --- member.c --- */
 
-/* `is_idle`: the poll has found no messages, so the topology may be what has woken the shard. */
+/* `is_idle` means that the poll found no messages, so the topology may have woken the shard. */
 void member_step(struct henge_shard *shard, bool is_idle);
 
 /* --- shard.c --- */

@@ -3,7 +3,8 @@
 #include "base/sanitizer.h"
 #include <string.h>
 
-/* The free lists hold at most this fraction of the limit. They would hide a use after free. */
+/* The free lists hold at most this fraction of the limit. They are disabled under ASan, where they
+ * would hide a use after free. */
 #if SANITIZER_ADDRESS
 #define RECYCLED_BYTES_MAX(blocks) 0
 #else

@@ -1,8 +1,8 @@
-/* services/replica/blocks.h - a shard's memory: limited, and recycled so that the request path does
- * not call the allocator.
+/* services/replica/blocks.h - a shard's memory pool, which has a size limit and recycles blocks so
+ * that the request path does not call the allocator.
  *
- * Any thread may allocate and free, because storage calls complete anywhere. Only the thread that
- * polls the shard uses the free lists. */
+ * Any thread may allocate and free, because storage calls can complete on any thread. Only the
+ * thread that polls the shard uses the free lists. */
 #ifndef SERVICES_REPLICA_BLOCKS_H
 #define SERVICES_REPLICA_BLOCKS_H
 
@@ -14,7 +14,7 @@ enum { BLOCK_BYTES_MIN = 64, BLOCK_CLASSES = 8 }; /* powers of two, up to 8 KiB 
 struct blocks {
     struct memory memory;
     uint64_t bytes_max;
-    _Atomic(pthread_t) owner; /* relaxed: a call reaches another thread with synchronization */
+    _Atomic(pthread_t) owner; /* relaxed: calls cross threads with synchronization */
     void *recycled[BLOCK_CLASSES];
     uint64_t recycled_bytes;
 };
@@ -49,7 +49,7 @@ enum block_share {
     SHARE_OPERATIONS = 6,
     SHARE_FORWARDED = 9,
     SHARE_LOADS = 11,  /* a primary's reads of its own copy */
-    SHARE_WRITES = 13, /* its new versions, which it keeps until the other owners have had space */
+    SHARE_WRITES = 13, /* its new versions, kept until the other owners accept them */
     SHARE_REPLICATION = 15,
     SHARE_ALL = 16
 };
@@ -63,7 +63,8 @@ void *blocks_alloc(struct blocks *blocks, size_t bytes);
 /* `bytes` is the size that was requested. NULL is ignored. */
 void blocks_release(struct blocks *blocks, void *block, size_t bytes);
 
-/* Adds `more` uninitialized bytes, and returns them. NULL: no memory, and nothing has changed. */
+/* Appends `more` uninitialized bytes, and returns them. Returns NULL, with no effect, if out of
+ * memory. */
 uint8_t *byte_buffer_extend(struct blocks *blocks, struct byte_buffer *buffer, size_t more);
 bool byte_buffer_append(struct blocks *blocks, struct byte_buffer *buffer, const void *bytes,
                         size_t size);

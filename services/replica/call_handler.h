@@ -1,6 +1,6 @@
 /* services/replica/call_handler.h - lets the checks in check/ call the application without a shard.
  *
- * Every call that an engine receives begins with a pointer to its handler, which is NULL in a
+ * Every call that an engine receives starts with a pointer to its handler, which is NULL in a
  * shard's own calls. Otherwise henge_storage_yield and henge_storage_done pass the call to it. */
 #ifndef SERVICES_REPLICA_CALL_HANDLER_H
 #define SERVICES_REPLICA_CALL_HANDLER_H
@@ -20,7 +20,7 @@ static inline const struct call_handler *call_handler_of(const void *call) {
 enum update_action { UPDATE_SET, UPDATE_DELETE, UPDATE_REPLY };
 
 struct update_call {
-    struct henge_update input; /* first */
+    struct henge_update input; /* must be first */
     void (*act)(struct update_call *call, enum update_action action, const void *bytes,
                 size_t size);
 };

@@ -5,7 +5,7 @@
  * One batch is applied at a time, in order, while the previous ones are being synced. So whatever
  * arrives meanwhile shares the next write and the next sync, and a removal never overtakes a merge.
  *
- * Invariant: DONE is answered only after a sync that began when the batch had been applied, and
+ * Invariant: DONE is answered only after a sync that started after the batch had been applied, and
  * with no storage failure in between. */
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/plumbing.h"
@@ -170,7 +170,8 @@ static void write_ended(struct henge_shard *shard, struct henge_storage_call *ca
     const enum henge_status status = call->status != HENGE_OK ? call->status : batch->status;
     commit->applying = NULL;
     commit->is_dirty = true;
-    /* Not earlier, or a sweep that began in between would miss them and clear the flag. */
+    /* Set the flag no earlier than this, or a sweep that started in between would miss the
+     * tombstones and clear it. */
     commit->may_have_tombstones |= batch->has_tombstones;
     applied(shard, batch);
     if (status != HENGE_OK) {

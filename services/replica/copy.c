@@ -8,7 +8,8 @@
  *     compare   send a digest of every 16; the source lists its keys where they differ
  *     pull      request the records that are newer there, and merge them
  *
- * So the bytes sent follow the difference between the two, and no digests are stored. */
+ * The bytes sent are thus proportional to the difference between the two copies, and no digests are
+ * stored. */
 #include "base/hash.h"
 #include "services/replica/background.h"
 
@@ -18,7 +19,7 @@ enum { TIMEOUT_MS_MIN = 10000, TIMEOUT_MS_MAX = 320000 };
 #define SLOW_ANSWER_NS (600 * NS_PER_MS)
 
 struct copy {
-    struct task task; /* first */
+    struct task task; /* must be first */
     struct copy_options options;
     uint64_t rings_epoch;
     uint32_t timeout_ms;
@@ -27,7 +28,7 @@ struct copy {
     uint32_t source_shards, source_shard;
     uint64_t cursor;
 
-    /* The page. */
+    /* The current page. */
     struct page page;
     struct byte_buffer local;   /* a listing */
     struct byte_buffer lacking; /* records without values, of which `pulled` bytes are done */
@@ -174,7 +175,8 @@ static void merged(struct henge_shard *shard, void *owner, const struct answer *
     }
 }
 
-/* If the member has lost the range, the records would land after it has been dropped. */
+/* If the member has lost the range, the records would be written after the range has been
+ * dropped. */
 static bool has_lost_range(const struct henge_shard *shard, const struct copy *copy) {
     return copy->options.is_repair && !MUTANT(REPAIRS_LOST_RANGE) &&
            shard->view->topology->record.rings_epoch != copy->rings_epoch;

@@ -1,4 +1,4 @@
-/* services/replica/dispatch.c - begins each attempt at a batch, here or on another primary, and
+/* services/replica/dispatch.c - starts each attempt at a batch, locally or on another primary, and
  * enforces the deadlines. */
 #include "services/replica/requests.h"
 #include "services/replica/silence.h"
@@ -15,7 +15,7 @@ enum { SILENT_DIVISOR = 64 }; /* shortens that wait if an owner is known to be s
 
 /* --- Beginning --- */
 
-/* Whether the owners that gossip still lists could form a quorum. */
+/* Returns whether the owners that gossip still lists could form a quorum. */
 static bool has_quorum_in_sight(struct henge_shard *shard, const struct henge_quorum *quorum) {
     struct henge_quorum trial = *quorum;
     for (uint32_t i = 0; i < trial.count; i++) {
@@ -40,7 +40,8 @@ static void begin_as_primary(struct henge_shard *shard, struct queue *queue) {
     }
 }
 
-/* Fails the operations that have expired or that their senders should send elsewhere. */
+/* Fails the operations that have expired, or that their senders should redirect to another
+ * member. */
 static void fail_unwanted(struct henge_shard *shard, struct queue *queue, bool is_own) {
     const struct operation *last = queue->last; /* a callback may add more */
     for (struct operation *operation = queue->first;; operation = operation->next) {
@@ -73,7 +74,8 @@ static void begin(struct henge_shard *shard, struct queue *queue) {
     } else if (queue->primary != HENGE_NO_SLOT && henge_view_is_up(shard->view, queue->primary)) {
         forward_begin(shard, queue, link_for(shard, queue->primary, queue->hash));
     } else {
-        /* Sending to a suspect would leave a write in doubt. Waiting for an epoch does not. */
+        /* Sending to a suspected member would leave a write in doubt, so wait for a new epoch
+         * instead. */
         queue_retry(shard, queue);
     }
 }
@@ -94,7 +96,8 @@ bool dispatch_scheduled(struct henge_shard *shard) {
 
 /* --- Ticks --- */
 
-/* Fails what is due by `until_ns`. Returns whether any operation of the batch remains. */
+/* Fails the operations that expire by `until_ns`. Returns whether any operation of the batch
+ * remains. */
 static bool expire(struct henge_shard *shard, struct queue *queue, uint64_t until_ns,
                    enum henge_status status) {
     bool is_in_batch = queue->batch_last != NULL;

@@ -9,9 +9,9 @@
 #include "services/replica/requests.h"
 
 enum {
-    BATCH_BYTES = 1 << 20, /* of a request, exceeded only by its last operation */
+    BATCH_BYTES = 1 << 20, /* request size limit; only the last operation may exceed it */
     BATCH_OPERATIONS = 1024,
-    ANSWER_MS = 500 /* by which the request's timeout exceeds the cutoff on the primary */
+    ANSWER_MS = 500 /* the request times out this long after the primary's cutoff */
 };
 
 /* Legacy members report the codes from 1 to 3 as outcomes, and have no status. */
@@ -27,7 +27,7 @@ enum wire_outcome {
 
 enum {
     FLAG_EXISTED = 1,
-    FLAG_SAME_VALUE = 2, /* as the last value in this answer, which is not repeated */
+    FLAG_SAME_VALUE = 2, /* same as the previous value in this answer; omitted */
     STATUS_SHIFT = 8,
     CODE_SHIFT = 32
 };
@@ -58,7 +58,7 @@ static void deliver(struct henge_shard *shard, struct queue *queue, const struct
     struct henge_result last = {.value = NULL};
     struct henge_record record;
     BATCH_FOR_EACH(operation, queue) {
-        /* An answer ends early if the primary had no memory for the rest. */
+        /* An answer is truncated if the primary ran out of memory. */
         if (!wire_get_record(&reader, &record) || record.version.high >= OUTCOME_COUNT) {
             operation_fail(shard, queue, operation, true, HENGE_FULL);
             continue;
@@ -186,7 +186,7 @@ static void put_result(struct origin *origin, const struct henge_result *result)
         result->value != NULL && origin->value_at > 0 &&
         origin->value_bytes == result->value_bytes &&
         memcmp(body->bytes + origin->value_at, result->value, result->value_bytes) == 0;
-    /* To the sender, a primary that has stopped is gone. */
+    /* To the sender, a primary that has stopped looks like one that is gone. */
     const enum henge_status status = result->status == HENGE_STOPPED ? HENGE_GONE : result->status;
     const struct henge_record record = {
         .version = {wire_outcome_of(result),

@@ -2,8 +2,8 @@
  *
  * When an epoch moves a primary that is alive, members learn of it at different times. A write that
  * some owners accept and others reject would be left in doubt by a perfectly healthy cluster. So an
- * owner keeps the old view pinned, and goes on admitting writes under it, until each primary that
- * it has recently served has seen the new epoch and has no such write in flight.
+ * owner keeps the old view pinned, and keeps admitting writes under it, until each primary that it
+ * has recently served has seen the new epoch and has no such write in flight.
  *
  * This only delays the moment at which the member adopts the epoch, so safety does not depend on
  * it. An epoch that merely marks members down is not delayed. */

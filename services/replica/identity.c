@@ -164,8 +164,8 @@ static bool confirm_refill(struct member_state *member, uint64_t refill_epoch) {
     return henge_topology_confirm_refill(member->topology, refill_epoch) == HENGE_OK;
 }
 
-/* A refill is saved only while the storages are empty, so that the records which it brings are not
- * taken for old ones after a restart. */
+/* A refill is saved only while the storages are empty, so that the records that it fetches are not
+ * mistaken for old ones after a restart. */
 static bool prepare_refill(struct henge_replica *replica, uint64_t refill_epoch) {
     struct member_state *member = &replica->member;
     struct henge_storage_state state = member->saved;

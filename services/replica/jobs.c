@@ -1,4 +1,4 @@
-/* services/replica/jobs.c - carries out this shard's part of each order.
+/* services/replica/jobs.c - executes this shard's part of each order.
  *
  *     FETCH     flush, drop the leftovers, copy from each source that is needed, flush
  *     DELETE    flush, drop
@@ -6,16 +6,16 @@
  *
  * A fetched record keeps its old version, so a drop that ran late would remove it. A job therefore
  * waits for the earlier ones that overlap it, and its first flush waits for what they have queued.
- * The last flush makes durable what the copies have found to be there already. */
+ * The last flush also makes durable the records that the copies found already present. */
 #include "services/replica/background.h"
 
 struct job {
-    struct task task; /* first */
+    struct task task; /* must be first */
     struct list_link link;
     struct order *order;
     uint64_t first, last;
     bool is_begun;
-    uint64_t failures; /* of the storage, when it began */
+    uint64_t failures; /* the storage's failure count when the job started */
     struct call *call;
     struct henge_storage_call *scan;
     struct purge purge;
@@ -156,7 +156,7 @@ static void begin_flushed(struct henge_shard *shard, void *owner, const struct a
     const struct order *order = job->order;
     job->call = NULL;
     job->failures = shard->commit.failures;
-    /* A failed flush has still waited for the queued writes, and dropping may be what frees
+    /* Even a failed flush has waited for the queued writes, and the drop may be what frees disk
      * space. */
     (void)answer;
     if (order->kind == ORDER_INSPECT) {
@@ -208,7 +208,7 @@ static bool job_create(struct henge_shard *shard, struct order *order) {
     if (job == NULL) {
         return false;
     }
-    /* The topology's ranges never wrap around, and an event of zeros would be one that does. */
+    /* The topology's ranges never wrap around, but the range of a zeroed event would. */
     const bool has_range = order->kind == ORDER_FETCH || order->kind == ORDER_DELETE;
     *job = (struct job){.order = order,
                         .first = has_range ? order->event.after + 1 : 0,

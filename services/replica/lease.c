@@ -10,7 +10,7 @@
 #include "services/replica/requests.h"
 
 enum { REQUEST_MS = 2000 };
-/* In percent of a lease, from when it was requested. */
+/* Percentages of the lease duration, measured from the time of the request. */
 enum { TRUSTED_PERCENT = 80, RENEW_PERCENT = 40, RETRY_PERCENT = 10, RELEASE_PERCENT = 200 };
 
 static uint64_t share_ns(uint64_t duration_ms, uint32_t percent) {
@@ -32,7 +32,7 @@ static void answered(struct henge_shard *shard, void *owner, const struct answer
     const uint64_t asked_ms = shard->leases.duration_ms;
     const uint64_t granted_ms =
         MUTANT(LEASE_IGNORES_GRANT) ? asked_ms : time_earlier(answer->next, asked_ms);
-    /* The promise began at an unknown time after the request was sent. */
+    /* The promise started at an unknown time after the request was sent. */
     const uint64_t start_ns =
         MUTANT(LEASE_COUNTED_FROM_ANSWER) ? lease_clock_ns(shard->replica) : lease->asked_ns;
     lease->call = NULL;
@@ -46,7 +46,8 @@ static void answered(struct henge_shard *shard, void *owner, const struct answer
                                                  : start_ns + share_ns(granted_ms, RENEW_PERCENT);
 }
 
-/* Returns NULL if nothing was sent. A release, of duration 0, ignores its answer. */
+/* Returns NULL if nothing was sent. A duration of 0 releases the lease, and the answer is
+ * ignored. */
 static struct call *send_request(struct henge_shard *shard, struct peer_link *target,
                                  uint32_t duration_ms) {
     const uint32_t body[] = {htole32(shard->index), htole32(duration_ms)};
@@ -79,7 +80,7 @@ bool leases_cover(struct henge_shard *shard, const struct henge_quorum *quorum, 
     if (leases->now_ns == 0) {
         leases->now_ns = lease_clock_ns(shard->replica);
     }
-    /* This member's own promise is the view that the shard has pinned. */
+    /* This member needs no lease from itself, because the shard has the view pinned. */
     struct henge_quorum promised = *quorum;
     bool is_covered = false;
     for (uint32_t i = 0; i < quorum->count; i++) {
@@ -115,13 +116,13 @@ static void release(struct henge_shard *shard, struct peer_link *target, uint64_
 static uint32_t promise(struct henge_shard *shard, struct lease *lease, uint64_t epoch,
                         uint32_t asked_ms) {
     const uint32_t granted_ms = (uint32_t)time_earlier(asked_ms, shard->leases.duration_ms);
-    /* Once the shard has seen a later epoch, it must not put off adopting it any further. And it is
-     * ready in that epoch only after all earlier promises have ended. */
+    /* Once the shard has seen a later epoch, it must not delay adopting it any further. It becomes
+     * ready in that epoch only after all earlier promises have expired. */
     if (granted_ms == 0 || fence_ready_epoch(shard) != shard->epoch ||
         (epoch != shard->epoch && !MUTANT(LEASE_OF_OLD_EPOCH))) {
         return 0;
     }
-    /* The time of the poll will not do, because it may precede the request. */
+    /* Do not use the time of the poll, because it may precede the request. */
     lease->promised_ns =
         time_later(lease->promised_ns, lease_clock_ns(shard->replica) + granted_ms * NS_PER_MS);
     shard->leases.promised_epoch = shard->epoch;
@@ -143,8 +144,8 @@ void lease_receive(struct henge_shard *shard, uint32_t sender, const struct requ
     respond(shard, (struct respondent){.id = id}, &answer);
 }
 
-/* Only time or a release ends a promise. A holder that is marked down, or whose port is closed, may
- * be running behind a firewall. */
+/* A promise ends only when it expires or is released. A holder that is marked down, or whose port
+ * is closed, may still be running behind a firewall. */
 static uint64_t last_promise_ns(const struct henge_shard *shard) {
     uint64_t last_ns = 0;
     for (uint32_t i = 0; i < shard->peers.links_count; i++) {
@@ -183,5 +184,5 @@ void leases_step(struct henge_shard *shard) {
     }
     fence_release(shard, leases->hold);
     leases->hold = 0;
-    messenger_wake(shard->replica->shards[0]->messenger); /* which adopts the epoch */
+    messenger_wake(shard->replica->shards[0]->messenger); /* shard 0 adopts the epoch */
 }

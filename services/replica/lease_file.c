@@ -1,8 +1,9 @@
 /* services/replica/lease_file.c - keeps promises across a restart. See leases.h.
  *
- * A new process does not know what its predecessor has promised, so it answers nothing for one
- * lease. The setting may have changed, so NAME.lease in data_dir has the longest lease that may be
- * outstanding, in milliseconds, as a line of text. Without leases, there is no such file.
+ * A new process does not know what its predecessor has promised, so it does not answer for one
+ * lease duration. The setting may have changed, so NAME.lease in data_dir has the longest lease
+ * that may be outstanding, in milliseconds, as a line of text. Without leases, there is no such
+ * file.
  *
  * A member that has lost its data_dir need not wait. It has no vote until it has refilled, and its
  * sources include another member of the holder's quorum, which keeps its own promise. */

@@ -3,7 +3,8 @@
 #include "services/replica/background.h"
 #include <stdio.h>
 
-/* A busy shard cannot tell whether the topology's descriptor is readable, so it asks this often. */
+/* A busy shard does not know whether the topology's descriptor is readable, so it polls at this
+ * interval. */
 #define BUSY_POLL_NS NS_PER_MS
 enum { DRAINED_STOP_MS = 5000 };
 

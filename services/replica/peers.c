@@ -2,7 +2,7 @@
 #include "services/replica/plumbing.h"
 #include <stdlib.h>
 
-/* A shard that answers nothing must not use up the messenger's requests. */
+/* An unresponsive shard must not use up the messenger's requests. */
 enum { LINK_CALLS_MAX = MESSENGER_REQUESTS_MAX / 4 };
 
 struct unsent_answer {
@@ -181,7 +181,7 @@ void respond(struct henge_shard *shard, struct respondent respondent, const stru
     }
     const uint64_t header[] = {htole64((uint64_t)answer->status), htole64(answer->next)};
     shard->peers.has_unflushed = true;
-    /* After any other error, or without memory, the request fails at its sender. */
+    /* After any other error, or if out of memory, the request fails at its sender. */
     if (henge_reply_with_header(shard->messenger, respondent.id, header, sizeof(header),
                                 answer->body, answer->body_bytes) != HENGE_FULL) {
         return;

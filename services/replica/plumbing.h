@@ -1,5 +1,5 @@
-/* services/replica/plumbing.h - tasks, the fence, peers, storage calls and the group commit: what
- * both the requests and the background work of a shard are built on. See state.h. */
+/* services/replica/plumbing.h - tasks, the fence, peers, storage calls and the group commit. Both
+ * the requests and the background work of a shard are built on these. See state.h. */
 #ifndef SERVICES_REPLICA_PLUMBING_H
 #define SERVICES_REPLICA_PLUMBING_H
 
@@ -8,7 +8,7 @@
 /* --- tasks.c --- */
 
 void task_init(struct task *task, void (*run)(struct henge_shard *shard, struct task *task));
-/* Replaces an earlier time. The task runs in a later call of tasks_run. */
+/* Schedules the task, replacing any previous time. It runs in a later call of tasks_run. */
 void task_schedule(struct henge_shard *shard, struct task *task, uint64_t due_ns);
 static inline void task_cancel(struct task *task) {
     list_remove(&task->link);
@@ -18,17 +18,18 @@ static inline bool task_is_scheduled(const struct task *task) {
 }
 /* Runs a few of the tasks that are due, unless background work must yield to requests. */
 void tasks_run(struct henge_shard *shard);
-/* When tasks_run will next have something to do. */
+/* Returns when tasks_run will next have something to do. */
 uint64_t tasks_due_ns(const struct henge_shard *shard);
 
 /* These enclose background work that occupies the thread, such as a synchronous storage call.
  * slice_end takes the result of slice_begin. */
 uint64_t slice_begin(const struct henge_shard *shard);
 void slice_end(struct henge_shard *shard, uint64_t began_ns);
-/* Background work has used up its share of the thread, and should continue as a task. */
+/* Returns true if background work has used up its share of the thread, and should continue as a
+ * task. */
 bool must_yield(const struct henge_shard *shard);
 
-/* This shard's part of stream_bytes_per_s. */
+/* Returns this shard's share of stream_bytes_per_s. */
 uint64_t pacer_rate(const struct henge_shard *shard);
 /* Returns the time at which the budget allows these bytes. */
 uint64_t pacer_charge(struct henge_shard *shard, struct pacer *pacer, uint64_t bytes);
@@ -41,17 +42,17 @@ void pacer_settle(struct henge_shard *shard, struct pacer *pacer, uint64_t estim
  * A hold keeps this member from answering in any later epoch. It is identified by its epoch, and 0
  * is no hold. */
 
-/* Returns the latest view, pinned, or NULL if the shard has it already. */
+/* Returns the latest view, pinned, or NULL if the shard already has it. */
 const struct henge_view *fence_next_view(struct henge_shard *shard);
 /* Takes over the pin of that view. */
 void fence_switch(struct henge_shard *shard, const struct henge_view *view);
 uint64_t fence_hold(struct henge_shard *shard, uint64_t epoch);
 void fence_release(struct henge_shard *shard, uint64_t hold);
-/* Returns the epoch under which a fenced request is admitted, or 0. Hold it until the storage has
- * carried out the request. */
+/* Returns the epoch under which a fenced request is admitted, or 0. Hold that epoch until the
+ * storage engine has executed the request. */
 uint64_t fence_admit(const struct henge_shard *shard, uint64_t hash, uint32_t sender,
                      uint64_t token, bool is_write);
-/* The latest epoch in which this member admits requests, or 0. */
+/* Returns the latest epoch in which this member admits requests, or 0. */
 uint64_t fence_ready_epoch(const struct henge_shard *shard);
 void fence_close(struct henge_shard *shard);
 
@@ -60,12 +61,12 @@ void fence_close(struct henge_shard *shard);
 /* A member, as of shard->view. */
 struct peer {
     uint64_t view_number;
-    uint16_t shards; /* 0: it is gone, or has no replica */
+    uint16_t shards; /* 0 if the member is gone, or runs no replica */
     uint16_t service;
     bool is_legacy;
 };
 
-/* One shard of a member. It lives as long as this shard. */
+/* A link to one shard of a member. It is freed only when this shard is. */
 struct peer_link {
     uint32_t slot, index;
     uint32_t calls;     /* in flight */
@@ -78,13 +79,13 @@ struct peer_link {
     struct lease lease;
 };
 
-/* A request to another shard, or to this one, that awaits its answer. */
+/* An outstanding request to another shard, or to this one. */
 struct call {
     struct list_link link;
     void (*ended)(struct henge_shard *shard, void *owner, const struct answer *answer);
-    void *owner; /* NULL: abandoned, so `ended` is not called */
+    void *owner; /* NULL if abandoned; `ended` is then not called */
     struct peer_link *target;
-    uint64_t regions; /* that the target has missed unless it answers DONE */
+    uint64_t regions; /* marked as missed unless the target answers DONE */
 };
 
 struct request {
@@ -102,16 +103,16 @@ struct respondent {
 };
 
 const struct peer *peer_at(struct henge_shard *shard, uint32_t slot);
-/* NULL: the member has no such shard, or there is no memory. */
+/* Returns NULL if the member has no such shard, or if out of memory. */
 struct peer_link *link_at(struct henge_shard *shard, uint32_t slot, uint32_t index);
-/* The same, for the shard that stores this hash. */
+/* Like link_at, for the shard that stores this hash. */
 struct peer_link *link_for(struct henge_shard *shard, uint32_t slot, uint64_t hash);
 
-/* Creates a call to be used as a respondent. NULL: no memory. */
+/* Creates a call to be used as a respondent. Returns NULL if out of memory. */
 struct call *call_create(struct henge_shard *shard,
                          void (*ended)(struct henge_shard *, void *, const struct answer *),
                          void *owner);
-/* Sends a request. NULL: that was impossible, or `target` is NULL. */
+/* Sends a request. Returns NULL if that fails, or if `target` is NULL. */
 struct call *call_send(struct henge_shard *shard, struct peer_link *target,
                        const struct request *request,
                        void (*ended)(struct henge_shard *, void *, const struct answer *),
@@ -124,7 +125,7 @@ static inline void call_abandon(struct call **call) {
         *call = NULL;
     }
 }
-/* Takes a HENGE_REQUEST_ENDED. Returns false if the request was the application's. */
+/* Handles a HENGE_REQUEST_ENDED event. Returns false if the request was the application's. */
 bool calls_take(struct henge_shard *shard, const struct henge_message_event *event);
 
 void respond(struct henge_shard *shard, struct respondent respondent, const struct answer *answer);
@@ -132,7 +133,7 @@ static inline void respond_with(struct henge_shard *shard, struct respondent res
                                 enum answer_status status) {
     respond(shard, respondent, &(struct answer){.status = status});
 }
-/* After HENGE_MESSAGE_ROOM. */
+/* Resends the queued answers. Call it after HENGE_MESSAGE_WRITABLE. */
 void peers_resend(struct henge_shard *shard);
 void peers_free(struct henge_shard *shard);
 
@@ -145,22 +146,23 @@ typedef void storage_ended(struct henge_shard *shard, struct henge_storage_call 
 struct scan {
     uint64_t first, last;
     struct lane lane;     /* other records are examined, but not listed */
-    uint32_t records_max; /* to examine; exceeded only by those of the last hash */
+    uint32_t records_max; /* to examine; exceeded only to finish the last hash */
 };
 
 struct henge_storage_call {
-    const struct call_handler *handler; /* first, and NULL: see call_handler.h */
+    const struct call_handler *handler; /* must be first, and NULL: see call_handler.h */
     struct list_link link, completed;
     struct henge_storage_call *next; /* in completed_elsewhere */
     struct henge_shard *shard;
     enum storage_kind kind;
     uint64_t number, hold;
     storage_ended *ended;
-    void *owner; /* NULL: abandoned, so `ended` is not called */
+    void *owner; /* NULL if abandoned; `ended` is then not called */
 
-    /* The result. HENGE_NO_MEMORY is not the storage's fault, so try again. */
+    /* The result. HENGE_NO_MEMORY does not come from the storage engine, so the call can be
+     * retried. */
     enum henge_status status;
-    /* A get's record, if it has found one. For a scan, a listing: see listing_next. */
+    /* For a get, the record, if one was found. For a scan, a listing (see listing_next). */
     struct byte_buffer output;
     uint32_t examined;
     uint64_t covered; /* the scan has seen all hashes up to this one */
@@ -171,7 +173,7 @@ struct henge_storage_call {
     uint8_t key_bytes[];
 };
 
-/* These return NULL if there is no memory. Otherwise `ended` is called by a later storage_complete.
+/* These return NULL if out of memory. Otherwise `ended` is called by a later storage_complete.
  * A nonzero `epoch` is held until then. */
 struct henge_storage_call *storage_get(struct henge_shard *shard, const struct henge_record *key,
                                        uint64_t epoch, storage_ended *ended, void *owner);
@@ -189,7 +191,7 @@ static inline void storage_abandon(struct henge_storage_call **call) {
 /* Runs the callbacks of the calls that have completed so far. Returns false if there were none. */
 bool storage_complete(struct henge_shard *shard);
 bool storage_has_completions(const struct henge_shard *shard);
-/* At the end of a poll. */
+/* Call this at the end of each poll. */
 void storage_watch(struct henge_shard *shard);
 void storage_free(struct henge_shard *shard);
 
@@ -214,22 +216,22 @@ static inline enum answer_status answer_of(enum henge_status status) {
 
 enum batch_kind { BATCH_WAIT /* writes nothing */, BATCH_MERGE, BATCH_REMOVE, BATCH_SAVE };
 
-/* Returns a batch that is applied after all earlier ones, or NULL if there is no memory. Add to it
- * before anything else happens. A nonzero `epoch` is held until it has been applied. */
+/* Returns a batch that is applied after all earlier ones, or NULL if out of memory. Add to it
+ * immediately, before any other call. A nonzero `epoch` is held until it has been applied. */
 struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint64_t epoch);
-/* These copy their argument, and return false if there is no memory. */
+/* These copy their argument, and return false if out of memory. */
 bool commit_add(struct henge_shard *shard, struct batch *batch, const struct henge_record *record);
 bool commit_add_state(struct henge_shard *shard, struct batch *batch,
                       const struct henge_storage_state *state);
-/* Answers the respondent once the batch and all earlier ones are durable, or this one has failed.
- * Returns false, and does not answer, if `batch` is NULL or there is no memory. */
+/* Answers the respondent once the batch and all earlier ones are durable, or when this batch fails.
+ * Returns false, and does not answer, if `batch` is NULL or out of memory. */
 bool commit_wait(struct henge_shard *shard, struct batch *batch, struct respondent respondent);
-/* The same for a new call. NULL: no memory. */
+/* Like commit_wait, but answers a new call. Returns NULL if out of memory. */
 struct call *commit_call(struct henge_shard *shard, struct batch *batch,
                          void (*ended)(struct henge_shard *, void *, const struct answer *),
                          void *owner);
 bool commit_is_due(const struct henge_shard *shard);
-/* Begins the next write and the next sync, unless one is in flight. */
+/* Starts the next write and the next sync, unless one is already in flight. */
 void commit_step(struct henge_shard *shard);
 void commit_free(struct henge_shard *shard);
 

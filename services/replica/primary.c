@@ -14,7 +14,7 @@
 #include "services/replica/call_handler.h"
 #include "services/replica/requests.h"
 
-/* What the results of a batch may take, exceeded only by its last operation. */
+/* The size limit for a batch's results. Only its last operation may exceed it. */
 enum { RESULTS_BYTES = 1 << 20 };
 
 struct value {
@@ -25,7 +25,7 @@ struct value {
 /* --- The update function --- */
 
 struct update {
-    struct update_call call; /* first */
+    struct update_call call; /* must be first */
     struct henge_shard *shard;
     struct operation *operation;
     enum { UPDATE_KEEPS = 0, UPDATE_SETS, UPDATE_DELETES } effect;
@@ -215,7 +215,7 @@ static void start(struct henge_shard *shard, struct queue *queue, struct round_o
     }
 }
 
-/* Returns whether the round has succeeded. Otherwise the attempt is over. */
+/* Returns whether the round has succeeded. If not, the attempt has ended. */
 static bool take_result(struct henge_shard *shard, struct queue *queue,
                         const struct round_result *result) {
     queue->round = NULL;
@@ -282,7 +282,7 @@ static bool may_be_undone(const struct henge_shard *shard, const struct queue *q
     return doubts->fork_base < sequence && sequence < doubts->fork_last && !MUTANT(FORK_TRUSTED);
 }
 
-/* Such a version is from a later primary, of which this one has yet to learn. */
+/* Such a version was written by a later primary that this one does not know about yet. */
 static bool is_from_the_future(const struct queue *queue, const struct byte_buffer *record) {
     return version_epoch(record_in(record).version) > queue->quorum.epoch;
 }
@@ -297,7 +297,7 @@ static void read_ended(struct henge_shard *shard, void *owner, struct round_resu
         byte_buffer_move(&shard->blocks, &queue->base, &result->newer);
     }
     const enum effect effect = apply(shard, queue, &value);
-    /* A key that a whole quorum lacks has never had a value that could be seen. */
+    /* If a whole quorum lacks the key, it has never had a visible value. */
     const bool is_settled =
         result->is_same &&
         (queue->base.size == 0 || (is_base_current(queue) && !may_be_undone(shard, queue)));
@@ -331,7 +331,8 @@ static void read_versions(struct henge_shard *shard, struct queue *queue,
     byte_buffer_free(&shard->blocks, &record);
 }
 
-/* A barrier also fails for an epoch that does not concern this key, which a READ ignores. */
+/* A barrier also fails because of an epoch that does not affect this key, whereas a READ ignores
+ * such an epoch. */
 static void barrier_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
     struct queue *queue = owner;
     queue->round = NULL;
@@ -344,8 +345,8 @@ static void barrier_ended(struct henge_shard *shard, void *owner, struct round_r
 
 /* --- Beginning an attempt --- */
 
-/* Whether the base may be a write that has failed. Checking the shard's maximum first saves most
- * reads a cache miss. */
+/* Returns whether the base may be a write that has failed. Checking the shard's maximum first saves
+ * most reads a cache miss. */
 static bool may_lack_quorum(const struct henge_shard *shard, const struct queue *queue) {
     const uint64_t sequence = record_in(&queue->base).version.low;
     return queue->base.size > 0 && sequence <= shard->last_doubt &&

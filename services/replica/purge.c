@@ -1,8 +1,9 @@
 /* services/replica/purge.c - removes the old versions in a range, a page at a time.
  *
- * Each removal names the version that the scan has seen, so it spares any write since. A scan
- * also misses the records whose removal is not durable yet, and which a failure may bring back. So
- * each page ends with a sync, and is repeated if the storage has failed since its scan began. */
+ * Each removal names the version that the scan has seen, so it does not affect any later write. A
+ * scan also misses the records whose removal is not durable yet, and which a failure may bring
+ * back. So each page ends with a sync, and is repeated if the storage has failed since its scan
+ * started. */
 #include "services/replica/background.h"
 
 static void retry(struct henge_shard *shard, struct purge *purge) {

@@ -1,7 +1,7 @@
 /* services/replica/repair.c - anti-entropy: copies what this shard lacks from the other owners.
  *
  * A write needs only a quorum, so an owner can miss it without being marked down. The primary
- * remembers in which regions that has happened and tells the owner, which repairs those soon. A
+ * remembers in which regions that has happened and notifies the owner, which repairs those soon. A
  * periodic pass over all regions finds the rest, such as records that the storage has lost. */
 #include "base/hash.h"
 #include "services/replica/background.h"
@@ -9,7 +9,8 @@
 #define ALL_REGIONS UINT64_MAX
 #define REPORT_NS NS_PER_S
 #define POSTPONE_NS NS_PER_S
-/* Between passes for missed writes. After a longer pass, the pause is as long as that was. */
+/* The pause between passes for missed writes. If a pass took longer than this, the pause is as long
+ * as the pass. */
 #define MISSED_PAUSE_NS (5 * NS_PER_S)
 enum { RANGES_PER_STEP = 1024, REPORT_MS = 5000 };
 
@@ -43,7 +44,7 @@ static void report(struct henge_shard *shard, struct task *task) {
 
 void repair_receive(struct henge_shard *shard, uint64_t regions, uint64_t id) {
     struct repair *repair = &shard->repair;
-    if (repair->missed_regions == 0) { /* The rest of an outage belongs in the same pass. */
+    if (repair->missed_regions == 0) { /* wait, so that one pass covers the whole outage */
         repair->missed_ns = time_later(repair->missed_ns, shard->now_ns + REPORT_NS);
     }
     repair->missed_regions |= regions;
@@ -77,8 +78,8 @@ static void pass_end(struct henge_shard *shard) {
     }
 }
 
-/* Returns the end of the hashes from the cursor on that have the same owners, and are all in the
- * pass's regions or all outside them. */
+/* Returns the last hash of the range that starts at the cursor. All hashes in that range have the
+ * same owners, and are either all inside the pass's regions or all outside them. */
 static uint64_t range_last(const struct henge_shard *shard, uint64_t cursor) {
     const struct henge_ring *ring = henge_view_ring(shard->view, HENGE_RING_CURRENT);
     const uint64_t regions = shard->repair.regions;
@@ -101,7 +102,7 @@ static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete)
     if (!is_complete && repair->rings_epoch == shard->view->topology->record.rings_epoch) {
         COUNT(shard, repair_failures, 1);
         repair->has_failures = true;
-        /* All regions from the cursor's to that of the range's end. */
+        /* Mark all regions from the cursor to the end of the range. */
         repair->missed_regions |=
             2 * region_bit(range_last(shard, repair->cursor)) - region_bit(repair->cursor);
     }
@@ -110,7 +111,7 @@ static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete)
     task_schedule(shard, &repair->task, 0);
 }
 
-/* Returns false if no owner of the cursor's range remains to be compared with. */
+/* Returns false once all owners of the cursor's range have been compared. */
 static bool compare_with_next(struct henge_shard *shard, uint64_t last) {
     struct repair *repair = &shard->repair;
     const struct henge_route route = current_owners(shard->view, repair->cursor);
@@ -182,7 +183,7 @@ void repair_step(struct henge_shard *shard) {
     if (repair->regions != 0 || shard->epoch == 0) {
         return;
     }
-    if (repair->periodic_ns == 0) { /* Members that start together should not repair together. */
+    if (repair->periodic_ns == 0) { /* members that start together should not repair together */
         const uint64_t spread = hash64_text(henge_node_name(shard->replica->node));
         schedule_periodic(shard, interval_ns(shard) / 2 + spread % (interval_ns(shard) / 2));
     }

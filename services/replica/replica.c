@@ -8,7 +8,8 @@
 #include <unistd.h>
 
 enum { KEY_BYTES_LIMIT = 16 << 20, VALUE_BYTES_LIMIT = 64 << 20 };
-/* On its way, a value is copied to the operation, the write, the batch and the answer. */
+/* In the course of a write, a value is copied to the operation, the write, the batch and the
+ * answer. */
 enum { LARGEST_OPERATIONS = 16, MEMORY_BYTES_MIN = 16 << 20 };
 
 static enum henge_status fail(enum henge_status status, const char *text, char *reason) {
@@ -204,7 +205,8 @@ void henge_replica_destroy(struct henge_replica *replica) {
     if (replica->is_advertised) {
         monitor_close(replica);
     }
-    /* Without the pair, a member that shares its messenger would pass for a legacy one. */
+    /* Without the metadata pair, a member that shares its messenger would be mistaken for a legacy
+     * member. */
     if (replica->is_advertised &&
         henge_node_set_metadata(replica->node, REPLICA_METADATA_KEY, "0") == HENGE_NO_MEMORY) {
         log_write(replica->log, HENGE_LOG_WARN,

@@ -13,7 +13,7 @@ struct pull_window {
     uint64_t first, last;
 };
 
-/* Carries out a READ, WRITE or FORGET from a primary, which may be this shard. */
+/* Executes a READ, WRITE or FORGET from a primary, which may be this shard. */
 void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct request *request,
                   uint64_t hash, const struct henge_record *record, struct respondent respondent);
 /* The same, for a request that has arrived from another member. */
@@ -26,12 +26,14 @@ void serve_free(struct henge_shard *shard);
 struct round;
 
 struct round_result {
-    /* HENGE_OK: a quorum that includes this shard has carried out the request. HENGE_BUSY: try
-     * again. HENGE_FULL or HENGE_SYSTEM: storage failures have prevented that. */
+    /* HENGE_OK if a quorum that includes this shard has executed the request, HENGE_BUSY if the
+     * caller should retry, and HENGE_FULL or HENGE_SYSTEM if storage failures have prevented a
+     * quorum. */
     enum henge_status status;
-    bool is_same;             /* READ: every owner that voted has exactly the request's version */
-    bool is_own_same;         /* READ: this shard has */
-    struct byte_buffer newer; /* READ: the newest version above it, if any; may be taken */
+    bool is_same;     /* READ: every owner that voted has exactly the request's version */
+    bool is_own_same; /* READ: this shard has that version too */
+    /* READ: the newest version above the request's, if any. The caller may take the buffer. */
+    struct byte_buffer newer;
 };
 
 struct round_options {
@@ -46,17 +48,20 @@ struct round_options {
     void *owner;
 };
 
-/* `ended` is called by a later rounds_complete, unless this returns NULL for lack of memory. */
+/* Starts a round, whose `ended` is called by a later rounds_complete. Returns NULL if out of
+ * memory. */
 struct round *round_start(struct henge_shard *shard, const struct round_options *options);
-/* Frees a round whose `ended` has not been called. Its requests may still be carried out. */
+/* Frees a round whose `ended` has not been called. Its requests may still be executed. */
 void round_abandon(struct henge_shard *shard, struct round *round);
-/* Whether it still waits for an owner that is down, this long after another has failed it. */
+/* Returns true if the round is still waiting for an owner that is down, this long after another
+ * owner has rejected it. */
 bool round_is_stalled(const struct henge_shard *shard, const struct round *round, uint64_t wait_ns);
 /* Runs the callbacks of the rounds that have been decided. Returns false if there were none. */
 bool rounds_complete(struct henge_shard *shard);
 /* Sends one barrier to each shard that reads are waiting for. */
 void rounds_send_barriers(struct henge_shard *shard);
-/* Whether a write that began before `epoch` is in flight under a token that has been replaced. */
+/* Returns true if a write that started before `epoch` is in flight under a token that has been
+ * replaced. */
 bool rounds_have_old_write(const struct henge_shard *shard, uint64_t epoch);
 void rounds_free(struct henge_shard *shard);
 
@@ -70,10 +75,10 @@ void handover_free(struct henge_shard *shard);
 
 /* --- absence.c --- */
 
-/* Whether a key that this load did not find needs only a barrier or a lease. */
+/* Returns true if a key that this load did not find needs only a barrier or a lease. */
 bool absence_is_proven(struct henge_shard *shard, uint64_t hash, uint64_t token,
                        uint64_t load_number);
-/* Repair calls these, and the second one for each range of its pass. */
+/* The repair calls these at the start of a pass, for each of its ranges, and at its end. */
 void absence_begin_pass(struct henge_shard *shard);
 void absence_note_range(struct henge_shard *shard, uint64_t first, uint64_t last,
                         uint32_t compared);
@@ -88,12 +93,12 @@ struct operation {
     bool is_forwarded; /* by another shard, which retries it if the primary changes */
     bool is_completed; /* `done` has been called */
     bool changes;      /* it changes the value in the write that was last prepared */
-    /* At the cutoff it fails, unless a FORWARD is in flight. That leaves the primary until the
-     * deadline to report the exact outcome. */
+    /* The operation fails at the cutoff, unless a FORWARD is in flight. In that case the primary
+     * has until the deadline to report the exact outcome. */
     uint64_t cutoff_ns, deadline_ns;
     void (*done)(void *context, const struct henge_result *result);
     void *context;
-    struct henge_result result;      /* if that write commits */
+    struct henge_result result;      /* the result, if that write commits */
     struct byte_buffer value, reply; /* from the update function */
     size_t argument_bytes;
     uint8_t argument[];
@@ -108,28 +113,30 @@ enum queue_state {
     QUEUE_WRITING
 };
 
-/* Exists while its key has operations. Those up to batch_last are being executed together. */
+/* The pending operations on one key. It exists only while there are any. Those up to batch_last are
+ * being executed together. */
 struct queue {
     struct list_link all, pending; /* `pending`: in the scheduled or the waiting list */
     struct queue *next_in_bucket;
     uint64_t hash;
     struct operation *first, *last, *batch_last;
-    uint64_t expiry_ns; /* no cutoff is earlier */
+    uint64_t expiry_ns; /* a lower bound on the cutoffs */
     enum queue_state state;
 
     /* The attempt in progress. At most one of the three pointers is set. */
     uint32_t primary;
-    uint64_t epoch, obsolete_ns; /* since when a later epoch has replaced its token; 0: not */
+    /* obsolete_ns is when a later epoch replaced the attempt's token, or 0. */
+    uint64_t epoch, obsolete_ns;
     struct call *forward;
     struct henge_storage_call *load;
     struct round *round;
 
-    /* On the primary. */
+    /* These fields are used on the primary. */
     struct henge_quorum quorum;
     struct byte_buffer base;  /* the record to which the batch is applied; empty: none */
     struct byte_buffer write; /* the result, or the version that a READ asks about */
     uint64_t write_token;
-    uint32_t stalls;  /* how often a round of this batch has been given up as stalled */
+    uint32_t stalls;  /* rounds of this batch that were abandoned as stalled */
     bool is_in_doubt; /* `write` changes the value, and has been sent */
 
     size_t key_bytes;
@@ -148,12 +155,12 @@ static inline bool operation_is_read(const struct operation *operation) {
  * memory. */
 struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
                             const struct henge_operation *given, uint64_t cutoff_ns);
-/* Whether a key with this hash has operations. */
+/* Returns whether a key with this hash has operations. */
 bool queue_exists(struct henge_shard *shard, uint64_t hash);
-/* Calls `done`, unless that has happened. */
+/* Calls `done`, unless it has already been called. */
 void operation_complete(struct henge_shard *shard, struct operation *operation,
                         const struct henge_result *result);
-/* Completes an operation as in doubt or not executed, whichever is true at present. */
+/* Completes an operation as either in doubt or not executed, depending on its current state. */
 void operation_fail(struct henge_shard *shard, const struct queue *queue,
                     struct operation *operation, bool is_in_batch, enum henge_status status);
 /* Stops waiting for the attempt in progress, if there is one. */
@@ -164,33 +171,33 @@ bool queue_prune(struct henge_shard *shard, struct queue *queue);
 void queue_advance(struct henge_shard *shard, struct queue *queue);
 void queue_fail_batch(struct henge_shard *shard, struct queue *queue, enum henge_status status);
 void queue_retry(struct henge_shard *shard, struct queue *queue); /* at the next tick */
-/* Until the last cutoff of the batch, or the first one. At least 1. */
+/* Returns the time until the batch's last cutoff, or its first. The result is at least 1. */
 uint32_t queue_remaining_ms(const struct henge_shard *shard, const struct queue *queue,
                             bool is_first);
 
 /* --- primary.c --- */
 
-/* Begins an attempt at the batch. queue->quorum is set. */
+/* Starts an attempt at the batch. The caller has set queue->quorum. */
 void primary_begin(struct henge_shard *shard, struct queue *queue);
 
 /* --- forward.c --- */
 
 /* Chooses a batch, and sends it to the shard. */
 void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary);
-/* Gives up on the answer. The batch is retried if it only reads, and fails otherwise. */
+/* Stops waiting for the answer. The batch is retried if it only reads, and fails otherwise. */
 void forward_abandon(struct henge_shard *shard, struct queue *queue);
 void forward_receive(struct henge_shard *shard, const struct request *request, uint64_t id);
 void forward_free(struct henge_shard *shard);
 
 /* --- dispatch.c --- */
 
-/* Begins the batches that are scheduled. Returns false if there were none. */
+/* Starts the scheduled batches. Returns false if there were none. */
 bool dispatch_scheduled(struct henge_shard *shard);
-/* Retries, expires and abandons what is due. */
+/* Runs the retries that are due, expires operations, and abandons obsolete attempts. */
 void dispatch_tick(struct henge_shard *shard);
-/* Whether this shard has, as a primary, a write whose outcome is open. */
+/* Returns true if this shard, as a primary, has a write whose outcome is undecided. */
 bool dispatch_is_writing(const struct henge_shard *shard);
-/* Fails all operations, or with HENGE_OK frees them without their callbacks. */
+/* Fails all operations. With HENGE_OK, frees them without running their callbacks. */
 void dispatch_end_all(struct henge_shard *shard, enum henge_status status);
 
 #endif

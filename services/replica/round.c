@@ -35,7 +35,8 @@ struct round {
 /* --- Counting --- */
 
 static void decide(struct henge_shard *shard, struct round *round, bool is_ok) {
-    /* A rejection passes, so with one the failure of another owner's storage need not be final. */
+    /* A rejection is transient, so if there is one, another owner's storage failure need not be
+     * final. */
     const bool is_final =
         round->storage_status != HENGE_OK && (round->has_own_failure || !round->has_rejection);
     round->result.status = is_ok ? HENGE_OK : is_final ? round->storage_status : HENGE_BUSY;
@@ -121,7 +122,7 @@ static void barrier_ended(struct henge_shard *shard, void *owner, const struct a
     LIST_FOR_EACH(link, &target->asked) {
         struct ballot *ballot = LIST_ITEM(link, struct ballot, link);
         const struct henge_quorum *quorum = &ballot->round->quorum;
-        /* In all of these epochs, the key has the round's token. */
+        /* The key has the round's token in all of these epochs. */
         const bool is_confirmed = epoch >= quorum->since_epoch &&
                                   (epoch <= quorum->epoch || MUTANT(BARRIER_IGNORES_EPOCH));
         list_remove(link);

@@ -5,19 +5,20 @@
 struct read {
     struct list_link link;
     struct respondent respondent;
-    struct henge_record_version known; /* to the primary */
+    struct henge_record_version known; /* the version that the primary has */
     uint64_t token, failures;
     bool is_current_owner;
 };
 
-/* Only a version that is newer than the primary's is sent. `next` says whether the two differ. */
+/* A record is sent only if it is newer than the primary's. `next` indicates whether the two
+ * versions differ. */
 static void answer_read(struct henge_shard *shard, const struct read *read,
                         const struct byte_buffer *output) {
     const struct henge_record_version own = record_in(output).version;
     const bool is_newer = henge_record_version_is_newer(own, read->known);
     struct answer answer = {.next = is_newer || henge_record_version_is_newer(read->known, own)};
-    /* If a quorum has its version, the primary returns it without a rewrite. So it must be
-     * durable. */
+    /* If a quorum has the primary's version, the primary returns it without a rewrite, so it must
+     * be durable here. */
     if (answer.next == 0 && version_epoch(own) >= read->token && !MUTANT(CONFIRMS_UNSYNCED)) {
         if (read->failures != shard->commit.failures ||
             !commit_wait(shard, commit_open(shard, BATCH_WAIT, 0), read->respondent)) {
@@ -25,7 +26,8 @@ static void answer_read(struct henge_shard *shard, const struct read *read,
         }
         return;
     }
-    /* A future owner may still have leftovers. The current ones have every acknowledged write. */
+    /* A future owner may still have stale records. The current owners have every acknowledged
+     * write. */
     if (is_newer && (read->is_current_owner || MUTANT(LEFTOVERS_ARE_READ))) {
         answer.body = output->bytes;
         answer.body_bytes = output->size;

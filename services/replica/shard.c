@@ -3,10 +3,11 @@
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/background.h"
 
-/* Work that keeps making more work, such as a source's reads, continues in the next poll. */
+/* Work that keeps generating more work, such as a source's reads, continues in the next poll after
+ * this many passes. */
 enum { ADVANCE_PASSES = 32 };
 enum { QUEUE_BYTES_MAX = 16 << 20, EARLY_FLUSH_BYTES = 16 << 10 };
-/* An operation is given up by this much before its deadline, at most: see struct operation. */
+/* An operation is abandoned at most this long before its deadline. See struct operation. */
 #define CUTOFF_MARGIN_NS (250 * NS_PER_MS)
 
 /* --- Creation --- */
@@ -79,7 +80,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
                               : status;
 }
 
-/* Lets go of everything by which a shard that no longer runs would hold up its member. */
+/* Releases everything with which a shard that no longer runs could block its member. */
 static void shard_close(struct henge_shard *shard, enum henge_status status) {
     shard->is_stopping = shard->is_closed = true;
     dispatch_end_all(shard, status);
@@ -248,7 +249,7 @@ static void plan_next_poll(struct henge_shard *shard) {
     if (!list_is_empty(&shard->queues.all) || commit_is_due(shard)) {
         shard_wake_at(shard, shard->queues.tick_ns);
     }
-    if (stall_ms != 0) { /* The watchdog expects a sign of life. */
+    if (stall_ms != 0) { /* the watchdog expects regular progress */
         shard_wake_at(shard, shard->now_ns + stall_ms * NS_PER_MS / 3);
     }
     if (has_work(shard)) {

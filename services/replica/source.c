@@ -1,12 +1,12 @@
 /* services/replica/source.c - serves pages of a range to a shard that is copying it (copy.c).
  *
- * Requests wait for their turn in the bandwidth budget, and are admitted when it has come. */
+ * Requests are queued until the bandwidth budget allows them, and are admitted only then. */
 #include "services/replica/background.h"
 
 enum { LEGACY_PAGE_BYTES = 1 << 20, SOURCE_RECORDS = 4 * PAGE_RECORDS, SLICE_GETS_MIN = 8 };
 
 struct serving {
-    struct task task; /* first */
+    struct task task; /* must be first */
     struct list_link link;
     uint64_t id, epoch;
     bool wants_values;
@@ -14,9 +14,9 @@ struct serving {
     struct page page;
     uint64_t missed_since; /* LIST: older versions are left out */
     uint64_t charged;
-    struct byte_buffer rest;    /* of the request: segments or keys */
-    struct bytes_reader unread; /* of the keys */
-    struct byte_buffer body;    /* of the answer */
+    struct byte_buffer rest;    /* the rest of the request: segments or keys */
+    struct bytes_reader unread; /* the keys that remain */
+    struct byte_buffer body;    /* the body of the answer */
 };
 
 static void serving_free(struct henge_shard *shard, struct serving *serving) {
@@ -62,7 +62,7 @@ static uint64_t digest_through(struct bytes_reader *listing, uint64_t last, uint
     return digest;
 }
 
-/* Adds a segment's records to the answer. If that is full first, lowers *covered. */
+/* Adds a segment's records to the answer. Lowers *covered if the answer fills up first. */
 static bool list_segment(struct henge_shard *shard, struct serving *serving,
                          struct bytes_reader listing, uint64_t last, uint64_t *covered) {
     struct henge_record record;
@@ -126,7 +126,7 @@ static void got(struct henge_shard *shard, struct henge_storage_call *call) {
     }
 }
 
-/* `next` of the answer is how many bytes of the requested keys it covers. */
+/* The answer's `next` field is the number of bytes of requested keys that it covers. */
 static void get_next(struct henge_shard *shard, struct serving *serving) {
     const uint64_t taken = serving->rest.size - bytes_left(&serving->unread);
     struct henge_record key;

@@ -65,13 +65,13 @@ struct task {
     void (*run)(struct henge_shard *shard, struct task *task);
 };
 
-/* A budget: the time until which the bytes charged so far have used it up. */
+/* A rate limiter. It stores the time at which the bytes charged so far will have been paid for. */
 struct pacer {
     uint64_t spent_ns;
 };
 
 struct fence {
-    /* shard->view stays pinned. This one does too, until its holds have been released. */
+    /* shard->view stays pinned. So does this view, until its holds have been released. */
     const struct henge_view *previous;
     uint64_t holds, previous_holds;
     bool is_lenient; /* a handover is in progress: writes are also admitted under `previous` */
@@ -84,7 +84,7 @@ struct peers {
     struct peer_link **links;
     uint32_t links_count, links_capacity;
     struct list_link calls;  /* all of them */
-    struct list_link unsent; /* answers that await HENGE_MESSAGE_ROOM */
+    struct list_link unsent; /* answers that await HENGE_MESSAGE_WRITABLE */
     bool has_unflushed;
     bool has_missed; /* some link has `missed` regions */
 };
@@ -106,14 +106,14 @@ struct commit {
     uint32_t spare_count;
     bool is_syncing, is_dirty;
     uint64_t sync_began_ns;
-    uint64_t failures; /* after each, the writes that had not been synced may be lost */
+    uint64_t failures; /* each may have lost the unsynced writes */
     bool may_have_tombstones;
 };
 
 struct handover {
     uint64_t hold;              /* 0: none is in progress */
     uint32_t awaited;           /* answers */
-    struct list_link questions; /* of other shards, about this one's writes */
+    struct list_link questions; /* other shards' queries about this one's writes */
 };
 
 struct queues {
@@ -127,8 +127,8 @@ struct queues {
 struct doubts {
     uint64_t last; /* the highest sequence that has failed; a copy above it is on a quorum */
     /* A failed write was computed from a version that was older than an earlier failed write. If it
-     * surfaced after that one had been read, it would undo it. So a version with a sequence between
-     * these two is rewritten before it is exposed. */
+     * became visible after the earlier one had been read, it would undo that one. A version with a
+     * sequence between these two is therefore rewritten before it is exposed. */
     uint64_t fork_base, fork_last;
 };
 
@@ -139,7 +139,7 @@ struct repair {
     uint64_t missed_regions; /* for the next one */
     uint64_t cursor;         /* the first hash that has not been compared with all owners */
     uint32_t owner;          /* the next one to compare with */
-    uint32_t compared;       /* the earlier ones with which that has succeeded */
+    uint32_t compared;       /* the earlier owners that were compared successfully */
     uint64_t rings_epoch;    /* to which `owner` refers */
     bool is_full;            /* the pass was periodic or requested */
     uint64_t request;        /* the value of replica->repair_requests when it began */
@@ -185,7 +185,7 @@ struct henge_shard {
     struct list_link tasks; /* by due time */
     struct pacer receiving, sending;
     uint64_t requested_ns; /* when it last got a request that is not background work */
-    uint64_t yielded_ns;   /* until when background work has used up its share of the thread */
+    uint64_t yielded_ns;   /* background work is paused until then */
     struct fence fence;
     struct peers peers;
     struct storage storage;
@@ -288,7 +288,7 @@ struct henge_replica {
     for (struct list_link *link = (head)->next, *link##_next = link->next; link != (head);         \
          link = link##_next, link##_next = link->next)
 
-/* During a poll. */
+/* Call this only during a poll. */
 static inline void shard_wake_at(struct henge_shard *shard, uint64_t ns) {
     shard->next_ns = time_earlier(shard->next_ns, ns);
 }
@@ -323,7 +323,7 @@ static inline bool shard_has(const struct henge_shard *shard, uint64_t hash) {
     return lane_index(hash, shard->replica->options.shards) == shard->index;
 }
 
-/* NULL: the cluster is in gossip mode, or the roster has no member in this slot. */
+/* Returns NULL in gossip mode, or if the roster has no member in this slot. */
 static inline const struct topology_member *roster_at(const struct henge_view *view,
                                                       uint32_t slot) {
     const uint32_t index = view->topology == NULL || slot == HENGE_NO_SLOT

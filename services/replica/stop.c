@@ -1,10 +1,11 @@
 /* services/replica/stop.c - the graceful stop.
  *
- * 1. Every shard finishes the writes that it has in flight as a primary, and begins no others.
- * 2. The member withdraws its report, so a coordinator marks it down and its primaries move. It
- *    still votes, and rejects forwarded operations, which their senders retry.
- * 3. It ends once its own operations have completed, and nothing has been forwarded for a while:
- *    an operation that arrived as the connection closed would be in doubt. */
+ * - First, every shard finishes the writes that it has in flight as a primary, and starts no new
+ *   ones.
+ * - The member then withdraws its report, so that a coordinator marks it down and its primaries
+ *   move. It still votes, but rejects forwarded operations, which their senders retry.
+ * - It stops once its own operations have completed and nothing has been forwarded to it for a
+ *   while, because an operation that arrived as the connection closed would be in doubt. */
 #include "services/replica/background.h"
 #include "services/topology/extensions.h"
 
@@ -39,7 +40,7 @@ void stop_shard_step(struct henge_shard *shard) {
     }
 }
 
-/* Whether another member could record that this one is down. */
+/* Returns whether another member could record that this one is down. */
 static bool has_other_coordinator(const struct henge_replica *replica) {
     char name[HENGE_NAME_BYTES];
     for (size_t i = 0;

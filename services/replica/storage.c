@@ -6,7 +6,7 @@
 #include "services/replica/call_handler.h"
 #include "services/replica/plumbing.h"
 
-enum { LISTING_BYTES_MAX = 1 << 20 }; /* exceeded only by the records of the last hash */
+enum { LISTING_BYTES_MAX = 1 << 20 }; /* exceeded only to finish the last hash */
 #define PROBE_NS (2 * NS_PER_S)
 
 /* --- Beginning a call --- */
@@ -170,8 +170,8 @@ static void report_error(struct henge_shard *shard, const struct henge_storage_c
     }
 }
 
-/* A member that is set aside gets few reads, so their silence would not show that it has recovered.
- * It therefore retries a key that it could not read. Writes keep arriving anyway. */
+/* A member that is set aside gets few reads, so the absence of read errors would not show that it
+ * has recovered. It therefore retries a key that it could not read. Writes keep arriving anyway. */
 static void probe_ended(struct henge_shard *shard, struct henge_storage_call *call) {
     if (call->status == HENGE_OK) {
         byte_buffer_free(&shard->blocks, &shard->storage.unreadable);

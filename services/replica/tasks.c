@@ -1,23 +1,25 @@
 /* services/replica/tasks.c - timers and budgets of background work.
  *
- * It has two budgets. The one for bytes always applies. The one for time applies while the shard is
+ * There are two budgets. The byte budget always applies. The time budget applies while the shard is
  * also serving requests: a byte budget that the disk or the CPU cannot sustain would otherwise let
- * background work take the whole thread. Time is elapsed time, so it includes waiting for a disk or
- * a CPU, and an overloaded machine streams more slowly. */
+ * background work take the whole thread. It measures elapsed time, so it includes waiting for a
+ * disk or a CPU, and an overloaded machine streams more slowly. */
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/plumbing.h"
 
 enum { TASKS_PER_POLL = 2 };
-/* A budget that went unused accumulates for this long, which absorbs late polls. */
+/* Unused budget accumulates for up to this long, which absorbs late polls. */
 #define BURST_NS (50 * NS_PER_MS)
 
-/* Background work gets the thread for one part in this many, */
+/* While the shard is serving requests, background work gets 1 / TIME_SHARES of the thread's
+ * time. */
 enum { TIME_SHARES = 5 };
-/* and for about this long at a time, */
+/* Background work runs for about this long at a time. */
 #define SLICE_NS (NS_PER_MS / 2)
-/* until the shard has had no request for this long. */
+/* The time budget no longer applies once the shard has had no request for this long. */
 #define IDLE_NS NS_PER_S
-/* It never yields for longer than this, so that a starved member still completes its transfers. */
+/* Background work never yields for longer than this, so that a starved member still completes its
+ * transfers. */
 #define YIELD_NS_MAX (20 * NS_PER_MS)
 
 /* --- Sharing the thread --- */

@@ -2,8 +2,8 @@
  *
  * Age alone is not enough, because an owner that missed the deletion would bring the key back. So
  * the key's primary first writes the tombstone to every owner, and only then, under the same token,
- * tells them to forget it. An owner refuses while it is copying that key (serve.c). After any
- * failure the tombstone stays somewhere, and a later sweep tries again. */
+ * asks them to purge it. An owner refuses while it is copying that key (serve.c). After any failure
+ * the tombstone remains on some owner, and a later sweep tries again. */
 #include "services/replica/background.h"
 
 enum { EXPIRY_MS = 5000, SWEEPS_PER_AGE = 6 };
@@ -22,7 +22,8 @@ static uint64_t age_ns(const struct henge_shard *shard) {
 static void schedule_next(struct henge_shard *shard) {
     struct sweep *sweep = &shard->sweep;
     if (list_is_empty(&sweep->expiries)) {
-        /* Even a new sweep waits for the budget, or frequent ones would starve the fetches. */
+        /* Even a new sweep waits for the budget, since frequent sweeps would otherwise starve the
+         * fetches. */
         const uint64_t pause_ns = sweep->is_running ? 0 : age_ns(shard) / SWEEPS_PER_AGE;
         task_schedule(
             shard, &sweep->task,
@@ -57,7 +58,7 @@ static void forgotten(struct henge_shard *shard, void *owner, struct round_resul
     schedule_next(shard);
 }
 
-/* An operation in flight may have read an older version, which only the tombstone outranks. */
+/* An operation in flight may have read an older version, which only the tombstone supersedes. */
 static bool is_in_use(struct henge_shard *shard, uint64_t hash) {
     return queue_exists(shard, hash) && !MUTANT(FORGETS_DURING_READ);
 }
@@ -127,7 +128,7 @@ static void scan_page(struct henge_shard *shard, struct task *task) {
     const struct scan scan = {sweep->cursor, UINT64_MAX, LANE_ALL, PAGE_RECORDS};
     (void)task;
     const bool is_needed = sweep->cursor != 0 || shard->commit.may_have_tombstones;
-    /* While ranges move, a tombstone may be all that hides a leftover. */
+    /* While ranges are moving, a tombstone may be the only thing that hides a stale copy. */
     sweep->is_running = is_needed && fence_ready_epoch(shard) != 0 && !shard->is_stopping &&
                         shard->view->topology != NULL &&
                         shard->view->topology->record.change_epoch == 0 &&

@@ -5,7 +5,7 @@
  *     record   u64 version.high, u64 version.low, u32 key bytes, u32 value bytes (all ones for a
  *              tombstone), key, value, zeros up to a multiple of 8 bytes
  *
- * Integers are little-endian. The kinds up to REQUEST_PULL are also spoken by "legacy" members:
+ * Integers are little-endian. The kinds up to REQUEST_PULL are also understood by "legacy" members:
  * those that run the examples/kv of the first release with a managed topology. */
 #ifndef SERVICES_REPLICA_WIRE_H
 #define SERVICES_REPLICA_WIRE_H
@@ -66,7 +66,7 @@ static inline size_t wire_record_bytes(size_t key_bytes, size_t value_bytes) {
     return (WIRE_RECORD_HEADER_BYTES + key_bytes + value_bytes + 7) & ~(size_t)7;
 }
 
-/* Returns false if there is no memory. The hash is not sent. */
+/* Returns false if out of memory. The hash is not sent. */
 static inline bool wire_put_record(struct blocks *blocks, struct byte_buffer *buffer,
                                    const struct henge_record *record) {
     const size_t value_bytes = record->is_deleted ? 0 : record->value_bytes;
@@ -135,7 +135,7 @@ static inline bool lane_has(struct lane lane, uint64_t hash) {
     return (uint32_t)hash >= lane.first && (uint32_t)hash <= lane.last;
 }
 
-/* What COMPARE and COPY refer to. It is the start of their bodies:
+/* The page that a COMPARE or COPY refers to. Their bodies start with it:
  *
  *     u64 first, u64 last, u32 lane.first, u32 lane.last, u64 seed, u32 bytes_max, u32 is_probe
  *
@@ -144,8 +144,8 @@ struct page {
     uint64_t first, last;
     struct lane lane;
     uint64_t seed;      /* of the digests */
-    uint32_t bytes_max; /* of the answer, exceeded only by its last record */
-    bool is_probe;      /* only say whether the digests differ */
+    uint32_t bytes_max; /* the answer's limit; only its last record may exceed it */
+    bool is_probe;      /* only report whether the digests differ */
 };
 
 enum { WIRE_PAGE_BYTES = 40, WIRE_SEGMENT_BYTES = 16 };

@@ -1,5 +1,5 @@
 /* services/topology/steering.c - drives the coordinator of a member that has a store: feeds it the
- * view, store results and census answers, and carries out what it asks for. */
+ * view, store results and census answers, and executes its requests. */
 #include "services/topology/extensions.h"
 #include "base/hash.h"
 #include "core/runtime/node_census.h"
@@ -213,7 +213,8 @@ static void check_silence(struct henge_topology *topology, uint32_t peer_id) {
     }
 }
 
-/* Whether a suspect's port is closed is not gossiped, so a coordinator finds out for itself. */
+/* Gossip does not carry whether a suspect's port is closed, so a coordinator probes suspects
+ * itself. */
 static void probe_suspects(struct henge_topology *topology) {
     struct henge_member member;
     uint32_t checked_id = 0;

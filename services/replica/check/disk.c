@@ -95,7 +95,8 @@ static void execute(struct disk *disk, const struct delayed_call *delayed) {
            henge_storage_yield(delayed->call, &result->found[yielded])) {
         yielded++;
     }
-    /* An outdated record, as from a slow copy, must have no effect. That is rare by itself. */
+    /* An outdated record, such as one from a slow copy, must have no effect. That rarely happens on
+     * its own, so inject one. */
     if (arguments->kind == CALL_MERGE && arguments->count > 0 && disk->undo_log->existed &&
         world_draw(disk->world, 8) == 0) {
         driver_write(&disk->driver, CALL_MERGE, &disk->undo_log->before, 1);
@@ -122,7 +123,7 @@ void disk_run(struct disk *disk) {
     forward_problem(disk);
 }
 
-/* Returns about half of the keys, and sometimes the state, to what the last sync left. */
+/* Reverts about half of the keys, and sometimes the state, to their values at the last sync. */
 static void undo_some(struct disk *disk) {
     struct driver *driver = &disk->driver;
     const uint64_t salt = random_u64(&disk->world->random);

@@ -15,7 +15,7 @@
 
 enum { PROBLEM_BYTES = 512 };
 
-/* Zeroed memory that is freed all together. Running out of it aborts. */
+/* Zeroed memory that is freed in one call. A failed allocation aborts. */
 struct arena {
     struct arena_block *blocks;
 };
@@ -45,7 +45,7 @@ struct call_arguments {
 };
 
 struct driver_call {
-    const struct call_handler *handler; /* first */
+    const struct call_handler *handler; /* must be first */
     struct driver *driver;
     struct call_arguments arguments; /* a deep copy */
     struct henge_record *found;

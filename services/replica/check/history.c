@@ -43,7 +43,7 @@ struct entry_text entry_text(const struct entry *entry) {
 /* --- The model --- */
 
 struct step {
-    struct update_call call; /* first */
+    struct update_call call; /* must be first */
     struct arena *arena;
     struct value value, reply;
 };
@@ -86,7 +86,7 @@ static bool apply(struct arena *arena, const struct entry *entry, struct value *
 /* --- The search --- */
 
 struct frame {
-    uint64_t left; /* the set of operations that are not in the order yet */
+    uint64_t left; /* the operations that have not been linearized yet */
     struct value value;
     uint32_t next; /* the operation to try */
 };
@@ -118,7 +118,7 @@ void history_check(const struct history *history) {
     struct arena arena = {0};
     uint64_t *visited = arena_alloc(&arena, VISITED_SLOTS * sizeof(*visited));
     struct frame stack[HISTORY_ENTRIES_MAX + 1] = {0};
-    const struct entry *blocker = NULL; /* the latest one that the search has had to place */
+    const struct entry *blocker = NULL; /* the latest operation that the search had to place */
     struct value blocked_value = {0};
     int depth = 0;
     for (uint32_t i = 0; i < history->count; i++) {

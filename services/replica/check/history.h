@@ -6,7 +6,7 @@
 
 #include "services/replica/check/world.h"
 
-enum { HISTORY_ENTRIES_MAX = 64 }; /* the bits of a set */
+enum { HISTORY_ENTRIES_MAX = 64 }; /* a set of entries is a 64-bit mask */
 
 struct entry {
     struct history *history;
@@ -32,7 +32,7 @@ struct entry_text {
 
 /* Describes a completed operation. */
 struct entry_text entry_text(const struct entry *entry);
-/* All operations must have completed. A violation becomes the world's problem. */
+/* All operations must have completed. A violation is recorded as the world's problem. */
 void history_check(const struct history *history);
 
 #endif

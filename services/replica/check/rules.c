@@ -7,7 +7,8 @@
 
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 
-/* Ascending. Signed, little-endian, 32-bit and floating-point comparisons all misorder some. */
+/* Hashes in ascending order. Signed, little-endian, 32-bit and floating-point comparisons each
+ * misorder some of them. */
 static const uint64_t EXTREMES[] = {0,          1,           0xff,           0x100,
                                     UINT32_MAX, 1ULL << 32,  TOP_BIT - 2,    TOP_BIT - 1,
                                     TOP_BIT,    TOP_BIT + 1, UINT64_MAX - 1, UINT64_MAX};
@@ -61,7 +62,8 @@ static void starts_empty(struct driver *driver) {
     expect_contents(driver, "in a new storage", NULL, 0);
 }
 
-/* The driver checks every call. This makes each kind, with and without anything to do. */
+/* The driver checks every call. This rule makes each kind of call, both with and without work to
+ * do. */
 static void completes_once(struct driver *driver) {
     const struct henge_record record = numbered(driver, 0, 1);
     for (int i = 0; i < 2; i++) {
@@ -322,7 +324,7 @@ static void remove_spares_newer(struct driver *driver) {
 
 enum { OVERLAP_KEYS = 8, OVERLAP_ROUNDS = 60, OVERLAP_READS = 8, OVERLAP_VALUE_BYTES = 4000 };
 
-/* Makes a scan and a get of each key, all in flight together. */
+/* Issues a scan, and a get of each key, all concurrently. */
 static void read_during_merge(struct driver *driver, const struct henge_record *before,
                               const struct henge_record *after) {
     struct driver_call *gets[OVERLAP_KEYS];
@@ -439,8 +441,9 @@ static void survives_crash(struct driver *driver) {
     }
 }
 
-/* Closing without a sync stands in for a killed process. Its writes may be lost, but henge relies
- * on those that it finds, once it has called sync. Each kind of write may be the only one. */
+/* Closing without a sync simulates a killed process. Its writes may be lost, but those that survive
+ * must become durable with the next sync, because henge relies on them. Each kind of write is
+ * tested on its own. */
 static void syncs_inherited_writes(struct driver *driver) {
     static const char when[] = "after a close without a sync, a reopen, a sync and a crash";
     static const enum call_kind kinds[] = {CALL_MERGE, CALL_REMOVE, CALL_SAVE};

@@ -213,7 +213,8 @@ static void crash_all(struct cluster *cluster) {
     }
 }
 
-/* Separates a set of members from the others and the topology store. The empty set heals. */
+/* Partitions a set of members from the others and from the topology store. An empty set heals the
+ * partition. */
 static void partition(struct cluster *cluster, uint32_t set, uint32_t ms) {
     char names[3 * HOSTS + 1] = " none";
     for (uint32_t i = 0, used = 0; i < HOSTS; i++) {

@@ -1,4 +1,4 @@
-/* services/replica/check/world.h - what the parts of henge_storage_simulate share.
+/* services/replica/check/world.h - the state shared by the parts of henge_storage_simulate.
  *
  *     simulate.c   members, faults and the main loop
  *     clients.c    random operations, and their history

@@ -4,10 +4,11 @@
 #include "base/mutant.h"
 #include "services/topology/coordinator/transitions.h"
 
-/* How long a member must be failing. Meanwhile, others with the same problem report it too. */
+/* How long a member must have been failing. The delay gives other members with the same problem
+ * time to report it too. */
 #define FAILING_NS (2 * NS_PER_S)
-/* The same for a reported fault. A single link takes longer, because it may turn out to be the
- * first of several that have the other end in common. */
+/* The same delay for a reported fault. A single failing link waits longer, because it may be the
+ * first of several with the same member at the other end. */
 #define BLAMED_NS NS_PER_S
 #define ONE_LINK_NS (2500 * NS_PER_MS)
 #define SETTLED_NS NS_PER_S /* by when reports about an earlier process have been withdrawn */
@@ -19,8 +20,9 @@ static bool can_vote(const struct topology_member *member, const struct peer *pe
            peer->blame < BLAME_ISOLATED;
 }
 
-/* For a member that may be serving most of its keys: the other owners of each of its ranges are
- * certain to include a healthy majority, with no worse status than `worst`. */
+/* The test for a member that may still be serving most of its keys. Returns true if the other
+ * owners of each of its ranges are certain to include a healthy majority whose status is no worse
+ * than `worst`. */
 static bool are_others_healthy(const struct draft *draft, const struct topology_member *member,
                                enum topology_status worst) {
     const struct topology_record *record = &draft->record;
@@ -40,8 +42,9 @@ static bool are_others_healthy(const struct draft *draft, const struct topology_
     return 2 * impaired < owners;
 }
 
-/* For a member that serves nothing, and so has nothing to lose: some range can gain. If most
- * members are in that state, the cause is shared, and a failover would only add load. */
+/* The test for a member that serves nothing, so that marking it down loses nothing. Returns true if
+ * some range would benefit. If most members are in that state, the cause is shared, and a failover
+ * would only add load. */
 static bool can_others_serve(const struct draft *draft) {
     const struct topology_record *record = &draft->record;
     const struct survey *survey = draft->situation->survey;
@@ -62,8 +65,9 @@ static bool still_votes(const struct draft *draft, const struct topology_member 
     return can_vote(member, peer) || (peer != NULL && peer->blame == BLAME_STORAGE);
 }
 
-/* For a member that still votes: no range with a quorum is left without a primary. That would take
- * a range whose owners are all down, although a majority of them can vote. */
+/* The test for a member that still votes. Returns true if every range with a quorum keeps a
+ * primary. A range loses it if all of its owners are marked down, although a majority of them can
+ * vote. */
 static bool leaves_primaries(const struct draft *draft, const struct topology_member *member) {
     const struct topology_record *record = &draft->record;
     uint32_t down = 1, voters = 1;
@@ -75,18 +79,21 @@ static bool leaves_primaries(const struct draft *draft, const struct topology_me
             voters += votes && other->status == TOPOLOGY_DOWN;
         }
     }
-    /* Too few faults to affect all owners of any range need no closer look. */
+    /* With too few faults to affect all owners of any range, there is no need to examine the
+     * ranges. */
     if (down < record->replicas || 2 * voters <= record->replicas) {
         return true;
     }
-    /* Each member that is aside costs a ring whenever a status changes, so there is a limit. */
+    /* Each member that is set aside requires a ring to be built whenever a status changes, so their
+     * number is limited. */
     return voters <= EXAMINED_MAX && !quorums_strand_a_range(draft, member, still_votes);
 }
 
 static bool is_harmless(const struct draft *draft, const struct topology_member *member,
                         const struct peer *peer) {
     const enum blame blame = peer->blame;
-    /* Unlike a stall, an error is no sign of overload, so other faults do not bring it back. */
+    /* Unlike a stall, a storage error does not indicate overload, so faults elsewhere do not bring
+     * the member back. */
     if (blame == BLAME_STORAGE) {
         const bool stays =
             member->status == TOPOLOGY_DOWN && (peer->faults.flags & FAULT_STORAGE_ERROR) != 0;
@@ -100,8 +107,9 @@ static bool is_harmless(const struct draft *draft, const struct topology_member 
                                  : can_others_serve(draft) && leaves_primaries(draft, member);
 }
 
-/* A return is normally not reversed for a while, because the evidence may be older than the return.
- * That does not apply to a fault that the member itself has reported since. */
+/* A member that has just returned is normally not marked down again for a while, because the
+ * evidence may predate its return. That does not apply to a fault that the member itself has
+ * reported since. */
 static bool may_reverse_return(const struct draft *draft, const struct peer *peer,
                                const struct watch *watch) {
     return (peer->blame >= BLAME_STORAGE && watch->blamed_ns > watch->return_ns) ||

@@ -1,8 +1,9 @@
-/* services/topology/coordinator/aside.h - when a live member should hand over its primaries.
+/* services/topology/coordinator/aside.h - decides when a live member should hand over its
+ * primaries.
  *
  * A member that is set aside is marked down, so its keys fail over and no data moves. It still
  * votes, as far as it can. The same rules apply for as long as it is down, so it returns early if
- * further failures make it needed. */
+ * it is needed after further failures. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_ASIDE_H
 #define SERVICES_TOPOLOGY_COORDINATOR_ASIDE_H
 
@@ -13,8 +14,9 @@
 const char *aside_reason(const struct draft *draft, const struct topology_member *member,
                          const struct peer *peer, const struct watch *watch);
 
-/* Whether a member should be marked down, or stay down, because its peers report it as silent. This
- * precedes a firm suspicion by about a probe period, and is skipped after a recent wrong mark. */
+/* Returns whether a member should be marked down, or stay down, because its peers report it as
+ * silent. This precedes a firm suspicion by about a probe period, and is skipped after a recent
+ * wrong mark. */
 bool aside_for_silence(const struct draft *draft, const struct topology_member *member,
                        const struct peer *peer, const struct watch *watch);
 

@@ -134,7 +134,7 @@ static enum henge_status compute(const struct draft *draft, uint64_t digest,
     return HENGE_OK;
 }
 
-/* Planning is expensive in a large cluster, and the same question recurs at every evaluation. */
+/* Planning is expensive in a large cluster, and every evaluation asks for the same plan. */
 static enum henge_status plan(const struct draft *draft, struct topology_table *table_out) {
     const struct topology_record *record = &draft->record;
     uint64_t digest = hash64_pair(topology_record_table_hash(record, HENGE_RING_CURRENT),

@@ -9,11 +9,13 @@
 #include "services/topology/coordinator/draft.h"
 
 /* Makes a shallow copy of the draft's record whose next table matches its next weights. The table
- * is valid until the next draft_begin. HENGE_REFUSED, with a reason, or HENGE_NO_MEMORY. */
+ * is valid until the next draft_begin. Fails with HENGE_REFUSED and a reason, or with
+ * HENGE_NO_MEMORY. */
 enum henge_status assignment_resolve(const struct draft *draft, struct topology_record *record_out);
 
-/* Makes the table that the next weights call for the current one, without a change. It is for
- * forecasts, and for a first epoch whose owners have no data. Fails as assignment_resolve does. */
+/* Computes the table for the next weights and makes it the current one, without starting a change.
+ * Used for forecasts, and for a first epoch whose owners have no data. Fails as assignment_resolve
+ * does. */
 enum henge_status assignment_settle(struct draft *draft);
 
 /* HENGE_CHANGE_PARTITION: gives the next ring partitions, unless a member could not follow. */

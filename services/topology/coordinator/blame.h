@@ -9,8 +9,8 @@
 
 #include "services/topology/coordinator/survey.h"
 
-/* As survey_take, and also sets each peer's faults and blame, and the survey's counts.
- * O(members + reported links). */
+/* Like survey_take, but also sets each peer's faults and blame, and the survey's counts. Takes
+ * O(members + reported links) time. */
 bool blame_take_survey(struct memory *memory, const struct coordinator_cluster *cluster,
                        struct survey *survey_out);
 

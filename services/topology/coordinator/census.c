@@ -6,12 +6,13 @@
 #include "services/topology/coordinator/election.h"
 #include <string.h>
 
-/* With a majority in hand, wait this long for the other live members: one of them may be alone in
- * holding the newest epoch. */
+/* Once a majority has answered, wait this long for the other live members, since one of them may be
+ * the only one with the newest epoch. */
 #define STRAGGLERS_NS (200 * NS_PER_MS)
 /* An unfinished census starts over, because the roster may have changed. */
 #define RESTART_NS (5 * NS_PER_S)
-/* A restored store may reuse revisions, so a swap does not rely on an older read than this. */
+/* A restored store may reuse revisions, so a swap does not rely on a read that is older than
+ * this. */
 #define CONFIRMATION_NS (2 * NS_PER_S)
 
 static void start(struct census *census, const struct situation *situation,

@@ -1,8 +1,8 @@
 /* services/topology/coordinator/census.h - asks the members whether the store is behind.
  *
  * A store that was restored from a backup looks healthy to a coordinator whose own record is old,
- * and swapping it would reuse an epoch. So each session with the store begins with a census: the
- * members name the epochs that they hold, and a read that begins afterwards must be no older.
+ * and swapping it would reuse an epoch. So each session with the store starts with a census: the
+ * members report the epochs that they hold, and a read that starts afterwards must be no older.
  *
  * A restore need not end the session, so every swap is also confirmed: the members are asked again
  * after the read whose revision the swap uses. If the store lost an epoch before that read, any
@@ -31,7 +31,7 @@ struct census {
     uint64_t began_ns;
     bool is_for_swap; /* CENSUS_CONFIRMED: the members are being asked to confirm a swap */
     uint64_t basis;   /* a hash of the revision and the record that they confirm */
-    uint32_t wanted;  /* at least this many more answers are needed before it is worth counting */
+    uint32_t wanted;  /* a lower bound on the answers that are still needed */
 };
 
 /* Starts or advances the census, until a majority of the electors has answered. `recovery` is NULL,
@@ -40,7 +40,7 @@ struct census {
 const char *census_advance(struct census *census, struct situation *situation,
                            const struct topology_record *record, const struct batch *recovery);
 
-/* Whether a confirmation of the stored record has begun, and is still recent. */
+/* Returns whether a confirmation of the stored record has begun, and is still recent. */
 bool census_covers_swap(const struct census *census, const struct store_session *session,
                         uint64_t now_ns);
 /* Returns whether enough members have confirmed the stored record. Unless census_covers_swap, it

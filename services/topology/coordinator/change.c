@@ -1,6 +1,7 @@
-/* services/topology/coordinator/change.c - takes a change request through the store.
+/* services/topology/coordinator/change.c - carries out a change request against the store.
  *
- * A request is reported as refused only if none of its swaps has landed or can still land. */
+ * A request is reported as refused only if none of its swaps has been applied or can still be
+ * applied. */
 #include "base/clock.h"
 #include "services/topology/coordinator/coordinator_internal.h"
 #include <inttypes.h>
@@ -33,7 +34,8 @@ enum henge_status coordinator_change(struct coordinator *coordinator,
     if (change->is_recovery) {
         coordinator->census.stage = CENSUS_NONE;
     }
-    /* Do not judge the request by an earlier read of the store, or by its confirmation. */
+    /* Do not evaluate the request against an earlier read of the store, or that read's
+     * confirmation. */
     coordinator->census.is_for_swap = false;
     coordinator->session.read_ns = 0;
     coordinator->next_ns = 0;
@@ -92,8 +94,8 @@ void change_settle(struct coordinator *coordinator, struct round *round) {
         end(coordinator, round, HENGE_OK, epoch);
         return;
     }
-    /* Once the store has moved on, a doubtful swap can no longer land. Whether it did is known only
-     * if the history reaches back to it. */
+    /* Once the store has moved on, a swap with an unknown outcome can no longer be applied. Whether
+     * it was applied is known only if the history reaches back to it. */
     const bool has_moved_on = stored != NULL && stored->epoch > change->doubt_epoch;
     if (has_moved_on && (stored->history_count < TOPOLOGY_HISTORY_MAX ||
                          stored->history[0].epoch <= change->doubt_epoch)) {
@@ -112,8 +114,8 @@ void change_settle(struct coordinator *coordinator, struct round *round) {
 
 enum decision { PROCEED, WAIT, REFUSE };
 
-/* Returns another member that reports a usable store, or NULL. The report of one that hangs or is
- * being declared lost is out of date. */
+/* Returns another member that reports a usable store, or NULL. Members that hang or are being
+ * declared lost are skipped, because their reports are out of date. */
 static const char *find_store_user(const struct change *change, const struct round *round) {
     const struct survey *survey = round->situation.survey;
     for (const struct peer *peer = survey->peers; peer < survey->peers + survey->count; peer++) {

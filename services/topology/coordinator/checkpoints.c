@@ -1,9 +1,9 @@
 /* services/topology/coordinator/checkpoints.c - records which epoch each member has synced, so that
  * a disk that has been rolled back can detect that (services/topology/identity.c).
  *
- * These notes normally travel with epochs that are made anyway. While an owner is down, however, a
- * write may be on a bare majority, and no coordinator may survive the next failure. Each epoch is
- * then followed by a checkpoint: an epoch that changes nothing else. */
+ * The synced epochs are normally piggybacked on epochs that are issued anyway. While an owner is
+ * down, however, a write may be stored on only a bare majority, and no coordinator may survive the
+ * next failure. Each epoch is then followed by a checkpoint: an epoch that changes nothing else. */
 #include "base/mutant.h"
 #include "services/topology/coordinator/transitions.h"
 #include <string.h>
@@ -49,7 +49,8 @@ static bool is_checkpoint_due(const struct draft *draft) {
                               peer->report.synced_epoch != 0 && peer->report.synced_epoch < epoch;
         }
     }
-    /* A clock that is behind the last proposer's makes the difference large, and ends the wait. */
+    /* If this clock is behind the last proposer's, the difference wraps around, which ends the
+     * wait. */
     return has_updates &&
            (!has_stragglers ||
             draft->situation->wall_ms - base->history[base->history_count - 1].time_ms >=
@@ -58,7 +59,8 @@ static bool is_checkpoint_due(const struct draft *draft) {
 
 void checkpoints_carry(struct draft *draft, bool is_checkpoint) {
     struct topology_record *record = &draft->record;
-    /* In a large roster, all notes together would bloat the delta of a failover. */
+    /* In a large roster, recording all synced epochs at the same time would bloat the delta of a
+     * failover. */
     const bool takes_all = is_checkpoint || record->members_count <= REPORT_SMALL_ROSTER;
     for (uint32_t i = 0; i < record->members_count; i++) {
         struct topology_member *member = &record->members[i];

@@ -3,7 +3,7 @@
  *     read --> census --> read --> ... --> full read --> confirmation --> swap --> ...
  *
  * Each evaluation starts from the stored record and the current state of gossip, and nothing about
- * a change in progress lives outside the record. Any coordinator can therefore continue where
+ * a change in progress is kept outside the record. Any coordinator can therefore continue where
  * another has stopped, and an automatic swap with an unknown outcome needs no follow-up. */
 #include "base/clock.h"
 #include "base/log.h"
@@ -87,7 +87,7 @@ static void take_outcome(struct coordinator *coordinator, struct round *round) {
     struct store_session *session = &coordinator->session;
     const struct topology_record *held = round->situation.survey->cluster->record;
     if (round->outcome == OUTCOME_READ || round->outcome == OUTCOME_FULL_READ) {
-        /* A recovery may have landed although its swap timed out. */
+        /* A recovery may have been applied although its swap timed out. */
         if (coordinator->change.is_recovery && session->content == CONTENT_RECORD) {
             const uint64_t epoch =
                 record_epoch_of_proposal(&session->record, coordinator->change.proposal);
@@ -104,12 +104,12 @@ static void take_outcome(struct coordinator *coordinator, struct round *round) {
         round->output->record = session->bytes;
         round->output->record_bytes = session->size;
     }
-    /* Only now, so that a recovery from a fork can start from the newest epoch. */
+    /* Check for a fork only now, so that a recovery from it can start from the newest epoch. */
     store_session_check_fork(session, round->situation.survey);
     round->is_current = session->health == HENGE_STORE_OK && round->record == stored &&
                         session->floor <= (stored == NULL ? 0 : stored->epoch);
     if (session->health == HENGE_STORE_OK && !round->is_current) {
-        session->read_ns = 0; /* another coordinator has been at work */
+        session->read_ns = 0; /* another coordinator has written to the store */
     }
 }
 
@@ -214,7 +214,7 @@ static void run_round(struct coordinator *coordinator, const struct coordinator_
         evaluate(coordinator, &round);
         survey_release(&survey);
     } else {
-        /* The outcome has not been judged, so begin again with a new session. */
+        /* The outcome has not been validated, so start over with a new session. */
         coordinator->change.is_in_doubt |= coordinator->change.is_swapping;
         if (!session->is_in_flight) {
             coordinator->change.is_swapping = false;

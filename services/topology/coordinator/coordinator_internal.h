@@ -9,7 +9,7 @@
 #include "services/topology/coordinator/store_session.h"
 
 /* A change request. All its swaps carry the same proposal ID and are conditional on a record that
- * lacks that ID, so it takes effect at most once, however late a swap lands. */
+ * lacks that ID, so it takes effect at most once, however late a swap is applied. */
 struct change {
     struct request_copy copy; /* an empty batch: there is no request */
     uint64_t if_epoch;
@@ -18,8 +18,8 @@ struct change {
     uint64_t proposal;
     bool is_recovery;
     bool is_swapping;                /* the swap in flight is this request's */
-    bool is_in_doubt;                /* an earlier swap may have landed, or may still land */
-    uint64_t doubt_epoch;            /* that the store had when the last swap began */
+    bool is_in_doubt;                /* an earlier swap may have been, or may yet be, applied */
+    uint64_t doubt_epoch;            /* the store's epoch when the last swap started */
     char reason[HENGE_REASON_BYTES]; /* what it is waiting for, and then its result */
 };
 
@@ -44,14 +44,14 @@ struct coordinator {
     struct change change;
 
     uint64_t work_ns, work_epoch; /* since when that epoch has needed a successor, or TIME_NEVER */
-    uint64_t policy_ns;           /* the policy rests until then, after an impossible epoch */
-    enum topology_limit exceeded; /* has refused an automatic change, */
-    uint64_t exceeded_ns;         /* which is reported until then */
+    uint64_t policy_ns;           /* after an impossible epoch, the policy pauses until then */
+    enum topology_limit exceeded; /* the limit that blocked an automatic change */
+    uint64_t exceeded_ns;         /* that limit is reported until then */
     enum henge_store_health logged_health;
     uint64_t logged_hint, hint_ns; /* a hash of the last hint, and when the next may follow */
 };
 
-/* What one evaluation works with. */
+/* The inputs of one evaluation. */
 struct round {
     struct situation situation;
     struct coordinator_output *output;
@@ -66,13 +66,13 @@ struct round {
 
 /* --- proposals.c --- */
 
-/* Returns whether a swap may begin in this step. Otherwise it asks for what is missing: a full
- * read, and then the members' confirmation. */
+/* Returns whether a swap may start in this step. If not, it requests what is missing: a full read,
+ * and then the members' confirmation. */
 bool proposal_prepare(struct coordinator *coordinator, struct round *round);
-/* Swaps the draft in, after proposal_prepare. Fails as draft_seal does. */
+/* Submits the draft in a swap, after proposal_prepare. Fails as draft_seal does. */
 enum henge_status proposal_submit(struct coordinator *coordinator, struct round *round,
                                   const struct draft *draft, uint64_t proposal);
-/* Proposes the next automatic epoch, if one is needed and it is this coordinator's turn. */
+/* Proposes the next automatic epoch, if one is needed and this coordinator is next in line. */
 void proposals_advance(struct coordinator *coordinator, struct round *round);
 
 /* --- change.c --- */
@@ -81,7 +81,7 @@ static inline bool change_is_pending(const struct change *change) {
     return change->copy.batch.count > 0;
 }
 
-/* Ends the request if the store has shown its fate, or if its time is up. */
+/* Completes the request if the store has shown its outcome, or if it has timed out. */
 void change_settle(struct coordinator *coordinator, struct round *round);
 /* Refuses the request, proposes it, or notes what it is waiting for. */
 void change_advance(struct coordinator *coordinator, struct round *round);

@@ -11,7 +11,7 @@
 
 enum { DRAFT_SUMMARY_BYTES = 200 };
 
-/* What transitions know besides the record. */
+/* The inputs of transitions, other than the record. */
 struct situation {
     const struct survey *survey;
     struct watches *watches;        /* up to date with the base */
@@ -20,7 +20,7 @@ struct situation {
     uint64_t now_ns, wall_ms;
     uint64_t next_ns;                /* transitions lower it to when they will be due */
     char reason[HENGE_REASON_BYTES]; /* why a change was refused, or has to wait */
-    bool needs_operator;             /* waiting will not remove that reason */
+    bool needs_operator;             /* waiting will not resolve that reason */
     enum topology_limit exceeded;    /* the limit, if any, that has refused a change */
 };
 
@@ -38,23 +38,25 @@ struct draft {
 };
 
 /* Copies the base, which may be NULL, into the following epoch. There is capacity for every peer,
- * every queued change, a suspended conversion and `changes_count` more. False: no memory, and
- * nothing to release. */
+ * every queued change, a suspended conversion and `changes_count` more. Returns false, with nothing
+ * to release, if out of memory. */
 bool draft_begin(struct draft *draft, struct situation *situation,
                  const struct topology_record *base, size_t changes_count);
-/* Makes a copy on which to try changes. False: no memory. */
+/* Makes a copy on which to try changes. Returns false if out of memory. */
 bool draft_fork(const struct draft *draft, struct draft *fork_out);
 /* Releases a fork, after making it the draft if it `is_accepted`. */
 void draft_conclude(struct draft *draft, struct draft *fork, bool is_accepted);
 void draft_release(struct draft *draft);
 
-/* Adds a member that is not in the roster and has no weight. Pointers to other members expire. */
+/* Adds a member that is not in the roster and has no weight. Invalidates pointers to other
+ * members. */
 struct topology_member *draft_add(struct draft *draft, const char *name);
 void draft_remove(struct draft *draft, struct topology_member *member);
 
-/* The next ring differs from the current one, whether or not it has been published. */
+/* Returns true if the next ring differs from the current one, whether or not it has been
+ * published. */
 bool draft_has_change(const struct draft *draft);
-/* The next ring is still the one that the base has published. */
+/* Returns true if the next ring is still the one that the base has published. */
 static inline bool draft_keeps_change(const struct draft *draft) {
     return draft->base != NULL && draft->base->change_epoch != 0 && !draft->has_moved &&
            draft->record.change_epoch == draft->base->change_epoch;
@@ -72,8 +74,8 @@ enum henge_status draft_refuse(const struct draft *draft, enum henge_status stat
 /* Returns whether the time has come. If not, lowers the situation's deadline. */
 bool draft_is_due(const struct draft *draft, uint64_t at_ns);
 
-/* Encodes the epoch into a block that belongs to the caller (HENGE_MEMORY_RING). HENGE_REFUSED,
- * with a reason: the record would be too large or invalid. HENGE_NO_MEMORY. */
+/* Encodes the epoch into a block that the caller owns (HENGE_MEMORY_RING). Returns HENGE_REFUSED,
+ * with a reason, if the record would be too large or invalid. May also return HENGE_NO_MEMORY. */
 enum henge_status draft_seal(const struct draft *draft, uint64_t proposal, uint8_t **bytes_out,
                              size_t *size_out);
 

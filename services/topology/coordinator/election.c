@@ -2,7 +2,8 @@
 #include "services/topology/coordinator/election.h"
 #include <string.h>
 
-/* A coordinator runs in its application's thread, and syncs each epoch, so it hangs with either. */
+/* A coordinator runs on its application's thread and syncs each epoch to disk, so it hangs if
+ * either of them does. */
 static bool is_candidate(const struct coordinator_cluster *cluster, struct peer *peer) {
     return peer_is_live(peer) && topology_report_read(peer->gossip.report, &peer->report) &&
            peer->report.has_store && !peer_is_too_old(&peer->gossip, cluster->record) &&
@@ -103,14 +104,16 @@ static uint32_t shortfall(uint32_t count, uint32_t needed) {
 
 uint32_t reach_shortfall(const struct reach *reach, const struct topology_record *record,
                          const char *self) {
-    /* All owners were declared lost. Unless they may decide, their return is never recorded. */
+    /* All owners have been declared lost. They must still be allowed to decide, or their return
+     * could never be recorded. */
     if (reach->electors == 0) {
         return shortfall(reach->owners_reached, reach->owners / 2 + 1);
     }
     const struct topology_member *own = topology_record_find(record, self);
     const uint32_t of_majority = shortfall(reach->reached, reach->electors / 2 + 1);
     const uint32_t of_up = shortfall(reach->up_reached, (reach->up + 1) / 2);
-    /* Half of all electors overlap every majority, so an epoch that one holds is never reused. */
+    /* Any half of the electors overlaps every majority, so an epoch that a majority holds is never
+     * reused. */
     const uint32_t of_all = shortfall(reach->reached, (reach->electors + 1) / 2);
     const uint32_t of_half = of_up > of_all ? of_up : of_all;
     const bool is_up = own != NULL && own->status != TOPOLOGY_DOWN;

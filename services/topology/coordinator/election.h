@@ -1,4 +1,5 @@
-/* services/topology/coordinator/election.h - who talks to the store, and who may propose.
+/* services/topology/coordinator/election.h - decides which members access the store, and which may
+ * propose.
  *
  * These rules limit the load on the store and keep the sides of a partition from undoing each
  * other's epochs. Safety does not depend on them, because every change is a compare-and-swap. */
@@ -14,7 +15,7 @@ struct election {
 
 struct election election_hold(const struct coordinator_cluster *cluster, const char *self);
 
-/* The owners in the current ring decide, except those that are permanently gone. */
+/* The electors are the owners in the current ring, except those that are permanently gone. */
 static inline bool member_is_elector(const struct topology_member *member) {
     return member->weight != 0 && !(member->is_lost && member->status == TOPOLOGY_DOWN);
 }
@@ -31,7 +32,7 @@ struct reach {
 };
 
 void reach_add(struct reach *reach, const struct topology_member *member, bool is_reached);
-/* Returns a lower bound on how many more members must be reached; 0: the rule is met. */
+/* Returns a lower bound on how many more members must be reached, or 0 if the rule is met. */
 uint32_t reach_shortfall(const struct reach *reach, const struct topology_record *record,
                          const char *self);
 

@@ -47,8 +47,8 @@ static bool add_moves(struct spans *spans, const struct topology_record *record)
     return is_ok;
 }
 
-/* That includes a disk that has returned. The one that it displaces could come back too, with an
- * epoch that names it, and its replies would count as those of a complete disk. */
+/* A former disk that has returned also counts as new. The disk that it displaces could come back
+ * too, with an epoch that names it, and its replies would count as those of a complete disk. */
 static bool has_new_disk(const struct topology_record *base, const struct topology_record *record,
                          uint32_t index) {
     const struct topology_member *member = &record->members[index];

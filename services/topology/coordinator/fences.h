@@ -1,7 +1,7 @@
 /* services/topology/coordinator/fences.h - raises the fences of the ranges that an epoch affects.
  *
  * A range is affected if its owners differ between the current and the next ring when that next
- * ring is published, switched to or withdrawn, or if one of its owners has lost its disk. The
+ * ring is published, made current or withdrawn, or if one of its owners has lost its disk. The
  * fences of all other ranges stay as they are, so requests for them are not rejected. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_FENCES_H
 #define SERVICES_TOPOLOGY_COORDINATOR_FENCES_H

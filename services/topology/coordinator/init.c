@@ -1,5 +1,5 @@
-/* services/topology/coordinator/init.c - the first epoch, which has the owners of the ring that the
- * cluster is using, so that every key stays where gossip mode has stored it. */
+/* services/topology/coordinator/init.c - composes the first epoch. It has the owners of the ring
+ * that the cluster is using, so that every key stays where gossip mode has stored it. */
 #include "ring/member_list.h"
 #include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/salt_tag.h"
@@ -117,7 +117,7 @@ static enum henge_status check_nothing_moves(const struct draft *draft) {
     return status;
 }
 
-/* The record names the key hash of the owners that store data, which must all have the same. */
+/* The record names the key hash of the owners that store data, which must all use the same one. */
 static enum henge_status record_hash(struct draft *draft) {
     struct topology_record *record = &draft->record;
     const char *first = NULL, *agreed = "";

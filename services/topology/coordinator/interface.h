@@ -17,7 +17,7 @@
 
 struct coordinator; /* opaque */
 
-/* What gossip says about a member. */
+/* A member's gossip state. */
 struct coordinator_peer {
     const char *name, *zone, *region, *role;
     const char *report; /* the value of TOPOLOGY_REPORT_KEY, or NULL */
@@ -39,7 +39,8 @@ struct coordinator_peer {
     bool has_partitions; /* HENGE_FEATURE_PARTITIONS */
 };
 
-/* The peer's release cannot decode the record, which may be NULL. It may hold an earlier one. */
+/* Returns true if the peer's release cannot decode the record, which may be NULL. The peer may
+ * still hold an earlier record. */
 static inline bool peer_is_too_old(const struct coordinator_peer *peer,
                                    const struct topology_record *record) {
     return record != NULL && record->is_partitioned && !peer->has_partitions;
@@ -71,13 +72,15 @@ struct coordinator_input {
     uint64_t now_ns;  /* monotonic */
     uint64_t wall_ms; /* for the history and missed_since; safety does not depend on it */
     struct coordinator_cluster cluster;
-    const struct henge_store_result *store_result; /* of the request in flight, once; or NULL */
+    /* The completed request's result, passed once; or NULL. */
+    const struct henge_store_result *store_result;
 };
 
 /* Pointers are valid until the next step, unless stated otherwise. */
 struct coordinator_output {
     uint64_t next_ns; /* UINT64_MAX: no deadline */
-    /* If not NULL, begin it. It stays valid until its result has been passed to a step. */
+    /* If not NULL, start this request. It stays valid until its result has been passed to a
+     * step. */
     const struct henge_store_request *store_request;
     const uint8_t *record; /* if not NULL, a committed record that is newer: adopt and spread it */
     size_t record_bytes;
@@ -96,7 +99,7 @@ struct coordinator_output {
     const char *store_reason;
     /* Set by every step, for the report. */
     uint64_t fork_epoch;
-    enum topology_limit exceeded; /* keeps refusing an automatic change */
+    enum topology_limit exceeded; /* the limit that keeps blocking an automatic change */
 };
 
 struct coordinator_options {
@@ -108,7 +111,7 @@ struct coordinator_options {
     uint32_t init_members, replicas, out_after_ms; /* as in struct henge_topology_options */
 };
 
-/* NULL: no memory. */
+/* Returns NULL if out of memory. */
 struct coordinator *coordinator_create(const struct coordinator_options *options);
 /* Close the store first if a request is in flight. NULL is ignored. */
 void coordinator_destroy(struct coordinator *coordinator);
@@ -117,8 +120,8 @@ void coordinator_destroy(struct coordinator *coordinator);
 void coordinator_step(struct coordinator *coordinator, const struct coordinator_input *input,
                       struct coordinator_output *output);
 
-/* Passes on what a member held after the census began: the cluster ID, epoch and hash64 of its
- * record, or zeros. Step afterwards. */
+/* Passes on a member's census answer: the cluster ID, epoch and hash64 of the record that it held
+ * after the census started, or zeros. Step afterwards. */
 void coordinator_census_answer(struct coordinator *coordinator, uint64_t census_id,
                                const char *name, uint64_t cluster_id, uint64_t epoch,
                                uint64_t hash);
@@ -131,15 +134,15 @@ struct coordinator_changes {
     bool may_propose;    /* for a plan: the member that would record them may propose */
 };
 
-/* As henge_topology_change; the changes are copied. Step afterwards. HENGE_BUSY, HENGE_INVALID,
- * HENGE_NO_MEMORY. */
+/* Like henge_topology_change. The changes are copied. Step afterwards. May return HENGE_BUSY,
+ * HENGE_INVALID or HENGE_NO_MEMORY. */
 enum henge_status coordinator_change(struct coordinator *coordinator,
                                      const struct coordinator_changes *changes,
                                      char reason_out[HENGE_REASON_BYTES]);
 
 /* The rest needs no coordinator, so members without a store can use it. */
 
-/* As henge_topology_plan. Sets all of the plan's fields except size_bytes. */
+/* Like henge_topology_plan. Sets all of the plan's fields except size_bytes. */
 enum henge_status coordinator_plan(struct memory *memory, const struct coordinator_cluster *cluster,
                                    const struct coordinator_changes *changes,
                                    struct henge_topology_plan *plan_out,
@@ -154,8 +157,8 @@ const char *coordinator_find(const struct coordinator_cluster *cluster,
  * following ones try in turn, up to COORDINATORS_MAX. */
 enum { COORDINATORS = 3, COORDINATORS_MAX = 8 };
 
-/* Which coordinators can use the store. Other members do not read it, so theirs is unknown. The
- * names are the cluster's. */
+/* Which coordinators can use the store. Other members do not read it, so their access is unknown.
+ * The names are borrowed from the cluster. */
 struct store_access {
     uint32_t usable_count, failing_count;
     const char *first_usable;
@@ -167,7 +170,7 @@ struct store_access {
 
 struct store_access coordinator_store_access(const struct coordinator_cluster *cluster);
 
-/* Others have failed, and only one coordinator is known to work. */
+/* Returns true if only one coordinator is known to work, and others have failed. */
 static inline bool store_access_is_fragile(const struct store_access *access) {
     return access->failing_count > 0 && access->usable_count == 1;
 }

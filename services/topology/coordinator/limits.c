@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-/* What later epochs can add without a check. An epoch number is assumed to grow by two bytes, which
- * is enough for a hundred thousand recoveries. */
+/* The space that later epochs can add without a check. An epoch number is assumed to grow by two
+ * bytes, which is enough for a hundred thousand recoveries. */
 enum {
     MEMBER_RESERVE = 16 + 4 * 2, /* a former disk, and four epochs */
     QUEUED_RESERVE = 2,
@@ -19,7 +19,7 @@ enum { STORE_RESERVE = TOPOLOGY_FENCES_MAX * FENCE_BYTES + HISTORY_RESERVE };
 
 struct bound {
     uint64_t value;
-    const char *member; /* that has it, or NULL if none has set this limit */
+    const char *member; /* the member with this limit, or NULL if none has set it */
 };
 
 /* The lowest limit among the members that need the record: the owners and the coordinators. */

@@ -9,12 +9,13 @@
 
 #include "services/topology/coordinator/draft.h"
 
-/* Refuses a draft whose roster, queue or next ring has grown beyond the limits of a member that
- * needs the record. HENGE_REFUSED: the situation has a reason and `exceeded`. HENGE_NO_MEMORY. */
+/* Rejects a draft whose roster, queue or next ring has grown beyond the limits of a member that
+ * needs the record. It then returns HENGE_REFUSED, and sets the situation's reason and `exceeded`.
+ * May also return HENGE_NO_MEMORY. */
 enum henge_status limits_check(const struct draft *draft);
 
-/* Encodes the sealed form of a draft, and gives up as much of its optional parts as necessary.
- * Modifies the record's history. As draft_seal. */
+/* Encodes the sealed form of a draft, dropping as many of its optional parts as necessary. Modifies
+ * the record's history. Returns the same errors as draft_seal. */
 enum henge_status limits_encode(const struct draft *draft, struct topology_record *record,
                                 uint8_t **bytes_out, size_t *size_out);
 

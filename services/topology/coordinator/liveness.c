@@ -2,16 +2,17 @@
  *
  *     UP --> DOWN --> CATCHING_UP --> UP       a new run also leads from UP to CATCHING_UP
  *
- * A wrong down mark is safe and moves no data, so it follows the first firm evidence. */
+ * Marking a member down by mistake is safe and moves no data, so it happens on the first firm
+ * evidence. */
 #include "base/clock.h"
 #include "base/mutant.h"
 #include "services/topology/coordinator/aside.h"
 #include "services/topology/coordinator/transitions.h"
 #include <string.h>
 
-/* How long gossip may lack a member's recorded run, as it does after a cold start. */
+/* How long a member's recorded run may be missing from gossip, as it is after a cold start. */
 #define MISSING_NS (3 * NS_PER_S)
-/* How long before the last sign of life a member may have begun to miss writes. This covers the
+/* How long before it was last seen alive a member may have started to miss writes. This covers the
  * probe interval, primaries with a lagging view, and the skew between proposers' clocks. */
 enum { MISSED_MARGIN_MS = 5000, UNOBSERVED_MARGIN_MS = 30000 };
 
@@ -49,7 +50,7 @@ static void set_status(struct draft *draft, struct topology_member *member,
     if (member->status == TOPOLOGY_UP || status == TOPOLOGY_UP) {
         member->up_epoch = draft->record.epoch;
     }
-    /* A lost member that returns before it could be taken out stays. */
+    /* A lost member stays in the ring if it returns before it has been removed. */
     member->is_excluded &= status == TOPOLOGY_DOWN || member->next_weight == 0;
     member->status = (uint8_t)status;
     member->status_epoch = draft->record.epoch;
@@ -64,8 +65,9 @@ static void forget_former_disk(struct topology_member *member) {
     member->former_disk_id = member->former_run = 0;
 }
 
-/* An empty member neither votes nor gains ranges. So until it has refilled, its former disk still
- * has everything that the member has acknowledged, like the disk of one that was down meanwhile. */
+/* An empty member neither votes nor gains ranges. Until it has been refilled, its former disk
+ * therefore still has everything that the member has acknowledged, just like the disk of a member
+ * that was down during that time. */
 static void change_disk(struct topology_member *member, uint64_t disk_id) {
     if (disk_id == member->former_disk_id) {
         member->is_empty = false;
@@ -124,7 +126,7 @@ static bool has_failed(const struct draft *draft, const struct topology_member *
 }
 
 static void update_member(struct draft *draft, struct topology_member *member) {
-    /* A lost member that is being taken out must not become a primary or a source again. */
+    /* A lost member that is being removed must not become a primary or a source again. */
     if (member->is_lost && member->is_excluded && member->status == TOPOLOGY_DOWN &&
         member->weight != 0 && member->next_weight == 0) {
         return;
@@ -160,7 +162,7 @@ static void update_member(struct draft *draft, struct topology_member *member) {
 }
 
 /* If every owner is empty and none had a data_dir, there is no copy left to wait for. A disk that
- * is missing may only be unmounted, so giving up on it takes an operator. */
+ * is missing may only be unmounted, so only an operator may give up on it. */
 static void give_up_if_all_empty(struct draft *draft) {
     const struct topology_record *record = &draft->record;
     bool is_known = true;
@@ -198,7 +200,7 @@ static void declare_lost(struct draft *draft, struct topology_member *member) {
         set_status(draft, member, TOPOLOGY_DOWN);
     }
     member->is_lost = true;
-    member->is_excluded |= member->status == TOPOLOGY_DOWN; /* the policy takes it out */
+    member->is_excluded |= member->status == TOPOLOGY_DOWN; /* the policy will remove it */
     forget_former_disk(member);
     draft_note(draft, "lost", member->name);
 }

@@ -12,7 +12,7 @@ struct planned_table {
     struct topology_table table;
 };
 
-/* Allocates a table with the dimensions of `shape`. NULL: no memory. */
+/* Allocates a table with the dimensions of `shape`. Returns NULL if out of memory. */
 struct planned_table *planned_table_create(struct memory *memory, uint64_t digest,
                                            struct topology_table shape);
 /* Frees all but the first `kept` tables of the list. */

@@ -1,5 +1,5 @@
 /* services/topology/coordinator/policy.c - decides the changes that need no operator: the switch,
- * the joins, drains and weights that members ask for, and taking out members that stay down. */
+ * the joins, drains and weights that members ask for, and the removal of members that stay down. */
 #include "base/clock.h"
 #include "services/topology/coordinator/transitions.h"
 #include <string.h>
@@ -9,8 +9,9 @@
 /* If members' requests cannot be granted together, this many are tried one by one. */
 enum { SINGLE_ATTEMPTS_MAX = 8 };
 
-/* Ends a fork of the draft, and keeps its edits if all members can adopt them and no key loses its
- * quorum. Otherwise the situation has the reason, and a later evaluation tries again. */
+/* Concludes a fork of the draft, and keeps its edits if all members can adopt them and no key loses
+ * its quorum. Otherwise it records the reason in the situation, and a later evaluation tries
+ * again. */
 static void keep_if_viable(struct draft *draft, struct draft *trial) {
     draft_conclude(draft, trial,
                    !trial->has_moved || (limits_check(trial) == HENGE_OK &&
@@ -19,7 +20,7 @@ static void keep_if_viable(struct draft *draft, struct draft *trial) {
 
 /* --- Down members --- */
 
-/* The limits on taking members out. A mass failure is more likely a partition or an outage, and
+/* The limits on removing members. A mass failure is more likely a partition or an outage, and
  * re-replicating it would overload the rest. */
 struct out_limits {
     int64_t spare;
@@ -144,7 +145,8 @@ static void take_out(const struct policy *policy, struct draft *draft) {
 enum intent { INTENT_NONE, INTENT_JOIN, INTENT_WEIGHT, INTENT_DRAIN };
 
 static enum intent intent_of(const struct topology_record *record, const struct peer *peer) {
-    /* A weight that was lowered to shed load is not a request: health moves no ranges. */
+    /* A weight that was lowered to shed load is not a request, because a member's health never
+     * moves ranges. */
     if (!peer_follows(peer, record) ||
         (peer->gossip.is_reduced && peer->gossip.ring_state != HENGE_RING_DRAINING)) {
         return INTENT_NONE;
@@ -232,8 +234,8 @@ static void grant_intents(struct policy *policy, struct draft *draft) {
     }
 }
 
-/* A member that has returned while it was being taken out still has its ranges. If that change has
- * stalled, it stays, because it may be needed to take out the member that has failed since. */
+/* A member that has returned while it was being removed still has its ranges. If that change has
+ * stalled, the member stays, because it may be needed to remove a member that has failed since. */
 static void reinstate(struct draft *draft) {
     for (uint32_t i = 0; i < draft->record.members_count; i++) {
         struct topology_member *member = &draft->record.members[i];
@@ -278,7 +280,7 @@ enum henge_status policy_advance(struct policy *policy, struct draft *draft) {
     if (status != HENGE_OK || draft_has_notes(draft)) {
         return status;
     }
-    /* The member that has stalled the change cannot be taken out until another one has joined. */
+    /* The member that has stalled the change cannot be removed until another one has joined. */
     if (stages_is_stalled(draft) && moves_spare_owners(&draft->record) <= 0) {
         grant_viable(draft, INTENT_JOIN);
     }

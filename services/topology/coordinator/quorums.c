@@ -14,7 +14,7 @@ enum standing {
     STANDING_RELIABLE,
     /* These two are used only by quorums_strand_a_range. */
     STANDING_ASIDE,    /* it votes, but is marked down */
-    STANDING_CANDIDATE /* it is about to be */
+    STANDING_CANDIDATE /* it is about to be marked down */
 };
 
 static enum standing standing_of(const struct draft *draft, const struct topology_member *member,
@@ -92,7 +92,7 @@ static bool find_last_primary(const struct draft *draft, const struct topology_r
     return true;
 }
 
-/* Building rings is expensive, and the same question recurs at every evaluation. */
+/* Building rings is expensive, and every evaluation repeats the same query. */
 static bool find_cached(const struct draft *draft, const uint8_t *standings,
                         bool (*find)(const struct draft *, const struct topology_record *,
                                      const uint8_t *, uint32_t *),
@@ -138,7 +138,8 @@ static enum henge_status check(const struct draft *draft, bool is_cautious) {
         owners += record->members[i].next_weight != 0;
         unreliable += record->members[i].next_weight != 0 && standings[i] != STANDING_RELIABLE;
     }
-    /* Too few failures to outvote the other owners of any range need no closer look. */
+    /* With too few failures to outvote the other owners of any range, there is no need to examine
+     * the ranges. */
     const bool has_memory =
         2 * unreliable < (owners < record->replicas ? owners : record->replicas) ||
         find_cached(draft, standings, find_blocker, &blocker);

@@ -7,8 +7,8 @@
  * " ~RECOVERED" come last, because they are only displayed.
  *
  * The fields are hexadecimal numbers, and a reader ignores any that follow. Every change of a
- * report is gossiped to all members, so a member paces those that come with every epoch. Any
- * thread. */
+ * report is gossiped to all members, so a member rate-limits the changes that occur in every epoch.
+ * Any thread. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_REPORT_H
 #define SERVICES_TOPOLOGY_COORDINATOR_REPORT_H
 
@@ -16,19 +16,19 @@
 
 #define TOPOLOGY_REPORT_KEY "henge.topology"
 enum { TOPOLOGY_REPORT_BYTES = 128 };
-/* All members together report a synced epoch at most a hundred times per second. Beyond a small
- * roster, only those do that share a range with an owner that is down. */
+/* All members together report a synced epoch at most a hundred times per second. In a larger
+ * roster, only the members that share a range with a down owner report it. */
 enum { REPORT_PACE_MS_PER_MEMBER = 10, REPORT_SMALL_ROSTER = 64 };
 
 /* These bits are all set in the disk ID of a member without a data_dir, and in no other. Such a
- * "disk" ends with its process, so it cannot return. */
+ * "disk" disappears with its process, so it cannot return. */
 #define VOLATILE_DISK_BITS (UINT64_C(0xffff) << 48)
 
 static inline bool disk_is_volatile(uint64_t disk_id) {
     return (disk_id & VOLATILE_DISK_BITS) == VOLATILE_DISK_BITS;
 }
 
-/* What can keep the record from growing. */
+/* The limits that can keep the record from growing. */
 enum topology_limit {
     LIMIT_NONE = 0,
     LIMIT_BYTES,   /* ring.installed_bytes_max */
@@ -47,8 +47,8 @@ struct topology_report {
     uint64_t previous_run;
     uint64_t arrived_epoch;   /* the change_epoch for which its pending ranges have arrived */
     uint64_t caught_up_epoch; /* the status_epoch for which it has caught up or refilled */
-    uint64_t fork_epoch;      /* the last epoch of which it has seen two versions, or 0 */
-    uint64_t synced_epoch;    /* one that this run has synced to a complete disk, or 0 */
+    uint64_t fork_epoch;      /* the last epoch seen in two versions, or 0 */
+    uint64_t synced_epoch;    /* an epoch that this run has synced to a complete disk, or 0 */
     uint64_t gained_bytes;    /* fetched for the change in progress; 0 if it does not count them */
     uint64_t recovered_bytes; /* the same, for catching up and refilling */
     uint32_t digest;          /* in gossip mode: of the ring that transfers have saved */

@@ -135,14 +135,14 @@ static struct batch queued_batch(const struct topology_record *record, uint32_t 
     return (struct batch){.all = record->queue + first, .count = end - first};
 }
 
-/* HENGE_BUSY: the batch `starts_now`, and would cost keys their quorum. */
+/* Returns HENGE_BUSY if the batch `starts_now` and would leave keys without a quorum. */
 static enum henge_status apply_checked(struct draft *draft, struct batch batch, bool starts_now) {
     enum henge_status status = moves_apply(draft, batch);
     status = status == HENGE_OK ? limits_check(draft) : status;
     return status == HENGE_OK && starts_now ? quorums_check_starting(draft) : status;
 }
 
-/* Applies all of a batch or nothing. */
+/* Applies a batch atomically. */
 static enum henge_status try_batch(struct draft *draft, struct batch batch, bool starts_now) {
     struct draft trial;
     if (!draft_fork(draft, &trial)) {
@@ -166,7 +166,8 @@ enum henge_status requests_dequeue(struct draft *draft) {
         if (status == HENGE_NO_MEMORY) {
             return status;
         }
-        /* A batch that fails out of turn may depend on an earlier one. */
+        /* A batch that is tried ahead of the queue may fail only because it depends on an earlier
+         * one. */
         if (status == HENGE_BUSY || (status != HENGE_OK && !is_next)) {
             at += batch.count;
             continue;
@@ -259,7 +260,8 @@ static enum henge_status fast_forward(struct draft *draft) {
     }
 }
 
-/* Tries the batch on the ring to which it will be applied. HENGE_BUSY: as apply_checked. */
+/* Tries the batch on the ring to which it will be applied. Returns HENGE_BUSY as apply_checked
+ * does. */
 static enum henge_status dry_run(const struct draft *draft, struct batch batch, bool must_wait,
                                  struct henge_topology_plan *plan_out) {
     struct draft before, after;

@@ -8,17 +8,17 @@
 
 #define IMPORT_SUMMARY "import of epoch "
 
-/* A disk that finds itself rolled back takes a new ID, but keeps these bits of the old one. That
+/* A disk that is found to be rolled back gets a new ID, but keeps these bits of the old one. That
  * distinguishes it from an empty disk, even after a restart. */
 #define DISK_ORIGIN_MASK (UINT64_C(0xffffffff) << 32)
 
-/* The record was made by an import, and has not been recovered yet. */
+/* Returns true if the record was created by an import, and has not been recovered yet. */
 static inline bool record_is_import(const struct topology_record *record) {
     return record->history_count > 0 && strncmp(record->history[record->history_count - 1].summary,
                                                 IMPORT_SUMMARY, strlen(IMPORT_SUMMARY)) == 0;
 }
 
-/* The disk is a copy of the member's recorded one, and no longer counts. */
+/* Returns true if the disk is a copy of the member's recorded one, and so no longer counts. */
 static inline bool disk_is_rolled_back(uint64_t disk_id, const struct topology_member *member) {
     return disk_id != member->disk_id && disk_id != member->former_disk_id &&
            (disk_id & DISK_ORIGIN_MASK) != 0 &&

@@ -12,7 +12,7 @@
 
 enum { TIMEOUT_MS = 3000, FULL_READ_EVERY = 8, BACKOFF_SHIFT_MAX = 3, LABEL_SHIFT = 48 };
 #define READ_PERIOD_NS NS_PER_S
-#define PAUSE_NS (2 * NS_PER_S) /* how late an operation may begin or end within a session */
+#define PAUSE_NS (2 * NS_PER_S) /* how late an operation may be without ending the session */
 #define WRITE_PROBLEM_NS (30 * NS_PER_S)
 
 void store_session_init(struct store_session *session, struct memory *memory, const char *label) {
@@ -248,8 +248,9 @@ uint64_t record_epoch_of_proposal(const struct topology_record *record, uint64_t
     return 0;
 }
 
-/* Without a record, this node goes by its peers. If none of them has one either, all disks may have
- * been lost, and the stored record is ours if it has our label and names one of us. */
+/* Without a record, this node relies on its peers. If none of them has one either, all disks may
+ * have been lost, and the stored record is ours if it has our label and names one of our
+ * members. */
 static bool is_ours(const struct store_session *session, const struct survey *survey) {
     const struct topology_record *stored = &session->record;
     if (survey->cluster->record != NULL) {

@@ -11,8 +11,8 @@
 
 #include "services/topology/coordinator/survey.h"
 
-/* A recovery skips between one and two times this many epochs, to pass those that only lost members
- * have seen. The random part separates it from an earlier recovery that was itself lost. */
+/* A recovery skips between one and two times this many epochs, to get past those that only lost
+ * members have seen. The random part separates it from an earlier recovery that was itself lost. */
 enum { RECOVERY_JUMP = 1000000 };
 
 enum store_content {
@@ -38,7 +38,7 @@ struct store_session {
     struct topology_record record; /* CONTENT_RECORD */
     enum henge_store_health health;
     char reason[HENGE_REASON_BYTES];
-    char absence[HENGE_REASON_BYTES / 2]; /* CONTENT_NONE: the store's account of it */
+    char absence[HENGE_REASON_BYTES / 2]; /* CONTENT_NONE: the store's explanation */
 
     /* A store that can be read but not written. */
     enum henge_store_health write_health; /* UNKNOWN: no such problem */
@@ -72,7 +72,8 @@ void store_session_init(struct store_session *session, struct memory *memory, co
 void store_session_close(struct store_session *session);
 
 /* Returns a new cluster ID. Its upper bits are a hash of the cluster's label, which lets members
- * without any record tell their own cluster's from that of another one with the same names. */
+ * without any record distinguish their own cluster's record from that of another cluster with the
+ * same member names. */
 uint64_t store_session_cluster_id(const struct store_session *session, uint64_t random);
 
 /* These fill session->request. The swap takes ownership of the bytes. */

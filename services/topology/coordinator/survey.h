@@ -1,12 +1,12 @@
-/* services/topology/coordinator/survey.h - a snapshot of what gossip says about every member, with
- * the reports decoded. It borrows the caller's strings, so it lasts for one step. */
+/* services/topology/coordinator/survey.h - a snapshot of every member's gossip state, with the
+ * reports decoded. It borrows the caller's strings, so it is valid for only one step. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_SURVEY_H
 #define SERVICES_TOPOLOGY_COORDINATOR_SURVEY_H
 
 #include "ring/fault_report.h"
 #include "services/topology/coordinator/interface.h"
 
-/* What the fault reports hold against a live member, in order of severity: see blame.h. */
+/* The fault attributed to a live member, in order of severity. See blame.h. */
 enum blame {
     BLAME_NONE = 0,
     BLAME_PINNED,   /* it rejects requests for some keys */
@@ -21,7 +21,7 @@ struct peer {
     struct coordinator_peer gossip;
     struct topology_report report; /* all zero if it has none */
     struct fault_report faults;
-    uint32_t links_out, links_in; /* failing links that it reports, and that others report to it */
+    uint32_t links_out, links_in; /* failing links reported by it, and reported against it */
     uint32_t silence_reports;     /* live members that report it as silent */
     enum blame blame;
 };
@@ -32,17 +32,18 @@ struct survey {
     struct peer *peers; /* in name order */
     size_t count;
     uint32_t live_owners, unusable_owners; /* the latter have BLAME_ISOLATED or worse */
-    bool has_older_coordinator;            /* one that can act and ignores fault reports */
+    bool has_older_coordinator;            /* a coordinator that can act ignores fault reports */
 };
 
-/* False: no memory. */
+/* Returns false if out of memory. */
 bool survey_take(struct memory *memory, const struct coordinator_cluster *cluster,
                  struct survey *survey_out);
 void survey_release(struct survey *survey);
 /* NULL: gossip does not list the member. */
 const struct peer *survey_find(const struct survey *survey, const char *name);
 
-/* Gossip lists the peer, which may be NULL, and has no firm evidence that it has failed. */
+/* Returns true if gossip lists the peer and has no firm evidence that it has failed. `peer` may be
+ * NULL. */
 static inline bool peer_is_live(const struct peer *peer) {
     return peer != NULL && (peer->gossip.status == HENGE_ALIVE ||
                             (peer->gossip.status == HENGE_SUSPECT && !peer->gossip.is_confirmed));
@@ -67,12 +68,13 @@ static inline bool peer_is_foreign(const struct peer *peer, const struct topolog
            peer->report.cluster_id != record->cluster_id;
 }
 
-/* The peer is alive and holds a record of this cluster. */
+/* Returns true if the peer is alive and holds a record of this cluster. */
 static inline bool peer_follows(const struct peer *peer, const struct topology_record *record) {
     return peer_is_alive(peer) && peer->report.cluster_id == record->cluster_id;
 }
 
-/* A report is evidence only if it comes from the recorded run and disk. */
+/* Returns true if the peer's run and disk match the record. Only then can its report be used as
+ * evidence. */
 static inline bool peer_is_recorded(const struct peer *peer, const struct topology_member *member) {
     return peer != NULL && peer_has_report(peer) && peer->report.run == member->run &&
            peer->report.disk_id == member->disk_id;
@@ -84,7 +86,7 @@ static inline uint16_t peer_request(const struct peer *peer) {
     return peer->gossip.ring_state == HENGE_RING_DRAINING ? 0 : peer->gossip.weight;
 }
 
-/* Other roster entries only remember a former member. */
+/* Roster entries that are in neither ring only describe former members. */
 static inline bool member_is_in_a_ring(const struct topology_member *member) {
     return member->weight != 0 || member->next_weight != 0;
 }

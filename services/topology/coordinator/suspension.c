@@ -1,4 +1,4 @@
-/* services/topology/coordinator/suspension.c - undoes a change that costs keys their quorum.
+/* services/topology/coordinator/suspension.c - undoes a change that leaves keys without a quorum.
  *
  * That is always safe, because every write of the change has reached a majority of the current
  * owners. Unlike an abort, it keeps the intent: members' requests are granted again, and those of
@@ -9,7 +9,8 @@
 #include "services/topology/coordinator/transitions.h"
 #include <string.h>
 
-/* Undoing a change discards its progress, so a member that restarts quickly does not cause it. */
+/* Undoing a change discards its progress, so this grace period lets a member restart quickly
+ * without triggering that. */
 #define GRACE_NS (2 * NS_PER_S)
 
 /* How much is undone. The first scope that restores all quorums is used. */
@@ -81,7 +82,8 @@ static void undo(struct draft *draft, struct topology_member *member,
     moves_set_weight(draft, member, member->weight);
 }
 
-/* Keeps the result only if it restores all quorums. HENGE_BUSY, HENGE_REFUSED: it does not. */
+/* Keeps the result only if it restores all quorums. Otherwise returns HENGE_BUSY or
+ * HENGE_REFUSED. */
 static enum henge_status try_scope(struct draft *draft, enum scope scope, bool has_capacity) {
     struct draft trial;
     if (!draft_fork(draft, &trial)) {

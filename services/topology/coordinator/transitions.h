@@ -1,4 +1,4 @@
-/* services/topology/coordinator/transitions.h - every way in which one epoch leads to the next.
+/* services/topology/coordinator/transitions.h - all transitions from one epoch to the next.
  *
  * Transitions edit a draft and know nothing of the store. One that fails leaves a reason in the
  * situation and may have edited the draft, which the caller then discards. */
@@ -13,7 +13,7 @@ struct batch {
     uint32_t count;
 };
 
-/* What the history calls a change. */
+/* Returns the name under which the history lists a change. */
 static inline const char *queued_label(const struct topology_queued *change) {
     return change->kind == HENGE_CHANGE_PARTITION ? "partition" : change->name;
 }
@@ -25,12 +25,13 @@ enum henge_status init_compose(struct draft *draft, uint64_t cluster_id, uint32_
 
 /* --- conversion.c --- */
 
-/* Refuses a first epoch, whose current ring this is, that does not match the owners' data. */
+/* Refuses a first epoch with this current ring if it does not match the owners' data. */
 enum henge_status conversion_check(const struct draft *draft, const struct henge_ring *ring);
 
 /* --- checkpoints.c: the epochs that members have synced. The draft has a base. --- */
 
-/* Adds the members' notes to an epoch that is made anyway, or all of them to a checkpoint. */
+/* Adds the members' synced epochs to an epoch that is being issued anyway. A checkpoint gets all of
+ * them. */
 void checkpoints_carry(struct draft *draft, bool is_checkpoint);
 /* The same, but makes a draft without changes a checkpoint if one is due. Call it last. */
 void checkpoints_update(struct draft *draft);
@@ -38,7 +39,7 @@ void checkpoints_update(struct draft *draft);
 /* --- liveness.c: down, catching up and up. Moves no ranges. --- */
 
 void liveness_update(struct draft *draft);
-/* HENGE_CHANGE_LOST. */
+/* Applies a HENGE_CHANGE_LOST. */
 enum henge_status liveness_declare_lost(struct draft *draft, const char *name);
 
 /* --- restore.c --- */
@@ -62,12 +63,13 @@ void member_describe(struct topology_member *member, const struct peer *peer);
 
 /* --- quorums.c: whether the next ring costs keys a quorum that the current ring gives them --- */
 
-/* HENGE_BUSY, with a reason: it does. HENGE_NO_MEMORY. */
+/* Returns HENGE_BUSY, with a reason, if the next ring costs keys their quorum. May also return
+ * HENGE_NO_MEMORY. */
 enum henge_status quorums_check_running(const struct draft *draft);
 /* The same, but assumes that members which have recently disrupted a change will do so again. */
 enum henge_status quorums_check_starting(const struct draft *draft);
-/* Returns whether marking the member down would leave one of its ranges with a quorum of owners
- * for which `votes` holds, but without a primary. Also true if there is no memory to find out. */
+/* Returns whether marking the member down would leave one of its ranges with a quorum of owners for
+ * which `votes` holds, but without a primary. Also returns true if out of memory. */
 bool quorums_strand_a_range(const struct draft *draft, const struct topology_member *member,
                             bool (*votes)(const struct draft *, const struct topology_member *));
 
@@ -78,10 +80,10 @@ void stages_publish(struct draft *draft);
 /* Returns false while a member has yet to receive its new ranges. */
 bool stages_switch(struct draft *draft);
 enum henge_status stages_abort(struct draft *draft);
-/* The change in progress waits for a member that is down. */
+/* Returns true if the change in progress is waiting for a member that is down. */
 bool stages_is_stalled(const struct draft *draft);
-/* The batch need not wait: it amends the change in progress or, if there is none, overtakes the
- * queued batches that cannot start. */
+/* Returns true if the batch need not wait, because it amends the change in progress or, if there is
+ * none, overtakes the queued batches that cannot start. */
 bool stages_is_preempted(const struct draft *draft, struct batch batch);
 /* Forgets former members that are gone. */
 void stages_prune(struct draft *draft);
@@ -95,7 +97,7 @@ struct request_copy {
     size_t block_bytes;
 };
 
-/* HENGE_INVALID, HENGE_NO_MEMORY. */
+/* Fails with HENGE_INVALID or HENGE_NO_MEMORY. */
 enum henge_status request_copy_make(struct memory *memory,
                                     const struct coordinator_changes *changes,
                                     struct request_copy *copy_out,

@@ -158,8 +158,9 @@ static void observe(struct watch *watch, const struct topology_member *member,
     watch->failing_ns = peer != NULL && peer->gossip.is_failing
                             ? time_earlier(watch->failing_ns, now_ns)
                             : TIME_NEVER;
-    /* Aborting a member's removal gives it the whole delay again. A member that is down but running
-     * has only been set aside: it still has its data, and would rejoin as soon as it was out. */
+    /* Aborting a member's removal restarts the full delay. A member that is marked down but running
+     * has only been set aside: it still has its data, and would rejoin as soon as it was
+     * removed. */
     const bool is_gone = is_down && !(is_recorded && peer_is_live(peer));
     watch->down_ns =
         is_gone && member->next_weight != 0 ? time_earlier(watch->down_ns, now_ns) : TIME_NEVER;

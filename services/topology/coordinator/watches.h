@@ -17,9 +17,9 @@ struct watch {
     uint64_t down_ns;    /* since when it has been DOWN and gone, while this member could propose */
     uint64_t failing_ns; /* since when it has reported HENGE_FAILING */
     uint64_t blamed_ns;  /* since when the fault reports have pointed to it */
-    uint64_t cleared_ns; /* when they last ceased to, or 0 */
+    uint64_t cleared_ns; /* when they last stopped doing so, or 0 */
     uint64_t flap_ns;    /* when `flaps` last changed */
-    uint64_t return_ns;  /* when it last ceased to be DOWN */
+    uint64_t return_ns;  /* when it last stopped being DOWN */
     uint64_t setback_ns; /* when `setbacks` last grew */
     uint64_t synced_epoch; /* the latest that a recorded run has reported, or 0 */
     uint64_t run;          /* as recorded at the last update */
@@ -28,7 +28,7 @@ struct watch {
     uint8_t flaps;         /* recent down marks */
     uint8_t relapses;      /* recent down marks for a reported fault */
     bool is_gainer;        /* it gains ranges in the change of `gainers_epoch` */
-    bool has_answered;     /* the current census */
+    bool has_answered;     /* in the current census */
 };
 
 /* A cached result of quorums.c. */
@@ -49,26 +49,29 @@ struct watches {
     uint32_t blockers_added;
 };
 
-/* Brings the watches in line with the record's roster, and with gossip. False: no memory. */
+/* Synchronizes the watches with the record's roster and with gossip. Returns false if out of
+ * memory. */
 bool watches_update(struct watches *watches, const struct survey *survey,
                     const struct topology_record *record, uint64_t now_ns);
-/* Sets is_gainer for the record of the last update. Builds both rings once per change. False: no
- * memory. */
+/* Sets is_gainer for the record of the last update. Builds both rings once per change. Returns
+ * false if out of memory. */
 bool watches_find_gainers(struct watches *watches, const struct survey *survey,
                           const struct topology_record *record);
 /* Restarts the delay after which down members are taken out. */
 void watches_restart_out_delay(struct watches *watches);
 void watches_release(struct watches *watches, struct memory *memory);
 
-/* NULL: the member is not in the roster of the last update. */
+/* Returns NULL if the member is not in the roster of the last update. */
 struct watch *watches_find(const struct watches *watches, const char *name);
-/* When a member that is catching up may become UP: later if it has been flapping. */
+/* Returns when a member that is catching up may become UP, which is later if it has been
+ * flapping. */
 uint64_t watch_promotion_ns(const struct watch *watch);
-/* When a member that was set aside for a reported fault, and has recovered, may return. */
+/* Returns when a member that was set aside for a reported fault, and has recovered, may return. */
 uint64_t watch_backoff_ns(const struct watch *watch);
-/* When a member that has returned may be marked down again on evidence from before its return. */
+/* Returns when a member that has come back may be marked down again on evidence from before its
+ * return. */
 uint64_t watch_reversal_ns(const struct watch *watch);
-/* When a change may depend on a member again that has failed during an earlier one. */
+/* Returns when a change may again depend on a member that failed during an earlier one. */
 uint64_t watch_reliable_ns(const struct watch *watch);
 
 #endif
