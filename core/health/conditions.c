@@ -67,7 +67,8 @@ static void log_changes(struct henge_node *node, uint64_t now_ns) {
         } else if (!is_active && is_logged &&
                    (rule->is_exclusive || !is_out_of_cluster(conditions))) {
             conditions->each[id].is_logged = false;
-            log_write(&node->runtime->log, HENGE_LOG_INFO, "%s: condition %s cleared",
+            /* A log that shows only warnings must not end on a condition that is over. */
+            log_write(&node->runtime->log, HENGE_LOG_WARN, "%s: condition %s cleared",
                       node->config.name, rule->name);
         }
     }

@@ -24,7 +24,10 @@ static void partition(int at) {
 }
 
 static void log_line(void *context, enum henge_log_level level, const char *line) {
-    (void)context, (void)level;
+    (void)context;
+    if (level > HENGE_LOG_WARN) { /* both ends of a condition must show in such a log */
+        return;
+    }
     raised += strstr(line, "h0: condition no_majority raised: ") != NULL;
     cleared += strstr(line, "h0: condition no_majority cleared") != NULL;
     any_raised += strstr(line, " raised: ") != NULL;
