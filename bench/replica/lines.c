@@ -92,7 +92,7 @@ void lines_report(uint64_t operations) {
 
 /* --- The hooks --- */
 
-/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl*,bugprone-macro-parentheses,misc-unused-*) */
+/* NOLINTBEGIN(bugprone-*,cert-dcl*,misc-unused-*,readability-non-const-parameter) */
 #define HOOK(type, name, ...)                                                                      \
     type name(__VA_ARGS__);                                                                        \
     type name(__VA_ARGS__)
@@ -182,4 +182,4 @@ HOOK(void, __tsan_atomic_thread_fence, void) {
 
 HOOK(void, __tsan_atomic_signal_fence, void) {
 }
-/* NOLINTEND(bugprone-reserved-identifier,cert-dcl*,bugprone-macro-parentheses,misc-unused-*) */
+/* NOLINTEND(bugprone-*,cert-dcl*,misc-unused-*,readability-non-const-parameter) */

@@ -230,12 +230,8 @@ static size_t number_of(const char *text, size_t max) {
 }
 
 static void configure(int argc, char **argv) {
-    const struct protocol *const protocols[] = {&protocol_resp, &protocol_waitaof, &protocol_grpc};
     if (argc < 10 || argc > 9 + SERVERS_MAX) {
         exit_with_usage();
-    }
-    for (size_t i = 0; i < sizeof(protocols) / sizeof(protocols[0]); i++) {
-        load.protocol = strcmp(argv[1], protocols[i]->name) == 0 ? protocols[i] : load.protocol;
     }
     load.workload.is_read = strcmp(argv[2], "get") == 0;
     load.fills = strcmp(argv[2], "fill") == 0;
@@ -249,7 +245,7 @@ static void configure(int argc, char **argv) {
     check(load.server_of != NULL, "cannot allocate the routes");
     bool is_valid = load.protocol != NULL &&
                     fread(load.server_of, 1, load.keys, stdin) == load.keys &&
-                    (load.workload.is_read ? load.protocol == &protocol_resp
+                    (load.workload.is_read ? strcmp(argv[1], "resp") == 0
                                            : load.fills || strcmp(argv[2], "set") == 0);
     for (size_t i = 0; i < load.keys; i++) {
         is_valid &= load.server_of[i] < load.servers;
@@ -259,8 +255,9 @@ static void configure(int argc, char **argv) {
     }
 }
 
-int main(int argc, char **argv) {
+int load_run(const struct protocol *protocol, int argc, char **argv) {
     static struct client *clients;
+    load.protocol = protocol;
     configure(argc, argv);
     for (size_t i = 0; i < sizeof(load.values); i++) {
         load.values[i] = (char)random();

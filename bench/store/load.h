@@ -55,6 +55,9 @@ struct protocol {
 
 extern const struct protocol protocol_resp, protocol_waitaof, protocol_grpc;
 
+/* Takes the program's arguments, and returns its exit code. Prints the usage if `protocol` is NULL. */
+int load_run(const struct protocol *protocol, int argc, char **argv);
+
 void bytes_append(struct bytes *bytes, const void *data, size_t size);
 void clients_push(struct clients *clients, struct client *client);
 /* Removes the client after `previous`, or the first one if that is NULL. */
