@@ -55,7 +55,7 @@ struct protocol {
 
 extern const struct protocol protocol_resp, protocol_waitaof, protocol_grpc;
 
-/* Takes the program's arguments, and returns its exit code. Prints the usage if `protocol` is NULL. */
+/* Takes main's arguments and returns its result. Prints the usage if `protocol` is NULL. */
 int load_run(const struct protocol *protocol, int argc, char **argv);
 
 void bytes_append(struct bytes *bytes, const void *data, size_t size);
