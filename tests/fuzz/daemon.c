@@ -50,6 +50,7 @@ void worker_maintain(struct worker *worker) {
 static void daemon_end(struct henge_admin *daemon) {
     background_join_end(&context.join);
     remote_close(&daemon->remote);
+    own_topology_close(&daemon->topology);
     henge_messenger_destroy(daemon->messenger);
     henge_reader_destroy(daemon->reader);
     control_server_close(daemon->server);
