@@ -211,7 +211,7 @@ static const struct record *silent_record(const struct henge_node *node, uint64_
     return is_silent ? member->record : NULL;
 }
 
-/* A node reports one member at a time. Several at once suggest a wider problem. */
+/* A node reports one member at a time. Several silent members suggest a wider problem. */
 void fault_detector_peer_silent(struct henge_node *node, const struct detector_report *report,
                                 uint64_t now_ns) {
     if (silent_record(node, now_ns) == NULL) {

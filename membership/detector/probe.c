@@ -11,8 +11,8 @@
 #include "henge/members.h"
 
 enum { REFUSED_TIMEOUTS = 2 }; /* an indirect reply takes two round trips */
-/* A silence check has no time for a refutation, so even with shorter timeouts it must outlast the
- * pauses of a busy host. */
+/* A silence check has no time for a refutation, so even with shorter timeouts it must be longer
+ * than the pauses of a busy host. */
 #define SILENCE_TIMEOUT_MIN_NS (50 * NS_PER_MS)
 #define SILENCE_CHECK_MIN_NS (6 * SILENCE_TIMEOUT_MIN_NS)
 

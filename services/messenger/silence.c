@@ -43,7 +43,7 @@ static bool sample(struct connection *connection) {
     return connection->input_history != 0;
 }
 
-/* When clients are blocked on one member, the traffic of all may stop at once. Only a few hints
+/* When clients are blocked on one member, traffic to all members may stop. Only a few hints
  * fit, so the other members wait for the next sample. */
 struct checked {
     uint32_t count;
