@@ -16,6 +16,7 @@ enable_testing()
 
 set(HENGE_RESULTS ${PROJECT_BINARY_DIR}/results)
 file(MAKE_DIRECTORY ${HENGE_RESULTS})
+set(HENGE_OWN_NETWORK ${PROJECT_SOURCE_DIR}/cmake/with-own-network)
 
 # What `ninja unit_tests` and the like build: all that tests with the label need.
 foreach(label unit stress sim integration)
@@ -83,7 +84,7 @@ function(henge_unit_test name)
     target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
     target_link_libraries(${name} PRIVATE ${TEST_LINK} PkgConfig::CRITERION)
     add_dependencies(unit_tests ${name})
-    add_test(NAME ${name} COMMAND ${PROJECT_SOURCE_DIR}/cmake/run-unit-test
+    add_test(NAME ${name} COMMAND ${HENGE_OWN_NETWORK} ${PROJECT_SOURCE_DIR}/cmake/run-unit-test
         $<TARGET_FILE:${name}> ${HENGE_RESULTS}/${name}.tap)
     henge_register_test(${name} unit 300)
 endfunction()
@@ -112,13 +113,14 @@ function(henge_integration_test name)
     cmake_parse_arguments(TEST "SERIAL" "SCRIPT;TIMEOUT" "SOURCES;LINK;ARGUMENTS" ${ARGN})
     if(TEST_SCRIPT)
         cmake_path(ABSOLUTE_PATH TEST_SCRIPT)
-        add_test(NAME ${name} COMMAND ${TEST_SCRIPT} ${TEST_ARGUMENTS})
+        add_test(NAME ${name} COMMAND ${HENGE_OWN_NETWORK} ${TEST_SCRIPT} ${TEST_ARGUMENTS})
     else()
         add_executable(${name} ${TEST_SOURCES})
         target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
         target_link_libraries(${name} PRIVATE ${TEST_LINK})
         add_dependencies(integration_tests ${name})
-        add_test(NAME ${name} COMMAND ${name} ${TEST_ARGUMENTS})
+        add_test(NAME ${name} COMMAND ${HENGE_OWN_NETWORK} ${CMAKE_CROSSCOMPILING_EMULATOR}
+            $<TARGET_FILE:${name}> ${TEST_ARGUMENTS})
     endif()
     foreach(program henged henge)
         if(TARGET ${program})

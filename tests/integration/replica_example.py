@@ -4,20 +4,16 @@ graceful stop.
 
 Usage: replica_example.py EXAMPLE"""
 import os
-import socket
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).parents[1] / "support"))
+from ports import free_port  # noqa: E402
+
 EXAMPLE = sys.argv[1]
 KEYS = [f"key{i}" for i in range(30)]
-
-
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
 
 
 def start(root, ports, name):

@@ -3,22 +3,17 @@
 import json
 import os
 import pathlib
-import socket
 import subprocess
+import sys
 import tempfile
 import time
 
+sys.path.append(str(pathlib.Path(__file__).parents[1] / "support"))
+from ports import free_port  # noqa: E402
+
 BIN = os.environ["HENGE_BIN"]
 running = {}
-
-
-def free_address():
-    with socket.socket() as probe:
-        probe.bind(("127.0.34.1", 0))
-        return "%s:%d" % probe.getsockname()
-
-
-ADDRESSES = {name: free_address() for name in ("n1", "n2", "n3")}
+ADDRESSES = {name: f"127.0.0.1:{free_port()}" for name in ("n1", "n2", "n3")}
 
 
 def start(work, name, log=None):

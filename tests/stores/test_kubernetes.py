@@ -15,7 +15,8 @@ import yaml
 
 from conformance import (ROOT, SECRET, Driver, check_conformance, check_corruption, expect, replace,
                          write_file)
-from etcd_cluster import Certificates, EtcdCluster, free_port, wait_until
+from etcd_cluster import Certificates, EtcdCluster, wait_until
+from ports import free_port
 from relay import Relay, check_traffic
 
 ADMIN = f"{SECRET}-admin"

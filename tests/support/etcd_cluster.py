@@ -6,12 +6,12 @@
 """
 import json
 import os
-import random
 import shutil
 import signal
-import socket
 import subprocess
 import time
+
+from ports import free_port
 
 DEADLINE_S = 120
 
@@ -23,18 +23,6 @@ def wait_until(condition, what):
         assert time.monotonic() < deadline, f"timed out waiting for {what}"
         time.sleep(0.1)
     return result
-
-
-def free_port():
-    """Returns a port below the ephemeral range, which no client takes while its server is down."""
-    for port in random.sample(range(20000, 32000), 100):
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-                return port
-            except OSError:
-                continue
-    raise AssertionError("no free port")
 
 
 class Certificates:

@@ -4,8 +4,13 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import threading
 import time
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "support"))
+from ports import free_port  # noqa: E402
 
 PATIENCE_S = int(os.environ.get("KV_PATIENCE_S", 120))
 STALL_MS = 60000
@@ -72,7 +77,7 @@ class Member:
         seeds = [each.address for each in self.cluster.members if each.address and each is not self]
         settings = {"NAME": self.name, "ZONE": self.zone, "INSECURE": "yes",
                     "DATA_DIR": self.directory, "JOIN": ",".join(seeds),
-                    "BIND": self.address or "127.0.0.1:0"} | self.cluster.settings
+                    "BIND": self.address or f"127.0.0.1:{free_port()}"} | self.cluster.settings
         return os.environ | {"HENGE_" + key: str(value) for key, value in settings.items()}
 
     def command(self):

@@ -6,8 +6,8 @@ import subprocess
 import urllib.parse
 import urllib.request
 
-from etcd_cluster import free_port
 from kv_cluster import TOOLS, Cluster, Member, until
+from ports import free_port
 
 RULES = os.path.join(os.path.dirname(__file__), "../../../packaging/prometheus/alerts.yml")
 
