@@ -57,7 +57,7 @@ last_line() { # TEXT: of the last command
 # program, stress_3.
 expect 1 "skipped here: stress_77" tools/test --no-setup
 last_line "8 passed, 4 failed"
-expect 1 "test_crash" tools/test --no-setup --label unit
+expect 1 "the last lines of test_crash:" tools/test --no-setup --label unit
 last_line "6 passed, 3 failed"
 expect 0 "test_good" tools/test --no-setup --filter test_good
 last_line "2 passed, 0 failed"
