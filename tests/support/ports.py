@@ -2,7 +2,7 @@
 import random
 import socket
 
-untried = random.SystemRandom().sample(range(20000, 32000), 12000)
+reservations = []
 
 
 def is_free(port, kind):
@@ -14,13 +14,21 @@ def is_free(port, kind):
             return False
 
 
+def reserve(port):
+    """Keeps all other callers in this network namespace off the port until this process exits."""
+    try:
+        reservations.append(socket.create_server(f"\0henge-port-{port}", family=socket.AF_UNIX))
+        return True
+    except OSError:
+        return False
+
+
 def free_port():
-    """Returns a port that is free for TCP and UDP, and never the same one twice.
+    """Reserves and returns a port that is free for TCP and UDP.
 
     It is below the ephemeral range, so the kernel does not give it to an outgoing connection
     while its server is down, as it may with a port that was obtained by binding to port 0."""
-    while untried:
-        port = untried.pop()
-        if is_free(port, socket.SOCK_STREAM) and is_free(port, socket.SOCK_DGRAM):
+    for port in random.SystemRandom().sample(range(20000, 32000), 100):
+        if reserve(port) and is_free(port, socket.SOCK_STREAM) and is_free(port, socket.SOCK_DGRAM):
             return port
     raise AssertionError("no free port")
