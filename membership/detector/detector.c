@@ -41,6 +41,7 @@ struct detector *detector_create(const struct detector_settings *settings,
     detector->peers_due_ns = TIME_NEVER;
     detector->periods_to_dead = DEAD_PERIODS;
     detector->is_unscheduled = true;
+    detector->recovery.due_ns = TIME_NEVER;
     detector->health.max = detector->settings.profile->has_local_health ? LOCAL_HEALTH_MAX : 0;
     /* A random initial sequence number keeps late replies to an earlier incarnation from
      * matching. */
@@ -122,6 +123,7 @@ void detector_step(struct detector *detector, uint64_t now_ns, uint64_t watermar
     if (detector->pause_ns > 0) {
         own_resume(detector);
     }
+    own_recover(detector);
     notify_step(detector);
     relay_step(detector);
     probing_step(detector, watermark_ns);
@@ -135,7 +137,7 @@ uint64_t detector_deadline(const struct detector *detector) {
     if (detector->pause_ns > 0 || schedule_is_verification_due(detector)) {
         return detector->now_ns;
     }
-    return time_earlier(protocol_deadline(detector),
+    return time_earlier(time_earlier(protocol_deadline(detector), detector->recovery.due_ns),
                         time_earlier(detector->peers_due_ns, detector->report_retry_ns));
 }
 

@@ -163,6 +163,12 @@ struct recent_hint {
     uint64_t until_ns; /* the entry is free after this time */
 };
 
+/* Local health returns to `score`, its value before the last pause, at `due_ns`. */
+struct pause_recovery {
+    uint64_t due_ns; /* or TIME_NEVER */
+    uint32_t score;
+};
+
 struct detector {
     struct detector_settings settings;
     struct detector_observer observer;
@@ -200,6 +206,7 @@ struct detector {
     uint64_t strained_ns; /* when overload last worsened local health, or 0 */
     /* The length of a detected pause, which the next step handles. */
     uint64_t pause_ns;
+    struct pause_recovery recovery;
     bool is_silent; /* set by detector_silence */
 
     /* Reports that the observer has not yet accepted. */
@@ -366,6 +373,7 @@ void own_refute(struct detector *detector, uint32_t received, uint64_t reporter)
  * guard. */
 void own_step_late(struct detector *detector, uint64_t gap_ns);
 void own_resume(struct detector *detector);
+void own_recover(struct detector *detector);
 /* A ping has reached this node at its advertised address. */
 void own_pinged(struct detector *detector);
 /* Periodically raises the version of an unreachable node, to prompt a member to ping it. */

@@ -65,6 +65,10 @@ void own_step_late(struct detector *detector, uint64_t gap_ns) {
     const uint64_t period_ns = detector->settings.period_ns;
     if (detector->settings.profile->has_pause_guard &&
         gap_ns > (period_ns < PAUSE_NS ? period_ns : PAUSE_NS)) {
+        if (detector->pause_ns == 0) {
+            /* The runtime has already reported the same delay as strain. */
+            detector->recovery.score = detector->health.score - (detector->health.score > 0);
+        }
         detector->pause_ns = gap_ns > detector->pause_ns ? gap_ns : detector->pause_ns;
     }
 }
@@ -84,8 +88,22 @@ void own_resume(struct detector *detector) {
         detector->reach = (struct own_reach){0};
     }
     local_health_worsen(&detector->health, LOCAL_HEALTH_PAUSE);
+    detector->recovery.due_ns = detector->now_ns + detector->settings.period_ns;
     if (pause_ns >= LONG_PAUSE_PERIODS * detector->settings.period_ns) {
         raise_version(detector, detector->version);
+    }
+}
+
+/* A single pause says little about a node that has since run on time for a period. Successful
+ * probes would take several stretched periods to restore its health, and until then it confirms no
+ * suspicion, which delays the next failover in a small cluster. */
+void own_recover(struct detector *detector) {
+    struct pause_recovery *recovery = &detector->recovery;
+    if (recovery->due_ns <= detector->now_ns) {
+        recovery->due_ns = TIME_NEVER;
+        if (detector->health.score > recovery->score) {
+            detector->health.score = recovery->score;
+        }
     }
 }
 
@@ -99,6 +117,11 @@ void detector_strain(struct detector *detector, uint64_t lateness_ns, uint32_t i
                        inbox_permille >= STRAIN_INBOX_PERMILLE || drops > 0;
     bool is_new = detector->strained_ns == 0 ||
                   detector->now_ns - detector->strained_ns >= detector->settings.period_ns;
+    /* A backlog is normal right after a pause, but one that lasts half a period is overload. */
+    if (is_strained &&
+        detector->now_ns + detector->settings.period_ns / 2 > detector->recovery.due_ns) {
+        detector->recovery.due_ns = TIME_NEVER;
+    }
     if (!is_strained || !is_new) {
         return;
     }

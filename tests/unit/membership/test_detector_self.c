@@ -83,20 +83,43 @@ Test(detector, probe_under_way_is_not_judged_on_waking) {
     world_destroy();
 }
 
-/* Each period is stretched by 1 + local health: 3, 2, 1. */
-Test(detector, periods_after_a_pause_are_stretched) {
-    world_create(2, 2);
-    world_run(3 * PERIOD);
+static void pause_and_refute(void) {
     world.nodes[0].is_paused = true;
     world_run(30 * PERIOD);
     world.nodes[0].is_paused = false;
-    uint64_t before_ns = world_run_to_ping(0, 1)->time_ns;
-    for (uint64_t length = 3; length > 0; length--) {
-        uint64_t begun_ns = world_run_to_ping(0, 1)->time_ns;
-        cr_assert_eq(begun_ns - before_ns, length * PERIOD);
-        before_ns = begun_ns;
+    world_run(0);
+    detector_suspected(world.nodes[0].detector, FIRST_GENERATION,
+                       detector_version(world.nodes[0].detector));
+}
+
+Test(detector, only_the_first_period_after_a_pause_is_stretched, .fini = world_destroy) {
+    world_create(2, 2);
+    world_run(3 * PERIOD);
+    pause_and_refute();
+    const uint64_t first_ns = world_run_to_ping(0, 1)->time_ns;
+    const uint64_t second_ns = world_run_to_ping(0, 1)->time_ns;
+    cr_expect_eq(second_ns - first_ns, 4 * PERIOD);
+    cr_expect_eq(world_run_to_ping(0, 1)->time_ns - second_ns, PERIOD);
+}
+
+Test(detector, a_node_confirms_suspicions_a_period_after_a_pause_unless_it_is_overloaded) {
+    for (uint32_t is_overloaded = 0; is_overloaded < 2; is_overloaded++) {
+        world_create(3, 3);
+        world_run(3 * PERIOD);
+        pause_and_refute();
+        struct detector *detector = world.nodes[0].detector;
+        detector_strain(detector, PERIOD, 0, 0);
+        world_run(PERIOD * 3 / 4);
+        struct outbox outbox = world_outbox(0);
+        detector_step(detector, world.now_ns, world.now_ns, &outbox);
+        cr_expect_gt(detector_health(detector), 1);
+        detector_strain(detector, is_overloaded * PERIOD, 0, 0);
+        world_run(PERIOD / 4);
+        detector_verify(detector, 3, world.nodes[2].generation, 0, true);
+        world_run(0);
+        cr_expect_eq(world_counters(0).verifications_sent, !is_overloaded);
+        world_destroy();
     }
-    world_destroy();
 }
 
 /* A probe that waited for the watermark ends long after its period, by an ack or by a change of the

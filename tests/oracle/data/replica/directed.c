@@ -549,6 +549,7 @@ const struct directed directed_scenarios[] = {
     SCENARIO(silent_primary_of_direct_clients, 4, 1),
     SCENARIO(silent_coordinator, 3, 1),
     SCENARIO(brief_pauses, 4, 1),
+    SCENARIO(pauses_in_turn, 3, 1),
     SCENARIO(fast_clock, 3, 1),
     SCENARIO(late_barrier, 3, 1),
     SCENARIO(slow_write, 3, 1),

@@ -6,7 +6,7 @@
 
 enum { CALM_MS = 65000 };
 /* With the oracle's timeouts, a probe takes 1 s and a suspicion is firm 0.9 s later. */
-enum { WARM_UP_MS = 4000, MARK_MS = 1800, WRITE_MS = 450 };
+enum { WARM_UP_MS = 4000, MARK_MS = 1800, FIRM_MARK_MS = 4500, WRITE_MS = 450 };
 
 /* Faults while the cluster formed may have worsened local health, or caused a wrong mark. Both
  * disable the early failover for a while. */
@@ -32,6 +32,16 @@ static bool is_down(const struct member *member, const struct member *observer) 
     return model_roster_entry(observer, member).status == HENGE_ROSTER_DOWN;
 }
 
+static void await_mark(const struct member *victim, const struct member *observer,
+                       uint32_t limit_ms) {
+    for (uint32_t ms = 0; ms < limit_ms && !is_down(victim, observer); ms += TICK_MS) {
+        world_run(TICK_MS);
+    }
+    if (!is_down(victim, observer)) {
+        fail(FAILURE_UNAVAILABLE, "%s is silent, but is not marked down", victim->name);
+    }
+}
+
 /* Pauses the victim or drops all of its packets, and expects the observer to see it marked down. */
 static void silence(struct member *victim, const struct member *observer) {
     if (draw_chance(DICE_SCHEDULE, 50)) {
@@ -41,12 +51,7 @@ static void silence(struct member *victim, const struct member *observer) {
         trace(victim, "FAULT all its packets are dropped");
         victim->is_powered_off = true;
     }
-    for (uint32_t ms = 0; ms < MARK_MS && !is_down(victim, observer); ms += TICK_MS) {
-        world_run(TICK_MS);
-    }
-    if (!is_down(victim, observer)) {
-        fail(FAILURE_UNAVAILABLE, "%s is silent, but is not marked down", victim->name);
-    }
+    await_mark(victim, observer, MARK_MS);
 }
 
 static void revive(struct member *victim) {
@@ -97,5 +102,22 @@ void brief_pauses(void) {
     }
     if (model_roster_entry(stage.second, stage.first).status_epoch > epoch) {
         fail(FAILURE_UNAVAILABLE, "%s was marked down for a brief pause", stage.first->name);
+    }
+}
+
+/* Each member goes silent soon after the previous one has resumed, so the survivors have just been
+ * paused themselves. Silence reports are ignored by then, which leaves the firm suspicion. */
+void pauses_in_turn(void) {
+    calm_down();
+    for (uint32_t turn = 0; turn < 6; turn++) {
+        struct member *victim = &world.members[turn % 3];
+        struct member *observer = &world.members[(turn + 1) % 3];
+        victim->paused_until_ms = NEVER;
+        write_all_keys(observer);
+        write_all_keys(&world.members[(turn + 2) % 3]);
+        await_mark(victim, observer, FIRM_MARK_MS);
+        revive(victim);
+        STAGE_AWAIT(model_roster_entry(observer, victim).status == HENGE_ROSTER_UP);
+        world_run(1000);
     }
 }

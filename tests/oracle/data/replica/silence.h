@@ -10,5 +10,7 @@ void silent_primary_of_direct_clients(void);
 void silent_coordinator(void);
 /* Pauses that are shorter than a probe mark no member down. */
 void brief_pauses(void);
+/* A member that has just been paused does not delay the next failover. */
+void pauses_in_turn(void);
 
 #endif
