@@ -125,6 +125,30 @@ static bool has_failed(const struct draft *draft, const struct topology_member *
     return watch->missing_ns != TIME_NEVER && draft_is_due(draft, watch->missing_ns + MISSING_NS);
 }
 
+/* When every copy is lost, the old records on a member's disk may be the last one. The member uses
+ * them only if it sees no source, so the others, which have nothing to fetch, must not become
+ * sources before it has seen this epoch. */
+static bool awaits_last_copy(const struct draft *draft, const struct topology_member *member) {
+    const struct topology_record *record = &draft->record;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *other = &record->members[i];
+        if (!member->is_lost || (other->weight != 0 && !other->is_empty && !other->is_lost)) {
+            return false;
+        }
+    }
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *other = &record->members[i];
+        const struct peer *peer = survey_find(draft->situation->survey, other->name);
+        if (other->is_lost && other->status == TOPOLOGY_CATCHING_UP &&
+            !disk_is_volatile(other->disk_id) && peer_follows(peer, draft->base) &&
+            peer_is_recorded(peer, other) && peer->blame == BLAME_NONE &&
+            peer->report.caught_up_epoch != other->status_epoch) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void update_member(struct draft *draft, struct topology_member *member) {
     /* A lost member that is being removed must not become a primary or a source again. */
     if (member->is_lost && member->is_excluded && member->status == TOPOLOGY_DOWN &&
@@ -152,7 +176,8 @@ static void update_member(struct draft *draft, struct topology_member *member) {
         draft_note(draft, aside, member->name);
     } else if (member->status == TOPOLOGY_CATCHING_UP && is_present &&
                peer->report.caught_up_epoch == member->status_epoch &&
-               (member->is_empty || draft_is_due(draft, watch_promotion_ns(watch)))) {
+               (member->is_empty || draft_is_due(draft, watch_promotion_ns(watch))) &&
+               !awaits_last_copy(draft, member)) {
         set_status(draft, member, TOPOLOGY_UP);
         member->is_empty = member->is_lost = false;
         member->missed_since = 0;

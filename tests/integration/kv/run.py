@@ -5,6 +5,7 @@
 
 KV_REBOOT_S, KV_OUTAGE_S: how long the member in `reboot` and the store in `outage` stay down.
 HENGE_BIN: the directory of henge and henged."""
+import json
 import mmap
 import os
 import resource
@@ -234,6 +235,11 @@ def old_disk(program, directory):
         third.restore(kept)
         for member in cluster.members:
             member.start()
+
+        def empty_count():
+            roster = json.loads(cluster.henge("topology", "show", "--json").stdout)
+            return sum(member["is_empty"] for member in roster["members"])
+        until(lambda: empty_count() != 3 and "the topology has not recorded the three disks")
         until(lambda: third.info()["settled"] != 1 and
               (cluster.henge("topology", "lost", "kv-0", "kv-1", "kv-2").stderr or "not settled"))
         until(lambda: third.ask("get", "key0") != values["key0"] and "the last copy is not used")

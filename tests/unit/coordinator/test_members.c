@@ -284,3 +284,20 @@ Test(members, a_cluster_that_lost_all_disks_continues_from_the_store) {
     }
     cr_assert(!entry('a')->is_lost && !entry('a')->is_empty);
 }
+
+Test(members, lost_members_wait_for_one_that_may_have_the_last_copy) {
+    world_begin_managed(3, 1);
+    for (int i = 0; i < 3; i++) {
+        world.nodes[i].is_behind = true;
+        node_wipe(world.nodes[i].name[0]);
+        node_start(world.nodes[i].name[0]);
+    }
+    world_run(5000);
+    cr_assert(change('a', "lost:a lost:b lost:c") == HENGE_OK, "%s", world.reason);
+    node_of('a')->is_behind = node_of('b')->is_behind = false;
+    world_run(5000);
+    cr_assert(entry('a')->is_empty && entry('b')->is_empty);
+    node_of('c')->is_behind = false;
+    world_settle();
+    cr_assert(!entry('a')->is_empty && !entry('b')->is_empty && !entry('c')->is_empty);
+}

@@ -175,7 +175,7 @@ static void report_progress(struct node *node) {
     if (own != NULL && own->run != report->run) {
         report->previous_run = own->run;
     } else if (own != NULL && random_below(&world.random, 4) == 0) {
-        if (own->status == TOPOLOGY_CATCHING_UP) {
+        if (own->status == TOPOLOGY_CATCHING_UP && !node->is_behind) {
             report->caught_up_epoch = own->status_epoch;
         }
         if (record->change_epoch != 0 && !node->is_slow) {

@@ -36,6 +36,7 @@ struct node {
     bool is_deaf;    /* receives no records by gossip */
     bool is_unaware; /* its failure detector has not noticed any failure yet */
     bool is_slow;    /* finishes no fetch for a change */
+    bool is_behind;  /* does not finish catching up */
     bool is_suspect, is_confirmed;
     char faults[FAULT_REPORT_BYTES];
     char sees_dead; /* a member that it considers dead, even if it is reachable; or 0 */
