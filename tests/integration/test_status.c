@@ -91,7 +91,8 @@ Test(status, commands_say_what_is_missing) {
     cr_expect_eq(act("members --watch | head -n 3"), 0, "%s", output);
     cr_expect(strstr(output, "\nn1 ") && strstr(output, "1 alive in view "), "%s", output);
     cr_assert_eq(daemon_stop(&daemons[0], SIGKILL), -SIGKILL);
-    cr_expect_eq(act("check"), 2, "%s", output);
+    /* The command waits for up to 10 s while any daemon is starting, such as another test's. */
+    cr_expect_eq(act("check --timeout 60"), 2, "%s", output);
     cr_expect(strstr(output, "HENGE CRITICAL - no daemon answers at "), "%s", output);
     end();
 }
