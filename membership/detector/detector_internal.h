@@ -163,7 +163,7 @@ struct recent_hint {
     uint64_t until_ns; /* the entry is free after this time */
 };
 
-/* Local health returns to `score`, its value before the last pause, at `due_ns`. */
+/* Local health returns to `score`, its value before a series of pauses, at `due_ns`. */
 struct pause_recovery {
     uint64_t due_ns; /* or TIME_NEVER */
     uint32_t score;

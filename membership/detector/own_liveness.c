@@ -65,7 +65,7 @@ void own_step_late(struct detector *detector, uint64_t gap_ns) {
     const uint64_t period_ns = detector->settings.period_ns;
     if (detector->settings.profile->has_pause_guard &&
         gap_ns > (period_ns < PAUSE_NS ? period_ns : PAUSE_NS)) {
-        if (detector->pause_ns == 0) {
+        if (detector->pause_ns == 0 && detector->recovery.due_ns == TIME_NEVER) {
             /* The runtime has already reported the same delay as strain. */
             detector->recovery.score = detector->health.score - (detector->health.score > 0);
         }
@@ -94,7 +94,7 @@ void own_resume(struct detector *detector) {
     }
 }
 
-/* A single pause says little about a node that has since run on time for a period. Successful
+/* Past pauses say little about a node that has since run on time for a period. Successful
  * probes would take several stretched periods to restore its health, and until then it confirms no
  * suspicion, which delays the next failover in a small cluster. */
 void own_recover(struct detector *detector) {
@@ -117,10 +117,8 @@ void detector_strain(struct detector *detector, uint64_t lateness_ns, uint32_t i
                        inbox_permille >= STRAIN_INBOX_PERMILLE || drops > 0;
     bool is_new = detector->strained_ns == 0 ||
                   detector->now_ns - detector->strained_ns >= detector->settings.period_ns;
-    /* A backlog is normal right after a pause, but one that lasts half a period is overload. */
-    if (is_strained &&
-        detector->now_ns + detector->settings.period_ns / 2 > detector->recovery.due_ns) {
-        detector->recovery.due_ns = TIME_NEVER;
+    if (is_strained && detector->recovery.due_ns != TIME_NEVER) {
+        detector->recovery.due_ns = detector->now_ns + detector->settings.period_ns;
     }
     if (!is_strained || !is_new) {
         return;

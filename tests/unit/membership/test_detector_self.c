@@ -102,11 +102,14 @@ Test(detector, only_the_first_period_after_a_pause_is_stretched, .fini = world_d
     cr_expect_eq(world_run_to_ping(0, 1)->time_ns - second_ns, PERIOD);
 }
 
-Test(detector, a_node_confirms_suspicions_a_period_after_a_pause_unless_it_is_overloaded) {
+Test(detector, a_node_confirms_suspicions_a_period_after_pauses_unless_it_is_overloaded) {
     for (uint32_t is_overloaded = 0; is_overloaded < 2; is_overloaded++) {
         world_create(3, 3);
         world_run(3 * PERIOD);
-        pause_and_refute();
+        for (uint32_t pause = 0; pause < 4; pause++) {
+            world_run(PERIOD / 3);
+            pause_and_refute();
+        }
         struct detector *detector = world.nodes[0].detector;
         detector_strain(detector, PERIOD, 0, 0);
         world_run(PERIOD * 3 / 4);
