@@ -281,8 +281,21 @@ static bool is_of_another_restore(const struct store_session *session,
            session->floor <= held->epoch;
 }
 
+static const char *find_holder(const struct survey *survey) {
+    for (size_t i = 0; i < survey->count; i++) {
+        if (peer_is_live(&survey->peers[i]) && survey->peers[i].report.cluster_id != 0) {
+            return survey->peers[i].gossip.name;
+        }
+    }
+    return NULL;
+}
+
 void store_session_validate(struct store_session *session, const struct survey *survey) {
     const struct topology_record *stored = &session->record;
+    /* A first read may have overlapped with another coordinator's initialization. */
+    const char *holder = session->content == CONTENT_NONE ? find_holder(survey) : NULL;
+    const bool lacks_held_record = holder != NULL && session->has_seen_holder;
+    session->has_seen_holder = holder != NULL;
     if (session->content == CONTENT_LATER_FORMAT) {
         distrust(session, HENGE_STORE_CORRUPT,
                  "the stored record has a newer format; upgrade this member");
@@ -295,6 +308,11 @@ void store_session_validate(struct store_session *session, const struct survey *
                  "%s, but the cluster is at epoch %" PRIu64
                  "; check topology.store, or run `henge topology recover` if the store was wiped",
                  session->absence, session->request_floor);
+    } else if (lacks_held_record) {
+        distrust(session, HENGE_STORE_BEHIND,
+                 "%s already holds a topology, which the store lacks; run `henge topology recover` "
+                 "on that member, or clear its data_dir if it belongs to another cluster",
+                 holder);
     } else if (session->content == CONTENT_RECORD && !is_ours(session, survey)) {
         distrust(session, HENGE_STORE_FOREIGN,
                  "the stored record belongs to another cluster (ID %016" PRIx64

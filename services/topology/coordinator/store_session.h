@@ -51,6 +51,7 @@ struct store_session {
     struct henge_store_request request;
     uint8_t *proposal; /* the record of the swap in flight */
     uint64_t request_floor;
+    bool has_seen_holder; /* the last read found no record, although a member held one */
     uint64_t began_ns, ended_ns;
     uint64_t read_ns; /* when the next read is due */
     uint32_t reads;

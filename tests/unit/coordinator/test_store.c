@@ -313,3 +313,14 @@ Test(store, a_recovery_revives_a_cluster_that_has_lost_its_majority) {
     cr_assert(change('d', "out:a out:b out:c join:f") == HENGE_OK, "%s", world.reason);
     world_settle();
 }
+
+Test(store, coordinators_without_a_record_report_a_wiped_store) {
+    world_begin_managed(3, 1);
+    world.store.current = NULL;
+    node_wipe('a');
+    node_of('a')->is_deaf = true; /* a record that is restored from data_dir is not gossiped */
+    node_start('a');
+    world_run(10000);
+    cr_assert(node_of('a')->report.store == HENGE_STORE_BEHIND);
+    expect_text(node_of('a')->store_reason, "b already holds a topology");
+}
