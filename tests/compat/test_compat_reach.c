@@ -8,6 +8,7 @@
 #include <string.h>
 
 enum { THREE = 3, LOST = 3, FOUR = 4, WAIT_MS = 100000, CALM_TRIES = 100 };
+enum { LOG_WAIT_MS = 10000, ATTEMPTS = 8 };
 
 static char present[512];
 
@@ -41,7 +42,7 @@ static bool wait_out(const struct daemon *daemons) {
 
 /* Waits until at least one daemon has logged it. The others may hear the verdict from that one. */
 static bool wait_log(const char *directory, const char *words) {
-    const uint64_t until_ms = daemon_now_ms() + WAIT_MS;
+    const uint64_t until_ms = daemon_now_ms() + LOG_WAIT_MS;
     char command[512];
     snprintf(command, sizeof(command), "cat '%s'/n?.log | grep -qF -- '%s'", directory, words);
     while (daemon_run(command, NULL, 0) != 0) {
@@ -53,8 +54,9 @@ static bool wait_log(const char *directory, const char *words) {
     return true;
 }
 
-/* Bit i is set if daemon i has the released version. */
-static void play(unsigned released) {
+/* Bit i is set if daemon i has the released version. Returns false if no daemon has logged
+ * `words`, which may be NULL. */
+static bool play(unsigned released, const char *words) {
     struct daemon daemons[FOUR] = {0};
     char directory[128];
     daemons_begin(directory);
@@ -68,13 +70,12 @@ static void play(unsigned released) {
     }
     use(false);
     cr_assert(wait_out(daemons), "released: %x", released);
-    if (released == 1 << LOST) {
-        cr_assert(wait_log(directory, "is unreachable at 127.0.0.77:9; check its `advertise`"));
-    }
+    const bool is_logged = words == NULL || wait_log(directory, words);
     for (int index = 0; index < FOUR; index++) {
         cr_assert_eq(daemon_stop(&daemons[index], SIGTERM), 0);
     }
     daemons_end(directory);
+    return is_logged;
 }
 
 static void begin(void) {
@@ -82,11 +83,16 @@ static void begin(void) {
 }
 
 Test(compat_reach, an_unreachable_released_member_leaves_the_ring, .init = begin, .timeout = 300) {
-    play(1 << LOST);
+    /* The member must leave the ring every time. Its peers can diagnose the cause only during its
+     * first few deaths (reachability.h), and a stall of the machine can make them miss those. */
+    int attempts = 1;
+    while (!play(1 << LOST, "is unreachable at 127.0.0.77:9; check its `advertise`")) {
+        cr_assert_lt(attempts++, ATTEMPTS, "no daemon has logged the cause");
+    }
 }
 
 Test(compat_reach, an_unreachable_member_is_found_by_a_cluster_of_both_versions, .init = begin,
      .timeout = 300) {
-    play(1 << 0);
-    play(1 << 0 | 1 << LOST);
+    (void)play(1 << 0, NULL);
+    (void)play(1 << 0 | 1 << LOST, NULL);
 }
