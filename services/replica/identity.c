@@ -180,7 +180,8 @@ static bool prepare_refill(struct henge_replica *replica, uint64_t refill_epoch)
     } else if (other_copies(member->topology) == COPIES_REACHABLE) {
         reject_old_records(replica);
     } else if (other_copies(member->topology) == COPIES_LOST) {
-        /* The old records are the last copy. With no sources, the refill ends without a fetch. */
+        /* The old records are the last copy, and the coordinator did not know of them. With no
+         * sources, the refill ends without a fetch. */
         return confirm_refill(member, refill_epoch);
     }
     return false;

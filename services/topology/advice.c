@@ -272,6 +272,10 @@ static bool advise_data(struct writer *writer) {
     }
     say_command(writer, "lost", " ", needed);
     say_loss(writer);
+    if (writer->facts->last_copy != NULL) {
+        say(writer, ". Keep %s running: its old records then become the last copy",
+            writer->facts->last_copy);
+    }
     return true;
 }
 

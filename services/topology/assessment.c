@@ -96,6 +96,25 @@ static const char *find_foreign(const struct henge_topology *topology) {
     return NULL;
 }
 
+/* Returns a running member whose old records would be used if the needed members were declared
+ * lost, or NULL. */
+static const char *find_last_copy(const struct henge_topology *topology, const uint16_t *marks) {
+    const struct topology_record *record = topology->record;
+    const char *name = NULL;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        if (record->members[i].weight == 0) {
+            continue;
+        }
+        if ((marks[i] & (MEMBER_NEEDED | MEMBER_LOST | MEMBER_EMPTY)) == 0) {
+            return NULL;
+        }
+        if ((marks[i] & MEMBER_EMPTY) != 0 && presence_of(topology, i).report.has_old_records) {
+            name = record->members[i].name;
+        }
+    }
+    return name;
+}
+
 /* --- Ranges --- */
 
 struct tally {
@@ -180,6 +199,7 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
     if (record->change_epoch != 0) {
         tally_ring(topology, &next);
     }
+    const char *last_copy = find_last_copy(topology, marks);
     const struct coordinator_cluster cluster = steering_cluster(topology);
     const char *foreign = store == HENGE_STORE_BEHIND ? find_foreign(topology) : NULL;
     const struct advice_facts facts = {.record = record,
@@ -187,6 +207,7 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
                                        .store = store,
                                        .access = coordinator_store_access(&cluster),
                                        .foreign = foreign,
+                                       .last_copy = last_copy,
                                        .lacks_quorum = current.lacks_quorum,
                                        .next_lacks_quorum = next.lacks_quorum,
                                        .is_change_stalled = topology->advice.is_change_stalled,

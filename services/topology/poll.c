@@ -45,6 +45,7 @@ enum henge_status report_publish(struct henge_topology *topology) {
     report->is_moving = report->cluster_id == 0 && topology->link.is_moving;
     report->has_store = topology->steering.coordinator != NULL;
     report->has_no_data = topology->options.has_no_data;
+    report->has_old_records = readiness->may_have_last_copy;
     report->may_propose = topology->steering.may_propose;
     report->store = topology->steering.health;
     report_limits(&topology->node->config, report->limits);

@@ -259,6 +259,10 @@ static void refill_follow(struct henge_topology *topology) {
         has_recorded_disk(topology) && topology->self->is_empty ? topology->self->disk_epoch : 0;
     readiness->refill_epoch = readiness->quiesced_epoch >= epoch ? epoch : 0;
     readiness->has_old_records = epoch != 0 && epoch != readiness->confirmed_refill_epoch;
+    /* This is reported together with the new disk, so no coordinator sees one without the other. */
+    readiness->may_have_last_copy = topology->options.confirms_refill &&
+                                    topology->options.disk_id != 0 && topology->self != NULL &&
+                                    (readiness->has_old_records || !has_recorded_disk(topology));
     if (readiness->has_old_records && readiness->refill_epoch != 0 &&
         !topology->options.confirms_refill) {
         wake_now(topology); /* the next poll confirms it */

@@ -66,7 +66,8 @@ struct readiness {
     uint64_t save_ns, failed_ns;     /* after a failed save: when to retry, and the first failure */
     bool has_save_failed;
     bool is_identity_unsaved;
-    bool has_old_records;   /* the disk is recorded as empty, and the refill is not confirmed */
+    bool may_have_last_copy; /* the application started with data, and has not set it aside */
+    bool has_old_records;    /* the disk is recorded as empty, and the refill is not confirmed */
     bool is_unconfirmed;    /* the record came from data_dir, and no epoch has named this run yet */
     bool is_in_own_cluster; /* nothing suggests that data_dir belongs to another cluster */
     bool is_foreign;        /* the members that this node sees indicate that it does */

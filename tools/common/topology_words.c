@@ -169,6 +169,7 @@ static const struct phrase {
     {"restarted", "% restarted and began catching up", ""},
     {"returned", "% returned and began catching up", ""},
     {"empty", "% restarted with an empty disk and began refilling", ""},
+    {"last copy", "the old records on % became the last copy", ""},
     {"disk returned", "% restarted with {its|their} original data and began catching up", ""},
     {"up", "% caught up", " and took {its|their} primaries back"},
     {"join", "% began joining", ""},

@@ -125,30 +125,6 @@ static bool has_failed(const struct draft *draft, const struct topology_member *
     return watch->missing_ns != TIME_NEVER && draft_is_due(draft, watch->missing_ns + MISSING_NS);
 }
 
-/* When every copy is lost, the old records on a member's disk may be the last one. The member uses
- * them only if it sees no source, so the others, which have nothing to fetch, must not become
- * sources before it has seen this epoch. */
-static bool awaits_last_copy(const struct draft *draft, const struct topology_member *member) {
-    const struct topology_record *record = &draft->record;
-    for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct topology_member *other = &record->members[i];
-        if (!member->is_lost || (other->weight != 0 && !other->is_empty && !other->is_lost)) {
-            return false;
-        }
-    }
-    for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct topology_member *other = &record->members[i];
-        const struct peer *peer = survey_find(draft->situation->survey, other->name);
-        if (other->is_lost && other->status == TOPOLOGY_CATCHING_UP &&
-            !disk_is_volatile(other->disk_id) && peer_follows(peer, draft->base) &&
-            peer_is_recorded(peer, other) && peer->blame == BLAME_NONE &&
-            peer->report.caught_up_epoch != other->status_epoch) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void update_member(struct draft *draft, struct topology_member *member) {
     /* A lost member that is being removed must not become a primary or a source again. */
     if (member->is_lost && member->is_excluded && member->status == TOPOLOGY_DOWN &&
@@ -176,8 +152,7 @@ static void update_member(struct draft *draft, struct topology_member *member) {
         draft_note(draft, aside, member->name);
     } else if (member->status == TOPOLOGY_CATCHING_UP && is_present &&
                peer->report.caught_up_epoch == member->status_epoch &&
-               (member->is_empty || draft_is_due(draft, watch_promotion_ns(watch))) &&
-               !awaits_last_copy(draft, member)) {
+               (member->is_empty || draft_is_due(draft, watch_promotion_ns(watch)))) {
         set_status(draft, member, TOPOLOGY_UP);
         member->is_empty = member->is_lost = false;
         member->missed_since = 0;
@@ -258,4 +233,31 @@ enum henge_status liveness_declare_lost(struct draft *draft, const char *name) {
     }
     declare_lost(draft, member);
     return HENGE_OK;
+}
+
+/* The member becomes the source from which the others refill. That must happen in the epoch that
+ * declares them lost, or they would finish with nothing, and form a quorum that lacks its keys. */
+void liveness_adopt_last_copies(struct draft *draft) {
+    struct topology_record *record = &draft->record;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        if (member->weight != 0 && !member->is_empty && !member->is_lost) {
+            return;
+        }
+    }
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        struct topology_member *member = &record->members[i];
+        const struct peer *peer = survey_find(draft->situation->survey, member->name);
+        if (member->weight != 0 && member->is_empty && peer_is_recorded(peer, member) &&
+            peer->report.has_old_records && (!member->is_lost || is_running(draft, peer))) {
+            if (member->status != TOPOLOGY_DOWN) { /* it may become a primary, with a new token */
+                set_status(draft, member, TOPOLOGY_CATCHING_UP);
+            }
+            member->is_excluded &= member->next_weight == 0;
+            member->is_empty = member->is_lost = false;
+            member->missed_since = 0;
+            forget_former_disk(member);
+            draft_note(draft, "last copy", member->name);
+        }
+    }
 }

@@ -39,6 +39,9 @@ void checkpoints_update(struct draft *draft);
 /* --- liveness.c: down, catching up and up. Moves no ranges. --- */
 
 void liveness_update(struct draft *draft);
+/* Call this after declaring members lost. If no owner has data any more, the old records of empty
+ * members count as their data. */
+void liveness_adopt_last_copies(struct draft *draft);
 /* Applies a HENGE_CHANGE_LOST. */
 enum henge_status liveness_declare_lost(struct draft *draft, const char *name);
 

@@ -240,10 +240,16 @@ def old_disk(program, directory):
             roster = json.loads(cluster.henge("topology", "show", "--json").stdout)
             return sum(member["is_empty"] for member in roster["members"])
         until(lambda: empty_count() != 3 and "the topology has not recorded the three disks")
-        until(lambda: third.info()["settled"] != 1 and
-              (cluster.henge("topology", "lost", "kv-0", "kv-1", "kv-2").stderr or "not settled"))
-        until(lambda: third.ask("get", "key0") != values["key0"] and "the last copy is not used")
-        assert third.ask("dbsize") == len(values)
+        until(lambda: "Keep kv-2 running" not in " ".join(cluster.henge("status").stdout.split())
+              and "the advice does not mention the last copy")
+        third.process.send_signal(signal.SIGSTOP)
+        cluster.change("lost", "kv-0", "kv-1")
+        third.process.send_signal(signal.SIGCONT)
+        cluster.await_down(0)
+        cluster.settle()
+        for member in cluster.members:
+            member.ask.check(values)
+            assert member.ask("dbsize") == len(values)
 
 
 def full(program, directory):

@@ -285,19 +285,43 @@ Test(members, a_cluster_that_lost_all_disks_continues_from_the_store) {
     cr_assert(!entry('a')->is_lost && !entry('a')->is_empty);
 }
 
-Test(members, lost_members_wait_for_one_that_may_have_the_last_copy) {
+static void lose_all_disks(char holder) {
     world_begin_managed(3, 1);
     for (int i = 0; i < 3; i++) {
         world.nodes[i].is_behind = true;
         node_wipe(world.nodes[i].name[0]);
         node_start(world.nodes[i].name[0]);
     }
+    node_of(holder)->report.has_old_records = true;
     world_run(5000);
+}
+
+Test(members, old_records_become_the_source_when_all_are_declared_lost) {
+    lose_all_disks('c');
+    cr_assert(entry('c')->is_empty);
     cr_assert(change('a', "lost:a lost:b lost:c") == HENGE_OK, "%s", world.reason);
-    node_of('a')->is_behind = node_of('b')->is_behind = false;
+    cr_assert(entry('a')->is_empty && entry('a')->is_lost);
+    cr_assert(!entry('c')->is_empty && !entry('c')->is_lost);
+}
+
+Test(members, old_records_that_are_unreachable_count_until_they_are_declared_lost) {
+    lose_all_disks('c');
+    node_kill('c');
     world_run(5000);
-    cr_assert(entry('a')->is_empty && entry('b')->is_empty);
-    node_of('c')->is_behind = false;
-    world_settle();
-    cr_assert(!entry('a')->is_empty && !entry('b')->is_empty && !entry('c')->is_empty);
+    cr_assert(change('a', "lost:a lost:b") == HENGE_OK, "%s", world.reason);
+    cr_assert(!entry('c')->is_empty && !entry('c')->is_lost);
+    cr_assert(change('a', "lost:c") == HENGE_OK, "%s", world.reason);
+    cr_assert(entry('c')->is_lost);
+}
+
+Test(members, old_records_are_not_used_while_another_owner_has_data) {
+    world_begin_managed(3, 1);
+    node_of('c')->is_behind = true;
+    node_wipe('c');
+    node_start('c');
+    node_of('c')->report.has_old_records = true;
+    node_kill('b');
+    world_run(5000);
+    cr_assert(change('a', "lost:b") == HENGE_OK, "%s", world.reason);
+    cr_assert(entry('c')->is_empty);
 }
