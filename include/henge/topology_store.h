@@ -77,7 +77,8 @@ henge_file_store_open(const char *path, struct henge_topology_store *store_out, 
                       size_t reason_bytes);
 
 /* The rest is in libhenge-stores (pkg-config henge-stores), which loads libcurl when a network
- * store is opened. */
+ * store is opened. An application that has used OpenSSL before then must close the store before it
+ * exits, because OpenSSL's cleanup at exit can crash the store's thread. */
 
 /* Paths of files, each of which may be NULL or empty. They are read again for each operation or
  * login, so credentials can be rotated. */

@@ -13,6 +13,7 @@ if(HENGE_HAS_NETWORK_STORES)
     foreach(store credentials endpoints etcd etcd_faults kubernetes)
         henge_integration_test(store_${store} SCRIPT test_${store}.py ARGUMENTS $<TARGET_FILE:store_driver>)
     endforeach()
+    henge_integration_test(store_exit SOURCES store_exit.c LINK henge_stores_static ${CMAKE_DL_LIBS})
     henge_waits(20 store_endpoints store_etcd store_etcd_faults)
 endif()
 henge_integration_test(store_local SCRIPT test_local.py

@@ -2,6 +2,7 @@
 
 #include <dlfcn.h>
 #include <pthread.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -21,6 +22,16 @@ static void require(const char *name, void *pointer_out) {
     }
 }
 
+/* By default OpenSSL frees its locks at exit, which crashes a store thread that is still in a TLS
+ * call. This has no effect if the application has already initialized OpenSSL. */
+static void keep_openssl_at_exit(void) {
+    enum { OPENSSL_INIT_NO_ATEXIT = 0x80000 };
+    int (*init_crypto)(uint64_t options, const void *settings);
+    if (libcurl_find("OPENSSL_init_crypto", &init_crypto)) {
+        (void)init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+    }
+}
+
 static void load(void) {
     library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
     if (library == NULL) {
@@ -29,6 +40,7 @@ static void load(void) {
     }
 #define FIND(name) require("curl_" #name, &functions.name);
     LIBCURL_FUNCTIONS(FIND)
+    keep_openssl_at_exit();
     if (problem[0] == '\0' && functions.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) {
         (void)snprintf(problem, sizeof(problem), "curl_global_init failed");
     }
