@@ -28,8 +28,8 @@
  *   and pass it back as options.disk_id. As long as it has saved none, it sets options.is_empty.
  * - When a poll yields a new status.refill_epoch, treat all records stored so far as old. Answer no
  *   request from them, and set them aside, or stop, before merging a FETCH. They may be the last
- *   copy: if refill_epoch returns to 0 without a FETCH, all other owners were declared lost. The
- *   node admits no request, and yields no FETCH or DELETE, until the next poll or, with
+ *   copy: if refill_epoch returns to 0 without a FETCH, every other member with data was declared
+ *   lost. The node admits no request, and yields no FETCH or DELETE, until the next poll or, with
  *   options.confirms_refill, until henge_topology_confirm_refill.
  *
  * A node has at most one struct henge_topology, which one application thread at a time may use. */
