@@ -86,6 +86,7 @@ class OkToStopTest(ClusterTest):
 
         # The next command starts before any member can have suspected n6.
         self.daemons["n6"].send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.daemons["n6"].pid, os.WSTOPPED)  # its threads answer until then
         done = self.check("--zone", "b")
         self.assertEqual(done.returncode, 3, done.stdout + done.stderr)
         self.assertRegex(done.stdout, r"(?s)^NOT SAFE .* n6: .*OWNERS")

@@ -271,6 +271,7 @@ static int code_after_two_signals(const struct daemon *seed) {
     }
     expect_log(&b, "joined the cluster");
     kill(seed->pid, SIGSTOP); /* nobody acknowledges the leave, so it takes 5 s */
+    cr_assert_eq(waitpid(seed->pid, NULL, WUNTRACED), seed->pid);
     /* The shell's child is unshare, and its child is henged. */
     snprintf(command, sizeof(command), "kill -TERM $(pgrep -P $(pgrep -P %d))", (int)shell);
     cr_assert_eq(daemon_run(command, NULL, 0), 0);

@@ -47,8 +47,7 @@ def expect(done, complaint=None):
 
 def snapshot(member, target):
     """Like a snapshot of the volume, a copy of a paused process is of a single moment."""
-    member.process.send_signal(signal.SIGSTOP)
-    os.waitid(os.P_PID, member.process.pid, os.WSTOPPED)
+    member.pause()
     shutil.copytree(member.directory, f"{target}/{member.name}")
     member.process.send_signal(signal.SIGCONT)
 

@@ -114,6 +114,11 @@ class Member:
         shutil.rmtree(self.directory)
         shutil.copytree(path, self.directory)
 
+    def pause(self):
+        """Waits for the signal to take effect. Until it does, the member's threads keep running."""
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED)
+
     def stop(self, number=signal.SIGKILL):
         assert self.process.poll() is None, f"{self.name} exited with {self.process.returncode}"
         self.process.send_signal(number)
