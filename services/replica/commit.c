@@ -35,7 +35,7 @@ static void batch_free(struct henge_shard *shard, struct batch *batch) {
     blocks_release(&shard->blocks, batch, sizeof(*batch));
 }
 
-static struct batch *batch_create(struct henge_shard *shard) {
+static struct batch *batch_create(struct henge_shard *shard, struct list_link *list) {
     struct commit *commit = &shard->commit;
     struct batch *batch;
     if (commit->spare_count > 0) {
@@ -51,22 +51,25 @@ static struct batch *batch_create(struct henge_shard *shard) {
     batch->kind = BATCH_WAIT;
     batch->status = HENGE_OK;
     batch->has_tombstones = batch->has_background = false;
-    list_insert_last(&commit->queued, &batch->link);
+    list_insert_last(list, &batch->link);
     return batch;
+}
+
+static struct batch *last_of(const struct list_link *list) {
+    ASSERT(list->previous != NULL);
+    return list_is_empty(list) ? NULL : LIST_ITEM(list->previous, struct batch, link);
 }
 
 /* --- Adding --- */
 
 struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint64_t epoch) {
     struct list_link *queued = &shard->commit.queued;
-    ASSERT(queued->previous != NULL);
-    struct batch *batch =
-        list_is_empty(queued) ? NULL : LIST_ITEM(queued->previous, struct batch, link);
+    struct batch *batch = last_of(queued);
     const bool fits =
         batch != NULL &&
         (kind == BATCH_WAIT || batch->kind == BATCH_WAIT ||
          (batch->kind == kind && kind != BATCH_SAVE && batch->bytes.size < BATCH_BYTES));
-    if (!fits && (batch = batch_create(shard)) == NULL) {
+    if (!fits && (batch = batch_create(shard, queued)) == NULL) {
         return NULL;
     }
     batch->kind = kind == BATCH_WAIT ? batch->kind : kind;
@@ -104,6 +107,21 @@ bool commit_add_state(struct henge_shard *shard, struct batch *batch,
 bool commit_wait(struct henge_shard *shard, struct batch *batch, struct respondent respondent) {
     return batch != NULL &&
            byte_buffer_append(&shard->blocks, &batch->respondents, &respondent, sizeof(respondent));
+}
+
+/* A queued batch would survive a failure that rolls back what the caller has read, so this joins a
+ * batch that fails with it. */
+bool commit_confirm(struct henge_shard *shard, struct respondent respondent) {
+    struct commit *commit = &shard->commit;
+    if (MUTANT(CONFIRMS_ROLLED_BACK)) {
+        return commit_wait(shard, commit_open(shard, BATCH_WAIT, 0), respondent);
+    }
+    if (commit->applying != NULL) {
+        return commit_wait(shard, commit->applying, respondent);
+    }
+    struct batch *batch = last_of(&commit->applied);
+    return commit_wait(shard, batch != NULL ? batch : batch_create(shard, &commit->applied),
+                       respondent);
 }
 
 struct call *commit_call(struct henge_shard *shard, struct batch *batch,

@@ -1,6 +1,7 @@
 /* services/replica/member.c - drives the topology on shard 0, and turns its events into orders. */
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/background.h"
+#include "services/topology/extensions.h"
 #include <stdio.h>
 
 /* A busy shard does not know whether the topology's descriptor is readable, so it polls at this
@@ -8,11 +9,16 @@
 #define BUSY_POLL_NS NS_PER_MS
 enum { DRAINED_STOP_MS = 5000 };
 
-/* Returns false if there is no memory for the event's order. */
+/* Returns false if the event must wait, for memory or for the disk's identity. */
 static bool take_event(struct henge_shard *shard, const struct henge_topology_event *event) {
     struct henge_replica *replica = shard->replica;
     switch (event->type) {
     case HENGE_TOPOLOGY_FETCH:
+        /* After a crash, records in a storage without an identity would count as old records. */
+        if (replica->member.saved.disk_id != topology_disk_of(replica->member.topology).disk_id &&
+            !MUTANT(FETCHES_WITHOUT_IDENTITY)) {
+            return false;
+        }
         if (!identity_allows_fetch(replica)) {
             break;
         }

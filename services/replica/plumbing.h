@@ -226,6 +226,9 @@ bool commit_add_state(struct henge_shard *shard, struct batch *batch,
 /* Answers the respondent once the batch and all earlier ones are durable, or when this batch fails.
  * Returns false, and does not answer, if `batch` is NULL or out of memory. */
 bool commit_wait(struct henge_shard *shard, struct batch *batch, struct respondent respondent);
+/* Answers the respondent once everything that a read could have seen so far is durable, or when the
+ * storage fails before that. Returns false, and does not answer, if out of memory. */
+bool commit_confirm(struct henge_shard *shard, struct respondent respondent);
 /* Like commit_wait, but answers a new call. Returns NULL if out of memory. */
 struct call *commit_call(struct henge_shard *shard, struct batch *batch,
                          void (*ended)(struct henge_shard *, void *, const struct answer *),

@@ -20,8 +20,7 @@ static void answer_read(struct henge_shard *shard, const struct read *read,
     /* If a quorum has the primary's version, the primary returns it without a rewrite, so it must
      * be durable here. */
     if (answer.next == 0 && version_epoch(own) >= read->token && !MUTANT(CONFIRMS_UNSYNCED)) {
-        if (read->failures != shard->commit.failures ||
-            !commit_wait(shard, commit_open(shard, BATCH_WAIT, 0), read->respondent)) {
+        if (read->failures != shard->commit.failures || !commit_confirm(shard, read->respondent)) {
             respond_with(shard, read->respondent, ANSWER_REJECTED);
         }
         return;

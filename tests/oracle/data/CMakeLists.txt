@@ -167,6 +167,7 @@ if(TARGET mutant_protocol)
         ANSWERS_UNSYNCED:unsynced_read CONFIRMS_UNSYNCED:unsynced_read
         SYNC_COVERS_LATER_WRITES=hang_syncs FAILURE_SPARES_UNSYNCED=fail_all_disks
         RESTART_TRUSTS_CACHE:cached_write FETCH_IGNORES_ROLLBACK:rolled_back_refill
+        CONFIRMS_ROLLED_BACK:rolled_back_read
         # Versions begin with the epoch, and each key has one round at a time.
         VERSION_OF_CLOCK:fast_clock ROUNDS_OVERLAP=repair
         # An old, absent or doubtful copy is recovered first, under one token.
@@ -182,6 +183,7 @@ if(TARGET mutant_protocol)
         # The storage belongs with the data_dir, and a refill begins without old records.
         DISK_ID_IGNORED:mismatched_storage EMPTY_STORAGE_TRUSTED:cached_refill
         OLD_RECORDS_MERGED:restored_backup REFILL_UNCONFIRMED:restored_backup
+        FETCHES_WITHOUT_IDENTITY:unsaved_identity
         # Leftovers are invisible and get dropped, which spares later writes and fetches.
         LEFTOVERS_ARE_READ:leftovers LEFTOVERS_KEPT:leftovers DROP_IGNORES_BOUND:write_before_drop
         FETCH_OVERTAKES_DELETE:late_drop REPAIRS_LOST_RANGE:late_repair

@@ -1,6 +1,7 @@
 /* tests/oracle/data/replica/directed.c - see directed.h. CMakeLists.txt names the mutants that each
  * scenario catches. */
 #include "tests/oracle/data/replica/directed.h"
+#include "tests/oracle/data/faults.h"
 #include "tests/oracle/data/managed/disks.h"
 #include "tests/oracle/data/managed/gray.h"
 #include "tests/oracle/data/managed/operator.h"
@@ -197,6 +198,28 @@ static void cached_write(void) {
     stage_resume(stage.second);
     world_run(2500); /* until it votes without an epoch */
     stage_execute(stage.first, ACTION_GET, 1000);
+    world_run(AUDIT_MS);
+}
+
+/* A read finds a failed write in the primary's cache, and waits for a sync behind a slow merge.
+ * The storage then rolls both back. */
+static void rolled_back_read(void) {
+    stage_pause_effects(stage.first, CALL_SYNC);
+    stage_hold_streams(stage.first, stage.third);
+    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
+    storage_faults[stage.first->index].paused_effects |= set_of(CALL_MERGE);
+    stage_hold_streams(stage.first, stage.second);
+    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
+    network_reset_streams(stage.first);
+    stage_release_streams();
+    stage_hold_streams(stage.first, stage.third);
+    stage_begin(stage.first, ACTION_GET, 0);
+    world_run(400);
+    stage_pause_completions(stage.first, CALL_MERGE);
+    storage_fail_syncs(stage.first);
+    world_run_ticks(3);
+    storage_discard(stage.first);
+    stage_resume(stage.first);
     world_run(AUDIT_MS);
 }
 
@@ -457,6 +480,19 @@ static void cached_refill(void) {
     world_run(4000 + AUDIT_MS);
 }
 
+/* A new member is told to fetch while only one of its shards has saved the disk's identity. */
+static void unsaved_identity(void) {
+    faults_join(NULL);
+    struct member *joiner = &world.members[world.stores_used - 1];
+    stage_pause_effects(joiner, CALL_SYNC);
+    storage_faults[joiner->index].unpaused_shards = set_of(1);
+    STAGE_AWAIT(model_status(stage.first).change_epoch != 0);
+    world_run(1000);
+    stage_reboot(joiner);
+    stage_resume(joiner);
+    world_run(4000 + AUDIT_MS);
+}
+
 /* A fetch finds a newer version that is not synced, and which the storage then rolls back. */
 static void rolled_back_refill(void) {
     stage_pause_effects(stage.third, CALL_MERGE);
@@ -557,6 +593,7 @@ const struct directed directed_scenarios[] = {
     SCENARIO(away_and_back_in_recovery, 3, 1),
     SCENARIO(unsynced_read, 3, 1),
     SCENARIO(cached_write, 3, 1),
+    SCENARIO(rolled_back_read, 3, 1),
     SCENARIO(slow_primary, 3, 1),
     SCENARIO(forked_writes, 3, 1),
     SCENARIO(lone_write, 3, 1),
@@ -574,6 +611,7 @@ const struct directed directed_scenarios[] = {
     SCENARIO(incomplete_source, 4, 1),
     SCENARIO(repeated_drain, 4, 1),
     SCENARIO(cached_refill, 3, 1),
+    SCENARIO(unsaved_identity, 3, 1),
     SCENARIO(rolled_back_refill, 3, 1),
     SCENARIO(empty_majority, 3, 1),
     SCENARIO(rolled_back_voter, 3, 1),

@@ -183,6 +183,11 @@ static void write_record(struct engine *engine, const struct henge_record *recor
     const uint32_t key = key_of(engine, record);
     const struct copy stored = look_up(engine, key);
     struct copy copy = {record->version.high, record->version.low, 0};
+    for (uint32_t i = 0; is_merge && i < engine->shards; i++) {
+        if (model.hosts[engine->member].states[i].disk_id == 0) {
+            fail(FAILURE_API, "m%u stores a record before its disk's identity", engine->member);
+        }
+    }
     if (is_merge && !record->is_deleted) {
         copy.value = value_decode(key, record->value, record->value_bytes);
         struct copy *first = &first_copies[copy.value];
@@ -248,7 +253,8 @@ static void complete(const struct pending *pending) {
 static uint64_t hung_until_ms(const struct pending *pending) {
     const struct storage_faults *faults = &storage_faults[pending->engine->member];
     if (set_has(pending->has_effect ? faults->paused_effects : faults->paused_completions,
-                pending->kind)) {
+                pending->kind) &&
+        !set_has(faults->unpaused_shards, pending->engine->shard)) {
         return world.now_ms + 1;
     }
     return pending->kind == CALL_SYNC && faults->syncs_hung_until_ms > faults->hung_until_ms

@@ -19,6 +19,7 @@ struct storage_faults {
     uint32_t failing_percent;
     uint64_t full_until_ms;                      /* merges fail */
     uint32_t paused_effects, paused_completions; /* a bit for each enum call_kind */
+    uint32_t unpaused_shards;                    /* a bit for each shard that is exempt */
 };
 
 extern struct storage_faults storage_faults[STORES_MAX];
