@@ -62,6 +62,22 @@ uint32_t topology_record_primary_among(const struct topology_record *record, con
     return primary;
 }
 
+bool topology_record_accepts_loss(const struct topology_record *record, const uint16_t *owners,
+                                  size_t count) {
+    uint64_t declared_epoch = 0, missing_epoch = 0;
+    bool has_lost = false;
+    for (size_t i = 0; i < count; i++) {
+        const struct topology_member *member = &record->members[owners[i]];
+        if (member->is_lost) {
+            has_lost = true;
+            declared_epoch = later_of(declared_epoch, member->up_epoch);
+        } else if (member->is_empty && member->former_disk_id != 0) {
+            missing_epoch = later_of(missing_epoch, member->disk_epoch);
+        }
+    }
+    return has_lost && (missing_epoch == 0 || missing_epoch < declared_epoch);
+}
+
 uint32_t topology_record_primary(const struct topology_record *record,
                                  const struct henge_ring *ring, uint64_t hash,
                                  uint64_t *since_epoch_out) {

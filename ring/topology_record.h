@@ -33,7 +33,7 @@ struct topology_member {
     /* While it is_empty: the disk that had its data, which may yet return, and that disk's last
      * run. Both are 0 if there is no such disk. */
     uint64_t former_disk_id, former_run;
-    uint64_t up_epoch;     /* when its status last changed to or from UP */
+    uint64_t up_epoch;     /* when its status last changed to or from UP, or it was declared lost */
     uint64_t status_epoch; /* when its status, is_empty or run last changed */
     uint64_t disk_epoch;   /* when disk_id was recorded */
     uint64_t missed_since; /* unless it is UP: the first epoch whose writes it may lack */
@@ -183,6 +183,11 @@ uint32_t topology_record_primary(const struct topology_record *record,
  * the fence. */
 uint32_t topology_record_primary_among(const struct topology_record *record, const uint16_t *owners,
                                        size_t count, uint64_t *since_epoch_out);
+/* Returns whether a range with these owners may be copied from fewer sources than overlap every
+ * quorum. That requires an owner that was declared lost. The operator could not have considered a
+ * disk that went missing afterwards, so such an owner must return or be declared lost too. */
+bool topology_record_accepts_loss(const struct topology_record *record, const uint16_t *owners,
+                                  size_t count);
 
 /* --- topology_tables.c: the partitions section of the encoding --- */
 

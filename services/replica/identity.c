@@ -128,17 +128,15 @@ enum copies { COPIES_REACHABLE, COPIES_UNKNOWN, COPIES_LOST };
 
 static enum copies other_copies(struct henge_topology *topology) {
     struct henge_roster_member member = {.size_bytes = sizeof(member)};
-    bool has_source = false;
-    bool has_lost = false;
+    bool are_all_lost = true;
     for (size_t i = 0; henge_topology_member_at(topology, i, &member) == HENGE_OK; i++) {
         const bool is_source = member.weight > 0 && !member.is_empty && !member.is_lost;
         if (is_source && member.presence == HENGE_PRESENCE_RECORDED) {
             return COPIES_REACHABLE;
         }
-        has_source |= is_source;
-        has_lost |= member.is_lost;
+        are_all_lost &= member.weight == 0 || member.is_lost;
     }
-    return has_lost && !has_source ? COPIES_LOST : COPIES_UNKNOWN;
+    return are_all_lost ? COPIES_LOST : COPIES_UNKNOWN;
 }
 
 static void reject_old_records(struct henge_replica *replica) {

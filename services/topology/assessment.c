@@ -131,23 +131,24 @@ static bool is_missing(const void *context, uint32_t index) {
 }
 
 /* Mirrors sources_of in fetches.c: a copy needs enough sources to overlap every write quorum, or,
- * once an owner has been declared lost, all that are left. */
+ * once the loss has been accepted, all that are left. */
 static void tally_range(void *context, const struct affected_range *range) {
     struct tally *tally = context;
     uint32_t present = 0, sources = 0, all_marks = 0;
-    bool has_lost = false;
     for (uint32_t i = 0; i < range->owners_count; i++) {
         const uint32_t marks = tally->marks[range->owners[i]];
         const bool is_lost = tally->record->members[range->owners[i]].is_lost;
         present += (marks & MISSING) == 0;
         sources += (marks & MEMBER_EMPTY) == 0 && !is_lost;
         all_marks |= marks;
-        has_lost |= is_lost;
     }
     const uint32_t quorum = range->owners_count / 2 + 1;
     const uint32_t overlap = range->owners_count - quorum + 1;
+    const bool needs_fewer =
+        sources < overlap &&
+        topology_record_accepts_loss(tally->record, range->owners, range->owners_count);
     tally->lacks_quorum |= present < quorum;
-    if (tally->is_next_ring || present >= (has_lost && sources < overlap ? sources : overlap) ||
+    if (tally->is_next_ring || present >= (needs_fewer ? sources : overlap) ||
         (tally->only_with_gone && (all_marks & MEMBER_GONE) == 0)) {
         return;
     }

@@ -58,17 +58,16 @@ static uint32_t outage_ignoring(uint32_t ignored, const struct topology_record *
                                 const uint8_t *impairments, const uint16_t *owners, uint32_t count,
                                 bool needs_primary) {
     uint32_t causes = 0, voters = 0, sources = 0;
-    bool has_lost = false;
     for (uint32_t i = 0; i < count; i++) {
         const uint32_t impairment = impairments[owners[i]] & ~ignored;
         causes |= impairment;
         voters += can_vote(impairment);
         sources += (impairment & OUTAGE_EMPTY) == 0;
-        has_lost |= record->members[owners[i]].is_lost;
     }
     const uint32_t quorum = count / 2 + 1;
     if (voters < quorum) {
-        const bool needs_lost = needs_primary && !has_lost && sources < count - quorum + 1;
+        const bool needs_lost = needs_primary && sources < count - quorum + 1 &&
+                                !topology_record_accepts_loss(record, owners, count);
         return causes | (needs_lost ? OUTAGE_NO_SOURCES : 0);
     }
     if (!needs_primary) {

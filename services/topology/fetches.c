@@ -35,13 +35,13 @@ static struct sources sources_of(const struct henge_topology *topology, enum job
     const struct henge_ring *ring = henge_view_ring(topology->view, HENGE_RING_CURRENT);
     struct sources sources = {.count = 0};
     struct henge_route route;
-    bool has_lost = false;
+    uint16_t owners[HENGE_ROUTE_OWNERS_MAX];
     if (henge_ring_owners(ring, hash, topology->record->replicas, &route) != HENGE_OK) {
         return sources;
     }
     for (uint32_t i = 0; i < route.owners_count; i++) {
         const struct topology_member *owner = roster_member(topology, route.owners[i].slot);
-        has_lost |= owner->is_lost;
+        owners[i] = (uint16_t)(owner - topology->record->members);
         if (owner != topology->self && !owner->is_empty && !owner->is_lost) {
             sources.slots[sources.count++] = route.owners[i].slot;
             sources.digest += hash64_pair(hash64_text(owner->name), owner->disk_epoch);
@@ -53,7 +53,8 @@ static struct sources sources_of(const struct henge_topology *topology, enum job
         sources.needed--;
     }
     /* An operator has accepted the loss of the writes that the remaining sources lack. */
-    if (has_lost && sources.needed > sources.count) {
+    if (sources.needed > sources.count &&
+        topology_record_accepts_loss(topology->record, owners, route.owners_count)) {
         sources.needed = sources.count;
     }
     sources.digest += sources.needed;

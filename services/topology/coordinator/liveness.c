@@ -199,6 +199,9 @@ static void declare_lost(struct draft *draft, struct topology_member *member) {
     if (member->status != TOPOLOGY_DOWN && !(is_running(draft, peer) && member->is_empty)) {
         set_status(draft, member, TOPOLOGY_DOWN);
     }
+    if (!member->is_lost) {
+        member->up_epoch = draft->record.epoch; /* see topology_record_accepts_loss */
+    }
     member->is_lost = true;
     member->is_excluded |= member->status == TOPOLOGY_DOWN; /* the policy will remove it */
     forget_former_disk(member);

@@ -29,7 +29,7 @@ function(henge_kv_test scenario program)
 endfunction()
 
 foreach(scenario commands full failover reboot in_memory replacement outage conversion
-        damage foreign old_disk stop administration backpressure)
+        damage foreign old_disk late_loss stop administration backpressure)
     henge_kv_test(${scenario} example_kv)
 endforeach()
 henge_kv_test(durability kv_adverse)

@@ -206,6 +206,11 @@ def leftovers(program, directory):
         joiner.ask.check(absent)
 
 
+def empty_count(cluster):
+    roster = json.loads(cluster.henge("topology", "show", "--json").stdout)
+    return sum(member["is_empty"] for member in roster["members"])
+
+
 def old_disk(program, directory):
     """A backup, or a disk that was replaced, is neither merged into a refill nor deleted. It is
     used once all other copies are lost."""
@@ -235,14 +240,10 @@ def old_disk(program, directory):
         third.restore(kept)
         for member in cluster.members:
             member.start()
-
-        def empty_count():
-            roster = json.loads(cluster.henge("topology", "show", "--json").stdout)
-            return sum(member["is_empty"] for member in roster["members"])
-        until(lambda: empty_count() != 3 and "the topology has not recorded the three disks")
+        until(lambda: empty_count(cluster) != 3 and "the topology has not recorded the three disks")
         until(lambda: "Keep kv-2 running" not in " ".join(cluster.henge("status").stdout.split())
               and "the advice does not mention the last copy")
-        third.process.send_signal(signal.SIGSTOP)
+        third.pause()
         cluster.change("lost", "kv-0", "kv-1")
         third.process.send_signal(signal.SIGCONT)
         cluster.await_down(0)
@@ -250,6 +251,35 @@ def old_disk(program, directory):
         for member in cluster.members:
             member.ask.check(values)
             assert member.ask("dbsize") == len(values)
+
+
+def late_loss(program, directory):
+    """Declaring one member lost does not give up a volume that goes missing afterwards."""
+    with Cluster(program, directory) as cluster:
+        first, second, third = cluster.members
+        values = values_of("key", 100)
+        first.ask.write(values)
+        until(lambda: third.ask("dbsize") != len(values) and "no copies")
+        cluster.start_daemon()
+        for member in cluster.members:
+            member.stop()
+        volumes = [member.move_aside("unmounted") for member in cluster.members]
+        first.start()
+        second.start()
+        until(lambda: empty_count(cluster) != 2 and "the topology has not recorded the two disks")
+        cluster.change("lost", "kv-0")
+        third.start()
+        until(lambda: empty_count(cluster) != 3 and "the topology has not recorded the third disk")
+        until(lambda: "lost kv-1 kv-2" not in " ".join(cluster.henge("status").stdout.split())
+              and "the advice does not name the missing volumes")
+        for member, volume in zip((third, second), (volumes[2], volumes[1])):
+            member.stop()
+            member.restore(volume)
+        third.start()
+        second.start()
+        cluster.await_down(0)
+        cluster.settle()
+        first.ask.check(values)
 
 
 def full(program, directory):
@@ -514,7 +544,7 @@ def backpressure(program, directory):
         assert first.ask("set", "k", "v") == "OK"
         clients = [Client(first.port) for _ in range(70)]
         for member in others:
-            member.process.send_signal(signal.SIGSTOP)
+            member.pause()
         for client in clients:
             client.socket.sendall(b"exists" + b" k" * 1000 + b"\r\nexists k\r\n")
         until(lambda: first.info()["operations_rejected"] == 0 and "the shard is not full")
@@ -552,7 +582,7 @@ def full_log(program, directory):
 
 SCENARIOS = [commands, durability, gossip_durability, full, failover, reboot, in_memory,
              replacement, outage, conversion, tombstones, damage, foreign, leftovers, old_disk,
-             stop, administration, backpressure, full_log]
+             late_loss, stop, administration, backpressure, full_log]
 
 if __name__ == "__main__":
     chosen = [each for each in SCENARIOS if sys.argv[2:] == [each.__name__]]

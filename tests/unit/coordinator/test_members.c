@@ -325,3 +325,31 @@ Test(members, old_records_are_not_used_while_another_owner_has_data) {
     cr_assert(change('a', "lost:b") == HENGE_OK, "%s", world.reason);
     cr_assert(entry('c')->is_empty);
 }
+
+static bool accepts_loss(void) {
+    static const uint16_t owners[] = {0, 1, 2};
+    return topology_record_accepts_loss(latest(), owners, 3);
+}
+
+static void start_empty(char name) {
+    node_of(name)->is_behind = true;
+    node_wipe(name);
+    node_start(name);
+    world_run(5000);
+    cr_assert(entry(name)->is_empty);
+}
+
+Test(members, a_declared_loss_covers_only_the_disks_that_were_missing_before) {
+    world_begin_managed(3, 1);
+    start_empty('a');
+    start_empty('b');
+    cr_assert(!accepts_loss());
+    cr_assert(change('c', "lost:a") == HENGE_OK, "%s", world.reason);
+    cr_assert(accepts_loss());
+    start_empty('c');
+    cr_assert(!accepts_loss());
+    (void)change('c', "lost:a"); /* its dry run reports no further loss */
+    cr_assert(!accepts_loss());
+    cr_assert(change('c', "lost:c") == HENGE_OK, "%s", world.reason);
+    cr_assert(accepts_loss());
+}
