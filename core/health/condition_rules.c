@@ -428,13 +428,16 @@ static void describe_slow_members(const struct henge_node *node,
 /* The score only recovers through successful probes, so it is stale on a node without peers. */
 static bool is_node_slow(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
+    const struct detector_counters counters = detector_node_counters(node->detector);
     return live_count(node) > 1 &&
-           detector_node_counters(node->detector).health >= HEALTH_SCORE_SLOW;
+           (counters.health >= HEALTH_SCORE_SLOW || counters.keeps_pausing != 0);
 }
 
 static void describe_node_slow(const struct henge_node *node, struct henge_condition_state *out) {
-    CONDITION_CAUSE(out, "%s is slow: many of its probes are answered late or not at all",
-                    node->config.name);
+    CONDITION_CAUSE(out, "%s is slow: %s", node->config.name,
+                    detector_node_counters(node->detector).keeps_pausing != 0
+                        ? "its process keeps pausing, so it may not notice that a member has failed"
+                        : "many of its probes are answered late or not at all");
     CONDITION_REMEDY(out, "check this host's CPU and network");
 }
 

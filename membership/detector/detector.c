@@ -309,4 +309,5 @@ uint32_t detector_health(const struct detector *detector) {
 void detector_counters_get(const struct detector *detector, struct detector_counters *out) {
     *out = detector->counters;
     out->health = detector->health.score;
+    out->keeps_pausing = detector->now_ns < detector->pausing_until_ns;
 }

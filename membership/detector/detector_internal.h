@@ -207,7 +207,9 @@ struct detector {
     /* The length of a detected pause, which the next step handles. */
     uint64_t pause_ns;
     struct pause_recovery recovery;
-    bool is_silent; /* set by detector_silence */
+    uint64_t recent_pause_until_ns; /* a pause that begins before this time is a repeated one */
+    uint64_t pausing_until_ns;      /* the same time, once there has been a repeated one */
+    bool is_silent;                 /* set by detector_silence */
 
     /* Reports that the observer has not yet accepted. */
     struct pending_reports pending_reports;

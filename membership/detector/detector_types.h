@@ -107,6 +107,7 @@ struct detector_counters {
     uint64_t relays_unknown;   /* requests to probe a peer that this node does not know */
     uint64_t peers_refused;    /* out of memory, or slot > peers_max */
     uint64_t health;           /* 0 (healthy) to 8 */
+    uint64_t keeps_pausing;    /* 1: pauses often abandon its probes, so it may miss a failure */
 };
 
 #endif

@@ -21,6 +21,9 @@ enum { STRAIN_INBOX_PERMILLE = 500 };
 
 enum { BACKLOG_PERIODS_MAX = 8 };
 
+/* Local health forgives pauses, so two of them within this time are reported separately. */
+enum { REPEATED_PAUSE_PERIODS = 10 };
+
 /* Raises the version, up to VERSION_MAX, at which point gossip starts a new generation. */
 static void raise_version(struct detector *detector, uint32_t received) {
     uint32_t highest = received > detector->version ? received : detector->version;
@@ -73,13 +76,23 @@ void own_step_late(struct detector *detector, uint64_t gap_ns) {
     }
 }
 
+static void count_pause(struct detector *detector, uint64_t pause_ns) {
+    const uint64_t until_ns =
+        detector->now_ns + REPEATED_PAUSE_PERIODS * detector->settings.period_ns;
+    if (detector->now_ns < detector->recent_pause_until_ns + pause_ns) {
+        detector->pausing_until_ns = until_ns;
+    }
+    detector->recent_pause_until_ns = until_ns;
+    detector->counters.pauses++;
+}
+
 /* Handles a pause. Active probes and pending failures no longer say anything about other members,
  * and after a long pause those members suspect this node. */
 void own_resume(struct detector *detector) {
     const uint64_t pause_ns = detector->pause_ns;
     detector->pause_ns = 0;
     detector->is_unscheduled = true;
-    detector->counters.pauses++;
+    count_pause(detector, pause_ns);
     notify_paused(detector, pause_ns);
     probing_end_all(detector);
     pending_drop_all(&detector->pending_reports, PENDING_FAILED);

@@ -118,10 +118,12 @@ groups:
           summary: "Membership changes take a median of {{ $value | humanizeDuration }} to propagate"
 
       - alert: HengeNodeSlow
-        expr: henge_health >= 4 unless ignoring (name, severity) henge_condition{name="node_slow"} == 0
+        expr: >-
+          (henge_health and ignoring (name, severity) henge_condition{name="node_slow"} == 1)
+          or (henge_health >= 4 unless ignoring (name, severity) henge_condition{name="node_slow"} == 0)
         for: 2m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.node }} is overloaded or is losing packets"}
+        annotations: {summary: "{{ $labels.node }} is overloaded, keeps pausing or is losing packets"}
 
       - alert: HengeTableFull
         expr: >-

@@ -530,3 +530,17 @@ Test(detector, messages_for_another_incarnation_are_dropped) {
     cr_assert_eq(world.nodes[0].contacts[2], 0);
     world_destroy();
 }
+
+Test(detector, repeated_pauses_are_reported_for_ten_periods, .fini = world_destroy) {
+    world_create(3, 3);
+    world_run(3 * PERIOD);
+    pause_and_refute();
+    cr_expect_eq(world_counters(0).keeps_pausing, 0);
+    world_run(2 * PERIOD);
+    pause_and_refute();
+    world_run(8 * PERIOD);
+    cr_expect_eq(detector_health(world.nodes[0].detector), 0);
+    cr_expect_eq(world_counters(0).keeps_pausing, 1);
+    world_run(4 * PERIOD);
+    cr_expect_eq(world_counters(0).keeps_pausing, 0);
+}
