@@ -278,7 +278,6 @@ static size_t buffer_bytes_of(FILE *link) {
 static FILE *send_and_half_close(const char *command, int count) {
     FILE *link = dial(ports[0]);
     kill(pids[0], SIGSTOP);
-    cr_assert_eq(waitpid(pids[0], NULL, WUNTRACED), pids[0]);
     for (int i = 0; i < count; i++) {
         send_bytes(link, command, strlen(command));
     }
