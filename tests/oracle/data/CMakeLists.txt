@@ -6,7 +6,8 @@ foreach(name application disks epochs faults fetches gray gray_check history joi
         messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
-foreach(name application clients directed faults history leases scenario silence stage storage)
+foreach(name application clients directed faults history leases refills scenario silence stage
+        storage)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 

@@ -1,7 +1,6 @@
 /* tests/oracle/data/replica/directed.c - see directed.h. CMakeLists.txt names the mutants that each
  * scenario catches. */
 #include "tests/oracle/data/replica/directed.h"
-#include "tests/oracle/data/faults.h"
 #include "tests/oracle/data/managed/disks.h"
 #include "tests/oracle/data/managed/gray.h"
 #include "tests/oracle/data/managed/operator.h"
@@ -10,11 +9,10 @@
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/refills.h"
 #include "tests/oracle/data/replica/silence.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/view.h"
-
-enum { AUDIT_MS = MANAGED_KEYS * TICK_MS }; /* in which every key's durability is checked */
 
 static const struct copy nothing;
 
@@ -29,10 +27,6 @@ static void resume_owners(void) {
     stage_resume(stage.first);
     stage_resume(stage.second);
     stage_resume(stage.third);
-}
-
-static bool is_fetching(const struct member *member) {
-    return member->is_open && process_stats(member).fetches_running > 0;
 }
 
 static void expect_dropped(const struct member *member) {
@@ -66,8 +60,8 @@ static void graceful_restart(void) {
 /* A write is on its way to the other owners when its primary is drained. */
 static void slow_handover(void) {
     stage_drain(stage.first);
-    STAGE_AWAIT(stage_is_stored(stage.outsider) && !is_fetching(stage.second) &&
-                !is_fetching(stage.third) && !is_fetching(stage.outsider));
+    STAGE_AWAIT(stage_is_stored(stage.outsider) && !stage_is_fetching(stage.second) &&
+                !stage_is_fetching(stage.third) && !stage_is_fetching(stage.outsider));
     stage_hold_streams(stage.first, stage.second);
     stage_hold_streams(stage.first, stage.third);
     clients_expect_success = true;
@@ -81,15 +75,9 @@ static void slow_handover(void) {
 
 /* --- A deposed primary --- */
 
-static void await_successor(void) {
-    STAGE_AWAIT(stage_primary(stage.second) == stage.second &&
-                stage_primary(stage.third) == stage.second);
-    world_run_ticks(2); /* until both are ready in that epoch */
-}
-
 static void deposed_primary(void) {
     stage_deafen();
-    await_successor();
+    stage_await_successor();
     stage_hold_streams(stage.second, stage.first);
     stage_execute(stage.second, ACTION_APPEND, 0);
     stage_execute(stage.first, ACTION_GET, SHORT_TIMEOUT_MS);
@@ -114,7 +102,7 @@ static void fast_clock(void) {
     stage.first->clock_ahead_ms = 60000;
     stage_execute(stage.first, ACTION_PUT, 0);
     stage_deafen();
-    await_successor();
+    stage_await_successor();
     stage_execute(stage.second, ACTION_PUT, 0);
     stage_execute(stage.second, ACTION_GET, 0);
 }
@@ -133,7 +121,7 @@ static void late_barrier(void) {
         }
         world_run(TICK_MS);
     }
-    await_successor();
+    stage_await_successor();
     stage_execute(stage.second, ACTION_PUT, 0);
     stage_begin(stage.first, ACTION_GET, 0);
     stage_release_streams();
@@ -363,7 +351,7 @@ static void write_before_drop(void) {
     network_reset_streams(stage.third);
     stage_release_streams();
     stage_resume(stage.outsider);
-    STAGE_AWAIT(!is_fetching(stage.outsider));
+    STAGE_AWAIT(!stage_is_fetching(stage.outsider));
     resume_owners();
     world_run_ticks(4);
     stage_pause_effects(stage.third, CALL_MERGE);
@@ -456,120 +444,13 @@ static void repeated_drain(void) {
     await_switch();
 }
 
-/* --- Refills --- */
-
-static void wipe_second(void) {
-    stage_plant(stage.third, nothing);
-    member_stop(stage.second, STOP_CRASH, NEVER);
-    disks_wipe(stage.second, true);
-    stage_pause_effects(stage.first, CALL_SCAN);
-    stage_reboot(stage.second);
-    STAGE_AWAIT(is_fetching(stage.second));
-    world_run(300);
-}
-
-/* The process exits with a fetched record in the page cache, where its successor finds it. */
-static void cached_refill(void) {
-    wipe_second();
-    stage_pause_effects(stage.second, CALL_SYNC);
-    stage_resume(stage.first);
-    STAGE_AWAIT(storage_is_dirty(stage.second, STAGE_KEY));
-    process_of(stage.second)->cache_fate = CACHE_KEPT;
-    stage_reboot(stage.second);
-    stage_resume(stage.second);
-    world_run(4000 + AUDIT_MS);
-}
-
-/* A new member is told to fetch while only one of its shards has saved the disk's identity. */
-static void unsaved_identity(void) {
-    faults_join(NULL);
-    struct member *joiner = &world.members[world.stores_used - 1];
-    stage_pause_effects(joiner, CALL_SYNC);
-    storage_faults[joiner->index].unpaused_shards = set_of(1);
-    STAGE_AWAIT(model_status(stage.first).change_epoch != 0);
-    world_run(1000);
-    stage_reboot(joiner);
-    stage_resume(joiner);
-    world_run(4000 + AUDIT_MS);
-}
-
-/* A fetch finds a newer version that is not synced, and which the storage then rolls back. */
-static void rolled_back_refill(void) {
-    stage_pause_effects(stage.third, CALL_MERGE);
-    wipe_second();
-    stage_pause_effects(stage.second, CALL_SYNC);
-    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
-    network_reset_streams(stage.second);
-    world_run(500);
-    storage_discard(stage.second);
-    stage_resume(stage.second);
-    world_run_ticks(2);
-    stage_resume(stage.first);
-    STAGE_AWAIT(!is_fetching(stage.second));
-    stage_pause_effects(stage.second, CALL_MERGE); /* a repair would hide the loss */
-    STAGE_AWAIT(model_status(stage.second).refill_epoch == 0);
-    world_run(AUDIT_MS);
-}
-
-/* The only owner with the key crashes before the refill has read it. */
-static void empty_majority(void) {
-    wipe_second();
-    member_stop(stage.first, STOP_CRASH, world.now_ms + 5000);
-    stage_execute(stage.third, ACTION_GET, 4000);
-}
-
-/* A deposed primary asks an owner whose disk has gone back to its epoch. */
-static void rolled_back_voter(void) {
-    disks_snapshot(stage.third);
-    stage_deafen();
-    await_successor();
-    stage_execute(stage.second, ACTION_PUT, 0);
-    world_run(3000); /* for a checkpoint */
-    member_stop(stage.third, STOP_CRASH, NEVER);
-    disks_roll_back(stage.third);
-    world.blocked[stage.second->index] = ~(member_set)0;
-    world.deaf = 0;
-    store_faults.unreachable |= set_of(stage.third->index);
-    stage_reboot(stage.third);
-    for (int i = 0; i < 5; i++) { /* after 2 s, it would vote */
-        stage_execute(stage.first, ACTION_GET, SHORT_TIMEOUT_MS);
-    }
-    world.blocked[stage.second->index] = 0;
-    network_changed();
-    stage_restore();
-    world_run(3000);
-}
-
-/* The data_dir is intact, but the storage is that of another disk. */
-static void mismatched_storage(void) {
-    struct host *host = host_of(stage.second);
-    stage_plant(stage.third, nothing);
-    stage_plant(stage.second, nothing);
-    process_of(stage.second)->cache_fate = CACHE_LOST;
-    member_stop(stage.second, STOP_CRASH, world.now_ms);
-    for (uint32_t i = 0; i < SHARDS_MAX; i++) {
-        host->states[i].disk_id ^= 2;
-    }
-    host->has_other_storage = true;
-    host->disk_epoch = NEVER;
-    world_run(3000);
-    if (stage.second->is_open) {
-        fail(FAILURE_FENCING, "%s runs on the storage of another disk", stage.second->name);
-    }
-    if (stage.second->state != MEMBER_DOWN) {
-        member_stop(stage.second, STOP_CRASH, world.now_ms);
-    }
-    host->has_other_storage = false;
-    disks_wipe(stage.second, false);
-}
-
 /* --- Absent keys --- */
 
 /* The next primary has missed the write that created the key. */
 static void missed_creation(void) {
     stage_plant(stage.second, nothing);
     member_stop(stage.first, STOP_CRASH, NEVER);
-    await_successor();
+    stage_await_successor();
     stage_execute(stage.second, ACTION_APPEND, 0);
 }
 

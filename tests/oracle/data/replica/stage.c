@@ -80,6 +80,12 @@ void stage_depose_secretly(void) {
     STAGE_AWAIT(stage_primary(stage.second) == stage.second);
 }
 
+void stage_await_successor(void) {
+    STAGE_AWAIT(stage_primary(stage.second) == stage.second &&
+                stage_primary(stage.third) == stage.second);
+    world_run_ticks(2); /* until both are ready in that epoch */
+}
+
 void stage_restore(void) {
     world.deaf = store_faults.unreachable = 0;
     if (stage.first->is_open) {
@@ -95,6 +101,10 @@ void stage_drain(struct member *member) {
 
 bool stage_is_owner(const struct member *member, const struct member *observer) {
     return set_has(view_owners(observer, STAGE_KEY).current, member->index);
+}
+
+bool stage_is_fetching(const struct member *member) {
+    return member->is_open && process_stats(member).fetches_running > 0;
 }
 
 void stage_reboot(struct member *member) {

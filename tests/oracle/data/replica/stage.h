@@ -6,6 +6,8 @@
 
 #include "tests/oracle/data/replica/storage.h"
 
+enum { AUDIT_MS = MANAGED_KEYS * TICK_MS }; /* in which every key's durability is checked */
+
 enum { STAGE_KEY = 4, SHORT_TIMEOUT_MS = 300 };
 
 /* The key's owners at the start, in order, and a member that does not own it, if there is one. */
@@ -44,6 +46,7 @@ void stage_plant(const struct member *member, struct copy copy);
 struct member *stage_primary(const struct member *observer);
 /* Makes the others replace the first owner as the primary, of which it does not learn. */
 void stage_depose_secretly(void);
+void stage_await_successor(void);
 /* The first half of that. */
 void stage_deafen(void);
 /* Undoes it. */
@@ -51,6 +54,7 @@ void stage_restore(void);
 /* Takes an owner out of the ring but leaves it running, so that the outsider gains the key. */
 void stage_drain(struct member *member);
 bool stage_is_owner(const struct member *member, const struct member *observer);
+bool stage_is_fetching(const struct member *member);
 void stage_reboot(struct member *member);
 void stage_repair(struct member *member);
 

@@ -1,0 +1,116 @@
+/* tests/oracle/data/replica/refills.c - see refills.h. */
+#include "tests/oracle/data/replica/refills.h"
+#include "tests/oracle/data/faults.h"
+#include "tests/oracle/data/managed/disks.h"
+#include "tests/oracle/data/managed/store.h"
+#include "tests/oracle/data/member.h"
+#include "tests/oracle/data/network.h"
+#include "tests/oracle/data/replica/application.h"
+#include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/stage.h"
+#include "tests/oracle/data/view.h"
+
+static void wipe_second(void) {
+    stage_plant(stage.third, (struct copy){0});
+    member_stop(stage.second, STOP_CRASH, NEVER);
+    disks_wipe(stage.second, true);
+    stage_pause_effects(stage.first, CALL_SCAN);
+    stage_reboot(stage.second);
+    STAGE_AWAIT(stage_is_fetching(stage.second));
+    world_run(300);
+}
+
+/* The process exits with a fetched record in the page cache, where its successor finds it. */
+void cached_refill(void) {
+    wipe_second();
+    stage_pause_effects(stage.second, CALL_SYNC);
+    stage_resume(stage.first);
+    STAGE_AWAIT(storage_is_dirty(stage.second, STAGE_KEY));
+    process_of(stage.second)->cache_fate = CACHE_KEPT;
+    stage_reboot(stage.second);
+    stage_resume(stage.second);
+    world_run(4000 + AUDIT_MS);
+}
+
+/* A new member is told to fetch while only one of its shards has saved the disk's identity. */
+void unsaved_identity(void) {
+    faults_join(NULL);
+    struct member *joiner = &world.members[world.stores_used - 1];
+    stage_pause_effects(joiner, CALL_SYNC);
+    storage_faults[joiner->index].unpaused_shards = set_of(1);
+    STAGE_AWAIT(model_status(stage.first).change_epoch != 0);
+    world_run(1000);
+    stage_reboot(joiner);
+    stage_resume(joiner);
+    world_run(4000 + AUDIT_MS);
+}
+
+/* A fetch finds a newer version that is not synced, and which the storage then rolls back. */
+void rolled_back_refill(void) {
+    stage_pause_effects(stage.third, CALL_MERGE);
+    wipe_second();
+    stage_pause_effects(stage.second, CALL_SYNC);
+    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
+    network_reset_streams(stage.second);
+    world_run(500);
+    storage_discard(stage.second);
+    stage_resume(stage.second);
+    world_run_ticks(2);
+    stage_resume(stage.first);
+    STAGE_AWAIT(!stage_is_fetching(stage.second));
+    stage_pause_effects(stage.second, CALL_MERGE); /* a repair would hide the loss */
+    STAGE_AWAIT(model_status(stage.second).refill_epoch == 0);
+    world_run(AUDIT_MS);
+}
+
+/* The only owner with the key crashes before the refill has read it. */
+void empty_majority(void) {
+    wipe_second();
+    member_stop(stage.first, STOP_CRASH, world.now_ms + 5000);
+    stage_execute(stage.third, ACTION_GET, 4000);
+}
+
+/* A deposed primary asks an owner whose disk has gone back to its epoch. */
+void rolled_back_voter(void) {
+    disks_snapshot(stage.third);
+    stage_deafen();
+    stage_await_successor();
+    stage_execute(stage.second, ACTION_PUT, 0);
+    world_run(3000); /* for a checkpoint */
+    member_stop(stage.third, STOP_CRASH, NEVER);
+    disks_roll_back(stage.third);
+    world.blocked[stage.second->index] = ~(member_set)0;
+    world.deaf = 0;
+    store_faults.unreachable |= set_of(stage.third->index);
+    stage_reboot(stage.third);
+    for (int i = 0; i < 5; i++) { /* after 2 s, it would vote */
+        stage_execute(stage.first, ACTION_GET, SHORT_TIMEOUT_MS);
+    }
+    world.blocked[stage.second->index] = 0;
+    network_changed();
+    stage_restore();
+    world_run(3000);
+}
+
+/* The data_dir is intact, but the storage is that of another disk. */
+void mismatched_storage(void) {
+    struct host *host = host_of(stage.second);
+    stage_plant(stage.third, (struct copy){0});
+    stage_plant(stage.second, (struct copy){0});
+    process_of(stage.second)->cache_fate = CACHE_LOST;
+    member_stop(stage.second, STOP_CRASH, world.now_ms);
+    for (uint32_t i = 0; i < SHARDS_MAX; i++) {
+        host->states[i].disk_id ^= 2;
+    }
+    host->has_other_storage = true;
+    host->disk_epoch = NEVER;
+    world_run(3000);
+    if (stage.second->is_open) {
+        fail(FAILURE_FENCING, "%s runs on the storage of another disk", stage.second->name);
+    }
+    if (stage.second->state != MEMBER_DOWN) {
+        member_stop(stage.second, STOP_CRASH, world.now_ms);
+    }
+    host->has_other_storage = false;
+    disks_wipe(stage.second, false);
+}

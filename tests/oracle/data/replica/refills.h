@@ -1,0 +1,12 @@
+/* tests/oracle/data/replica/refills.h - directed scenarios with a wiped or rolled-back disk. */
+#ifndef TESTS_ORACLE_DATA_REPLICA_REFILLS_H
+#define TESTS_ORACLE_DATA_REPLICA_REFILLS_H
+
+void cached_refill(void);
+void unsaved_identity(void);
+void rolled_back_refill(void);
+void empty_majority(void);
+void rolled_back_voter(void);
+void mismatched_storage(void);
+
+#endif
