@@ -166,7 +166,8 @@ void links_failing_describe(const struct henge_node *node, struct henge_conditio
                     list.count > 0 ? ": " : "", list.text);
     CONDITION_REMEDY(out,
                      "check the firewalls and routes between those hosts, for TCP as well "
-                     "as UDP; members that are marked down because of it return by themselves");
+                     "as UDP, and whether the processes are pausing; members that are marked "
+                     "down because of it return by themselves");
 }
 
 /* --- Slow disks --- */
