@@ -164,10 +164,9 @@ void links_failing_describe(const struct henge_node *node, struct henge_conditio
     }
     CONDITION_CAUSE(out, "requests between live members get no answer%s%s",
                     list.count > 0 ? ": " : "", list.text);
-    CONDITION_REMEDY(out,
-                     "check the firewalls and routes between those hosts, for TCP as well "
-                     "as UDP, and whether the processes are pausing; members that are marked "
-                     "down because of it return by themselves");
+    CONDITION_REMEDY(out, "check the firewalls and routes between those hosts, for TCP as well "
+                          "as UDP, and whether the processes are pausing; members that are marked "
+                          "down because of it return by themselves");
 }
 
 /* --- Slow disks --- */
