@@ -21,7 +21,8 @@
  *   Linearizability  Each key behaves like a single register, regardless of crashes, pauses,
  *                    partitions and clocks. A result exposes only what is durable on a quorum.
  *                    With read leases (topology.lease_ms), a frozen clock can cause a stale read,
- *                    but never a lost write.
+ *                    but never a lost write. The writes that HENGE_CHANGE_LOST puts at risk are
+ *                    in doubt from then on: they may be gone, or reappear until overwritten.
  *   Exact outcomes   An operation completes exactly once, within its timeout, as done, not executed
  *                    or in doubt. It is applied at most once.
  *   Order            Operations on one key that are submitted to one shard take effect in that

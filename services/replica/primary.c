@@ -22,6 +22,12 @@ struct value {
     size_t size;
 };
 
+/* Even a key that a quorum lacks gets a tombstone. Another owner may have a write that is in doubt,
+ * or whose other copies were lost, which would bring the key back. */
+static bool needs_tombstone(const struct queue *queue, const struct value *value) {
+    return value->bytes != NULL || queue->base.size == 0;
+}
+
 /* --- The update function --- */
 
 struct update {
@@ -98,8 +104,8 @@ static enum henge_status run_update(struct henge_shard *shard, const struct queu
     }
     operation->result.value = operation->reply.bytes;
     operation->result.value_bytes = operation->reply.size;
-    operation->changes =
-        update.effect == UPDATE_SETS || (update.effect == UPDATE_DELETES && value->bytes != NULL);
+    operation->changes = update.effect == UPDATE_SETS ||
+                         (update.effect == UPDATE_DELETES && needs_tombstone(queue, value));
     if (operation->changes) {
         *value = update.effect == UPDATE_SETS
                      ? (struct value){operation->value.bytes, operation->value.size}
@@ -135,7 +141,7 @@ static enum henge_status apply_one(struct henge_shard *shard, const struct queue
         *value = (struct value){operation->argument, operation->argument_bytes};
         break;
     case HENGE_OP_DELETE:
-        operation->changes = value->bytes != NULL;
+        operation->changes = needs_tombstone(queue, value);
         *value = (struct value){0};
         break;
     case HENGE_OP_UPDATE:

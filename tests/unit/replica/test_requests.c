@@ -322,3 +322,17 @@ Test(requests, failing_disks_that_share_no_range_are_all_set_aside) {
     henge_topology_status(henge_replica_topology(replicas.members[0].replica), &status);
     cr_expect_eq(status.down, 3);
 }
+
+/* Another owner could still have a record that no quorum has seen. */
+Test(requests, deleting_an_unknown_key_leaves_a_tombstone) {
+    const uint32_t key = 7;
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    cr_expect(!execute(0, on(&key, HENGE_OP_GET, NULL, 0)).existed);
+    cr_expect_eq(replicas.members[0].tables[0].count, 0);
+    const struct henge_result result = execute(0, on(&key, HENGE_OP_DELETE, NULL, 0));
+    cr_expect(result.outcome == HENGE_DONE && !result.existed);
+    for (uint32_t i = 0; i < 3; i++) {
+        REPLICAS_AWAIT(replicas.members[i].tables[0].count == 1);
+    }
+    cr_expect(!execute(1, on(&key, HENGE_OP_GET, NULL, 0)).existed);
+}
