@@ -51,6 +51,15 @@ int64_t moves_spare_owners(const struct topology_record *record) {
     return next_owners - (owners < record->replicas ? owners : record->replicas);
 }
 
+bool moves_need_a_joiner(const struct topology_record *record) {
+    int64_t lost = 0;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        lost += member->is_lost && member->status == TOPOLOGY_DOWN && member->next_weight != 0;
+    }
+    return moves_spare_owners(record) < (lost > 1 ? lost : 1);
+}
+
 /* Returns another member of the next ring that has taken over these tokens, or NULL. */
 static struct topology_member *token_holder(const struct topology_record *record,
                                             const struct topology_member *except,

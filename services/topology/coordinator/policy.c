@@ -281,7 +281,7 @@ enum henge_status policy_advance(struct policy *policy, struct draft *draft) {
         return status;
     }
     /* The member that has stalled the change cannot be removed until another one has joined. */
-    if (stages_is_stalled(draft) && moves_spare_owners(&draft->record) <= 0) {
+    if (stages_is_stalled(draft) && moves_need_a_joiner(&draft->record)) {
         grant_viable(draft, INTENT_JOIN);
     }
     if (!is_changing || (!draft_has_notes(draft) && stages_is_stalled(draft))) {

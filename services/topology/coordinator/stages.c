@@ -149,7 +149,7 @@ bool stages_is_preempted(const struct draft *draft, struct batch batch) {
     for (uint32_t i = 0; i < batch.count; i++) {
         const struct topology_queued *change = &batch.all[i];
         /* Without a spare owner, the member that has stalled the change cannot be taken out. */
-        is_urgent |= change->kind == HENGE_CHANGE_JOIN && moves_spare_owners(&draft->record) <= 0;
+        is_urgent |= change->kind == HENGE_CHANGE_JOIN && moves_need_a_joiner(&draft->record);
         if (change->kind == HENGE_CHANGE_OUT || change->kind == HENGE_CHANGE_REPLACE) {
             is_urgent = true;
             if (draft->record.change_epoch != 0 && interferes(draft, change)) {

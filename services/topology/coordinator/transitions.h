@@ -61,6 +61,8 @@ void moves_set_weight(struct draft *draft, struct topology_member *member, uint1
 /* How many members may leave the next ring without leaving too few owners; negative if there are
  * too few already. */
 int64_t moves_spare_owners(const struct topology_record *record);
+/* Returns whether a member must join before a failed one, or all lost ones, can be taken out. */
+bool moves_need_a_joiner(const struct topology_record *record);
 /* Copies a peer's zone, region, role and tokens, and its run if the entry has none. */
 void member_describe(struct topology_member *member, const struct peer *peer);
 

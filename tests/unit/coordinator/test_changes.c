@@ -155,6 +155,23 @@ Test(changes, a_member_that_returns_stays_if_taking_it_out_has_stalled) {
     cr_assert(entry('d')->weight == 1 && (entry('c') == NULL || entry('c')->weight == 0));
 }
 
+Test(changes, members_join_a_stalled_change_until_all_lost_ones_can_be_taken_out) {
+    world_begin_managed(4, 1);
+    node_of('d')->is_slow = true;
+    cr_assert(change('a', "weight:d:3") == HENGE_OK);
+    node_kill('b');
+    node_kill('c');
+    node_kill('d');
+    world_run(5000);
+    cr_assert(change('a', "recover lost:b lost:c lost:d") == HENGE_OK, "%s", world.reason);
+    node_start('e');
+    world_run(5000);
+    node_start('f');
+    world_run(10000);
+    cr_assert(latest()->change_epoch == 0u);
+    cr_assert(entry('e')->weight == 1 && entry('f')->weight == 1 && entry('d')->weight == 0);
+}
+
 Test(changes, the_switch_waits_until_a_receiver_has_restored_its_disk) {
     world_begin_managed(5, 1);
     struct node *receiver = node_of('e');
