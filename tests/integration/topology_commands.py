@@ -195,6 +195,34 @@ class TopologyTest(ClusterTest):
             self.until("n5 is lost", lambda: '"is_lost": true' in watch.stdout.readline())
             watch.kill()
 
+    def test_a_confirmation_covers_only_the_loss_that_was_shown(self):
+        self.form(5)
+        self.kill("n4")
+        self.kill("n5")
+        self.until("both are down", lambda: self.show()["down"] == 2)
+        self.until("both are dead", lambda: self.request("n1", verb="info")["members_down"] == 2)
+        master, terminal = pty.openpty()
+        self.addCleanup(os.close, master)
+        self.addCleanup(os.close, terminal)
+        os.set_blocking(master, False)
+        screen = open(master, "rb", buffering=0, closefd=False)
+        shown = bytearray()
+
+        def shows(text):
+            shown.extend(screen.read() or b"")
+            return text in shown
+        lost = subprocess.Popen([BIN + "/henge", "-s", self.path("n1.sock"), "topology", "lost",
+                                 "n5"], stdin=terminal, stderr=terminal)
+        self.addCleanup(lost.kill)
+        self.until("the question", lambda: shows(b"Declare them lost?"))
+        self.assertIn(b"discards no acknowledged write", shown)
+        self.henge("n1", "topology", "lost", "n4", "--yes")
+        self.until("n4 is lost", lambda: self.entry("n4")["is_lost"])
+        os.write(master, b"y\n")
+        self.assertEqual(lost.wait(DEADLINE_S), 1)
+        self.until("the reason", lambda: shows(b"now may discard the latest writes"))
+        self.assertFalse(self.entry("n5")["is_lost"])
+
     def test_failures_that_no_epoch_records(self):
         self.form(3)
         self.assertIn("no member has an empty", self.fails("n1", "topology", "lost", "--empty"))

@@ -128,6 +128,8 @@ static const struct change {
      "refused if this member's store is outdated but another coordinator's is current."},
 };
 
+#define LOST_QUESTION "Declare them lost?"
+
 struct change_input {
     const struct change *change;
     json_t *request, *changes;
@@ -215,17 +217,40 @@ static error_t change_parse(int key, char *argument, struct argp_state *state) {
     }
 }
 
-/* A plan that fails does not stop the change, since only the store can decide. */
-static void loss_warn(const struct change_input *input) {
+/* A plan that fails does not stop the change, since only the store can decide, so this may return
+ * NULL. The caller owns the result. */
+static json_t *plan_ask(const struct change_input *input) {
     json_t *request = json_copy(input->request);
     json_put_text(request, "verb", "topology plan");
     json_t *reply = command_ask(request, COMMAND_ASK_MS);
-    const json_t *plan = json_object_get(reply, "plan");
-    if (json_object_get(plan, "may_lose_writes") != NULL) {
-        fputs("henge: this ", stderr);
-        show_topology_loss(plan, stderr);
-    }
+    json_t *plan = json_object_get(reply, "plan");
+    plan = json_object_get(plan, "may_lose_writes") != NULL ? json_incref(plan) : NULL;
     json_decref(reply);
+    return plan;
+}
+
+static bool has_grown(const json_t *before, const json_t *after, const char *key) {
+    return json_fraction(after, key, 0) > json_fraction(before, key, 0);
+}
+
+/* More disks may be lost while the question is open, and the answer does not cover those. */
+static bool loss_confirm(const struct change_input *input) {
+    json_t *shown = plan_ask(input);
+    if (shown != NULL) {
+        fputs("henge: this ", stderr);
+        show_topology_loss(shown, stderr);
+    }
+    bool is_confirmed = command_confirm(LOST_QUESTION);
+    json_t *current = is_confirmed && shown != NULL ? plan_ask(input) : NULL;
+    if (has_grown(shown, current, "may_lose_writes") ||
+        has_grown(shown, current, "loses_all_data")) {
+        fputs("henge: the topology has changed, and this now ", stderr);
+        show_topology_loss(current, stderr);
+        is_confirmed = false;
+    }
+    json_decref(shown);
+    json_decref(current);
+    return is_confirmed;
 }
 
 /* Nothing can tell a member that is gone from one that is partitioned, except the operator. */
@@ -234,10 +259,8 @@ static bool may_declare_lost(const struct change_input *input) {
           "lost their disks. If they are only partitioned, they keep acknowledging writes, which "
           "will be lost.\n",
           stderr);
-    if (!input->is_confirmed && isatty(STDIN_FILENO)) {
-        loss_warn(input);
-    }
-    return input->is_confirmed || command_confirm("Declare them lost?");
+    return input->is_confirmed ||
+           (isatty(STDIN_FILENO) ? loss_confirm(input) : command_confirm(LOST_QUESTION));
 }
 
 static int topology_change(int argc, char **argv) {
