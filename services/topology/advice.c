@@ -23,6 +23,7 @@ struct group {
 };
 
 static const struct group gone = {.all = MEMBER_GONE};
+static const struct group removed = {.all = MEMBER_REMOVED};
 
 static bool is_in(const struct writer *writer, struct group group, uint32_t index) {
     return (writer->facts->marks[index] & (group.all | group.none)) == group.all;
@@ -273,7 +274,9 @@ static bool advise_data(struct writer *writer) {
     say_command(writer, "lost", " ", needed);
     say_loss(writer);
     if (writer->facts->last_copy != NULL) {
-        say(writer, ". Keep %s running: its old records then become the last copy",
+        say(writer,
+            ". Keep %s running, and any other member with old records: those then become the "
+            "last copy",
             writer->facts->last_copy);
     }
     return true;
@@ -361,6 +364,10 @@ static bool advise_lost_owners(struct writer *writer) {
     if (shortfall > 0) {
         say_add(writer, shortfall);
         say_names(writer, ", so that enough remain to take out the lost", lost);
+        if (count_of(writer, removed) > 0) {
+            say(writer, "; to use running members instead, ");
+            say_command(writer, "in", " ", removed);
+        }
         return true;
     }
     if (!first->is_excluded) {
@@ -434,7 +441,6 @@ static void say_store_access(struct writer *writer) {
 }
 
 static void advise_leftovers(struct writer *writer) {
-    const struct group removed = {.all = MEMBER_REMOVED};
     if (store_access_is_fragile(&writer->facts->access)) {
         say_store_access(writer);
     } else if (writer->facts->record->is_held) {
