@@ -65,9 +65,10 @@ uint32_t topology_record_primary_among(const struct topology_record *record, con
 bool topology_record_accepts_loss(const struct topology_record *record, const uint16_t *owners,
                                   size_t count) {
     uint64_t declared_epoch = 0, missing_epoch = 0;
-    bool has_lost = false;
+    bool has_lost = false, has_source = false;
     for (size_t i = 0; i < count; i++) {
         const struct topology_member *member = &record->members[owners[i]];
+        has_source |= !member->is_lost && !member->is_empty;
         if (member->is_lost) {
             has_lost = true;
             declared_epoch = later_of(declared_epoch, member->up_epoch);
@@ -75,7 +76,7 @@ bool topology_record_accepts_loss(const struct topology_record *record, const ui
             missing_epoch = later_of(missing_epoch, member->disk_epoch);
         }
     }
-    return has_lost && (missing_epoch == 0 || missing_epoch < declared_epoch);
+    return has_lost && (missing_epoch == 0 || (has_source && missing_epoch < declared_epoch));
 }
 
 uint32_t topology_record_primary(const struct topology_record *record,

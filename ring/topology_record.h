@@ -184,8 +184,9 @@ uint32_t topology_record_primary(const struct topology_record *record,
 uint32_t topology_record_primary_among(const struct topology_record *record, const uint16_t *owners,
                                        size_t count, uint64_t *since_epoch_out);
 /* Returns whether a range with these owners may be copied from fewer sources than overlap every
- * quorum. That requires an owner that was declared lost. The operator could not have considered a
- * disk that went missing afterwards, so such an owner must return or be declared lost too. */
+ * quorum. That requires an owner that was declared lost. Another owner whose disk is missing must
+ * return or be declared lost too if the operator could not have considered it, because it went
+ * missing afterwards, or if it may have the only copy. */
 bool topology_record_accepts_loss(const struct topology_record *record, const uint16_t *owners,
                                   size_t count);
 

@@ -238,21 +238,30 @@ enum henge_status liveness_declare_lost(struct draft *draft, const char *name) {
     return HENGE_OK;
 }
 
+static bool has_old_records(const struct draft *draft, const struct topology_member *member) {
+    const struct peer *peer = survey_find(draft->situation->survey, member->name);
+    return member->is_empty && peer_is_recorded(peer, member) && peer->report.has_old_records &&
+           (!member->is_lost || is_running(draft, peer));
+}
+
+/* A disk that is only missing may have newer data than any old records. */
+static bool may_have_data(const struct draft *draft, const struct topology_member *member) {
+    return !member->is_lost &&
+           (!member->is_empty || (member->former_disk_id != 0 && !has_old_records(draft, member)));
+}
+
 /* The member becomes the source from which the others refill. That must happen in the epoch that
  * declares them lost, or they would finish with nothing, and form a quorum that lacks its keys. */
 void liveness_adopt_last_copies(struct draft *draft) {
     struct topology_record *record = &draft->record;
     for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct topology_member *member = &record->members[i];
-        if (member->weight != 0 && !member->is_empty && !member->is_lost) {
+        if (record->members[i].weight != 0 && may_have_data(draft, &record->members[i])) {
             return;
         }
     }
     for (uint32_t i = 0; i < record->members_count; i++) {
         struct topology_member *member = &record->members[i];
-        const struct peer *peer = survey_find(draft->situation->survey, member->name);
-        if (member->weight != 0 && member->is_empty && peer_is_recorded(peer, member) &&
-            peer->report.has_old_records && (!member->is_lost || is_running(draft, peer))) {
+        if (member->weight != 0 && has_old_records(draft, member)) {
             if (member->status != TOPOLOGY_DOWN) { /* it may become a primary, with a new token */
                 set_status(draft, member, TOPOLOGY_CATCHING_UP);
             }

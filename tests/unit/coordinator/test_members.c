@@ -350,6 +350,33 @@ Test(members, a_declared_loss_covers_only_the_disks_that_were_missing_before) {
     cr_assert(!accepts_loss());
     (void)change('c', "lost:a"); /* its dry run reports no further loss */
     cr_assert(!accepts_loss());
+    cr_assert(change('c', "lost:b lost:c") == HENGE_OK, "%s", world.reason);
+    cr_assert(accepts_loss());
+}
+
+Test(members, a_missing_disk_that_may_be_the_only_copy_needs_its_own_declaration) {
+    world_begin_managed(3, 1);
+    start_empty('a');
+    start_empty('b');
+    start_empty('c');
+    cr_assert(change('c', "lost:a lost:b") == HENGE_OK, "%s", world.reason);
+    cr_assert(!accepts_loss());
     cr_assert(change('c', "lost:c") == HENGE_OK, "%s", world.reason);
     cr_assert(accepts_loss());
+}
+
+Test(members, old_records_are_not_used_while_a_missing_disk_may_return) {
+    lose_all_disks('c');
+    cr_assert(change('a', "lost:a") == HENGE_OK, "%s", world.reason);
+    cr_assert(entry('c')->is_empty && !accepts_loss());
+    cr_assert(change('a', "lost:b") == HENGE_OK, "%s", world.reason);
+    cr_assert(!entry('c')->is_empty && accepts_loss());
+}
+
+Test(members, a_disk_that_goes_missing_later_is_not_given_up_for_a_remaining_source) {
+    world_begin_managed(3, 1);
+    start_empty('a');
+    cr_assert(change('c', "lost:a") == HENGE_OK, "%s", world.reason);
+    start_empty('b');
+    cr_assert(!accepts_loss());
 }
