@@ -40,7 +40,9 @@ void mistakes_swap_disks(struct member *member) {
     model.damaged |= set_of(member->index);
     /* Without a refill, the original disk can return. */
     host_of(member)->delays_refill_ms = roll(3) != 0 ? world.now_ms + 20000 : 0;
-    for (uint32_t count = 2 + roll(4); count > 0 && !member->is_retired; count--) {
+    /* The member may join meanwhile, and then share ranges with one that has lost its disk. */
+    for (uint32_t count = 2 + roll(4);
+         count > 0 && !member->is_retired && managed_faults_may_lose_data(member); count--) {
         trace(member, "FAULT restart on the other disk");
         crash(member, world.now_ms + roll(1500));
         disks_swap(member);
