@@ -87,8 +87,6 @@ struct store_access coordinator_store_access(const struct coordinator_cluster *c
 }
 
 void reach_add(struct reach *reach, const struct topology_member *member, bool is_reached) {
-    reach->owners += member->weight != 0;
-    reach->owners_reached += member->weight != 0 && is_reached;
     if (member_is_elector(member)) {
         const bool is_up = member->status != TOPOLOGY_DOWN;
         reach->electors++;
@@ -104,10 +102,10 @@ static uint32_t shortfall(uint32_t count, uint32_t needed) {
 
 uint32_t reach_shortfall(const struct reach *reach, const struct topology_record *record,
                          const char *self) {
-    /* All owners have been declared lost. They must still be allowed to decide, or their return
-     * could never be recorded. */
+    /* All owners have been declared lost, so no key is being served. Any member may record their
+     * return, or admit their successors. */
     if (reach->electors == 0) {
-        return shortfall(reach->owners_reached, reach->owners / 2 + 1);
+        return 0;
     }
     const struct topology_member *own = topology_record_find(record, self);
     const uint32_t of_majority = shortfall(reach->reached, reach->electors / 2 + 1);

@@ -21,14 +21,14 @@ static inline bool member_is_elector(const struct topology_member *member) {
 }
 
 /* A member may propose if it reaches a majority of the electors, or if it is not marked down and
- * reaches both half of them and half of those that are not marked down. */
+ * reaches both half of them and half of those that are not marked down. Without electors, every
+ * member may. */
 bool election_may_propose(const struct survey *survey, const struct topology_record *record,
                           const char *self);
 
 /* The counts behind that rule. */
 struct reach {
     uint32_t electors, reached, up, up_reached;
-    uint32_t owners, owners_reached; /* including those that are lost */
 };
 
 void reach_add(struct reach *reach, const struct topology_member *member, bool is_reached);

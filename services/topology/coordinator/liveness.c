@@ -81,6 +81,17 @@ static void change_disk(struct topology_member *member, uint64_t disk_id) {
     }
 }
 
+/* A lost member that returns with its data is a source again. A change in progress starts over,
+ * because the new owners may have finished their fetches without it. */
+static void revoke_loss(struct draft *draft, struct topology_member *member) {
+    if (member->is_lost && !member->is_empty) {
+        member->is_lost = false;
+        if (member->weight != 0 && draft->record.change_epoch != 0) {
+            draft->record.change_epoch = draft->record.epoch;
+        }
+    }
+}
+
 static void record_run(struct draft *draft, struct topology_member *member,
                        const struct peer *peer) {
     const bool is_first = member->disk_id == 0; /* a replacement that has just started */
@@ -101,7 +112,7 @@ static void record_run(struct draft *draft, struct topology_member *member,
     if (is_first) {
         member->asked_weight = peer_request(peer);
     }
-    member->is_lost &= member->is_empty;
+    revoke_loss(draft, member);
     const char *disk_note = member->is_empty ? "empty" : "disk returned";
     draft_note(draft, has_new_disk ? disk_note : is_first ? "started" : "restarted", member->name);
 }
@@ -141,7 +152,7 @@ static void update_member(struct draft *draft, struct topology_member *member) {
     } else if (member->status == TOPOLOGY_DOWN) {
         if (is_present && aside == NULL && !aside_for_silence(draft, member, peer, watch)) {
             set_status(draft, member, TOPOLOGY_CATCHING_UP);
-            member->is_lost &= member->is_empty;
+            revoke_loss(draft, member);
             draft_note(draft, "returned", member->name);
         }
     } else if (has_failed(draft, member, peer, watch)) {

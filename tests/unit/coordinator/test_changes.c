@@ -172,6 +172,55 @@ Test(changes, members_join_a_stalled_change_until_all_lost_ones_can_be_taken_out
     cr_assert(entry('e')->weight == 1 && entry('f')->weight == 1 && entry('d')->weight == 0);
 }
 
+static void lose_all_owners(void) {
+    node_kill('a');
+    node_kill('b');
+    node_kill('c');
+    world_run(5000);
+    cr_assert(change('d', "recover lost:a lost:b lost:c") == HENGE_OK, "%s", world.reason);
+}
+
+static void lose_all_owners_during_a_join(void) {
+    world_begin_managed(3, 1);
+    node_of('d')->is_slow = true;
+    node_start('d');
+    world_run(5000);
+    cr_assert(entry('d')->weight == 0 && entry('d')->next_weight == 1);
+    lose_all_owners();
+}
+
+static void expect_successors(void) {
+    node_start('e');
+    node_start('f');
+    world_run(20000);
+    cr_assert(latest()->change_epoch == 0u);
+    cr_assert(entry('d')->weight == 1 && entry('e')->weight == 1 && entry('f')->weight == 1);
+    cr_assert(entry('a')->weight == 0 && entry('b')->weight == 0 && entry('c')->weight == 0);
+}
+
+Test(changes, a_joiner_continues_after_all_owners_were_lost) {
+    lose_all_owners_during_a_join();
+    node_of('d')->is_slow = false;
+    expect_successors();
+}
+
+Test(changes, a_drained_member_continues_after_all_owners_were_lost) {
+    world_begin_managed(4, 1);
+    cr_assert(change('a', "drain:d") == HENGE_OK);
+    world_settle();
+    lose_all_owners();
+    cr_assert(change('d', "join:d") == HENGE_OK, "%s", world.reason);
+    expect_successors();
+}
+
+Test(changes, a_change_starts_over_when_a_lost_owner_returns_with_its_data) {
+    lose_all_owners_during_a_join();
+    const uint64_t change_epoch = latest()->change_epoch;
+    node_start('a');
+    world_run(5000);
+    cr_assert(!entry('a')->is_lost && latest()->change_epoch > change_epoch);
+}
+
 Test(changes, the_switch_waits_until_a_receiver_has_restored_its_disk) {
     world_begin_managed(5, 1);
     struct node *receiver = node_of('e');
