@@ -16,14 +16,15 @@
 
 /* The size limit for a batch's results. Only its last operation may exceed it. */
 enum { RESULTS_BYTES = 1 << 20 };
+/* How long a deletion waits for the last owner before it writes a tombstone instead. */
+enum { ALL_OWNERS_MS = 250 };
 
 struct value {
     const void *bytes; /* NULL: the key is absent */
     size_t size;
 };
 
-/* Even a key that a quorum lacks gets a tombstone. Another owner may have a write that is in doubt,
- * or whose other copies were lost, which would bring the key back. */
+/* A key that a quorum lacks may need one too: see delete_unknown. */
 static bool needs_tombstone(const struct queue *queue, const struct value *value) {
     return value->bytes != NULL || queue->base.size == 0;
 }
@@ -212,7 +213,9 @@ static void complete(struct henge_shard *shard, struct queue *queue) {
 static void start(struct henge_shard *shard, struct queue *queue, struct round_options options) {
     options.quorum = &queue->quorum;
     options.hash = queue->hash;
-    options.timeout_ms = queue_remaining_ms(shard, queue, false);
+    if (options.timeout_ms == 0) {
+        options.timeout_ms = queue_remaining_ms(shard, queue, false);
+    }
     options.owner = queue;
     queue->state = options.kind == REQUEST_WRITE ? QUEUE_WRITING : QUEUE_READING;
     queue->round = round_start(shard, &options);
@@ -233,8 +236,16 @@ static bool take_result(struct henge_shard *shard, struct queue *queue,
     return result->status == HENGE_OK;
 }
 
-static void write_ended(struct henge_shard *shard, void *queue, struct round_result *result) {
-    if (take_result(shard, queue, result)) {
+static void write_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
+    struct queue *queue = owner;
+    const bool has_storage_failed = result->status != HENGE_OK && result->status != HENGE_BUSY;
+    /* A quorum lacks the key and the batch leaves it absent, so its results hold without the
+     * tombstone. */
+    if (has_storage_failed && !queue->is_in_doubt && queue->base.size == 0) {
+        queue->round = NULL;
+        queue_abandon(shard, queue);
+        complete(shard, queue);
+    } else if (take_result(shard, queue, result)) {
         complete(shard, queue);
     }
 }
@@ -293,6 +304,52 @@ static bool is_from_the_future(const struct queue *queue, const struct byte_buff
     return version_epoch(record_in(record).version) > queue->quorum.epoch;
 }
 
+/* Asks the owners how their versions compare with that of `known`. */
+static void read_versions(struct henge_shard *shard, struct queue *queue,
+                          const struct byte_buffer *known, struct round_options options) {
+    const struct henge_record key = {.version = record_in(known).version,
+                                     .key = queue->key,
+                                     .key_bytes = queue->key_bytes,
+                                     .is_deleted = true};
+    struct byte_buffer record = {0};
+    if (!wire_put_record(&shard->blocks, &record, &key)) {
+        queue_retry(shard, queue);
+        return;
+    }
+    COUNT(shard, read_rounds, 1);
+    options.kind = REQUEST_READ;
+    options.record = &record;
+    start(shard, queue, options);
+    byte_buffer_free(&shard->blocks, &record);
+}
+
+static void all_read_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
+    struct queue *queue = owner;
+    queue->round = NULL;
+    if (result->status == HENGE_OK && result->is_same) {
+        complete(shard, queue);
+    } else {
+        write_version(shard, queue, (struct value){0}, false);
+    }
+}
+
+/* Deletes a key that a quorum lacks. Another owner may have a write that is in doubt, or whose
+ * other copies were lost, and repair would then bring the key back. So the key gets a tombstone
+ * unless every owner confirms that it has no record. */
+static void delete_unknown(struct henge_shard *shard, struct queue *queue) {
+    if (!roster_are_up(shard->view, &queue->quorum)) {
+        write_version(shard, queue, (struct value){0}, false);
+        return;
+    }
+    const uint32_t spare_ms = queue_remaining_ms(shard, queue, true) / 4 + 1;
+    read_versions(
+        shard, queue, &queue->base,
+        (struct round_options){.timeout_ms = spare_ms < ALL_OWNERS_MS ? spare_ms : ALL_OWNERS_MS,
+                               .needs_all = true,
+                               .has_own_vote = true,
+                               .ended = all_read_ended});
+}
+
 static void read_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
     struct queue *queue = owner;
     struct value value;
@@ -311,30 +368,11 @@ static void read_ended(struct henge_shard *shard, void *owner, struct round_resu
         queue_retry(shard, queue);
     } else if (effect == EFFECT_NONE && (is_settled || MUTANT(RECOVERY_NOT_WRITTEN))) {
         complete(shard, queue);
+    } else if (is_settled && queue->base.size == 0 && value.bytes == NULL) {
+        delete_unknown(shard, queue);
     } else {
         write_version(shard, queue, value, effect == EFFECT_CHANGES);
     }
-}
-
-/* Asks the owners how their versions compare with that of `known`. */
-static void read_versions(struct henge_shard *shard, struct queue *queue,
-                          const struct byte_buffer *known, bool has_own_vote,
-                          void (*ended)(struct henge_shard *, void *, struct round_result *)) {
-    const struct henge_record key = {.version = record_in(known).version,
-                                     .key = queue->key,
-                                     .key_bytes = queue->key_bytes,
-                                     .is_deleted = true};
-    struct byte_buffer record = {0};
-    if (!wire_put_record(&shard->blocks, &record, &key)) {
-        queue_retry(shard, queue);
-        return;
-    }
-    COUNT(shard, read_rounds, 1);
-    start(
-        shard, queue,
-        (struct round_options){
-            .kind = REQUEST_READ, .record = &record, .has_own_vote = has_own_vote, .ended = ended});
-    byte_buffer_free(&shard->blocks, &record);
 }
 
 /* A barrier also fails because of an epoch that does not affect this key, whereas a READ ignores
@@ -345,7 +383,8 @@ static void barrier_ended(struct henge_shard *shard, void *owner, struct round_r
     if (result->status == HENGE_OK) {
         complete(shard, queue);
     } else {
-        read_versions(shard, queue, &queue->base, true, read_ended);
+        read_versions(shard, queue, &queue->base,
+                      (struct round_options){.has_own_vote = true, .ended = read_ended});
     }
 }
 
@@ -369,7 +408,7 @@ static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue) 
     } else if (MUTANT(READ_UNCONFIRMED)) {
         complete(shard, queue);
     } else if (may_lack_quorum(shard, queue)) {
-        read_versions(shard, queue, &queue->base, false, read_ended);
+        read_versions(shard, queue, &queue->base, (struct round_options){.ended = read_ended});
     } else if (leases_cover(shard, &queue->quorum, queue->hash)) {
         COUNT(shard, leased_reads, 1);
         complete(shard, queue);
@@ -404,7 +443,8 @@ static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
                (queue->base.size == 0 && MUTANT(ABSENCE_TRUSTED))) {
         execute_on_own_copy(shard, queue);
     } else {
-        read_versions(shard, queue, &queue->base, true, read_ended);
+        read_versions(shard, queue, &queue->base,
+                      (struct round_options){.has_own_vote = true, .ended = read_ended});
     }
 }
 
@@ -434,7 +474,8 @@ void primary_begin(struct henge_shard *shard, struct queue *queue) {
         if (queue->write_token == queue->quorum.since_epoch) {
             send_write(shard, queue);
         } else {
-            read_versions(shard, queue, &queue->write, false, doubt_read_ended);
+            read_versions(shard, queue, &queue->write,
+                          (struct round_options){.ended = doubt_read_ended});
         }
     } else if (first->kind == HENGE_OP_PUT && !first->is_completed &&
                !exceeds_limits(shard, queue, first)) {

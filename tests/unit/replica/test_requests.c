@@ -324,15 +324,45 @@ Test(requests, failing_disks_that_share_no_range_are_all_set_aside) {
 }
 
 /* Another owner could still have a record that no quorum has seen. */
-Test(requests, deleting_an_unknown_key_leaves_a_tombstone) {
-    const uint32_t key = 7;
-    replicas_form(3, (uint32_t[]){1, 1, 1});
-    cr_expect(!execute(0, on(&key, HENGE_OP_GET, NULL, 0)).existed);
-    cr_expect_eq(replicas.members[0].tables[0].count, 0);
-    const struct henge_result result = execute(0, on(&key, HENGE_OP_DELETE, NULL, 0));
-    cr_expect(result.outcome == HENGE_DONE && !result.existed);
-    for (uint32_t i = 0; i < 3; i++) {
-        REPLICAS_AWAIT(replicas.members[i].tables[0].count == 1);
+static void delete_absent_keys(void) {
+    for (uint32_t key = 0; key < KEYS; key++) {
+        const struct henge_result result = execute(0, on(&key, HENGE_OP_DELETE, NULL, 0));
+        cr_expect(result.outcome == HENGE_DONE && !result.existed);
     }
-    cr_expect(!execute(1, on(&key, HENGE_OP_GET, NULL, 0)).existed);
+    replicas_run(100);
+}
+
+Test(requests, deleting_a_key_that_no_owner_has_writes_nothing) {
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    delete_absent_keys();
+    cr_expect_eq(replicas_count(0) + replicas_count(1) + replicas_count(2), 0);
+}
+
+Test(requests, a_deletion_supersedes_a_record_that_only_one_owner_has) {
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    for (uint32_t key = 0; key < KEYS; key++) {
+        replicas_store(key % 3, (struct henge_record){.version = {1, 1},
+                                                      .key = &key,
+                                                      .key_bytes = sizeof(key),
+                                                      .value = bytes,
+                                                      .value_bytes = 1});
+        cr_expect_eq(execute(0, on(&key, HENGE_OP_DELETE, NULL, 0)).outcome, HENGE_DONE);
+        REPLICAS_AWAIT(replicas_find(key % 3, &key, sizeof(key))->is_deleted);
+    }
+}
+
+Test(requests, deleting_an_absent_key_leaves_a_tombstone_if_an_owner_cannot_be_asked) {
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    replicas_close(&replicas.members[2]);
+    replicas_run(10000);
+    delete_absent_keys();
+    cr_expect(replicas_count(0) == KEYS && replicas_count(1) == KEYS);
+}
+
+Test(requests, deleting_an_absent_key_needs_no_space) {
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    replicas_close(&replicas.members[2]);
+    replicas_run(10000);
+    replicas.members[0].tables[0].is_full = replicas.members[1].tables[0].is_full = true;
+    delete_absent_keys();
 }
