@@ -19,7 +19,7 @@ static enum henge_status check_epochs(struct henge_replica *replica,
     const uint64_t expected = epoch_file_read(&replica->node->config, saved->disk_id);
     for (uint32_t i = 0; i < replica->options.shards; i++) {
         const uint64_t epoch = replica->shards[i]->storage.engine.state.epoch;
-        if (epoch != 0 && epoch < expected) {
+        if (epoch != 0 && epoch < expected && !MUTANT(STORAGE_EPOCH_IGNORED)) {
             (void)snprintf(
                 reason, HENGE_REASON_BYTES,
                 "the storage of shard %u is from epoch %" PRIu64 ", but it had reached %" PRIu64

@@ -326,7 +326,7 @@ static void read_versions(struct henge_shard *shard, struct queue *queue,
 static void all_read_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
     struct queue *queue = owner;
     queue->round = NULL;
-    if (result->status == HENGE_OK && result->is_same) {
+    if ((result->status == HENGE_OK && result->is_same) || MUTANT(UNKNOWN_KEY_SURVIVES)) {
         complete(shard, queue);
     } else {
         write_version(shard, queue, (struct value){0}, false);

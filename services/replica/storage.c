@@ -260,5 +260,7 @@ void storage_free(struct henge_shard *shard) {
 
 uint64_t listing_digest(const struct henge_record *record, uint64_t seed) {
     const uint64_t key = hash64_seeded(record->key, record->key_bytes, seed);
-    return hash64_pair(hash64_pair(key, record->version.high), record->version.low);
+    return MUTANT(DIGEST_IGNORES_VERSION)
+               ? key
+               : hash64_pair(hash64_pair(key, record->version.high), record->version.low);
 }

@@ -84,7 +84,7 @@ uint64_t pacer_rate(const struct henge_shard *shard) {
 }
 
 static uint64_t duration_ns(const struct henge_shard *shard, uint64_t bytes) {
-    return bytes * NS_PER_S / pacer_rate(shard);
+    return MUTANT(BUDGET_IGNORED) ? 0 : bytes * NS_PER_S / pacer_rate(shard);
 }
 
 uint64_t pacer_charge(struct henge_shard *shard, struct pacer *pacer, uint64_t bytes) {

@@ -6,8 +6,8 @@ foreach(name application disks epochs faults fetches gray gray_check history joi
         messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
-foreach(name application clients directed faults history leases refills scenario silence stage
-        storage)
+foreach(name application clients directed faults history leases refills repairs scenario silence
+        stage storage)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 
@@ -184,7 +184,7 @@ if(TARGET mutant_protocol)
         # The storage belongs with the data_dir, and a refill begins without old records.
         DISK_ID_IGNORED:mismatched_storage EMPTY_STORAGE_TRUSTED:cached_refill
         OLD_RECORDS_MERGED:restored_backup REFILL_UNCONFIRMED:restored_backup
-        FETCHES_WITHOUT_IDENTITY:unsaved_identity
+        FETCHES_WITHOUT_IDENTITY:unsaved_identity STORAGE_EPOCH_IGNORED:outdated_storage
         # Leftovers are invisible and get dropped, which spares later writes and fetches.
         LEFTOVERS_ARE_READ:leftovers LEFTOVERS_KEPT:leftovers DROP_IGNORES_BOUND:write_before_drop
         FETCH_OVERTAKES_DELETE:late_drop REPAIRS_LOST_RANGE:late_repair
@@ -192,6 +192,10 @@ if(TARGET mutant_protocol)
         # A tombstone is copied, and is collected only when no older version can surface.
         TOMBSTONES_NOT_COPIED:refilled_tombstone FORGETS_ON_QUORUM:missed_delete
         FORGETS_DURING_COPY:slow_copy FORGETS_DURING_READ:slow_load
+        # A deletion also covers a record that its quorum lacks.
+        UNKNOWN_KEY_SURVIVES:unknown_copy
+        # A repair compares versions, and stays within its budget.
+        DIGEST_IGNORES_VERSION:outdated_copy BUDGET_IGNORED:small_budget
         # Planned work fails no operation, and a failover does not wait for the failed member.
         STOPS_ABRUPTLY:graceful_restart NO_HANDOVER:slow_handover AWAITS_SILENT_OWNER:silent_owner
         # An owner keeps its promise until it expires, even across a restart, and makes none for

@@ -10,6 +10,7 @@
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/refills.h"
+#include "tests/oracle/data/replica/repairs.h"
 #include "tests/oracle/data/replica/silence.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/view.h"
@@ -497,6 +498,10 @@ const struct directed directed_scenarios[] = {
     SCENARIO(empty_majority, 3, 1),
     SCENARIO(rolled_back_voter, 3, 1),
     SCENARIO(mismatched_storage, 3, 1),
+    SCENARIO(outdated_storage, 3, 1),
     SCENARIO(missed_creation, 3, 1),
+    SCENARIO(outdated_copy, 3, 1),
+    SCENARIO(unknown_copy, 3, 1),
+    SCENARIO(small_budget, 3, 1),
     {NULL, 0, 0, NULL, 0},
 };

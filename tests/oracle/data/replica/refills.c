@@ -92,25 +92,45 @@ void rolled_back_voter(void) {
     world_run(3000);
 }
 
-/* The data_dir is intact, but the storage is that of another disk. */
-void mismatched_storage(void) {
+/* Restarts the second owner with its data_dir, but with a storage that lacks the key. */
+static void expect_refusal(void (*alter)(struct henge_storage_state *state)) {
     struct host *host = host_of(stage.second);
     stage_plant(stage.third, (struct copy){0});
     stage_plant(stage.second, (struct copy){0});
     process_of(stage.second)->cache_fate = CACHE_LOST;
     member_stop(stage.second, STOP_CRASH, world.now_ms);
     for (uint32_t i = 0; i < SHARDS_MAX; i++) {
-        host->states[i].disk_id ^= 2;
+        alter(&host->states[i]);
     }
     host->has_other_storage = true;
     host->disk_epoch = NEVER;
     world_run(3000);
     if (stage.second->is_open) {
-        fail(FAILURE_FENCING, "%s runs on the storage of another disk", stage.second->name);
+        fail(FAILURE_FENCING, "%s runs on a storage that does not belong with its data_dir",
+             stage.second->name);
     }
     if (stage.second->state != MEMBER_DOWN) {
         member_stop(stage.second, STOP_CRASH, world.now_ms);
     }
     host->has_other_storage = false;
     disks_wipe(stage.second, false);
+}
+
+static void change_disk(struct henge_storage_state *state) {
+    state->disk_id ^= 2;
+}
+
+void mismatched_storage(void) {
+    expect_refusal(change_disk);
+}
+
+static void go_back(struct henge_storage_state *state) {
+    state->epoch = 1;
+}
+
+/* The storage alone is restored from a backup. */
+void outdated_storage(void) {
+    stage_reboot(stage.third); /* for a new epoch */
+    world_run(5000);
+    expect_refusal(go_back);
 }

@@ -8,5 +8,6 @@ void rolled_back_refill(void);
 void empty_majority(void);
 void rolled_back_voter(void);
 void mismatched_storage(void);
+void outdated_storage(void);
 
 #endif
