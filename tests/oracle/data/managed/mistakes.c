@@ -109,13 +109,21 @@ static struct member *pick_owner(const struct member *except) {
     return NULL;
 }
 
-/* Returns whether the member has adopted an epoch after `epoch`, and the others know that. */
-static bool has_moved_on(const struct member *member, uint64_t epoch) {
-    for (uint32_t ms = 0; ms < PATIENCE_MS / 4 && model_status(member).epoch == epoch; ms += 500) {
+static bool is_later(const struct member *member, uint64_t epoch, bool is_degraded) {
+    const struct henge_topology_status status = model_status(member);
+    return status.epoch > epoch && (status.down > 0 || !is_degraded);
+}
+
+/* Returns whether the member has adopted an epoch after `epoch`, and the others know that. Only an
+ * epoch in which an owner is down is followed by a checkpoint. */
+static bool has_moved_on(const struct member *member, uint64_t epoch, bool is_degraded) {
+    for (uint32_t ms = 0; ms < PATIENCE_MS / 4 && !is_later(member, epoch, is_degraded);
+         ms += 500) {
         world_run(500);
     }
+    const bool was_later = is_later(member, epoch, is_degraded);
     world_run(CHECKPOINT_MS + roll(2000));
-    return model_status(member).epoch > epoch;
+    return was_later;
 }
 
 /* While an owner is down, the store alone must be enough to detect the rollback. Otherwise a
@@ -130,7 +138,8 @@ static bool survives_rollback(struct member *member) {
     } else {
         (void)operator_insist(HENGE_CHANGE_HOLD, NULL, NULL);
     }
-    if (has_moved_on(member, epoch) && (is_degraded || !model.has_members_without_store)) {
+    if (has_moved_on(member, epoch, is_degraded) &&
+        (is_degraded || !model.has_members_without_store)) {
         tally("faults", is_cold ? "disk rolled back in a cold start" : "disk rolled back");
         trace(member, "FAULT disk rolled back%s", is_cold ? " in a cold start" : "");
         for (uint32_t i = 0; i < world.stores_used && is_cold; i++) {
