@@ -151,7 +151,12 @@ static enum henge_status apply_one(struct henge_shard *shard, const struct queue
     return HENGE_OK;
 }
 
-enum effect { EFFECT_NONE, EFFECT_CHANGES, EFFECT_NO_MEMORY };
+enum effect {
+    EFFECT_NONE,
+    EFFECT_TOMBSTONE, /* it deletes the key, which is absent throughout the batch */
+    EFFECT_CHANGES,
+    EFFECT_NO_MEMORY
+};
 
 /* Ends the batch after `last`. All results of a forwarded request share one answer, so the rest of
  * such a request goes back to its sender, which submits it again. */
@@ -171,7 +176,7 @@ static enum effect apply(struct henge_shard *shard, struct queue *queue, struct 
     struct value value = {base.is_deleted ? NULL : base.value, base.value_bytes};
     const void *returned = NULL;
     size_t results_bytes = 0;
-    bool changes = false;
+    bool changes = false, has_existed = value.bytes != NULL;
     BATCH_FOR_EACH(operation, queue) {
         operation->changes = false;
         operation->result = (struct henge_result){.existed = value.bytes != NULL};
@@ -184,6 +189,7 @@ static enum effect apply(struct henge_shard *shard, struct queue *queue, struct 
             operation->result = (struct henge_result){HENGE_NOT_EXECUTED, .status = status};
         }
         changes |= operation->changes;
+        has_existed |= value.bytes != NULL;
         /* Consecutive gets of one value share its bytes. */
         if (operation->result.value != NULL && operation->result.value != returned) {
             results_bytes += returned != NULL || !operation_is_read(operation)
@@ -198,7 +204,7 @@ static enum effect apply(struct henge_shard *shard, struct queue *queue, struct 
         }
     }
     *value_out = value;
-    return changes ? EFFECT_CHANGES : EFFECT_NONE;
+    return !changes ? EFFECT_NONE : has_existed ? EFFECT_CHANGES : EFFECT_TOMBSTONE;
 }
 
 static void complete(struct henge_shard *shard, struct queue *queue) {
@@ -368,7 +374,7 @@ static void read_ended(struct henge_shard *shard, void *owner, struct round_resu
         queue_retry(shard, queue);
     } else if (effect == EFFECT_NONE && (is_settled || MUTANT(RECOVERY_NOT_WRITTEN))) {
         complete(shard, queue);
-    } else if (is_settled && queue->base.size == 0 && value.bytes == NULL) {
+    } else if (effect == EFFECT_TOMBSTONE && is_settled) {
         delete_unknown(shard, queue);
     } else {
         write_version(shard, queue, value, effect == EFFECT_CHANGES);
@@ -403,7 +409,7 @@ static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue) 
     const enum effect effect = apply(shard, queue, &value);
     if (effect == EFFECT_NO_MEMORY) {
         queue_retry(shard, queue);
-    } else if (effect == EFFECT_CHANGES) {
+    } else if (effect != EFFECT_NONE) {
         write_version(shard, queue, value, true);
     } else if (MUTANT(READ_UNCONFIRMED)) {
         complete(shard, queue);

@@ -52,6 +52,11 @@ henge_register_test(data_oracle_replica_seed_114 sim 600)
 # Frequent tombstone sweeps compete with a refill for a small budget.
 add_test(NAME data_oracle_replica_seed_1273 COMMAND data_oracle --replica --seed 1273)
 henge_register_test(data_oracle_replica_seed_1273 sim 600)
+# A batch creates and deletes an absent key, and one of its operations expires meanwhile.
+foreach(seed 270 403)
+    add_test(NAME data_oracle_replica_seed_${seed} COMMAND data_oracle --replica --seed ${seed})
+    henge_register_test(data_oracle_replica_seed_${seed} sim 600)
+endforeach()
 henge_seeds(seeds 20)
 foreach(mode managed replica)
     add_test(NAME data_oracle_${mode}_partitions
