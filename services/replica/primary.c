@@ -242,16 +242,8 @@ static bool take_result(struct henge_shard *shard, struct queue *queue,
     return result->status == HENGE_OK;
 }
 
-static void write_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
-    struct queue *queue = owner;
-    const bool has_storage_failed = result->status != HENGE_OK && result->status != HENGE_BUSY;
-    /* A quorum lacks the key and the batch leaves it absent, so its results hold without the
-     * tombstone. */
-    if (has_storage_failed && !queue->is_in_doubt && queue->base.size == 0) {
-        queue->round = NULL;
-        queue_abandon(shard, queue);
-        complete(shard, queue);
-    } else if (take_result(shard, queue, result)) {
+static void write_ended(struct henge_shard *shard, void *queue, struct round_result *result) {
+    if (take_result(shard, queue, result)) {
         complete(shard, queue);
     }
 }
@@ -339,11 +331,23 @@ static void all_read_ended(struct henge_shard *shard, void *owner, struct round_
     }
 }
 
+/* An owner that is set aside still answers, whereas one whose disk is missing cannot tell what that
+ * disk has. */
+static bool may_ask_all(const struct henge_shard *shard, const struct henge_quorum *quorum) {
+    bool may_ask = true;
+    for (uint32_t i = 0; i < quorum->count; i++) {
+        const struct topology_member *owner = roster_at(shard->view, quorum->slots[i]);
+        may_ask &=
+            owner != NULL && !owner->is_empty && henge_view_is_up(shard->view, quorum->slots[i]);
+    }
+    return may_ask;
+}
+
 /* Deletes a key that a quorum lacks. Another owner may have a write that is in doubt, or whose
  * other copies were lost, and repair would then bring the key back. So the key gets a tombstone
  * unless every owner confirms that it has no record. */
 static void delete_unknown(struct henge_shard *shard, struct queue *queue) {
-    if (!roster_are_up(shard->view, &queue->quorum)) {
+    if (!may_ask_all(shard, &queue->quorum)) {
         write_version(shard, queue, (struct value){0}, false);
         return;
     }

@@ -337,14 +337,6 @@ static inline bool roster_is_up(const struct henge_view *view, uint32_t slot) {
     return member != NULL && member->status == TOPOLOGY_UP && henge_view_is_up(view, slot);
 }
 
-static inline bool roster_are_up(const struct henge_view *view, const struct henge_quorum *quorum) {
-    bool are_up = true;
-    for (uint32_t i = 0; i < quorum->count; i++) {
-        are_up &= roster_is_up(view, quorum->slots[i]);
-    }
-    return are_up;
-}
-
 /* The owners in the current ring; none in gossip mode. */
 static inline struct henge_route current_owners(const struct henge_view *view, uint64_t hash) {
     struct henge_route route;

@@ -74,7 +74,11 @@ static void written(struct henge_shard *shard, void *owner, struct round_result 
 
 /* An owner that is not up may yet return with a disk that has an older version. */
 static bool are_all_up(const struct henge_shard *shard, const struct henge_quorum *quorum) {
-    return roster_are_up(shard->view, quorum) || MUTANT(FORGETS_ON_QUORUM);
+    bool are_up = true;
+    for (uint32_t i = 0; i < quorum->count; i++) {
+        are_up &= roster_is_up(shard->view, quorum->slots[i]);
+    }
+    return are_up || MUTANT(FORGETS_ON_QUORUM);
 }
 
 static void examine(struct henge_shard *shard, const struct henge_record *tombstone) {

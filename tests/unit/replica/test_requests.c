@@ -359,10 +359,16 @@ Test(requests, deleting_an_absent_key_leaves_a_tombstone_if_an_owner_cannot_be_a
     cr_expect(replicas_count(0) == KEYS && replicas_count(1) == KEYS);
 }
 
-Test(requests, deleting_an_absent_key_needs_no_space) {
+Test(requests, deleting_an_absent_key_needs_space_only_if_an_owner_cannot_be_asked) {
+    const uint32_t key = KEYS;
     replicas_form(3, (uint32_t[]){1, 1, 1});
+    set_tables(true, false);
+    for (uint32_t i = 0; i < 5; i++) { /* until some member has been set aside */
+        cr_expect_neq(execute(0, on(&key, HENGE_OP_PUT, bytes, 1)).outcome, HENGE_DONE);
+        replicas_run(1000);
+    }
+    delete_absent_keys();
     replicas_close(&replicas.members[2]);
     replicas_run(10000);
-    replicas.members[0].tables[0].is_full = replicas.members[1].tables[0].is_full = true;
-    delete_absent_keys();
+    cr_expect_neq(execute(0, on(&(uint32_t){0}, HENGE_OP_DELETE, NULL, 0)).outcome, HENGE_DONE);
 }
