@@ -180,7 +180,12 @@ static bool advise_store(struct writer *writer) {
     if (store == HENGE_STORE_OK) {
         return false;
     }
-    if (store == HENGE_STORE_BEHIND && are_any_gone) {
+    if (writer->facts->only_holder != NULL) {
+        say(writer,
+            "restart %s with topology.store set to the store's URL, because neither the "
+            "store nor any coordinator has the topology",
+            writer->facts->only_holder);
+    } else if (store == HENGE_STORE_BEHIND && are_any_gone) {
         say_names(writer, "restart", gone);
         say(writer, ", because recovering the store needs every member");
         say_last_resort(writer, "recover", " --lost ", gone);
@@ -295,10 +300,14 @@ static bool advise_abort(struct writer *writer) {
 /* A failing link can also stall the change that would replace a missing member. */
 static bool advise_links(struct writer *writer) {
     const struct group unanswered = {.all = MEMBER_UNANSWERED};
-    if (count_of(writer, unanswered) == 0) {
+    static const char repair[] = "repair the network or the firewall that blocks requests from";
+    if (count_of(writer, unanswered) > 0) {
+        say_names(writer, repair, unanswered);
+    } else if (writer->facts->unanswered_client != NULL && count_of(writer, gone) == 0) {
+        say(writer, "%s %s", repair, writer->facts->unanswered_client);
+    } else {
         return false;
     }
-    say_names(writer, "repair the network or the firewall that blocks requests from", unanswered);
     say(writer, "; the condition links_failing names the links");
     if (count_of(writer, gone) > 0) {
         say_names(writer, ". Also restart", gone);

@@ -45,10 +45,12 @@ struct advice_facts {
     const uint16_t *marks; /* enum member_mark, by roster index */
     enum henge_store_health store;
     struct store_access access;
-    const char *foreign;   /* a member that holds another cluster's record, or NULL */
-    const char *last_copy; /* a member whose old records would be used after a loss, or NULL */
-    bool lacks_quorum, next_lacks_quorum;      /* for some range of each ring */
-    bool is_change_stalled;                    /* the condition change_stalled */
+    const char *foreign;     /* a member that holds another cluster's record, or NULL */
+    const char *last_copy;   /* a member whose old records would be used after a loss, or NULL */
+    const char *only_holder; /* this member, if no member with a store has the record; or NULL */
+    const char *unanswered_client;        /* owns no keys, and reports a failing link; or NULL */
+    bool lacks_quorum, next_lacks_quorum; /* for some range of each ring */
+    bool is_change_stalled;               /* the condition change_stalled */
     const struct topology_queued *replacement; /* queued, and its new member is not running */
     struct loss loss;                          /* if every MEMBER_NEEDED were declared lost */
 };

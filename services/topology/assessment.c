@@ -96,6 +96,20 @@ static const char *find_foreign(const struct henge_topology *topology) {
     return NULL;
 }
 
+/* A record from data_dir spreads only once it is confirmed, so new coordinators may lack it. */
+static bool does_a_coordinator_follow(const struct henge_topology *topology) {
+    struct henge_member peer;
+    struct topology_report report;
+    for (size_t i = 0; henge_members_at(topology->view, i, &peer) == HENGE_OK; i++) {
+        if (peer.status <= HENGE_SUSPECT &&
+            topology_report_read(henge_member_metadata_get(&peer, TOPOLOGY_REPORT_KEY), &report) &&
+            report.has_store && report.cluster_id == topology->record->cluster_id) {
+            return true;
+        }
+    }
+    return topology->steering.coordinator != NULL;
+}
+
 /* Returns a running member whose old records would be used if the needed members were declared
  * lost, or NULL. */
 static const char *find_last_copy(const struct henge_topology *topology, const uint16_t *marks) {
@@ -203,17 +217,21 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
     const char *last_copy = find_last_copy(topology, marks);
     const struct coordinator_cluster cluster = steering_cluster(topology);
     const char *foreign = store == HENGE_STORE_BEHIND ? find_foreign(topology) : NULL;
-    const struct advice_facts facts = {.record = record,
-                                       .marks = marks,
-                                       .store = store,
-                                       .access = coordinator_store_access(&cluster),
-                                       .foreign = foreign,
-                                       .last_copy = last_copy,
-                                       .lacks_quorum = current.lacks_quorum,
-                                       .next_lacks_quorum = next.lacks_quorum,
-                                       .is_change_stalled = topology->advice.is_change_stalled,
-                                       .replacement = find_unstarted_replacement(topology),
-                                       .loss = current.loss};
+    const bool is_only_holder = store == HENGE_STORE_BEHIND && !does_a_coordinator_follow(topology);
+    const struct advice_facts facts = {
+        .record = record,
+        .marks = marks,
+        .store = store,
+        .access = coordinator_store_access(&cluster),
+        .foreign = foreign,
+        .last_copy = last_copy,
+        .only_holder = is_only_holder ? topology->node->config.name : NULL,
+        .unanswered_client = availability_unanswered_client(topology),
+        .lacks_quorum = current.lacks_quorum,
+        .next_lacks_quorum = next.lacks_quorum,
+        .is_change_stalled = topology->advice.is_change_stalled,
+        .replacement = find_unstarted_replacement(topology),
+        .loss = current.loss};
     remedy_out[0] = '\0';
     if (advice_write(&facts, topology->advice.text, sizeof(topology->advice.text))) {
         (void)advice_write(&facts, remedy_out, HENGE_CONDITION_TEXT_BYTES);

@@ -36,6 +36,22 @@ struct presence presence_of(const struct henge_topology *topology, uint32_t inde
     return presence;
 }
 
+const char *availability_unanswered_client(const struct henge_topology *topology) {
+    struct henge_member peer;
+    for (size_t i = 0; henge_members_at(topology->view, i, &peer) == HENGE_OK; i++) {
+        if (peer.status > HENGE_SUSPECT ||
+            fault_report_read(henge_member_metadata_get(&peer, FAULT_REPORT_KEY)).peers_count ==
+                0) {
+            continue;
+        }
+        const struct topology_member *member = topology_record_find(topology->record, peer.name);
+        if (member == NULL || (member->weight == 0 && member->next_weight == 0)) {
+            return peer.name;
+        }
+    }
+    return NULL;
+}
+
 /* Returns why the member cannot vote or act as a primary (enum outage_cause), or 0. */
 static uint8_t impairment_of(const struct topology_member *member,
                              const struct presence *presence) {

@@ -162,7 +162,8 @@ static void roster_survey(const struct henge_topology *topology,
     status->progress = gain > 0 ? arrived / gain : 0;
     status->is_held = record->is_held;
     status->is_settled = are_all_present && status->down == 0 && status->catching_up == 0 &&
-                         record->change_epoch == 0 && record->queue_count == 0;
+                         record->change_epoch == 0 && record->queue_count == 0 &&
+                         availability_unanswered_client(topology) == NULL;
 }
 
 void survey_refresh(struct henge_topology *topology) {

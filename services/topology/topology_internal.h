@@ -486,6 +486,9 @@ struct availability {
 };
 
 struct presence presence_of(const struct henge_topology *topology, uint32_t index);
+/* Returns a live member that is in neither ring and reports a failing link, or NULL. Such a member
+ * still forwards requests. */
+const char *availability_unanswered_client(const struct henge_topology *topology);
 /* O(members) while all are healthy, otherwise O(virtual nodes). */
 bool availability_measure(struct henge_topology *topology, struct availability *result_out);
 

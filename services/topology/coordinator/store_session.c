@@ -309,10 +309,11 @@ void store_session_validate(struct store_session *session, const struct survey *
                  "; check topology.store, or run `henge topology recover` if the store was wiped",
                  session->absence, session->request_floor);
     } else if (lacks_held_record) {
-        distrust(session, HENGE_STORE_BEHIND,
-                 "%s already holds a topology, which the store lacks; run `henge topology recover` "
-                 "on that member, or clear its data_dir if it belongs to another cluster",
-                 holder);
+        distrust(
+            session, HENGE_STORE_BEHIND,
+            "%s already holds a topology, which the store lacks; run `henge topology recover` "
+            "on that member, which needs the store's URL, or clear its data_dir if it belongs to another cluster",
+            holder);
     } else if (session->content == CONTENT_RECORD && !is_ours(session, survey)) {
         distrust(session, HENGE_STORE_FOREIGN,
                  "the stored record belongs to another cluster (ID %016" PRIx64

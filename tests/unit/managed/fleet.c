@@ -178,7 +178,7 @@ enum henge_status fleet_start_topology(struct fleet *fleet, uint32_t index,
                                                .begin = store_begin,
                                                .take_result = store_take_result};
     struct henge_topology_options options = fleet->options;
-    options.store = options.is_observer ? NULL : &store;
+    options.store = options.is_observer || member->has_no_store ? NULL : &store;
     member->has_result = false;
     member->next_ns = 0;
     memset(member->fetches, 0, sizeof(member->fetches));

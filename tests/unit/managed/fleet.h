@@ -27,6 +27,7 @@ struct fleet_member {
     struct henge_store_result result;
     bool has_result;
     bool has_other_store; /* its topology.store names a key that does not exist */
+    bool has_no_store;    /* for the next start */
     uint8_t record_read[FLEET_RECORD_BYTES];
 
     uint64_t versions[FLEET_KEYS]; /* epoch << 32 | counter; 0: not stored */

@@ -139,6 +139,23 @@ Test(managed_advice, a_queued_replacement_asks_for_its_new_member) {
     fleet_destroy(fleet);
 }
 
+Test(managed_advice, the_last_holder_of_the_topology_needs_the_store) {
+    struct fleet *fleet = fleet_settled(3);
+    for (uint32_t i = 0; i < 3; i++) {
+        fleet_kill(fleet, i);
+    }
+    fleet->record_bytes = 0;
+    fleet->members[0].has_no_store = true;
+    fleet_start(fleet, 0);
+    fleet_start(fleet, 3);
+    FLEET_AWAIT(fleet, advises(fleet, "restart m0 with topology.store set"));
+    fleet_kill(fleet, 0);
+    fleet->members[0].has_no_store = false;
+    fleet_start(fleet, 0);
+    FLEET_AWAIT(fleet, advises(fleet, "'henge topology recover --lost m1 --lost m2'"));
+    fleet_destroy(fleet);
+}
+
 /* --- States that the coordinator leaves by itself, or that need a large roster --- */
 
 enum { ROSTER = 40 };

@@ -125,6 +125,23 @@ Test(watchdog, a_failing_link_between_the_last_two_owners_is_an_outage) {
     fleet_destroy(fleet);
 }
 
+Test(watchdog, a_failing_link_of_a_member_without_keys_is_not_settled) {
+    struct fleet *fleet = fleet_settled(3);
+    fleet->config.weight = 0;
+    fleet_start(fleet, 3);
+    FLEET_AWAIT(fleet, fleet_status(fleet, 3).is_settled);
+    struct henge_watchdog *watchdog = watchdog_of(fleet, 3);
+    for (int i = 0; i < 20; i++) {
+        henge_watchdog_request(watchdog, slot_of(fleet, 1), false);
+        fleet_run(fleet, 500);
+    }
+    cr_assert(is_raised(fleet, "links_failing") && !is_down(fleet, 1));
+    cr_expect_not(fleet_status(fleet, 0).is_settled);
+    cr_expect(strstr(fleet_status(fleet, 0).advice, "blocks requests from m3") != NULL);
+    FLEET_AWAIT(fleet, fleet_status(fleet, 0).is_settled);
+    fleet_destroy(fleet);
+}
+
 /* tests/integration/durability/black_hole.py covers the messenger's part. */
 Test(watchdog, small_answers_do_not_hide_links_that_drop_large_packets) {
     struct fleet *fleet = fleet_settled(3);
