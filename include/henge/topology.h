@@ -73,7 +73,8 @@ struct henge_topology_options {
     bool is_observer;
     uint64_t disk_id; /* the status.disk_id that was saved with the application's data; 0: none */
     /* The application calls henge_topology_confirm_refill. Set it if old records cannot be set
-     * aside before the next poll. */
+     * aside before the next poll. A range that has lost all its copies then also gets a FETCH,
+     * which has no sources and only drops the leftovers. Otherwise those are kept. */
     bool confirms_refill;
     uint8_t unused[7];
     /* The placement that this member chooses if it initializes the topology. Afterwards the record

@@ -336,6 +336,12 @@ static struct fetch *fetch_acquire(struct henge_topology *topology, enum job_kin
     return fetch_in(topology, FETCH_UNUSED);
 }
 
+/* A range that has lost all its copies must not be regained with its leftovers. Applications that
+ * predate confirms_refill assume that a FETCH has sources. */
+static bool drops_without_sources(const struct henge_topology *topology, enum job_kind kind) {
+    return kind == JOB_GAIN && topology->options.confirms_refill;
+}
+
 /* Plans the ranges with the job's current outlook, and moves on to the next one unless it has run
  * out of fetches. */
 static bool job_plan(struct henge_topology *topology, enum job_kind kind) {
@@ -350,7 +356,7 @@ static bool job_plan(struct henge_topology *topology, enum job_kind kind) {
             struct sources sources = sources_cut(topology, kind, &range);
             if (sources.needed > sources.count) {
                 job->lacks_sources = true; /* only a new epoch can change that */
-            } else if (sources.needed == 0) {
+            } else if (sources.needed == 0 && !drops_without_sources(topology, kind)) {
                 if (!ranges_add(&job->done, &topology->memory, range)) {
                     return false;
                 }

@@ -271,3 +271,39 @@ Test(streaming, a_join_completes_if_the_metadata_has_no_space_for_its_bytes) {
     cr_expect_eq(status_of(1).moved_bytes, 0);
     REPLICAS_AWAIT(replicas_are_settled());
 }
+
+/* Requests a batch of changes on member 3. */
+static void request(size_t count, const enum henge_change_kind *kinds, const char *const *names) {
+    struct henge_topology *topology = henge_replica_topology(replicas.members[3].replica);
+    struct henge_change changes[4];
+    uint64_t id;
+    for (size_t i = 0; i < count; i++) {
+        changes[i] = (struct henge_change){
+            .size_bytes = sizeof(changes[i]), .kind = kinds[i], .name = names[i]};
+    }
+    cr_assert_eq(henge_topology_change(topology, 0, changes, count, 0, &id, NULL, 0), HENGE_OK);
+    replicas_run(5000);
+}
+
+Test(streaming, leftovers_do_not_stand_in_for_a_range_that_has_lost_all_its_copies) {
+    replicas_form(4, (uint32_t[]){1, 1, 1, 2});
+    request(1, (enum henge_change_kind[]){HENGE_CHANGE_DRAIN}, (const char *[]){"m3"});
+    for (uint32_t key = 0; key < 100; key++) {
+        store(3, key, 1, 10);
+    }
+    for (uint32_t member = 0; member < 3; member++) {
+        replicas_close(&replicas.members[member]);
+    }
+    replicas_run(10000);
+    request(4,
+            (enum henge_change_kind[]){HENGE_CHANGE_RECOVER, HENGE_CHANGE_LOST, HENGE_CHANGE_LOST,
+                                       HENGE_CHANGE_LOST},
+            (const char *[]){NULL, "m0", "m1", "m2"});
+    cr_assert_eq(replicas_count(3), 100);
+    request(1, (enum henge_change_kind[]){HENGE_CHANGE_JOIN}, (const char *[]){"m3"});
+    for (uint32_t member = 4; member < 6; member++) {
+        cr_assert_eq(replicas_open(replicas_add(member, 1), 1), HENGE_OK);
+    }
+    REPLICAS_AWAIT(replicas_are_settled());
+    cr_expect_eq(replicas_count(3), 0);
+}
