@@ -129,7 +129,7 @@ void storage_failing_describe(const struct henge_node *node, struct henge_condit
     CONDITION_REMEDY(
         out, "%s",
         are_all_full
-            ? "enlarge the disk or free space outside data_dir; if the errors continue, "
+            ? "enlarge the disk or free space outside data_dir, or raise the size limit that the application's log names; if the errors continue, "
               "restart the member"
             : "check the disk and the application's log, then restart the member; if the disk has "
               "failed, use an empty one, and keep the old one until the topology has settled");

@@ -203,7 +203,10 @@ void store_unusable_describe(const struct henge_node *node, struct henge_conditi
         break;
     case HENGE_STORE_FOREIGN:
         cause = "holds the record of another cluster";
-        remedy = "correct topology.store: each cluster needs a dedicated key or file";
+        remedy =
+            "correct topology.store: each cluster needs a dedicated key or file. If all members "
+            "of that cluster are gone for good, restore them from backups, or delete the "
+            "record to start an empty cluster";
         break;
     case HENGE_STORE_BEHIND:
         cause = "is behind the members: it was wiped, deleted or restored from a backup";

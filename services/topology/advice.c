@@ -149,6 +149,22 @@ static void say_add(struct writer *writer, int64_t count) {
 
 /* --- Nothing can be recorded --- */
 
+static bool advise_impaired(struct writer *writer) {
+    const struct group impaired = {.all = MEMBER_IMPAIRED};
+    const struct topology_member *first = first_of(writer, impaired);
+    if (first == NULL) {
+        return false;
+    }
+    say_names(writer, "repair", impaired);
+    say(writer,
+        ", which %s running but may not be serving; see the log there and 'henge explain %s'",
+        by_number(writer, impaired, "is", "are"), first->name);
+    if (count_of(writer, (struct group){.all = MEMBER_IMPAIRED | MEMBER_JOINING}) > 0) {
+        say(writer, "; otherwise run 'henge topology abort'");
+    }
+    return true;
+}
+
 /* An empty store together with such members suggests a restore whose import was skipped. */
 static bool advise_import(struct writer *writer) {
     const struct group rolled_back = {.all = MEMBER_ROLLED_BACK};
@@ -179,6 +195,11 @@ static bool advise_store(struct writer *writer) {
     const bool are_any_gone = count_of(writer, gone) > 0;
     if (store == HENGE_STORE_OK) {
         return false;
+    }
+    /* A member that cannot save an epoch stops coordinating. */
+    if (store == HENGE_STORE_UNKNOWN && !are_any_gone && advise_impaired(writer)) {
+        say(writer, ". No coordinator is reachable, so check that some member has the store's URL");
+        return true;
     }
     if (writer->facts->only_holder != NULL) {
         say(writer,
@@ -383,22 +404,6 @@ static bool advise_lost_owners(struct writer *writer) {
         say_command(writer, "out", " ", lost);
     }
     return !first->is_excluded;
-}
-
-static bool advise_impaired(struct writer *writer) {
-    const struct group impaired = {.all = MEMBER_IMPAIRED};
-    const struct topology_member *first = first_of(writer, impaired);
-    if (first == NULL) {
-        return false;
-    }
-    say_names(writer, "repair", impaired);
-    say(writer,
-        ", which %s running but may not be serving; see the log there and 'henge explain %s'",
-        by_number(writer, impaired, "is", "are"), first->name);
-    if (count_of(writer, (struct group){.all = MEMBER_IMPAIRED | MEMBER_JOINING}) > 0) {
-        say(writer, "; otherwise run 'henge topology abort'");
-    }
-    return true;
 }
 
 /* The coordinator keeps a change in the queue while it would cost keys their quorum. */

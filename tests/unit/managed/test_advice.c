@@ -186,6 +186,15 @@ Test(managed_advice, a_change_that_costs_keys_their_quorum_is_aborted) {
               text);
 }
 
+Test(managed_advice, members_that_have_stopped_coordinating_are_repaired_first) {
+    char text[ADVICE_BYTES];
+    struct advice_facts facts = facts_of(3, "n");
+    marks[0] = marks[1] = marks[2] = MEMBER_IMPAIRED;
+    facts.store = HENGE_STORE_UNKNOWN;
+    cr_expect(advice_write(&facts, text, sizeof(text)));
+    cr_expect(strstr(text, "repair n0, n1, n2") == text, "%s", text);
+}
+
 Test(managed_advice, a_command_is_never_cut_short) {
     char text[ADVICE_BYTES];
     const struct advice_facts facts = facts_of(ROSTER, "storage-eu-west-1a-");
