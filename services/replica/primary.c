@@ -331,14 +331,16 @@ static void all_read_ended(struct henge_shard *shard, void *owner, struct round_
     }
 }
 
-/* An owner that is set aside still answers, whereas one whose disk is missing cannot tell what that
- * disk has. */
+/* An owner whose disk is missing cannot tell what that disk has. One that is marked down may be
+ * slow to answer, so it is asked only if there may be no space for a tombstone. */
 static bool may_ask_all(const struct henge_shard *shard, const struct henge_quorum *quorum) {
+    const bool was_full = counter_get(&shard->replica->storage_status) == HENGE_FULL;
     bool may_ask = true;
     for (uint32_t i = 0; i < quorum->count; i++) {
         const struct topology_member *owner = roster_at(shard->view, quorum->slots[i]);
-        may_ask &=
-            owner != NULL && !owner->is_empty && henge_view_is_up(shard->view, quorum->slots[i]);
+        may_ask &= owner != NULL && !owner->is_empty &&
+                   (owner->status != TOPOLOGY_DOWN || was_full) &&
+                   henge_view_is_up(shard->view, quorum->slots[i]);
     }
     return may_ask;
 }
