@@ -241,9 +241,10 @@ enum henge_status liveness_declare_lost(struct draft *draft, const char *name) {
     }
     const struct peer *peer = survey_find(draft->situation->survey, name);
     if (is_running(draft, peer) && !member->is_empty && peer_is_recorded(peer, member)) {
-        return draft_refuse(draft, HENGE_REFUSED,
-                            "%s is alive and has its data, so it is not lost; drain it instead",
-                            name);
+        return draft_refuse(
+            draft, HENGE_REFUSED,
+            "%s is alive and has its data, so it is not lost; drain it instead. If it has only just stopped, try again in a few seconds",
+            name);
     }
     declare_lost(draft, member);
     return HENGE_OK;

@@ -109,6 +109,11 @@ static enum henge_status join(struct draft *draft, const char *name) {
                             "topology; start it with topology.store set",
                             name);
     }
+    if (peer_request(peer) == 0 && peer->gossip.is_failing) {
+        return draft_refuse(draft, HENGE_REFUSED,
+                            "%s cannot join because it reports that it is failing; see its log",
+                            name);
+    }
     if (peer_request(peer) == 0) {
         return draft_refuse(draft, HENGE_REFUSED,
                             "%s cannot join because it is draining or has weight 0; activate it "

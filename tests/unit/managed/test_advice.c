@@ -139,6 +139,23 @@ Test(managed_advice, a_queued_replacement_asks_for_its_new_member) {
     fleet_destroy(fleet);
 }
 
+Test(managed_advice, a_failing_member_is_told_why_it_cannot_join) {
+    struct fleet *fleet = fleet_settled(4);
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_DRAIN, "m3", NULL), HENGE_OK);
+    fleet_settle(fleet, 3);
+    cr_assert_eq(henge_node_set_health(fleet->members[3].node, HENGE_FAILING), HENGE_OK);
+    fleet_run(fleet, 3000);
+    const struct henge_change join = {
+        .size_bytes = sizeof(join), .kind = HENGE_CHANGE_JOIN, .name = "m3"};
+    struct henge_topology_plan plan = {.size_bytes = sizeof(plan)};
+    char reason[HENGE_REASON_BYTES];
+    cr_expect_eq(
+        henge_topology_plan(fleet->members[0].topology, &join, 1, &plan, reason, sizeof(reason)),
+        HENGE_REFUSED);
+    cr_expect(strstr(reason, "it is failing") != NULL, "%s", reason);
+    fleet_destroy(fleet);
+}
+
 Test(managed_advice, the_last_holder_of_the_topology_needs_the_store) {
     struct fleet *fleet = fleet_settled(3);
     for (uint32_t i = 0; i < 3; i++) {
