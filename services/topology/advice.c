@@ -197,7 +197,10 @@ static bool advise_store(struct writer *writer) {
         return false;
     }
     /* A member that cannot save an epoch stops coordinating. */
-    if (store == HENGE_STORE_UNKNOWN && !are_any_gone && advise_impaired(writer)) {
+    if (store == HENGE_STORE_UNKNOWN && advise_impaired(writer)) {
+        if (are_any_gone) {
+            say_names(writer, ". Also restart", gone);
+        }
         say(writer, ". No coordinator is reachable, so check that some member has the store's URL");
         return true;
     }
