@@ -16,9 +16,11 @@ static enum henge_status refuse(const char *why, char *reason_out, size_t reason
 
 static enum henge_status check_serving(void *context, char *reason_out, size_t reason_bytes) {
     const struct server_admin *admin = context;
-    return admin->is_serving ? HENGE_OK
-                             : refuse("it does not accept clients until the cluster has formed",
-                                      reason_out, reason_bytes);
+    const char *why =
+        admin->replica != NULL
+            ? "it does not accept clients until the cluster has formed; without data, it also waits for the topology store"
+            : "it does not accept clients until the cluster has formed";
+    return admin->is_serving ? HENGE_OK : refuse(why, reason_out, reason_bytes);
 }
 
 struct standing {

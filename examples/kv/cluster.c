@@ -94,6 +94,13 @@ bool cluster_is_settled(struct cluster *cluster) {
     return cluster->is_managed && status.is_settled && status.is_ready;
 }
 
+bool cluster_may_serve(struct cluster *cluster) {
+    /* Without its volume, a member of a managed cluster looks like a new one. */
+    const bool may_be_managed = cluster->replica != NULL && cluster->store.state.bytes == 0;
+    return cluster->is_managed || (cluster_is_settled(cluster) &&
+                                   (!may_be_managed || managed_status(cluster).is_unmanaged));
+}
+
 bool cluster_drain(struct cluster *cluster) {
     const struct place place = cluster_find(cluster, 0);
     /* A managed topology never goes below its replica count, and a joining member owns nothing. */

@@ -62,7 +62,7 @@ static void run(struct server *server) {
             admin_note_topology(&server->admin);
             drain_watch(&server->drain, cluster->node, cluster->reader, cluster->replica, now);
         }
-        if (!server->is_serving && (cluster->is_managed || cluster_is_settled(cluster))) {
+        if (!server->is_serving && cluster_may_serve(cluster)) {
             serve(server);
         }
         const uint64_t left_ms = next > now ? (next - now) / 1000000 + 1 : 0;

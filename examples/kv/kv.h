@@ -308,6 +308,7 @@ uint64_t cluster_turn(struct cluster *cluster, uint64_t now);
 bool cluster_execute(struct cluster *cluster, enum operation_kind kind, struct slice key,
                      struct slice value, operation_done done, void *context);
 bool cluster_is_settled(struct cluster *cluster); /* every member has all the keys that it owns */
+bool cluster_may_serve(struct cluster *cluster);
 /* Starts to hand off this member's keys. Returns false if there is nothing to wait for. */
 bool cluster_drain(struct cluster *cluster);
 /* Starts to hand over this member's primaries. Returns false if there is nothing to wait for. */

@@ -329,6 +329,11 @@ struct henge_topology_status {
     uint64_t remaining_ms;
     /* As henge_ring_partitions, for the current and the next ring. 0: the placement is a ring. */
     uint32_t partitions, next_partitions;
+    /* A coordinator has read the store, and found no topology. An epoch of 0 does not prove that:
+     * the members may have started without their volumes. So an application that has no data must
+     * wait for this before it serves in gossip mode. */
+    bool is_unmanaged;
+    uint8_t unused[7];
 };
 
 enum henge_roster_status { HENGE_ROSTER_UP = 0, HENGE_ROSTER_CATCHING_UP, HENGE_ROSTER_DOWN };

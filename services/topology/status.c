@@ -185,6 +185,8 @@ void survey_refresh(struct henge_topology *topology) {
     (void)snprintf(survey->coordinator, sizeof(survey->coordinator), "%s",
                    coordinator != NULL ? coordinator : "");
     survey->status.store = coordinator != NULL ? report.store : HENGE_STORE_UNKNOWN;
+    survey->status.is_unmanaged = topology->record == NULL &&
+                                  survey->status.store == HENGE_STORE_OK && report.cluster_id == 0;
     /* Without the store nothing fails over, so it is not safe to stop a member. */
     const struct store_access access = coordinator_store_access(&cluster);
     survey->status.is_settled &=
