@@ -390,6 +390,19 @@ static enum henge_status adopt_topology(struct henge_node *node, const struct co
     return status;
 }
 
+/* The application and its replica report independently, so neither withdraws the other's report. */
+static enum henge_status set_health(const struct control *control, uint64_t now_ns) {
+    struct henge_node *node = control->node;
+    const uint32_t other = control->is_storage ? node->reported_health : node->storage_health;
+    const uint32_t worse = control->number > other ? control->number : other;
+    const enum henge_status status =
+        membership_set_health(node->gossip->membership, (enum henge_health)worse, now_ns);
+    if (status == HENGE_OK) {
+        *(control->is_storage ? &node->storage_health : &node->reported_health) = control->number;
+    }
+    return status;
+}
+
 /* Calls that complete immediately and change this node's record, its settings or the ring, or evict
  * a member. */
 static enum henge_status change(struct gossip_role *role, struct control *control,
@@ -409,7 +422,7 @@ static enum henge_status change(struct gossip_role *role, struct control *contro
             membership_set_ring_state(membership, (enum henge_ring_state)control->number, now_ns);
         break;
     case CONTROL_SET_HEALTH:
-        status = membership_set_health(membership, (enum henge_health)control->number, now_ns);
+        status = set_health(control, now_ns);
         break;
     case CONTROL_RECONFIGURE:
         reconfigure(control, now_ns);

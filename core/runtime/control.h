@@ -75,6 +75,7 @@ struct control {
     size_t ring_size;
     bool is_managed;  /* INSTALL_RING: set if the node follows a managed topology */
     bool is_restored; /* ADOPT_TOPOLOGY: the record has come from data_dir */
+    bool is_storage;  /* SET_HEALTH: of a replica's storage, rather than the application's report */
     uint32_t number;  /* the weight, enum henge_ring_state or henge_health */
     struct store_call *store;
     struct topology_link_call *link;

@@ -183,9 +183,10 @@ struct henge_node {
     struct node_log log;
     struct address_watch address_watch;
     struct fault_detector faults;
-    struct conditions conditions; /* any thread may read `active` */
-    struct down_members down;     /* any thread may read `count` */
-    counter keys_malformed;       /* any thread may read it */
+    uint32_t reported_health, storage_health; /* enum henge_health; the worse one is advertised */
+    struct conditions conditions;             /* any thread may read `active` */
+    struct down_members down;                 /* any thread may read `count` */
+    counter keys_malformed;                   /* any thread may read it */
     /* Any thread may read them. */
     struct durations members_publication, ring_publication, convergence;
     struct subscriptions *subscriptions;

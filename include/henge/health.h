@@ -43,7 +43,8 @@ enum henge_health {
 HENGE_PUBLIC const char *henge_health_text(enum henge_health health);
 
 /* Advertises this node's health to the cluster. The value stays in effect until the next call or
- * until the node is destroyed. Setting the same value again sends nothing.
+ * until the node is destroyed. Setting the same value again sends nothing. While the storage of a
+ * replica (henge/replica.h) has errors, the node advertises HENGE_FAILING instead.
  *
  * The new health is visible in the next read-side critical section, but the ring follows after a
  * delay. Shedding starts after about a second with the LAN preset, during which the node learns

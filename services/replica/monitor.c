@@ -1,6 +1,7 @@
 /* services/replica/monitor.c - sums the shards' statistics, and publishes them and the replica's
  * problems to the node, which turns them into metrics and conditions. */
 #include "base/caller_struct.h"
+#include "core/runtime/registry.h"
 #include "core/runtime/runtime_internal.h"
 #include "henge/health.h"
 #include "services/replica/background.h"
@@ -78,6 +79,16 @@ static uint64_t problems_of(struct henge_replica *replica, const struct henge_re
     return problems;
 }
 
+static void report_health(struct henge_replica *replica, bool is_failing) {
+    struct monitor *monitor = &replica->member.monitor;
+    struct control control = {.kind = CONTROL_SET_HEALTH,
+                              .is_storage = true,
+                              .number = is_failing ? HENGE_FAILING : HENGE_HEALTHY};
+    if (is_failing != monitor->is_failing && node_call(replica->node, &control) == HENGE_OK) {
+        monitor->is_failing = is_failing;
+    }
+}
+
 void monitor_step(struct henge_shard *shard) {
     struct henge_replica *replica = shard->replica;
     struct monitor *monitor = &replica->member.monitor;
@@ -100,21 +111,12 @@ void monitor_step(struct henge_shard *shard) {
     if (!is_failing) {
         counter_set(&replica->storage_status, 0);
     }
-    if (is_failing == monitor->is_failing) {
-        return;
-    }
-    struct henge_member self;
-    if (is_failing && henge_members_by_slot(shard->view, shard->self, &self) == HENGE_OK) {
-        monitor->former_health = henge_member_health(&self);
-    }
-    if (henge_node_set_health(replica->node, is_failing ? HENGE_FAILING : monitor->former_health) ==
-        HENGE_OK) {
-        monitor->is_failing = is_failing;
-    }
+    report_health(replica, is_failing);
 }
 
 void monitor_close(struct henge_replica *replica) {
     struct replica_health *health = &replica->node->conditions.replica;
     counter_set(&health->shards, 0);
     counter_set(&health->problems, 0);
+    report_health(replica, false);
 }

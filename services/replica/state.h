@@ -229,8 +229,7 @@ struct last_change {
 struct monitor {
     uint64_t sample_ns;
     struct last_change pages, storage_errors, in_doubt, not_executed, rejected;
-    bool is_failing;                 /* as reported to the node */
-    enum henge_health former_health; /* the application's, to be restored afterwards */
+    bool is_failing; /* as reported to the node */
 };
 
 /* What only shard 0 uses. */

@@ -92,3 +92,26 @@ Test(conditions, a_repair_that_cannot_compare) {
     set_tables(false, false);
     REPLICAS_AWAIT(!has(0, "repair_incomplete", "") && !has(1, "repair_incomplete", ""));
 }
+
+static void report_during_a_storage_error(enum henge_health before, enum henge_health during) {
+    struct replica_member *member = &replicas.members[1];
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    cr_assert_eq(henge_node_set_health(member->node, before), HENGE_OK);
+    member->tables[0].is_full = true;
+    write_for(2);
+    member->tables[0].is_full = false;
+    cr_assert_eq(henge_node_set_health(member->node, during), HENGE_OK);
+    replicas_run(1000);
+    cr_assert(has(0, "storage_failing", "m1") && has(0, "members_failing", "m1"));
+    REPLICAS_AWAIT(!has(0, "storage_failing", ""));
+    replicas_run(5000);
+    cr_expect_eq(has(0, "members_failing", "m1"), during == HENGE_FAILING);
+}
+
+Test(conditions, a_storage_error_does_not_restore_a_withdrawn_health_report) {
+    report_during_a_storage_error(HENGE_FAILING, HENGE_HEALTHY);
+}
+
+Test(conditions, a_storage_error_does_not_erase_a_later_health_report) {
+    report_during_a_storage_error(HENGE_HEALTHY, HENGE_FAILING);
+}
