@@ -331,7 +331,8 @@ struct henge_topology_status {
     uint32_t partitions, next_partitions;
     /* A coordinator has read the store, and found no topology. An epoch of 0 does not prove that:
      * the members may have started without their volumes. So an application that has no data must
-     * wait for this before it serves in gossip mode. */
+     * wait for this before it serves in gossip mode. It can revert if the store was wiped, once
+     * a member that still has the topology is found. */
     bool is_unmanaged;
     uint8_t unused[7];
 };

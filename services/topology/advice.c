@@ -451,6 +451,12 @@ static bool advise_waiting(struct writer *writer) {
 /* Fixing this may require a restart, so it is suggested only when the data is safe. */
 static void say_store_access(struct writer *writer) {
     const struct store_access *access = &writer->facts->access;
+    if (access->failing[0].store == HENGE_STORE_FOREIGN) {
+        say(writer,
+            "compare the topology.store of %s with that of %s, because they hold different clusters; if members have started without their volumes, %s may have the right one",
+            access->first_usable, access->failing[0].name, access->failing[0].name);
+        return;
+    }
     say(writer, "correct the topology.store of %s, or its access to the store",
         access->failing[0].name);
     say(writer, "; until then do not stop %s, the only coordinator that is known to work",

@@ -212,6 +212,17 @@ Test(managed_advice, members_that_have_stopped_coordinating_are_repaired_first) 
     cr_expect(strstr(text, "repair n0, n1, n2") == text, "%s", text);
 }
 
+Test(managed_advice, neither_of_two_clusters_is_assumed_to_be_the_right_one) {
+    char text[ADVICE_BYTES];
+    struct advice_facts facts = facts_of(3, "n");
+    facts.access =
+        (struct store_access){.usable_count = 1, .first_usable = "n0", .failing_count = 1};
+    facts.access.failing[0].name = "n1";
+    facts.access.failing[0].store = HENGE_STORE_FOREIGN;
+    (void)advice_write(&facts, text, sizeof(text));
+    cr_expect(strstr(text, "n1 may have the right one") != NULL, "%s", text);
+}
+
 Test(managed_advice, a_command_is_never_cut_short) {
     char text[ADVICE_BYTES];
     const struct advice_facts facts = facts_of(ROSTER, "storage-eu-west-1a-");
