@@ -207,6 +207,10 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
     for (uint32_t i = 0; i < record->members_count; i++) {
         marks[i] = marks_of(topology, i);
     }
+    const bool awaits_a_disk = availability_awaits_a_disk(topology);
+    for (uint32_t i = 0; i < record->members_count && awaits_a_disk; i++) {
+        marks[i] |= presence_lacks_disk(topology, i) ? MEMBER_EMPTY | MEMBER_UNMOUNTED : 0;
+    }
     mark_queued_removals(record, marks);
     struct tally current = {.record = record, .marks = marks};
     struct tally next = {.record = record, .marks = marks, .is_next_ring = true};
@@ -247,6 +251,7 @@ bool assessment_loss(struct henge_topology *topology, const struct henge_change 
     if (marks == NULL) {
         return false;
     }
+    const bool awaits_a_disk = availability_awaits_a_disk(topology);
     bool names_empty = false;
     for (size_t i = 0; i < count; i++) {
         if (changes[i].kind == HENGE_CHANGE_LOST) {
@@ -259,9 +264,10 @@ bool assessment_loss(struct henge_topology *topology, const struct henge_change 
     }
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
-        marks[i] |=
-            (uint16_t)((member->is_lost ? MEMBER_LOST : 0) | (member->is_empty ? MEMBER_EMPTY : 0) |
-                       (member->is_empty && names_empty ? MEMBER_GONE : 0));
+        const bool is_empty =
+            member->is_empty || (awaits_a_disk && presence_lacks_disk(topology, i));
+        marks[i] |= (uint16_t)((member->is_lost ? MEMBER_LOST : 0) | (is_empty ? MEMBER_EMPTY : 0) |
+                               (is_empty && names_empty ? MEMBER_GONE : 0));
     }
     struct tally tally = {.record = record, .marks = marks, .only_with_gone = true};
     tally_ring(topology, &tally);

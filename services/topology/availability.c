@@ -36,6 +36,27 @@ struct presence presence_of(const struct henge_topology *topology, uint32_t inde
     return presence;
 }
 
+bool presence_lacks_disk(const struct henge_topology *topology, uint32_t index) {
+    return topology->record->members[index].weight != 0 &&
+           presence_of(topology, index).kind == HENGE_PRESENCE_OTHER_DISK;
+}
+
+bool availability_awaits_a_disk(const struct henge_topology *topology) {
+    bool has_other_disk = false;
+    for (uint32_t i = 0; i < topology->record->members_count; i++) {
+        const struct topology_member *member = &topology->record->members[i];
+        const struct presence presence = presence_of(topology, i);
+        if (member->weight == 0 || presence.report.run == 0) {
+            continue;
+        }
+        if (!report_lacks_data(&presence.report, member)) {
+            return false;
+        }
+        has_other_disk |= !member->is_lost;
+    }
+    return has_other_disk;
+}
+
 const char *availability_unanswered_client(const struct henge_topology *topology) {
     struct henge_member peer;
     for (size_t i = 0; henge_members_at(topology->view, i, &peer) == HENGE_OK; i++) {

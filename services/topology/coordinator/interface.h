@@ -175,4 +175,12 @@ static inline bool store_access_is_fragile(const struct store_access *access) {
     return access->failing_count > 0 && access->usable_count == 1;
 }
 
+/* Returns whether the member has started without the durable data that the record attributes to
+ * it. */
+static inline bool report_lacks_data(const struct topology_report *report,
+                                     const struct topology_member *member) {
+    return report->disk_id != member->disk_id && !disk_is_volatile(member->disk_id) &&
+           !member->is_empty && !report->has_no_data;
+}
+
 #endif

@@ -71,6 +71,9 @@ static bool compose(struct coordinator *coordinator, struct draft *draft) {
         return init_compose(draft, cluster_id, coordinator->replicas) == HENGE_OK &&
                limits_check(draft) == HENGE_OK;
     }
+    if (liveness_awaits_a_disk(draft)) {
+        return false;
+    }
     liveness_update(draft);
     if (!draft_has_notes(draft) && draft_is_due(draft, coordinator->policy_ns) &&
         policy_advance(&coordinator->policy, draft) != HENGE_OK) {

@@ -326,7 +326,12 @@ static enum henge_status apply_control(struct draft *draft, const struct topolog
 
 enum henge_status requests_apply(struct draft *draft, struct batch batch,
                                  struct henge_topology_plan *plan_out) {
-    bool has_moves = false, has_lost = false;
+    bool has_moves = false;
+    const bool has_lost = batch_has(batch, HENGE_CHANGE_LOST, NULL);
+    if (has_lost && !batch_has(batch, HENGE_CHANGE_RECOVER, NULL) &&
+        liveness_awaits_a_disk(draft)) {
+        liveness_record_restarts(draft);
+    }
     for (uint32_t i = 0; i < batch.count; i++) {
         const bool moves = change_moves_data(batch.all[i].kind);
         const enum henge_status status = moves ? HENGE_OK : apply_control(draft, &batch.all[i]);
@@ -334,7 +339,6 @@ enum henge_status requests_apply(struct draft *draft, struct batch batch,
             return status;
         }
         has_moves |= moves;
-        has_lost |= batch.all[i].kind == HENGE_CHANGE_LOST;
     }
     if (has_lost) {
         liveness_adopt_last_copies(draft);

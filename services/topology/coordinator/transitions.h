@@ -39,6 +39,12 @@ void checkpoints_update(struct draft *draft);
 /* --- liveness.c: down, catching up and up. Moves no ranges. --- */
 
 void liveness_update(struct draft *draft);
+/* Returns true if every running owner has started on another disk. Such members cannot tell whether
+ * the store was restored from a backup, and their epochs could supersede those on the missing
+ * disks. So nothing is recorded until a disk returns, or an operator declares a loss. */
+bool liveness_awaits_a_disk(const struct draft *draft);
+/* Records those members as empty, for such a declaration. */
+void liveness_record_restarts(struct draft *draft);
 /* Call this after declaring members lost. If no owner has data any more, the old records of empty
  * members count as their data. */
 void liveness_adopt_last_copies(struct draft *draft);

@@ -277,6 +277,7 @@ Test(members, a_cluster_that_lost_all_disks_continues_from_the_store) {
     for (int i = 0; i < 3; i++) {
         node_wipe(world.nodes[i].name[0]);
         node_start(world.nodes[i].name[0]);
+        world.nodes[i].report.has_no_data = true;
     }
     world_settle();
     for (uint32_t i = 0; i < latest()->history_count; i++) {
@@ -298,7 +299,6 @@ static void lose_all_disks(char holder) {
 
 Test(members, old_records_become_the_source_when_all_are_declared_lost) {
     lose_all_disks('c');
-    cr_assert(entry('c')->is_empty);
     cr_assert(change('a', "lost:a lost:b lost:c") == HENGE_OK, "%s", world.reason);
     cr_assert(entry('a')->is_empty && entry('a')->is_lost);
     cr_assert(!entry('c')->is_empty && !entry('c')->is_lost);

@@ -87,6 +87,45 @@ Test(managed_outages, disks_that_return_are_served_again) {
     fleet_destroy(fleet);
 }
 
+Test(managed_outages, members_without_their_disks_do_not_continue_from_a_restored_store) {
+    static uint8_t backup[FLEET_RECORD_BYTES];
+    struct volume volumes[3];
+    struct fleet *fleet = fleet_settled(3);
+    const size_t backup_bytes = fleet->record_bytes;
+    memcpy(backup, fleet->record, backup_bytes);
+    for (uint32_t i = 3; i < 6; i++) {
+        fleet_start(fleet, i);
+    }
+    fleet_settle(fleet, 6);
+    cr_assert_eq(fleet_write(fleet, 1), FLEET_KEYS);
+    for (uint32_t i = 0; i < 6; i++) {
+        if (i < 3) {
+            unmount(fleet, i, &volumes[i]);
+        } else {
+            fleet_kill(fleet, i);
+        }
+    }
+    memcpy(fleet->record, backup, backup_bytes);
+    fleet->record_bytes = backup_bytes;
+    const uint32_t revision = fleet->revision;
+    for (uint32_t i = 0; i < 3; i++) {
+        fleet_start(fleet, i);
+        fleet_run(fleet, 10000);
+    }
+    cr_assert_eq(fleet->revision, revision);
+    for (uint32_t i = 0; i < 3; i++) {
+        remount(fleet, i, &volumes[i]);
+    }
+    for (uint32_t i = 0; i < 6; i++) {
+        fleet_start(fleet, i);
+    }
+    FLEET_AWAIT(fleet, fleet_status(fleet, 0).store == HENGE_STORE_BEHIND);
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_RECOVER, NULL, NULL), HENGE_OK);
+    fleet_settle(fleet, 6);
+    fleet_expect_in_place(fleet);
+    fleet_destroy(fleet);
+}
+
 Test(managed_outages, only_an_operator_gives_up_all_disks) {
     struct volume volumes[3];
     struct fleet *fleet = fleet_unmounted(volumes);
