@@ -149,17 +149,19 @@ static bool is_missing(const void *context, uint32_t index) {
 static void tally_range(void *context, const struct affected_range *range) {
     struct tally *tally = context;
     uint32_t present = 0, sources = 0, all_marks = 0;
+    bool has_unrecorded_loss = false; /* which no earlier declaration covers */
     for (uint32_t i = 0; i < range->owners_count; i++) {
         const uint32_t marks = tally->marks[range->owners[i]];
-        const bool is_lost = tally->record->members[range->owners[i]].is_lost;
+        const struct topology_member *owner = &tally->record->members[range->owners[i]];
+        has_unrecorded_loss |= (marks & MEMBER_EMPTY) != 0 && !owner->is_empty && !owner->is_lost;
         present += (marks & MISSING) == 0;
-        sources += (marks & MEMBER_EMPTY) == 0 && !is_lost;
+        sources += (marks & MEMBER_EMPTY) == 0 && !owner->is_lost;
         all_marks |= marks;
     }
     const uint32_t quorum = range->owners_count / 2 + 1;
     const uint32_t overlap = range->owners_count - quorum + 1;
     const bool needs_fewer =
-        sources < overlap &&
+        sources < overlap && !has_unrecorded_loss &&
         topology_record_accepts_loss(tally->record, range->owners, range->owners_count);
     tally->lacks_quorum |= present < quorum;
     if (tally->is_next_ring || present >= (needs_fewer ? sources : overlap) ||

@@ -126,6 +126,26 @@ Test(managed_outages, members_without_their_disks_do_not_continue_from_a_restore
     fleet_destroy(fleet);
 }
 
+Test(managed_outages, an_earlier_declaration_does_not_hide_that_all_disks_are_missing) {
+    struct volume volumes[2];
+    struct fleet *fleet = fleet_settled(3);
+    fleet_kill(fleet, 2);
+    FLEET_AWAIT(fleet, fleet_status(fleet, 0).down == 1);
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_LOST, "m2", NULL), HENGE_OK);
+    for (uint32_t i = 0; i < 2; i++) {
+        unmount(fleet, i, &volumes[i]);
+    }
+    for (uint32_t i = 0; i < 2; i++) {
+        fleet_start(fleet, i);
+    }
+    FLEET_AWAIT(fleet, has_condition(fleet, "keys_unavailable", "lost m0 m1"));
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_LOST, HENGE_EMPTY_MEMBERS, NULL), HENGE_OK);
+    fleet_start(fleet, 3);
+    fleet_settle(fleet, 3);
+    cr_expect_eq(fleet_write(fleet, 1), FLEET_KEYS);
+    fleet_destroy(fleet);
+}
+
 Test(managed_outages, only_an_operator_gives_up_all_disks) {
     struct volume volumes[3];
     struct fleet *fleet = fleet_unmounted(volumes);
