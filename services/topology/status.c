@@ -138,9 +138,8 @@ static void roster_survey(const struct henge_topology *topology,
     bool are_all_present = true;
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
-        struct survey_member *survey = &topology->survey.members[i];
+        const struct survey_member *survey = &topology->survey.members[i];
         member_survey(topology, i);
-        survey->is_empty = member->is_empty || (awaits_a_disk && presence_lacks_disk(topology, i));
         if (member->weight == 0 && member->next_weight == 0) {
             continue; /* a former member */
         }
@@ -149,7 +148,7 @@ static void roster_survey(const struct henge_topology *topology,
         status->members++;
         status->down += member->status == TOPOLOGY_DOWN;
         status->catching_up += member->status == TOPOLOGY_CATCHING_UP;
-        status->empty += survey->is_empty;
+        status->empty += member->is_empty || (awaits_a_disk && presence_lacks_disk(topology, i));
         status->waiting_for += survey->is_waited_for;
         gain += survey->gain;
         arrived += survey->gain * (survey->is_waited_for ? survey->progress : 1);
@@ -243,7 +242,7 @@ enum henge_status henge_topology_member_at(struct henge_topology *topology, size
         .next_weight = recorded->next_weight,
         .status = (enum henge_roster_status)recorded->status,
         .status_epoch = recorded->status_epoch,
-        .is_empty = surveyed->is_empty,
+        .is_empty = recorded->is_empty,
         .is_lost = recorded->is_lost,
         .is_fetching = surveyed->is_fetching,
         .progress = surveyed->progress,
