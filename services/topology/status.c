@@ -129,17 +129,33 @@ static uint64_t remaining_ms_of(const struct survey *survey, uint64_t wall_ms) {
     return 0;
 }
 
+/* Returns true if a majority could record the empty disks, but waits for a disk instead. Callers
+ * rely on seeing them as empty before they declare them lost. */
+static bool are_empty_disks_withheld(const struct henge_topology *topology) {
+    uint32_t owners = 0, lacking = 0;
+    if (!availability_awaits_a_disk(topology)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < topology->record->members_count; i++) {
+        const struct topology_member *member = &topology->record->members[i];
+        owners += member->weight != 0 && !member->is_lost;
+        lacking += !member->is_lost && presence_lacks_disk(topology, i);
+    }
+    return 2 * lacking > owners;
+}
+
 static void roster_survey(const struct henge_topology *topology,
                           struct henge_topology_status *status) {
     const struct topology_record *record = topology->record;
     double gain = 0;
     double arrived = 0;
-    const bool awaits_a_disk = availability_awaits_a_disk(topology);
+    const bool shows_disks = are_empty_disks_withheld(topology);
     bool are_all_present = true;
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
-        const struct survey_member *survey = &topology->survey.members[i];
+        struct survey_member *survey = &topology->survey.members[i];
         member_survey(topology, i);
+        survey->is_empty = member->is_empty || (shows_disks && presence_lacks_disk(topology, i));
         if (member->weight == 0 && member->next_weight == 0) {
             continue; /* a former member */
         }
@@ -148,7 +164,7 @@ static void roster_survey(const struct henge_topology *topology,
         status->members++;
         status->down += member->status == TOPOLOGY_DOWN;
         status->catching_up += member->status == TOPOLOGY_CATCHING_UP;
-        status->empty += member->is_empty || (awaits_a_disk && presence_lacks_disk(topology, i));
+        status->empty += survey->is_empty;
         status->waiting_for += survey->is_waited_for;
         gain += survey->gain;
         arrived += survey->gain * (survey->is_waited_for ? survey->progress : 1);
@@ -242,7 +258,7 @@ enum henge_status henge_topology_member_at(struct henge_topology *topology, size
         .next_weight = recorded->next_weight,
         .status = (enum henge_roster_status)recorded->status,
         .status_epoch = recorded->status_epoch,
-        .is_empty = recorded->is_empty,
+        .is_empty = surveyed->is_empty,
         .is_lost = recorded->is_lost,
         .is_fetching = surveyed->is_fetching,
         .progress = surveyed->progress,

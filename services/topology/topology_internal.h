@@ -216,7 +216,7 @@ struct survey {
         uint64_t gained_bytes, recovered_bytes; /* as in its report, if that is current */
         enum henge_presence presence;
         bool is_in_other_zone;
-        bool is_fetching, has_fault;
+        bool is_fetching, has_fault, is_empty;
         bool is_blocking;   /* it is waited for, and fetching will not change that */
         bool is_waited_for; /* by the change in progress */
     } * members;            /* by roster index */
@@ -488,7 +488,7 @@ struct availability {
 struct presence presence_of(const struct henge_topology *topology, uint32_t index);
 /* Returns whether the member is an owner that runs on another disk than the recorded one. */
 bool presence_lacks_disk(const struct henge_topology *topology, uint32_t index);
-/* Mirrors liveness_awaits_a_disk. Those owners are then counted as empty without an epoch. */
+/* Mirrors liveness_awaits_a_disk. */
 bool availability_awaits_a_disk(const struct henge_topology *topology);
 /* Returns a live member that is in neither ring and reports a failing link, or NULL. Such a member
  * still forwards requests. */
