@@ -74,12 +74,18 @@ class Handlers(ClusterTest):
         self.until("the join", lambda: self.read("calls"))
         self.henge("n1", "set-meta", "k=v")  # an update that is not a restart
         address = self.json("n2", "info")["address"]
-        self.daemons["n2"].kill()
-        self.daemons["n2"].wait()
-        self.start("n2", "--bind", address, *slow)
-        self.until("the restart", lambda: "restarted" in self.read("calls"))
-        self.assertEqual(self.read("calls").splitlines()[1:],
-                         [f"member-updated restarted {address}"])
+        # If a probe reaches the new process before it has joined, n1 declares the old one dead, and
+        # the restart is an ordinary return.
+        for restarts in range(1, 6):
+            self.daemons["n2"].kill()
+            self.daemons["n2"].wait()
+            self.start("n2", "--bind", address, *slow)
+            self.until("the restart", lambda: self.read("calls").count("\n") > restarts)
+            *earlier, last = self.read("calls").splitlines()
+            if not last.startswith("member-joined"):
+                break
+        self.assertEqual(last, f"member-updated restarted {address}")
+        self.assertEqual([call.split()[0] for call in earlier], ["member-joined"] * restarts)
 
     def test_nothing_is_inherited(self):
         def ignore_signals():
