@@ -136,8 +136,9 @@ void topology_conflict_describe(const struct henge_node *node, struct henge_cond
                         "members hold different records for epoch %" PRIu64
                         ", so keys may have two primaries",
                         diagnosis->conflict_epoch);
-        CONDITION_REMEDY(out, "give all coordinators the same topology.store, then run 'henge "
-                              "topology recover'");
+        CONDITION_REMEDY(out,
+                         "back up every member, give all coordinators the same topology.store, "
+                         "then run 'henge topology recover', which keeps only one of the records");
     } else {
         CONDITION_CAUSE(out,
                         "within the last minute, a member held the topology of another cluster "
@@ -177,6 +178,10 @@ static enum henge_store_health store_of(const struct henge_node *node) {
     return (enum henge_store_health)counter_get(&health_of(node)->store);
 }
 
+static bool is_forked(const struct henge_node *node) {
+    return counter_get(&health_of(node)->is_forked) != 0;
+}
+
 static const char *consequence_of(const struct henge_node *node) {
     return health_of(node)->epoch != 0
                ? "so the topology is frozen and failed primaries are not replaced"
@@ -209,7 +214,9 @@ void store_unusable_describe(const struct henge_node *node, struct henge_conditi
             "record to start an empty cluster";
         break;
     case HENGE_STORE_BEHIND:
-        cause = "is behind the members: it was wiped, deleted or restored from a backup";
+        cause = is_forked(node)
+                    ? "has one of two conflicting records that members have served under"
+                    : "is behind the members: it was wiped, deleted or restored from a backup";
         remedy = "check topology.store, and create its ConfigMap again if that was deleted; then "
                  "run 'henge topology recover'";
         break;
@@ -239,11 +246,12 @@ void store_unusable_describe(const struct henge_node *node, struct henge_conditi
         break;
     }
     CONDITION_CAUSE(out, "the topology store %s, %s", cause, consequence_of(node));
-    /* A plain recover is refused while members are missing. */
-    const bool needs_members =
+    /* A plain recover is refused while members are missing, and loses writes after a fork. */
+    const bool needs_advice =
         store_of(node) == HENGE_STORE_BEHIND &&
-        counter_get(&health_of(node)->down) + counter_get(&health_of(node)->unrecorded) > 0;
-    if (!needs_members || !advice_as_remedy(node, out)) {
+        (is_forked(node) ||
+         counter_get(&health_of(node)->down) + counter_get(&health_of(node)->unrecorded) > 0);
+    if (!needs_advice || !advice_as_remedy(node, out)) {
         CONDITION_REMEDY(out, "%s", remedy);
     }
 }

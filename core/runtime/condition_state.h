@@ -120,6 +120,7 @@ struct topology_health {
     /* Written by the thread that polls the node's struct henge_topology. */
     counter is_polled;      /* there is one */
     counter store;          /* enum henge_store_health */
+    counter is_forked;      /* the store is behind, because an epoch was reused */
     counter watches_change; /* it fills in the next two */
     counter progress_percent;
     counter is_blocked;     /* the change waits for a member that is down or in another zone */

@@ -270,7 +270,8 @@ struct henge_topology_plan {
     uint32_t receivers; /* members that fetch */
     uint32_t unused;
     /* With HENGE_CHANGE_LOST, as fractions of all keys: those that lose a majority of their owners,
-     * and with it perhaps their latest writes, and those among them that lose all owners. */
+     * and with it perhaps their latest writes, and those among them that lose all owners.
+     * After a fork, HENGE_CHANGE_RECOVER may lose writes to all keys. */
     double may_lose_writes, loses_all_data;
 };
 

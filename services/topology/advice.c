@@ -136,6 +136,15 @@ static void say_last_resort(struct writer *writer, const char *command, const ch
     say_loss(writer);
 }
 
+static void say_recover_without_gone(struct writer *writer) {
+    const struct group unmounted = {.all = MEMBER_NEEDED | MEMBER_UNMOUNTED};
+    say_last_resort(writer, "recover", " --lost ", gone);
+    if (count_of(writer, unmounted) > 0) {
+        say_names(writer, ". To lose less, first restart", unmounted);
+        say(writer, " with %s original data_dir", by_number(writer, unmounted, "its", "their"));
+    }
+}
+
 static void say_start(struct writer *writer, const char *verb, const char *name, const char *zone) {
     say(writer, "%s %s", verb, name);
     if (zone[0] != '\0') {
@@ -204,6 +213,10 @@ static bool advise_store(struct writer *writer) {
         say(writer, ". No coordinator is reachable, so check that some member has the store's URL");
         return true;
     }
+    if (writer->facts->is_forked) {
+        say(writer, "back up every member, because those that are not in the roster will rejoin "
+                    "without their data. Then ");
+    }
     if (writer->facts->only_holder != NULL) {
         say(writer,
             "restart %s with topology.store set to the store's URL, because neither the "
@@ -212,7 +225,11 @@ static bool advise_store(struct writer *writer) {
     } else if (store == HENGE_STORE_BEHIND && are_any_gone) {
         say_names(writer, "restart", gone);
         say(writer, ", because recovering the store needs every member");
-        say_last_resort(writer, "recover", " --lost ", gone);
+        say_recover_without_gone(writer);
+    } else if (writer->facts->is_forked) {
+        say(writer, "give all coordinators the same topology.store, and run 'henge topology "
+                    "recover'");
+        say_loss(writer);
     } else if (store == HENGE_STORE_BEHIND) {
         say(writer,
             "check that every coordinator has the right topology.store, and that a ConfigMap "
@@ -259,7 +276,7 @@ static bool advise_majority(struct writer *writer) {
     }
     say_names(writer, "restart", gone);
     say(writer, " or repair the network, to restore a majority");
-    say_last_resort(writer, "recover", " --lost ", gone);
+    say_recover_without_gone(writer);
     return true;
 }
 

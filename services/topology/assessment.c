@@ -110,6 +110,23 @@ static bool does_a_coordinator_follow(const struct henge_topology *topology) {
     return topology->steering.coordinator != NULL;
 }
 
+/* Returns true if an epoch has two versions. Only a coordinator's report counts, because it has
+ * already dismissed those of former and lost members. */
+static bool is_forked(const struct henge_topology *topology) {
+    struct henge_member peer;
+    struct topology_report report;
+    for (size_t i = 0; henge_members_at(topology->view, i, &peer) == HENGE_OK; i++) {
+        if (peer.status <= HENGE_SUSPECT &&
+            topology_report_read(henge_member_metadata_get(&peer, TOPOLOGY_REPORT_KEY), &report) &&
+            report.store == HENGE_STORE_BEHIND &&
+            report.cluster_id == topology->record->cluster_id &&
+            fork_is_unresolved(report.fork_epoch, topology->record)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns a running member whose old records would be used if the needed members were declared
  * lost, or NULL. */
 static const char *find_last_copy(const struct henge_topology *topology, const uint16_t *marks) {
@@ -189,6 +206,13 @@ static void tally_ring(const struct henge_topology *topology, struct tally *tall
     }
 }
 
+/* A recovery keeps one version of a forked topology. The other one is unknown, and may have had
+ * different owners for any key. */
+static struct loss loss_with_fork(struct loss loss, bool has_fork) {
+    loss.latest_writes = has_fork ? 1 : loss.latest_writes;
+    return loss;
+}
+
 static uint16_t *marks_create(struct henge_topology *topology) {
     return memory_alloc_array(&topology->memory, topology->record->members_count, sizeof(uint16_t),
                               HENGE_MEMORY_CORE);
@@ -224,6 +248,7 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
     const struct coordinator_cluster cluster = steering_cluster(topology);
     const char *foreign = store == HENGE_STORE_BEHIND ? find_foreign(topology) : NULL;
     const bool is_only_holder = store == HENGE_STORE_BEHIND && !does_a_coordinator_follow(topology);
+    topology->advice.is_forked = store == HENGE_STORE_BEHIND && is_forked(topology);
     const struct advice_facts facts = {
         .record = record,
         .marks = marks,
@@ -233,11 +258,12 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
         .last_copy = last_copy,
         .only_holder = is_only_holder ? topology->node->config.name : NULL,
         .unanswered_client = availability_unanswered_client(topology),
+        .is_forked = topology->advice.is_forked,
         .lacks_quorum = current.lacks_quorum,
         .next_lacks_quorum = next.lacks_quorum,
         .is_change_stalled = topology->advice.is_change_stalled,
         .replacement = find_unstarted_replacement(topology),
-        .loss = current.loss};
+        .loss = loss_with_fork(current.loss, topology->advice.is_forked)};
     remedy_out[0] = '\0';
     if (advice_write(&facts, topology->advice.text, sizeof(topology->advice.text))) {
         (void)advice_write(&facts, remedy_out, HENGE_CONDITION_TEXT_BYTES);
@@ -254,8 +280,9 @@ bool assessment_loss(struct henge_topology *topology, const struct henge_change 
         return false;
     }
     const bool awaits_a_disk = availability_awaits_a_disk(topology);
-    bool names_empty = false;
+    bool names_empty = false, is_recovery = false;
     for (size_t i = 0; i < count; i++) {
+        is_recovery |= changes[i].kind == HENGE_CHANGE_RECOVER;
         if (changes[i].kind == HENGE_CHANGE_LOST) {
             const struct topology_member *member = topology_record_find(record, changes[i].name);
             names_empty |= strcmp(changes[i].name, HENGE_EMPTY_MEMBERS) == 0;
@@ -273,7 +300,7 @@ bool assessment_loss(struct henge_topology *topology, const struct henge_change 
     }
     struct tally tally = {.record = record, .marks = marks, .only_with_gone = true};
     tally_ring(topology, &tally);
-    *loss_out = tally.loss;
+    *loss_out = loss_with_fork(tally.loss, is_recovery && is_forked(topology));
     marks_release(topology, marks);
     return true;
 }

@@ -76,6 +76,7 @@ static void availability_sample(struct henge_topology *topology, uint64_t peers_
     advice_post(&health->advice, remedy);
     store_access_sample(topology);
     partition_health_sample(topology);
+    counter_set(&health->is_forked, topology->advice.is_forked);
     counter_set(&health->outage_causes, availability.causes);
     counter_set(&health->unavailable_ppm, availability.unavailable_ppm);
     counter_set(&health->unrecorded, availability.unrecorded);

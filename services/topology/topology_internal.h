@@ -237,6 +237,7 @@ struct advice {
     char text[ADVICE_BYTES];
     uint64_t epoch;         /* on which it is based */
     bool is_change_stalled; /* likewise */
+    bool is_forked;         /* likewise */
     uint64_t logged_hash;
 };
 
@@ -511,7 +512,7 @@ void survey_clear(struct survey *survey, struct memory *memory);
 /* Updates topology->advice.text. `remedy_out` is the same, or "" if the step is optional. */
 bool assessment_advise(struct henge_topology *topology, enum henge_store_health store,
                        char remedy_out[HENGE_CONDITION_TEXT_BYTES]);
-/* Computes what the HENGE_CHANGE_LOST entries among the changes put at risk. */
+/* Computes what the changes put at risk. */
 bool assessment_loss(struct henge_topology *topology, const struct henge_change *changes,
                      size_t count, struct loss *loss_out);
 

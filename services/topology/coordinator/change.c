@@ -4,6 +4,7 @@
  * applied. */
 #include "base/clock.h"
 #include "services/topology/coordinator/coordinator_internal.h"
+#include "services/topology/coordinator/restore.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
-/* services/topology/coordinator/restore.h - recognizes members that were restored from backups,
- * with or without an import. Any thread. */
+/* services/topology/coordinator/restore.h - recognizes members and records that were restored from
+ * backups, with or without an import. Any thread. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_RESTORE_H
 #define SERVICES_TOPOLOGY_COORDINATOR_RESTORE_H
 
@@ -11,6 +11,16 @@
 /* A disk that is found to be rolled back gets a new ID, but keeps these bits of the old one. That
  * distinguishes it from an empty disk, even after a restart. */
 #define DISK_ORIGIN_MASK (UINT64_C(0xffffffff) << 32)
+
+/* A recovery skips between one and two times this many epochs, to get past those that only lost
+ * members have seen. The random part separates it from an earlier recovery that was itself lost. */
+enum { RECOVERY_JUMP = 1000000 };
+
+/* Whether an epoch (0 for none) has had two versions since the record was last recovered. Only a
+ * recovery leaves an epoch this far behind. */
+static inline bool fork_is_unresolved(uint64_t fork_epoch, const struct topology_record *record) {
+    return fork_epoch != 0 && record->epoch < fork_epoch + RECOVERY_JUMP / 2;
+}
 
 /* Returns true if the record was created by an import, and has not been recovered yet. */
 static inline bool record_is_import(const struct topology_record *record) {

@@ -367,12 +367,11 @@ void store_session_check_fork(struct store_session *session, const struct survey
             session->fork_epoch = peer->report.fork_epoch;
         }
     }
-    /* Only a recovery leaves an epoch this far behind. */
-    if (session->fork_epoch != 0 && stored->epoch < session->fork_epoch + RECOVERY_JUMP / 2) {
+    if (fork_is_unresolved(session->fork_epoch, stored)) {
         distrust(session, HENGE_STORE_BEHIND,
                  "members have received different records for epoch %" PRIu64
                  ", so writes may have been lost; give all coordinators the same topology.store, "
-                 "then run `henge topology recover`",
+                 "back up every member, then run `henge topology recover`",
                  session->fork_epoch);
     }
 }

@@ -11,10 +11,6 @@
 
 #include "services/topology/coordinator/survey.h"
 
-/* A recovery skips between one and two times this many epochs, to get past those that only lost
- * members have seen. The random part separates it from an earlier recovery that was itself lost. */
-enum { RECOVERY_JUMP = 1000000 };
-
 enum store_content {
     CONTENT_UNKNOWN = 0,
     CONTENT_NONE,

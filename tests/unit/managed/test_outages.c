@@ -126,6 +126,69 @@ Test(managed_outages, members_without_their_disks_do_not_continue_from_a_restore
     fleet_destroy(fleet);
 }
 
+static double recovery_loss(struct fleet *fleet) {
+    const struct henge_change change = {.size_bytes = sizeof(change), .kind = HENGE_CHANGE_RECOVER};
+    struct henge_topology_plan plan = {.size_bytes = sizeof(plan)};
+    cr_assert_eq(henge_topology_plan(fleet->members[0].topology, &change, 1, &plan, NULL, 0),
+                 HENGE_OK);
+    return plan.may_lose_writes;
+}
+
+Test(managed_outages, a_fork_is_reported_with_what_its_recovery_may_discard) {
+    static uint8_t backup[FLEET_RECORD_BYTES];
+    struct fleet *fleet = fleet_settled(3);
+    const size_t backup_bytes = fleet->record_bytes;
+    memcpy(backup, fleet->record, backup_bytes);
+    fleet_start(fleet, 3);
+    fleet_settle(fleet, 4);
+    for (uint32_t i = 0; i < 4; i++) {
+        fleet_kill(fleet, i);
+        if (i < 3) {
+            fleet_wipe(fleet, i);
+        }
+    }
+    memcpy(fleet->record, backup, backup_bytes);
+    fleet->record_bytes = backup_bytes;
+    start_all(fleet);
+    FLEET_AWAIT(fleet, has_condition(fleet, "keys_unavailable", "lost m0 m1 m2"));
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_LOST, HENGE_EMPTY_MEMBERS, NULL), HENGE_OK);
+    fleet_settle(fleet, 3);
+    for (uint32_t i = 0; i < 8; i++) { /* overtakes the epoch of m3 */
+        const enum henge_change_kind kind = i % 2 == 0 ? HENGE_CHANGE_HOLD : HENGE_CHANGE_RELEASE;
+        cr_assert_eq(fleet_change(fleet, 0, kind, NULL, NULL), HENGE_OK);
+    }
+    cr_expect(recovery_loss(fleet) == 0);
+
+    fleet_start(fleet, 3);
+    FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "two conflicting records") &&
+                           has_condition(fleet, "store_unusable", "back up every member"));
+    cr_expect(has_condition(fleet, "store_unusable", "the latest writes to 100%"));
+    cr_expect(recovery_loss(fleet) == 1);
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_RECOVER, NULL, NULL), HENGE_OK);
+    fleet_settle(fleet, 4);
+
+    fleet->record_bytes = 0; /* a fork that has been resolved does not affect later recoveries */
+    FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "wiped"));
+    fleet_run(fleet, 3000);
+    cr_expect(!has_condition(fleet, "store_unusable", "back up") && recovery_loss(fleet) == 0);
+    fleet_destroy(fleet);
+}
+
+Test(managed_outages, a_missing_volume_is_mentioned_before_a_majority_is_given_up) {
+    struct volume volume;
+    struct fleet *fleet = fleet_settled(3);
+    fleet_kill(fleet, 1);
+    fleet_kill(fleet, 2);
+    unmount(fleet, 0, &volume);
+    fleet_start_node(fleet, 0, false);
+    char reason[HENGE_REASON_BYTES];
+    cr_assert_eq(fleet_start_topology(fleet, 0, reason), HENGE_OK);
+    FLEET_AWAIT(fleet, strstr(fleet_status(fleet, 0).advice, "recover --lost m1 --lost m2"));
+    cr_expect(strstr(fleet_status(fleet, 0).advice, "first restart m0 with its original data_dir"),
+              "%s", fleet_status(fleet, 0).advice);
+    fleet_destroy(fleet);
+}
+
 Test(managed_outages, an_earlier_declaration_does_not_hide_that_all_disks_are_missing) {
     struct volume volumes[2];
     struct fleet *fleet = fleet_settled(3);

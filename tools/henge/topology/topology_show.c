@@ -212,7 +212,7 @@ void show_topology_change(const json_t *document, FILE *out) {
     const bool is_dry_run = json_flag(document, "dry_run");
     fprintf(out, "%s %" PRId64 ": %s\n", is_dry_run ? "dry run at epoch" : "recorded in epoch",
             json_number(document, "epoch", 0), json_text(document, "request", "?"));
-    if (json_flag(document, "declares_lost")) {
+    if (json_flag(document, "declares_lost") || json_fraction(plan, "may_lose_writes", 0) > 0) {
         show_topology_loss(plan, out); /* the coordinator moves their ranges in a later epoch */
     } else if (ranges > 0) {
         fprintf(out, "%s %" PRId64 " range%s to %" PRId64 " member%s: %.1f%% of the data set\n",
