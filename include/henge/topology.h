@@ -273,6 +273,10 @@ struct henge_topology_plan {
      * and with it perhaps their latest writes, and those among them that lose all owners.
      * After a fork, HENGE_CHANGE_RECOVER may lose writes to all keys. */
     double may_lose_writes, loses_all_data;
+    /* With HENGE_CHANGE_RECOVER: the store has lost the record and every member has restarted, so
+     * nothing shows whether their disks are backups. The fractions assume that they are not. */
+    bool may_be_rolled_back;
+    uint8_t padding[7];
 };
 
 /* Checks changes against this node's epoch without making them, and needs no store. Fails as their

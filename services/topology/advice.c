@@ -231,6 +231,11 @@ static bool advise_store(struct writer *writer) {
                     "recover'");
         say_loss(writer);
     } else if (store == HENGE_STORE_BEHIND) {
+        if (writer->facts->may_be_rolled_back) {
+            say(writer, "make sure that no member was started from a backup, or all later writes "
+                        "will be lost; henge cannot tell, because every member has restarted (for "
+                        "a restore, see docs/backup.md). Next, ");
+        }
         say(writer,
             "check that every coordinator has the right topology.store, and that a ConfigMap "
             "named there exists, then run 'henge topology recover'");

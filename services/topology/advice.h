@@ -50,6 +50,7 @@ struct advice_facts {
     const char *only_holder; /* this member, if no member with a store has the record; or NULL */
     const char *unanswered_client;        /* owns no keys, and reports a failing link; or NULL */
     bool is_forked;                       /* the store is behind, because an epoch was reused */
+    bool may_be_rolled_back;              /* as in struct henge_topology_plan */
     bool lacks_quorum, next_lacks_quorum; /* for some range of each ring */
     bool is_change_stalled;               /* the condition change_stalled */
     const struct topology_queued *replacement; /* queued, and its new member is not running */

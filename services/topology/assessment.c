@@ -127,6 +127,26 @@ static bool is_forked(const struct henge_topology *topology) {
     return false;
 }
 
+/* A rollback is detected by comparing a disk with the current record. If the store has lost that,
+ * only a process that kept running is certain to have it. An import is a deliberate rollback. */
+static bool may_be_rolled_back(const struct henge_topology *topology,
+                               enum henge_store_health store) {
+    const struct topology_record *record = topology->record;
+    bool has_restarted_owner = false;
+    if (store == HENGE_STORE_OK || record_is_import(record)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct presence presence = presence_of(topology, i);
+        if (presence.kind == HENGE_PRESENCE_RECORDED) {
+            return false;
+        }
+        has_restarted_owner |= presence.kind == HENGE_PRESENCE_RESTARTED &&
+                               record->members[i].weight != 0 && !presence.report.has_no_data;
+    }
+    return has_restarted_owner;
+}
+
 /* Returns a running member whose old records would be used if the needed members were declared
  * lost, or NULL. */
 static const char *find_last_copy(const struct henge_topology *topology, const uint16_t *marks) {
@@ -259,6 +279,7 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
         .only_holder = is_only_holder ? topology->node->config.name : NULL,
         .unanswered_client = availability_unanswered_client(topology),
         .is_forked = topology->advice.is_forked,
+        .may_be_rolled_back = may_be_rolled_back(topology, store),
         .lacks_quorum = current.lacks_quorum,
         .next_lacks_quorum = next.lacks_quorum,
         .is_change_stalled = topology->advice.is_change_stalled,
@@ -273,7 +294,7 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
 }
 
 bool assessment_loss(struct henge_topology *topology, const struct henge_change *changes,
-                     size_t count, struct loss *loss_out) {
+                     size_t count, struct henge_topology_plan *plan) {
     const struct topology_record *record = topology->record;
     uint16_t *marks = marks_create(topology);
     if (marks == NULL) {
@@ -300,7 +321,14 @@ bool assessment_loss(struct henge_topology *topology, const struct henge_change 
     }
     struct tally tally = {.record = record, .marks = marks, .only_with_gone = true};
     tally_ring(topology, &tally);
-    *loss_out = loss_with_fork(tally.loss, is_recovery && is_forked(topology));
+    const struct loss loss = loss_with_fork(tally.loss, is_recovery && is_forked(topology));
+    const struct coordinator_cluster cluster = steering_cluster(topology);
+    struct topology_report acting;
+    const enum henge_store_health store =
+        coordinator_find(&cluster, &acting) != NULL ? acting.store : HENGE_STORE_UNKNOWN;
+    plan->may_lose_writes = loss.latest_writes;
+    plan->loses_all_data = loss.all_data;
+    plan->may_be_rolled_back = is_recovery && may_be_rolled_back(topology, store);
     marks_release(topology, marks);
     return true;
 }

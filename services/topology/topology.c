@@ -357,13 +357,10 @@ enum henge_status henge_topology_plan(struct henge_topology *topology,
         const struct coordinator_changes request = {
             .all = all, .count = count, .may_propose = acting.may_propose};
         status = coordinator_plan(&topology->memory, &cluster, &request, &plan, reason);
-        struct loss loss = {0};
         if (status == HENGE_OK && topology->record != NULL &&
-            !assessment_loss(topology, all, count, &loss)) {
+            !assessment_loss(topology, all, count, &plan)) {
             status = HENGE_NO_MEMORY;
         }
-        plan.may_lose_writes = loss.latest_writes;
-        plan.loses_all_data = loss.all_data;
         view_leave(topology);
     }
     memory_release(&topology->memory, all, count * sizeof(*all), HENGE_MEMORY_CORE);

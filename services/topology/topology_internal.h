@@ -514,7 +514,7 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
                        char remedy_out[HENGE_CONDITION_TEXT_BYTES]);
 /* Computes what the changes put at risk. */
 bool assessment_loss(struct henge_topology *topology, const struct henge_change *changes,
-                     size_t count, struct loss *loss_out);
+                     size_t count, struct henge_topology_plan *plan);
 
 /* journal.c */
 /* Requires a record. */

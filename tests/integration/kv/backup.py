@@ -117,6 +117,7 @@ class Site:
         spawn(cluster.members)
 
     def recover_and_check(self, cluster):
+        await_output(cluster, "would move no data", "topology", "recover", "--dry-run")
         cluster.change("recover")
         for member in cluster.members:
             member.connect()
@@ -196,6 +197,19 @@ def check_rehearsals(site, store):
         assert store.read_bytes() == record
 
 
+def check_undetectable_rollback(site):
+    """Without the last backup, the others agree on the epoch, so they look like current disks."""
+    cluster = site.cluster("unverified")
+    try:
+        for member in cluster.members[:-1]:
+            member.restore(f"{site.vault}/{member.name}")
+        spawn(cluster.members)
+        await_output(cluster, "make sure that no member was started from a backup", "status")
+        await_output(cluster, "it discards all later writes", "topology", "recover", "--dry-run")
+    finally:
+        cluster.__exit__()
+
+
 def mistakes(site):
     """The import is skipped for all members, then for one. The backups are not copied again."""
     with site.cluster("old") as old:
@@ -206,6 +220,7 @@ def mistakes(site):
             snapshot(member, site.vault)
         old.crash_and_restart()
         snapshot(last, site.vault)
+    check_undetectable_rollback(site)
     new = site.cluster("new")
     try:
         for member in new.members:

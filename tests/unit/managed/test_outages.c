@@ -126,12 +126,37 @@ Test(managed_outages, members_without_their_disks_do_not_continue_from_a_restore
     fleet_destroy(fleet);
 }
 
-static double recovery_loss(struct fleet *fleet) {
+static struct henge_topology_plan recovery_plan(struct fleet *fleet) {
     const struct henge_change change = {.size_bytes = sizeof(change), .kind = HENGE_CHANGE_RECOVER};
     struct henge_topology_plan plan = {.size_bytes = sizeof(plan)};
     cr_assert_eq(henge_topology_plan(fleet->members[0].topology, &change, 1, &plan, NULL, 0),
                  HENGE_OK);
-    return plan.may_lose_writes;
+    return plan;
+}
+
+static double recovery_loss(struct fleet *fleet) {
+    return recovery_plan(fleet).may_lose_writes;
+}
+
+Test(managed_outages, a_recovery_warns_if_nothing_could_reveal_a_rollback) {
+    struct fleet *fleet = fleet_settled(3);
+    fleet->record_bytes = 0;
+    for (uint32_t i = 0; i < 3; i++) {
+        FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "'henge topology recover'"));
+        cr_expect(!recovery_plan(fleet).may_be_rolled_back, "m2 has kept running");
+        cr_expect_null(strstr(fleet_status(fleet, 0).advice, "backup"));
+        fleet_kill(fleet, i);
+        fleet_start(fleet, i);
+        fleet_run(fleet, 10000);
+    }
+    FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "all later writes will be lost"));
+    cr_expect(has_condition(fleet, "store_unusable", "'henge topology recover'"));
+    cr_expect(recovery_plan(fleet).may_be_rolled_back);
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_RECOVER, NULL, NULL), HENGE_OK);
+    fleet_settle(fleet, 3);
+    cr_expect(!recovery_plan(fleet).may_be_rolled_back);
+    fleet_expect_in_place(fleet);
+    fleet_destroy(fleet);
 }
 
 Test(managed_outages, a_fork_is_reported_with_what_its_recovery_may_discard) {

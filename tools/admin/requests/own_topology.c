@@ -263,10 +263,11 @@ static json_t *plan_reply(struct own_topology *own, const struct change_list *li
     if (status != HENGE_OK) {
         return failure(status, reason);
     }
-    return json_pack("{sI s{sI sI sf sI sf sf}}", "epoch", (json_int_t)plan.epoch, "plan", "epoch",
-                     (json_int_t)plan.epoch, "ranges", (json_int_t)plan.ranges, "copies",
+    return json_pack("{sI s{sI sI sf sI sf sf sb}}", "epoch", (json_int_t)plan.epoch, "plan",
+                     "epoch", (json_int_t)plan.epoch, "ranges", (json_int_t)plan.ranges, "copies",
                      plan.copies, "receivers", (json_int_t)plan.receivers, "may_lose_writes",
-                     plan.may_lose_writes, "loses_all_data", plan.loses_all_data);
+                     plan.may_lose_writes, "loses_all_data", plan.loses_all_data,
+                     "may_be_rolled_back", plan.may_be_rolled_back);
 }
 
 json_t *own_topology_plan(struct own_topology *own, const json_t *request) {

@@ -194,6 +194,12 @@ void show_topology_loss(const json_t *plan, FILE *out) {
     if (latest_writes < 0) {
         return; /* there is no plan, or the daemon is older */
     }
+    if (json_flag(plan, "may_be_rolled_back")) {
+        fputs("trusts the members' disks, which henge cannot verify because all have restarted.\n"
+              "If they are backups, it discards all later writes (see docs/backup.md).\n"
+              "Otherwise it ",
+              out);
+    }
     if (latest_writes <= 0) {
         fputs("discards no acknowledged write: no range loses a majority of its owners\n", out);
         return;
@@ -212,7 +218,8 @@ void show_topology_change(const json_t *document, FILE *out) {
     const bool is_dry_run = json_flag(document, "dry_run");
     fprintf(out, "%s %" PRId64 ": %s\n", is_dry_run ? "dry run at epoch" : "recorded in epoch",
             json_number(document, "epoch", 0), json_text(document, "request", "?"));
-    if (json_flag(document, "declares_lost") || json_fraction(plan, "may_lose_writes", 0) > 0) {
+    if (json_flag(document, "declares_lost") || json_fraction(plan, "may_lose_writes", 0) > 0 ||
+        json_flag(plan, "may_be_rolled_back")) {
         show_topology_loss(plan, out); /* the coordinator moves their ranges in a later epoch */
     } else if (ranges > 0) {
         fprintf(out, "%s %" PRId64 " range%s to %" PRId64 " member%s: %.1f%% of the data set\n",
