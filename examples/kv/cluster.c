@@ -9,6 +9,7 @@
 
 enum {
     JOIN_MS = 10000,
+    STORE_WAIT_MS = 5000,
     EVENTS_KEPT = 16,
     SETTLE_MS = 100,
     STOP_MS = 3000, /* the limit of a graceful stop */
@@ -94,11 +95,22 @@ bool cluster_is_settled(struct cluster *cluster) {
     return cluster->is_managed && status.is_settled && status.is_ready;
 }
 
-bool cluster_may_serve(struct cluster *cluster) {
+bool cluster_may_serve(struct cluster *cluster, uint64_t now) {
+    if (cluster->is_managed || !cluster_is_settled(cluster)) {
+        return cluster->is_managed;
+    }
     /* Without its volume, a member of a managed cluster looks like a new one. */
-    const bool may_be_managed = cluster->replica != NULL && cluster->store.state.bytes == 0;
-    return cluster->is_managed || (cluster_is_settled(cluster) &&
-                                   (!may_be_managed || managed_status(cluster).is_unmanaged));
+    if (cluster->replica == NULL || cluster->store.state.bytes != 0 ||
+        managed_status(cluster).is_unmanaged) {
+        return true;
+    }
+    if (now < cluster->store_deadline_ns) {
+        return false;
+    }
+    fprintf(stderr, "kv: warning: starting an empty cluster in gossip mode, although no member has "
+                    "read the topology store. If this is a managed cluster whose volumes are "
+                    "missing, its new writes will be lost; KV_MODE=managed prevents that\n");
+    return true;
 }
 
 bool cluster_drain(struct cluster *cluster) {
@@ -223,9 +235,13 @@ static bool open_transfers(struct cluster *cluster) {
 
 bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t members) {
     const bool has_topology = config->topology_store[0] != '\0';
-    const bool gossips = !cluster->store.state.identity.is_managed &&
+    const bool gossips = cluster->allows_gossip_mode && !cluster->store.state.identity.is_managed &&
                          cluster->store.slot_hash == NULL &&
                          !(has_topology && config->topology_init_members > 0);
+    if (!cluster->allows_gossip_mode && !has_topology) {
+        fprintf(stderr, "kv: cannot start: KV_MODE=managed needs HENGE_TOPOLOGY_STORE\n");
+        return false;
+    }
     if (!gossips && !has_topology) {
         fprintf(stderr,
                 "kv: cannot start: the data in %s belongs to a managed topology; "
@@ -264,5 +280,6 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
     henge_reader_begin(cluster->reader, &view);
     cluster->self = henge_view_self(view);
     henge_reader_end(cluster->reader);
+    cluster->store_deadline_ns = now_ns() + STORE_WAIT_MS * UINT64_C(1000000);
     return true;
 }

@@ -62,7 +62,7 @@ static void run(struct server *server) {
             admin_note_topology(&server->admin);
             drain_watch(&server->drain, cluster->node, cluster->reader, cluster->replica, now);
         }
-        if (!server->is_serving && cluster_may_serve(cluster)) {
+        if (!server->is_serving && cluster_may_serve(cluster, now)) {
             serve(server);
         }
         const uint64_t left_ms = next > now ? (next - now) / 1000000 + 1 : 0;
@@ -105,6 +105,7 @@ static bool start(struct server *server, size_t members) {
     }
     cluster->timeout_ms = server_timeout_ms();
     cluster->stream_bytes_per_s = server_stream_rate();
+    cluster->allows_gossip_mode = server_allows_gossip_mode();
     server->sigterm_drains = server_sigterm_drains();
     cluster->store.slot_hash = server->ports.has_cluster ? slot_hash : NULL;
     /* Keep descriptors in reserve: a listener that cannot accept stays readable forever. */

@@ -271,6 +271,8 @@ struct cluster {
     bool is_leaving;          /* a drain or a graceful stop has begun */
     bool is_over, has_failed; /* the process must exit; with an error */
     /* Gossip mode: */
+    bool allows_gossip_mode;     /* KV_MODE */
+    uint64_t store_deadline_ns;  /* when an empty member stops waiting for the topology store */
     struct buffer held[2];       /* replies that await a batch of the store, by its parity */
     struct buffer ready, unsent; /* replies to this process; those that await the send queue */
     uint64_t rollbacks;          /* store.rollbacks when held replies were last released */
@@ -308,7 +310,7 @@ uint64_t cluster_turn(struct cluster *cluster, uint64_t now);
 bool cluster_execute(struct cluster *cluster, enum operation_kind kind, struct slice key,
                      struct slice value, operation_done done, void *context);
 bool cluster_is_settled(struct cluster *cluster); /* every member has all the keys that it owns */
-bool cluster_may_serve(struct cluster *cluster);
+bool cluster_may_serve(struct cluster *cluster, uint64_t now);
 /* Starts to hand off this member's keys. Returns false if there is nothing to wait for. */
 bool cluster_drain(struct cluster *cluster);
 /* Starts to hand over this member's primaries. Returns false if there is nothing to wait for. */

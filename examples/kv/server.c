@@ -49,14 +49,22 @@ uint64_t server_stream_rate(void) {
     return server_setting("KV_STREAM_MB", STREAM_MB, STREAM_MB_MAX) << 20;
 }
 
-bool server_sigterm_drains(void) {
-    const char *text = getenv("KV_SIGTERM");
-    const bool drains = text == NULL || *text == '\0' || strcmp(text, "drain") == 0;
-    if (!drains && strcmp(text, "stop") != 0) {
-        fprintf(stderr, "kv: KV_SIGTERM must be drain or stop\n");
+static bool has_default(const char *name, const char *fallback, const char *alternative) {
+    const char *text = getenv(name);
+    const bool is_default = text == NULL || *text == '\0' || strcmp(text, fallback) == 0;
+    if (!is_default && strcmp(text, alternative) != 0) {
+        fprintf(stderr, "kv: %s must be %s or %s\n", name, fallback, alternative);
         _exit(2);
     }
-    return drains;
+    return is_default;
+}
+
+bool server_sigterm_drains(void) {
+    return has_default("KV_SIGTERM", "drain", "stop");
+}
+
+bool server_allows_gossip_mode(void) {
+    return has_default("KV_MODE", "auto", "managed");
 }
 
 void server_cluster_port(struct ports *ports) {

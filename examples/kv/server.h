@@ -25,6 +25,7 @@ uint64_t server_setting(const char *name, uint64_t fallback, uint64_t max);
 uint32_t server_timeout_ms(void);
 uint64_t server_stream_rate(void); /* in bytes per second */
 bool server_sigterm_drains(void);
+bool server_allows_gossip_mode(void);
 void server_cluster_port(struct ports *ports);
 
 /* Returns a signalfd for SIGINT and SIGTERM. Call it before any thread is started. */

@@ -76,6 +76,8 @@ spec:
           env:
             # By default SIGTERM drains the member, so every update would move its data out and back.
             - {name: KV_SIGTERM, value: stop}
+            # Members that start without their volumes must not form a new cluster in gossip mode.
+            - {name: KV_MODE, value: managed}
             - {name: HENGE_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: HENGE_ADVERTISE, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             - {name: HENGE_BIND, value: "0.0.0.0:7946"}

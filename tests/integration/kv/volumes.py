@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """volumes.py PROGRAM: after a power failure, a managed kv cluster starts without its volumes, and
-before etcd. It has no topology.init_members, so it must not take itself for a new cluster."""
+before etcd. With KV_MODE=managed, it must not take itself for a new cluster. One that really is new
+must serve in gossip mode, even if no member can read the topology store."""
 import os
 import select
 import sys
@@ -13,10 +14,17 @@ from etcd_cluster import EtcdCluster  # noqa: E402
 from kv_cluster import Cluster, until  # noqa: E402
 
 VALUES = {f"key{number}": str(number) for number in range(100)}
-FORMATION_S = 5  # longer than a cluster takes to form in gossip mode
+FORMATION_S = 8  # longer than a cluster takes to form in gossip mode
 
 
-def main(program, directory):
+def new_cluster(program, directory):
+    with Cluster(program, directory, TOPOLOGY_STORE="none", TOPOLOGY_INIT_MEMBERS=0) as cluster:
+        cluster.members[0].ask.write(VALUES)
+        cluster.members[1].ask.check(VALUES)
+        assert cluster.members[0].info()["epoch"] == 0
+
+
+def missing_volumes(program, directory):
     with EtcdCluster(directory, size=1) as etcd, \
             Cluster(program, directory, TOPOLOGY_STORE=etcd.url("kv")) as cluster:
         first = cluster.members[0]
@@ -27,7 +35,7 @@ def main(program, directory):
             member.stop()
         volumes = [member.move_aside("unmounted") for member in cluster.members]
         for member in cluster.members:
-            member.spawn()
+            member.spawn(KV_MODE="managed")
             member.read_address()
         outputs = [member.process.stdout for member in cluster.members]
         assert not select.select(outputs, [], [], FORMATION_S)[0], "a member has announced its port"
@@ -45,5 +53,6 @@ def main(program, directory):
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
-        main(os.path.abspath(sys.argv[1]), scratch)
+    for scenario in (missing_volumes, new_cluster):
+        with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch:
+            scenario(os.path.abspath(sys.argv[1]), scratch)
