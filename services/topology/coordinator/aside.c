@@ -24,13 +24,18 @@ static bool can_vote(const struct topology_member *member, const struct peer *pe
  * owners of each of its ranges are certain to include a healthy majority whose status is no worse
  * than `worst`. */
 static bool are_others_healthy(const struct draft *draft, const struct topology_member *member,
-                               enum topology_status worst) {
+                               enum topology_status worst, bool ignores_leavers) {
     const struct topology_record *record = &draft->record;
     uint32_t owners = 0, impaired = 1;
+    /* A joiner is the primary of no range. */
+    if (member->weight == 0 && member->next_weight != 0) {
+        return true;
+    }
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *other = &record->members[i];
         owners += other->weight != 0;
-        if (other != member && other->weight != 0) {
+        if (other != member && other->weight != 0 &&
+            (other->next_weight != 0 || !ignores_leavers)) {
             const struct peer *peer = survey_find(draft->situation->survey, other->name);
             impaired += other->status > worst || !can_vote(other, peer) ||
                         peer->gossip.is_failing || peer->blame != BLAME_NONE;
@@ -102,8 +107,9 @@ static bool is_harmless(const struct draft *draft, const struct topology_member 
     if (blame >= BLAME_ISOLATED) {
         return can_others_serve(draft);
     }
-    /* A member that is catching up may be waiting for the one with the pinned view. */
-    return blame == BLAME_PINNED ? are_others_healthy(draft, member, TOPOLOGY_CATCHING_UP)
+    /* A member that is catching up may be waiting for the one with the pinned view. The ranges of
+     * one that is leaving have new tokens, which the pinned member already rejects. */
+    return blame == BLAME_PINNED ? are_others_healthy(draft, member, TOPOLOGY_CATCHING_UP, true)
                                  : can_others_serve(draft) && leaves_primaries(draft, member);
 }
 
@@ -170,7 +176,7 @@ const char *aside_reason(const struct draft *draft, const struct topology_member
     if (peer->gossip.is_failing && !must_stay &&
         (member->status == TOPOLOGY_DOWN || (draft_is_due(draft, watch->failing_ns + FAILING_NS) &&
                                              draft_is_due(draft, watch_reversal_ns(watch)))) &&
-        are_others_healthy(draft, member, TOPOLOGY_UP)) {
+        are_others_healthy(draft, member, TOPOLOGY_UP, false)) {
         return "failing";
     }
     return fault_reason(draft, member, peer, watch);

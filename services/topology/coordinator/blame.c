@@ -16,13 +16,24 @@ static void raise_blame(struct peer *peer, enum blame blame) {
     peer->blame = blame > peer->blame ? blame : peer->blame;
 }
 
-static void count_link(struct peer *from, struct peer *to) {
+static bool is_marked_down(const struct survey *survey, const struct peer *peer) {
+    const struct topology_record *record = survey->cluster->record;
+    const struct topology_member *member =
+        record != NULL ? topology_record_find(record, peer->gossip.name) : NULL;
+    return member != NULL && member->status == TOPOLOGY_DOWN;
+}
+
+static void count_link(const struct survey *survey, struct peer *from, struct peer *to) {
+    (void)survey;
     from->links_out++;
     to->links_in++;
 }
 
-static void blame_link(struct peer *from, struct peer *to) {
-    const bool is_credible = (from->faults.flags & (FAULT_NO_CONTACT | FAULT_MANY_LINKS)) == 0;
+static void blame_link(const struct survey *survey, struct peer *from, struct peer *to) {
+    /* Trouble on the reporter's other links is a reason not to act, but it does not show that this
+     * link has recovered. */
+    const uint32_t doubts = FAULT_NO_CONTACT | (is_marked_down(survey, to) ? 0 : FAULT_MANY_LINKS);
+    const bool is_credible = (from->faults.flags & doubts) == 0;
     if (degree_of(from) > degree_of(to)) {
         raise_blame(from, fault_report_is_isolated(&from->faults) ? BLAME_ISOLATED : BLAME_LINKS);
     } else if (degree_of(from) < degree_of(to)) {
@@ -33,12 +44,12 @@ static void blame_link(struct peer *from, struct peer *to) {
 }
 
 static void visit_links(const struct survey *survey, const struct map *by_id,
-                        void (*visit)(struct peer *from, struct peer *to)) {
+                        void (*visit)(const struct survey *, struct peer *from, struct peer *to)) {
     for (struct peer *from = survey->peers; from < survey->peers + survey->count; from++) {
         for (uint32_t i = 0; i < from->faults.peers_count && has_links(from); i++) {
             const uint32_t *index = map_find(by_id, from->faults.peers[i]);
             if (index != NULL && &survey->peers[*index] != from) {
-                visit(from, &survey->peers[*index]);
+                visit(survey, from, &survey->peers[*index]);
             }
         }
     }

@@ -20,8 +20,10 @@ enum standing {
 static enum standing standing_of(const struct draft *draft, const struct topology_member *member,
                                  bool is_cautious) {
     const struct peer *peer = survey_find(draft->situation->survey, member->name);
+    /* A change issues new tokens, which a member with a pinned view rejects. */
     if (member->status == TOPOLOGY_DOWN || member->is_empty ||
-        (peer != NULL && peer->gossip.is_failing)) {
+        (peer != NULL && (peer->gossip.is_failing || peer->blame == BLAME_PINNED ||
+                          peer->blame >= BLAME_ISOLATED))) {
         return STANDING_ABSENT;
     }
     const struct watch *watch = watches_find(draft->situation->watches, member->name);

@@ -78,6 +78,8 @@ Test(gray, a_single_report_counts_only_if_the_reporter_reaches_others) {
     expect_down("");
     report('b', 0, "c");
     expect_down("c");
+    report('b', FAULT_MANY_LINKS, "c");
+    expect_down("c");
     report('c', 0, "b");
     expect_down("bc");
 }
@@ -108,6 +110,37 @@ Test(gray, a_slow_disk_is_not_set_aside_and_a_pinned_view_only_among_healthy_mem
     node_kill('e');
     world_run(LONG_MS);
     cr_expect_neq(entry('c')->status, TOPOLOGY_DOWN);
+}
+
+Test(gray, a_pinned_view_is_set_aside_once_the_dead_member_is_being_removed) {
+    world_begin_managed(6, 1);
+    node_kill('f');
+    node_of('c')->is_slow = node_of('d')->is_slow = true;
+    report('c', FAULT_VIEW_PINNED, "");
+    world_run(LONG_MS);
+    cr_assert_eq(entry('c')->status, TOPOLOGY_UP);
+    cr_assert_eq(change('a', "out:f"), HENGE_OK);
+    expect_down("cf");
+}
+
+Test(gray, a_faulty_joiner_is_withdrawn_when_an_owner_fails) {
+    static const uint32_t faults[] = {FAULT_VIEW_PINNED, FAULT_STALLED, FAULT_STORAGE_FULL};
+    world_begin_managed(3, 1);
+    for (uint32_t i = 0; i < 3; i++) {
+        const char joiner = (char)('d' + i);
+        node_of(joiner)->is_slow = true;
+        node_start(joiner);
+        world_run(LONG_MS);
+        report(joiner, faults[i], "");
+        world_run(LONG_MS);
+        cr_assert_neq(entry(joiner)->next_weight, 0);
+        node_kill('c');
+        world_run(LONG_MS);
+        cr_assert_eq(latest()->change_epoch, 0, "with fault %u", faults[i]);
+        node_kill(joiner);
+        node_start('c');
+        world_settle();
+    }
 }
 
 Test(gray, each_relapse_doubles_the_wait_for_a_return) {
