@@ -23,6 +23,7 @@ struct group {
 };
 
 static const struct group gone = {.all = MEMBER_GONE};
+static const struct group down = {.all = MEMBER_GONE, .none = MEMBER_LEAVING};
 static const struct group removed = {.all = MEMBER_REMOVED};
 
 static bool is_in(const struct writer *writer, struct group group, uint32_t index) {
@@ -143,6 +144,9 @@ static void say_recover_without_gone(struct writer *writer) {
         say_names(writer, ". To lose less, first restart", unmounted);
         say(writer, " with %s original data_dir", by_number(writer, unmounted, "its", "their"));
     }
+    if (writer->facts->may_be_rolled_back) {
+        say(writer, ". If the others were started from backups, all later writes will be lost");
+    }
 }
 
 static void say_start(struct writer *writer, const char *verb, const char *name, const char *zone) {
@@ -187,7 +191,9 @@ static bool advise_import(struct writer *writer) {
             writer->facts->foreign);
         return true;
     }
-    if (count_of(writer, rolled_back) == 0) {
+    /* If the other disks are known to be current and suffice, the backups are simply refilled. */
+    const struct group needed = {.all = MEMBER_ROLLED_BACK | MEMBER_NEEDED};
+    if (count_of(writer, writer->facts->may_be_rolled_back ? rolled_back : needed) == 0) {
         return false;
     }
     say(writer, "to restore the whole cluster, stop all members and import the topology into each "
@@ -237,7 +243,7 @@ static bool advise_store(struct writer *writer) {
                         "a restore, see docs/backup.md). Next, ");
         }
         say(writer,
-            "check that every coordinator has the right topology.store, and that a ConfigMap "
+            "check that every coordinator has the right topology.store, and that any ConfigMap "
             "named there exists, then run 'henge topology recover'");
     } else if (store == HENGE_STORE_CORRUPT) { /* the store is then behind */
         say(writer,
@@ -355,8 +361,8 @@ static bool advise_links(struct writer *writer) {
         return false;
     }
     say(writer, "; the condition links_failing names the links");
-    if (count_of(writer, gone) > 0) {
-        say_names(writer, ". Also restart", gone);
+    if (count_of(writer, down) > 0) {
+        say_names(writer, ". Also restart", down);
     }
     return true;
 }
@@ -383,7 +389,6 @@ static bool advise_joiners(struct writer *writer) {
 }
 
 static bool advise_down_owners(struct writer *writer) {
-    const struct group down = {.all = MEMBER_GONE, .none = MEMBER_LEAVING};
     const struct group draining = {.all = MEMBER_LEAVING, .none = MEMBER_GONE | MEMBER_LOST};
     const struct group lost = {.all = MEMBER_LOST, .none = MEMBER_LEAVING};
     const uint32_t count = count_of(writer, down);
@@ -392,7 +397,8 @@ static bool advise_down_owners(struct writer *writer) {
     }
     /* Lost members can only be taken out in the same change, or one of the two would stall. */
     const int64_t shortfall = count + count_of(writer, lost) - spare_owners(writer);
-    say_names(writer, "restart", down);
+    /* A removal cannot finish while a source or a receiver is not serving. */
+    say_names(writer, advise_impaired(writer) ? ". Also restart" : "restart", down);
     say(writer, ", with an empty data_dir if %s disk was lost or restored from a backup",
         by_number(writer, down, "its", "a"));
     say_if_gone(writer, down);

@@ -49,6 +49,17 @@ static uint16_t marks_of(const struct henge_topology *topology, uint32_t index) 
     return (uint16_t)(marks | marks_of_running(member, &presence));
 }
 
+/* While no epoch can be issued, only gossip shows which members lack their disks. */
+static void mark_unrecorded_disks(const struct henge_topology *topology, uint16_t *marks) {
+    for (uint32_t i = 0; i < topology->record->members_count; i++) {
+        const struct topology_member *member = &topology->record->members[i];
+        if (presence_lacks_disk(topology, i) && !member->is_empty &&
+            !presence_of(topology, i).report.has_no_data) {
+            marks[i] |= MEMBER_EMPTY | (disk_is_volatile(member->disk_id) ? 0 : MEMBER_UNMOUNTED);
+        }
+    }
+}
+
 /* A queued drain does not count for a missing member: the change in progress may be waiting for
  * that member, and only OUT and REPLACE preempt it. */
 static void mark_queued_removals(const struct topology_record *record, uint16_t *marks) {
@@ -253,9 +264,8 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
     for (uint32_t i = 0; i < record->members_count; i++) {
         marks[i] = marks_of(topology, i);
     }
-    const bool awaits_a_disk = availability_awaits_a_disk(topology);
-    for (uint32_t i = 0; i < record->members_count && awaits_a_disk; i++) {
-        marks[i] |= presence_lacks_disk(topology, i) ? MEMBER_EMPTY | MEMBER_UNMOUNTED : 0;
+    if (store != HENGE_STORE_OK || availability_awaits_a_disk(topology)) {
+        mark_unrecorded_disks(topology, marks);
     }
     mark_queued_removals(record, marks);
     struct tally current = {.record = record, .marks = marks};
@@ -300,7 +310,6 @@ bool assessment_loss(struct henge_topology *topology, const struct henge_change 
     if (marks == NULL) {
         return false;
     }
-    const bool awaits_a_disk = availability_awaits_a_disk(topology);
     bool names_empty = false, is_recovery = false;
     for (size_t i = 0; i < count; i++) {
         is_recovery |= changes[i].kind == HENGE_CHANGE_RECOVER;
@@ -312,10 +321,10 @@ bool assessment_loss(struct henge_topology *topology, const struct henge_change 
             }
         }
     }
+    mark_unrecorded_disks(topology, marks);
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
-        const bool is_empty =
-            member->is_empty || (awaits_a_disk && presence_lacks_disk(topology, i));
+        const bool is_empty = member->is_empty || (marks[i] & MEMBER_EMPTY) != 0;
         marks[i] |= (uint16_t)((member->is_lost ? MEMBER_LOST : 0) | (is_empty ? MEMBER_EMPTY : 0) |
                                (is_empty && names_empty ? MEMBER_GONE : 0));
     }

@@ -5,6 +5,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 TestSuite(managed_advice, .timeout = 240);
 
@@ -97,6 +98,62 @@ Test(managed_advice, one_intact_member_is_enough_although_another_has_lost_its_d
     fleet_start(fleet, 2);
     fleet_settle(fleet, 3);
     fleet_expect_in_place(fleet);
+    fleet_destroy(fleet);
+}
+
+Test(managed_advice, a_recovery_counts_an_empty_disk_that_could_not_be_recorded) {
+    struct fleet *fleet = fleet_settled(5);
+    fleet->record_bytes = 0;
+    FLEET_AWAIT(fleet, advises(fleet, "'henge topology recover'"));
+    fleet_kill(fleet, 4);
+    fleet_kill(fleet, 3);
+    fleet_wipe(fleet, 3);
+    fleet_start(fleet, 3);
+    FLEET_AWAIT(fleet, advises(fleet, "recover --lost m4', which may discard"));
+    cr_expect(advises(fleet, "first restart m3 with its original data_dir"));
+    cr_expect(plan_lost(fleet, 1).may_lose_writes > 0);
+    fleet_destroy(fleet);
+}
+
+Test(managed_advice, a_recovery_without_a_member_warns_of_backups_too) {
+    struct fleet *fleet = fleet_settled(3);
+    fleet->record_bytes = 0;
+    for (uint32_t i = 0; i < 3; i++) {
+        fleet_kill(fleet, i);
+    }
+    fleet_start(fleet, 0);
+    fleet_start(fleet, 1);
+    FLEET_AWAIT(fleet,
+                advises(fleet, "recover --lost m2'. If the others were started from backups"));
+    fleet_destroy(fleet);
+}
+
+Test(managed_advice, one_backup_among_current_disks_needs_no_restore) {
+    struct fleet *fleet = fleet_settled(3);
+    char backup[2 * FLEET_PATH_BYTES];
+    snprintf(backup, sizeof(backup), "%s/backup", fleet->directory);
+    cr_assert_eq(link(fleet_file(fleet, 2), backup), 0); /* saving replaces the file */
+    fleet_kill(fleet, 2);
+    fleet_start(fleet, 2);
+    fleet_settle(fleet, 3);
+    fleet->record_bytes = 0;
+    fleet_kill(fleet, 2);
+    cr_assert_eq(rename(backup, fleet_file(fleet, 2)), 0);
+    fleet_start(fleet, 2);
+    FLEET_AWAIT(fleet, fleet_roster(fleet, 0, 2).presence == HENGE_PRESENCE_OTHER_DISK);
+    fleet_run(fleet, 5000);
+    cr_expect(advises(fleet, "'henge topology recover'") && !advises(fleet, "import"));
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_RECOVER, NULL, NULL), HENGE_OK);
+    fleet_settle(fleet, 3);
+    fleet_expect_in_place(fleet);
+    fleet_destroy(fleet);
+}
+
+Test(managed_advice, a_dead_member_does_not_hide_a_failing_one) {
+    struct fleet *fleet = fleet_settled(3);
+    fleet_kill(fleet, 2);
+    cr_assert_eq(henge_node_set_health(fleet->members[1].node, HENGE_FAILING), HENGE_OK);
+    FLEET_AWAIT(fleet, advises(fleet, "repair m1") && advises(fleet, "Also restart m2"));
     fleet_destroy(fleet);
 }
 
