@@ -260,6 +260,13 @@ void stream_keep_alive(struct transport *transport, uint32_t id) {
     }
 }
 
+void stream_reset_on_close(struct transport *transport, uint32_t id) {
+    const struct proactor_stream *stream = proactor_stream_find(transport, id);
+    if (stream != NULL && stream->descriptor >= 0) {
+        socket_reset_on_close(stream->descriptor);
+    }
+}
+
 bool stream_is_unresponsive(struct transport *transport, uint32_t id) {
     const struct proactor_stream *stream = proactor_stream_find(transport, id);
     return stream != NULL && stream->descriptor >= 0 && socket_is_unresponsive(stream->descriptor);

@@ -32,6 +32,11 @@ void socket_keep_alive(int descriptor) {
     set_option(descriptor, SOL_SOCKET, SO_KEEPALIVE, 1);
 }
 
+void socket_reset_on_close(int descriptor) {
+    const struct linger linger = {.l_onoff = 1, .l_linger = 0};
+    (void)setsockopt(descriptor, SOL_SOCKET, SO_LINGER, &linger, sizeof(linger));
+}
+
 bool socket_is_unresponsive(int descriptor) {
     struct tcp_info info = {0};
     socklen_t bytes = sizeof(info);

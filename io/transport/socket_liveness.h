@@ -19,6 +19,11 @@ void socket_keep_alive(int descriptor);
  * it once a second and act on the second consecutive true. */
 bool socket_is_unresponsive(int descriptor);
 
+/* Makes closing the socket discard its unacknowledged data. The kernel would otherwise keep
+ * retransmitting that. If only the opposite direction is blocked, the peer takes those packets for
+ * signs of life, and keeps its end open with an ever longer backoff. */
+void socket_reset_on_close(int descriptor);
+
 /* An earlier warning sign, which packet loss can also cause. Returns true if a retransmission or a
  * probe is unanswered, and nothing has been acknowledged for 0.5 s. */
 bool socket_is_retransmitting(int descriptor);

@@ -167,6 +167,7 @@ uint32_t stream_write_now(struct transport *transport, uint32_t stream, const ui
 /* Dead peer detection for long-lived streams: see io/transport/socket_liveness.h. For a stream
  * without a socket, the checks return false. */
 void stream_keep_alive(struct transport *transport, uint32_t stream);
+void stream_reset_on_close(struct transport *transport, uint32_t stream);
 bool stream_is_unresponsive(struct transport *transport, uint32_t stream);
 bool stream_is_retransmitting(struct transport *transport, uint32_t stream);
 bool stream_has_ended(struct transport *transport, uint32_t stream);

@@ -96,6 +96,7 @@ void connections_tick(struct henge_messenger *messenger, uint64_t now_ns) {
                       "%s: closing a messenger connection with %s: its packets are no longer "
                       "acknowledged; a firewall or NAT may have dropped it",
                       messenger->node->config.name, connection->name);
+            stream_reset_on_close(messenger->transport, connection->stream);
             connection_close(messenger, connection, HENGE_GONE);
         } else if (connection->is_server) {
             server_tick(messenger, connection);
