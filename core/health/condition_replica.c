@@ -17,8 +17,10 @@ void not_initialized_describe(const struct henge_node *node, struct henge_condit
     const unsigned members = node->config.topology_init_members;
     CONDITION_CAUSE(out, "%s has no topology yet, so it cannot serve any key", node->config.name);
     if (members == 0) {
-        CONDITION_REMEDY(out, "in a new cluster, run 'henge topology init' once all members have "
-                              "joined; otherwise check this member's seeds");
+        CONDITION_REMEDY(
+            out,
+            "in a new cluster, run 'henge topology init' once all members have "
+            "joined; otherwise check this member's volume and seeds, and start the other members");
     } else {
         CONDITION_REMEDY(out,
                          "a new cluster waits for %u members that own keys "

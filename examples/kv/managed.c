@@ -24,8 +24,10 @@ bool managed_open(struct cluster *cluster, const struct henge_config *config, ch
                                             .key_bytes_max = RESP_VALUE_MAX,
                                             .value_bytes_max = RESP_VALUE_MAX,
                                             .stream_bytes_per_s = cluster->stream_bytes_per_s,
-                                            .messenger = cluster->messenger,
-                                            .message_event = take_message};
+                                            .messenger = cluster->messenger};
+    if (cluster->allows_gossip_mode && cluster->store.slot_hash == NULL) {
+        options.message_event = take_message;
+    }
     if (cluster->store.slot_hash != NULL) {
         routing_set_hash(&options);
     }

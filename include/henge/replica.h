@@ -31,7 +31,8 @@
  *                    A primary that is only slow is reported, but not replaced.
  *                    Replacing a failed primary also needs the topology store. If all owners of
  *                    some range are faulty, or more than 12 members are, a faulty one may have to
- *                    remain a primary; the condition keys_unavailable then reports it.
+ *                    remain a primary. So may one with a pinned view while another owner is down.
+ *                    The condition keys_unavailable then reports it.
  *   Bounded memory   A shard holds at most memory_bytes_max, plus its messenger's queues. Beyond
  *                    that, it rejects operations. */
 #ifndef HENGE_REPLICA_H
@@ -122,7 +123,8 @@ struct henge_replica_options {
     /* Optional, for an application with one shard that converts from gossip mode while it runs.
      * The shard polls this messenger, of service 0, instead of creating one, and passes on the
      * events that are not its own: everything that arrives before the first epoch, and the ends of
-     * the application's requests, whose contexts must be aligned pointers. */
+     * the application's requests, whose contexts must be aligned pointers. Leave message_event NULL
+     * in a process that will not serve in gossip mode, so that it reports not_initialized. */
     struct henge_messenger *messenger;
     void (*message_event)(void *context, const struct henge_message_event *event);
 

@@ -50,10 +50,10 @@ static enum henge_status options_complete(struct henge_replica_options *options,
         return fail(HENGE_INVALID, "partitions_max must be a power of two from 2 to 65536", reason);
     }
     options->hash = options->hash != NULL ? options->hash : henge_ring_hash;
-    if ((options->messenger != NULL) != (options->message_event != NULL) ||
+    if ((options->messenger == NULL && options->message_event != NULL) ||
         (options->messenger != NULL && options->shards > 1)) {
-        return fail(HENGE_INVALID, "a shared messenger needs message_event, and a single shard",
-                    reason);
+        return fail(HENGE_INVALID,
+                    "message_event needs a shared messenger, which needs a single shard", reason);
     }
     return HENGE_OK;
 }

@@ -35,10 +35,12 @@ def missing_volumes(program, directory):
             member.stop()
         volumes = [member.move_aside("unmounted") for member in cluster.members]
         for member in cluster.members:
-            member.spawn(KV_MODE="managed")
+            member.spawn(KV_MODE="managed",
+                         HENGE_CONTROL=f"{directory}/admin.sock" if member is first else "")
             member.read_address()
         outputs = [member.process.stdout for member in cluster.members]
         assert not select.select(outputs, [], [], FORMATION_S)[0], "a member has announced its port"
+        until(lambda: "not_initialized" not in cluster.henge("check").stdout and "not reported")
 
         etcd.start()
         for member in cluster.members:
