@@ -16,6 +16,7 @@
  * (RFC 2923). Only the sender can distinguish that from a slow application, so each end reports its
  * own direction, and a server whose replies are stuck starts trials too. */
 #include "base/hash.h"
+#include "services/messenger/extensions.h"
 #include "services/messenger/messenger_internal.h"
 
 #define LINKS_TICK_NS (500 * NS_PER_MS)
@@ -108,6 +109,16 @@ static bool probe(struct henge_messenger *messenger, const struct henge_view *vi
         connection_ping(messenger, connection);
     }
     return true;
+}
+
+bool messenger_reaches(struct henge_messenger *messenger, uint32_t slot, uint16_t service) {
+    const struct henge_view *view;
+    struct connection *connection;
+    henge_reader_begin(messenger->reader, &view);
+    messenger_check_view(messenger, view);
+    const enum henge_status status = connection_to(messenger, view, slot, 0, service, &connection);
+    henge_reader_end(messenger->reader);
+    return status == HENGE_OK && connection->state == CONNECTION_OPEN;
 }
 
 static void probe_all(struct henge_messenger *messenger, const struct henge_view *view) {

@@ -18,7 +18,8 @@ enum {
 /* --- source.c --- */
 
 /* Handles a COMPARE, COPY, LIST or PULL. */
-void source_receive(struct henge_shard *shard, const struct request *request, uint64_t id);
+void source_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                    uint64_t id);
 void source_free(struct henge_shard *shard);
 
 /* --- copy.c --- */

@@ -69,9 +69,10 @@ struct peer {
 /* A link to one shard of a member. It is freed only when this shard is. */
 struct peer_link {
     uint32_t slot, index;
-    uint32_t calls;     /* in flight */
-    uint64_t served_ns; /* when it last sent a request as a primary */
-    uint64_t missed;    /* the regions in which it has missed this shard's writes */
+    uint32_t calls;         /* in flight */
+    uint64_t served_ns;     /* when it last sent a request as a primary */
+    uint64_t missed;        /* the regions in which it has missed this shard's writes */
+    uint64_t reached_epoch; /* the last change during which it has accepted a connection */
     /* round.c: the ballots that the next barrier will decide, and those of the one in flight. */
     struct list_link unasked, asked;
     struct list_link due; /* in shard->barrier_links */

@@ -157,7 +157,7 @@ static void receive(struct henge_shard *shard, const struct henge_message_event 
     case REQUEST_PULL:
     case REQUEST_COMPARE:
     case REQUEST_COPY:
-        source_receive(shard, &request, event->id);
+        source_receive(shard, event->slot, &request, event->id);
         break;
     case REQUEST_BARRIER:
         respond(shard, respondent, &(struct answer){.next = fence_ready_epoch(shard)});

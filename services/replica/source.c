@@ -10,6 +10,7 @@ struct serving {
     struct list_link link;
     uint64_t id, epoch;
     bool wants_values;
+    uint32_t sender; /* its slot */
     uint32_t gets;
     struct page page;
     uint64_t missed_since; /* LIST: older versions are left out */
@@ -145,13 +146,29 @@ static void get_next(struct henge_shard *shard, struct serving *serving) {
 
 /* --- Requests --- */
 
+/* A joiner fetches over connections that it has opened, but must accept connections to vote. If a
+ * firewall prevents that, completing its fetches would make it an owner that no primary reaches. */
+static bool is_unreached_joiner(struct henge_shard *shard, uint32_t slot) {
+    const struct topology_member *member = roster_at(shard->view, slot);
+    if (member == NULL || member->weight != 0) {
+        return false;
+    }
+    const uint64_t change_epoch = shard->view->topology->record.change_epoch;
+    struct peer_link *link = link_at(shard, slot, 0);
+    if (link != NULL && link->reached_epoch != change_epoch &&
+        messenger_reaches(shard->messenger, slot, peer_at(shard, slot)->service)) {
+        link->reached_epoch = change_epoch;
+    }
+    return link == NULL || link->reached_epoch != change_epoch;
+}
+
 static void run(struct henge_shard *shard, struct task *task) {
     struct serving *serving = (struct serving *)task;
     const struct page *page = &serving->page;
     const struct scan scan = {page->first, page->last, page->lane, SOURCE_RECORDS};
     if (serving->wants_values) {
         get_next(shard, serving);
-    } else if (!is_admitted(shard, serving) ||
+    } else if (!is_admitted(shard, serving) || is_unreached_joiner(shard, serving->sender) ||
                storage_scan(shard, &scan, shard->epoch, scanned, serving) == NULL) {
         finish(shard, serving, ANSWER_REJECTED, 0);
     }
@@ -169,7 +186,8 @@ static void get_legacy_page(struct bytes_reader *reader, struct serving *serving
                                   .bytes_max = LEGACY_PAGE_BYTES};
 }
 
-void source_receive(struct henge_shard *shard, const struct request *request, uint64_t id) {
+void source_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                    uint64_t id) {
     const bool is_legacy = request->kind == REQUEST_LIST || request->kind == REQUEST_PULL;
     struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
     struct serving *serving = blocks_admit(&shard->blocks, SHARE_FORWARDED, request->body_bytes)
@@ -180,6 +198,7 @@ void source_receive(struct henge_shard *shard, const struct request *request, ui
         return;
     }
     *serving = (struct serving){.id = id,
+                                .sender = sender,
                                 .epoch = request->token,
                                 .wants_values =
                                     request->kind == REQUEST_COPY || request->kind == REQUEST_PULL};

@@ -1,0 +1,67 @@
+#!/usr/bin/env python3
+"""firewalls.py BUILD: kv members whose firewalls drop only incoming TCP packets."""
+import os
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "integration"))
+
+from cluster import PATIENCE_S, Cluster, Connection, Kv, Monitor, until  # noqa: E402
+from namespaces import create_bridge, drop, heal, isolated, require_namespaces  # noqa: E402
+
+KEYS = [f"key{number}" for number in range(40)]
+
+
+def count_in_log(process, text):
+    with open(process.name + ".log") as log:
+        return log.read().count(text)
+
+
+def count_resets(member):
+    command = ["ip", "netns", "exec", member.name, "nstat", "-asz", "TcpExtTCPAbortOnData"]
+    return int(subprocess.check_output(command).split()[-2])
+
+
+def unreachable_joiners(cluster):
+    """They could fetch their ranges, but must not become owners, even in an idle cluster."""
+    monitor, joiners = Monitor(cluster), [Kv(number, cluster) for number in (4, 5)]
+    drop(*(f'oifname "{joiner.name}" tcp dport 7946' for joiner in joiners))
+    cluster.members += joiners
+    for joiner in joiners:
+        joiner.start()
+    until(lambda: not count_in_log(monitor, "unreachable: ") + count_in_log(monitor, "joined: ")
+          and "the joiners are not reported")
+    cluster.await_availability()
+    assert not count_in_log(monitor, "joined: ")
+    heal()
+    cluster.settle()
+
+
+def broken_connections(cluster):
+    """A closed socket that kept retransmitting would keep its peer from noticing the failure."""
+    victim = cluster.members[0]
+    cluster.await_availability()
+    drop(f'iifname "n*" oifname "{victim.name}" ip protocol tcp')
+    resets = count_resets(victim)
+    client = Connection(victim.host, PATIENCE_S)
+    client.socket.sendall("".join(f"SET {key} value\r\n" for key in KEYS).encode())
+    until(lambda: not count_in_log(victim, "no longer acknowledged") and "nothing was closed")
+    until(lambda: count_resets(victim) == resets and "no connection was reset")
+    heal()
+    cluster.await_availability()
+
+
+def main(build):
+    if os.getpid() != 1:
+        require_namespaces()
+        return subprocess.run(isolated(sys.executable, *sys.argv)).returncode
+    create_bridge()
+    cluster = Cluster(f"{build}/examples/example_kv", f"{build}/tools", 3, "lan")
+    cluster.settle()
+    cluster.await_availability()
+    unreachable_joiners(cluster)
+    broken_connections(cluster)
+    return 0
+
+
+sys.exit(main(os.path.abspath(sys.argv[1])))
