@@ -26,8 +26,11 @@ static bool is_idle(const struct connection *connection) {
 void connection_ponged(struct henge_messenger *messenger, struct connection *connection) {
     const bool is_acknowledged =
         connection->ping_block != 0 && connection->ping_block == connection->blocks_made;
+    /* A link probe (links.c) leaves the connection open: under packet loss, reconnecting is slow. */
+    const bool has_expired = connection->has_expired;
     connection->ping_block = 0;
-    if (is_acknowledged && is_idle(connection)) {
+    connection->has_expired = false;
+    if (has_expired && is_acknowledged && is_idle(connection)) {
         connection_close(messenger, connection, HENGE_GONE);
         (void)map_remove(&messenger->inbox_of_member, connection_key(connection));
     }
@@ -47,6 +50,7 @@ static void close_idle(struct henge_messenger *messenger, struct connection *con
     if (connection->blocks_begun == 0) {
         connection_close(messenger, connection, HENGE_GONE);
     } else {
+        connection->has_expired = true;
         connection_ping(messenger, connection);
     }
 }

@@ -1,6 +1,7 @@
 /* tests/unit/managed/test_watchdog.c - what a member concludes from the evidence of its data path.
  * The data oracle covers the failover. */
 #include "core/runtime/runtime_internal.h"
+#include "services/messenger/messenger_internal.h"
 #include "tests/unit/managed/fleet.h"
 #include <criterion/criterion.h>
 #include <string.h>
@@ -160,6 +161,42 @@ Test(watchdog, small_answers_do_not_hide_links_that_drop_large_packets) {
     fleet_run(fleet, 3000); /* long before the evidence would expire */
     cr_expect_not(is_raised(fleet, "links_failing"));
     fleet_settle(fleet, 3);
+    fleet_destroy(fleet);
+}
+
+/* The messengers answer pings, but no request. */
+static void run_with_messengers(struct fleet *fleet, struct henge_messenger *messengers[3],
+                                uint32_t ms) {
+    struct henge_message_event event;
+    uint64_t next_ns;
+    for (uint32_t i = 0; i < ms / 10; i++) {
+        fleet_run(fleet, 10);
+        cr_assert_eq(henge_messenger_poll(messengers[i % 3], fleet->now_ns, &next_ns), HENGE_OK);
+        while (henge_messenger_next(messengers[i % 3], &event) == HENGE_OK) {
+        }
+    }
+}
+
+Test(watchdog, probing_a_link_does_not_close_its_connection) {
+    struct fleet *fleet = fleet_settled(3);
+    struct henge_messenger *messengers[3];
+    for (uint32_t i = 0; i < 3; i++) {
+        cr_assert_eq(henge_messenger_create(fleet->members[i].node, NULL, &messengers[i]),
+                     HENGE_OK);
+    }
+    const struct henge_message request = {.size_bytes = sizeof(request),
+                                          .target = HENGE_TO_MEMBER,
+                                          .slot = slot_of(fleet, 1),
+                                          .timeout_ms = 1000};
+    cr_assert_eq(henge_request(messengers[0], &request, NULL), HENGE_OK);
+    run_with_messengers(fleet, messengers, 5000);
+    cr_expect_eq(messengers[2]->live_count, 1, "the timeout prompts probes of other members too");
+    cr_expect_eq(messengers[1]->live_count, 1);
+    run_with_messengers(fleet, messengers, 40000);
+    cr_expect_eq(messengers[0]->live_count, 0, "idle connections still expire");
+    for (uint32_t i = 0; i < 3; i++) {
+        henge_messenger_destroy(messengers[i]);
+    }
     fleet_destroy(fleet);
 }
 
