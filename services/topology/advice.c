@@ -19,7 +19,7 @@ struct writer {
 
 /* The members that have every mark of `all` and no mark of `none`. */
 struct group {
-    uint16_t all, none;
+    uint32_t all, none;
 };
 
 static const struct group gone = {.all = MEMBER_GONE};
@@ -196,8 +196,9 @@ static bool advise_import(struct writer *writer) {
     if (count_of(writer, writer->facts->may_be_rolled_back ? rolled_back : needed) == 0) {
         return false;
     }
-    say(writer, "to restore the whole cluster, stop all members and import the topology into each "
-                "(docs/backup.md); only to discard ");
+    say(writer, "use the original disks if they still exist; to restore the whole cluster instead, "
+                "stop all members and import the topology into each (docs/backup.md); only to "
+                "discard ");
     say_names(writer, by_number(writer, rolled_back, "the backup on", "the backups on"),
               rolled_back);
     say(writer, ", restart %s with an empty data_dir",
@@ -352,9 +353,13 @@ static bool advise_abort(struct writer *writer) {
 /* A failing link can also stall the change that would replace a missing member. */
 static bool advise_links(struct writer *writer) {
     const struct group unanswered = {.all = MEMBER_UNANSWERED};
+    const struct group unreached = {.all = MEMBER_UNREACHED};
     static const char repair[] = "repair the network or the firewall that blocks requests from";
     if (count_of(writer, unanswered) > 0) {
         say_names(writer, repair, unanswered);
+        if (count_of(writer, unreached) > 0) {
+            say_names(writer, " to", unreached);
+        }
     } else if (writer->facts->unanswered_client != NULL && count_of(writer, gone) == 0) {
         say(writer, "%s %s", repair, writer->facts->unanswered_client);
     } else {
@@ -494,6 +499,9 @@ static void say_store_access(struct writer *writer) {
 static void advise_leftovers(struct writer *writer) {
     if (store_access_is_fragile(&writer->facts->access)) {
         say_store_access(writer);
+    } else if (writer->facts->is_restoring) {
+        say(writer, "finish the restore: start a repair on every member, and wait for it before "
+                    "letting clients in (docs/backup.md); then run 'henge topology release'");
     } else if (writer->facts->record->is_held) {
         say(writer, "run 'henge topology release' once the maintenance is over");
     } else if (count_of(writer, removed) > 0) {

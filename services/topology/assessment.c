@@ -1,5 +1,6 @@
 /* services/topology/assessment.c - gathers the facts from which advice.c chooses the next step, and
  * measures what declaring members lost would discard. */
+#include "base/hash.h"
 #include "services/topology/affected_ranges.h"
 #include "services/topology/coordinator/restore.h"
 #include "services/topology/topology_internal.h"
@@ -23,7 +24,7 @@ static uint32_t marks_of_running(const struct topology_member *member,
            (member->status == TOPOLOGY_CATCHING_UP ? MEMBER_FETCHING : 0);
 }
 
-static uint16_t marks_of(const struct henge_topology *topology, uint32_t index) {
+static uint32_t marks_of(const struct henge_topology *topology, uint32_t index) {
     const struct topology_member *member = &topology->record->members[index];
     const struct presence presence = presence_of(topology, index);
     const bool is_down = member->status == TOPOLOGY_DOWN;
@@ -36,21 +37,21 @@ static uint16_t marks_of(const struct henge_topology *topology, uint32_t index) 
                      (member->weight == 0 ? MEMBER_JOINING : 0) |
                      (member->next_weight == 0 ? MEMBER_LEAVING : 0);
     if (member->is_lost && is_down) {
-        return (uint16_t)(marks | MEMBER_LOST);
+        return marks | MEMBER_LOST;
     }
     if (is_gone) {
-        return (uint16_t)(marks | MEMBER_GONE | (member->run == 0 ? MEMBER_UNSTARTED : 0));
+        return marks | MEMBER_GONE | (member->run == 0 ? MEMBER_UNSTARTED : 0);
     }
     /* A large roster is surveyed only by the coordinators. */
     const struct survey *survey = &topology->survey;
     if (survey->record.epoch == topology->record->epoch && survey->members[index].is_fetching) {
         marks |= MEMBER_FETCHING;
     }
-    return (uint16_t)(marks | marks_of_running(member, &presence));
+    return marks | marks_of_running(member, &presence);
 }
 
 /* While no epoch can be issued, only gossip shows which members lack their disks. */
-static void mark_unrecorded_disks(const struct henge_topology *topology, uint16_t *marks) {
+static void mark_unrecorded_disks(const struct henge_topology *topology, uint32_t *marks) {
     for (uint32_t i = 0; i < topology->record->members_count; i++) {
         const struct topology_member *member = &topology->record->members[i];
         if (presence_lacks_disk(topology, i) && !member->is_empty &&
@@ -60,9 +61,23 @@ static void mark_unrecorded_disks(const struct henge_topology *topology, uint16_
     }
 }
 
+static void mark_unreached(const struct henge_topology *topology, uint32_t *marks) {
+    const struct topology_record *record = topology->record;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        if ((marks[i] & MEMBER_UNANSWERED) == 0) {
+            continue;
+        }
+        const struct fault_report faults = presence_of(topology, i).faults;
+        for (uint32_t j = 0; j < record->members_count; j++) {
+            const uint32_t id = fault_peer_id(hash64_text(record->members[j].name));
+            marks[j] |= fault_report_names(&faults, id) ? MEMBER_UNREACHED : 0;
+        }
+    }
+}
+
 /* A queued drain does not count for a missing member: the change in progress may be waiting for
  * that member, and only OUT and REPLACE preempt it. */
-static void mark_queued_removals(const struct topology_record *record, uint16_t *marks) {
+static void mark_queued_removals(const struct topology_record *record, uint32_t *marks) {
     for (uint32_t i = 0; i < record->queue_count; i++) {
         const struct topology_queued *change = &record->queue[i];
         const struct topology_member *member = topology_record_find(record, change->name);
@@ -158,9 +173,20 @@ static bool may_be_rolled_back(const struct henge_topology *topology,
     return has_restarted_owner;
 }
 
+/* A backup is taken under a hold, so a restore lasts from the import until the release. */
+static bool is_restoring(const struct topology_record *record) {
+    for (uint32_t i = record->history_count;
+         i-- > 0 && strcmp(record->history[i].summary, "release") != 0;) {
+        if (strncmp(record->history[i].summary, IMPORT_SUMMARY, strlen(IMPORT_SUMMARY)) == 0) {
+            return record->is_held;
+        }
+    }
+    return false;
+}
+
 /* Returns a running member whose old records would be used if the needed members were declared
  * lost, or NULL. */
-static const char *find_last_copy(const struct henge_topology *topology, const uint16_t *marks) {
+static const char *find_last_copy(const struct henge_topology *topology, const uint32_t *marks) {
     const struct topology_record *record = topology->record;
     const char *name = NULL;
     for (uint32_t i = 0; i < record->members_count; i++) {
@@ -181,7 +207,7 @@ static const char *find_last_copy(const struct henge_topology *topology, const u
 
 struct tally {
     const struct topology_record *record;
-    uint16_t *marks;
+    uint32_t *marks;
     bool is_next_ring;
     bool only_with_gone; /* count only the loss in ranges that have a MEMBER_GONE */
     bool lacks_quorum;
@@ -244,12 +270,12 @@ static struct loss loss_with_fork(struct loss loss, bool has_fork) {
     return loss;
 }
 
-static uint16_t *marks_create(struct henge_topology *topology) {
-    return memory_alloc_array(&topology->memory, topology->record->members_count, sizeof(uint16_t),
+static uint32_t *marks_create(struct henge_topology *topology) {
+    return memory_alloc_array(&topology->memory, topology->record->members_count, sizeof(uint32_t),
                               HENGE_MEMORY_CORE);
 }
 
-static void marks_release(struct henge_topology *topology, uint16_t *marks) {
+static void marks_release(struct henge_topology *topology, uint32_t *marks) {
     memory_release(&topology->memory, marks, topology->record->members_count * sizeof(*marks),
                    HENGE_MEMORY_CORE);
 }
@@ -257,7 +283,7 @@ static void marks_release(struct henge_topology *topology, uint16_t *marks) {
 bool assessment_advise(struct henge_topology *topology, enum henge_store_health store,
                        char remedy_out[HENGE_CONDITION_TEXT_BYTES]) {
     const struct topology_record *record = topology->record;
-    uint16_t *marks = marks_create(topology);
+    uint32_t *marks = marks_create(topology);
     if (marks == NULL) {
         return false;
     }
@@ -267,6 +293,7 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
     if (store != HENGE_STORE_OK || availability_awaits_a_disk(topology)) {
         mark_unrecorded_disks(topology, marks);
     }
+    mark_unreached(topology, marks);
     mark_queued_removals(record, marks);
     struct tally current = {.record = record, .marks = marks};
     struct tally next = {.record = record, .marks = marks, .is_next_ring = true};
@@ -290,6 +317,7 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
         .unanswered_client = availability_unanswered_client(topology),
         .is_forked = topology->advice.is_forked,
         .may_be_rolled_back = may_be_rolled_back(topology, store),
+        .is_restoring = is_restoring(record),
         .lacks_quorum = current.lacks_quorum,
         .next_lacks_quorum = next.lacks_quorum,
         .is_change_stalled = topology->advice.is_change_stalled,
@@ -306,7 +334,7 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
 bool assessment_loss(struct henge_topology *topology, const struct henge_change *changes,
                      size_t count, struct henge_topology_plan *plan) {
     const struct topology_record *record = topology->record;
-    uint16_t *marks = marks_create(topology);
+    uint32_t *marks = marks_create(topology);
     if (marks == NULL) {
         return false;
     }
@@ -325,7 +353,7 @@ bool assessment_loss(struct henge_topology *topology, const struct henge_change 
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
         const bool is_empty = member->is_empty || (marks[i] & MEMBER_EMPTY) != 0;
-        marks[i] |= (uint16_t)((member->is_lost ? MEMBER_LOST : 0) | (is_empty ? MEMBER_EMPTY : 0) |
+        marks[i] |= (uint32_t)((member->is_lost ? MEMBER_LOST : 0) | (is_empty ? MEMBER_EMPTY : 0) |
                                (is_empty && names_empty ? MEMBER_GONE : 0));
     }
     struct tally tally = {.record = record, .marks = marks, .only_with_gone = true};

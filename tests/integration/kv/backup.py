@@ -122,11 +122,12 @@ class Site:
         for member in cluster.members:
             member.connect()
         cluster.settle()
-        cluster.change("release")
+        await_output(cluster, "start a repair on every member", "status")
         for member in cluster.members:
             assert not member.ask("repair").startswith("-")
         until(lambda: any(member.info()["repairs_pending"] for member in cluster.members)
               and "still repairing")
+        cluster.change("release")
         for member in cluster.members:
             member.ask.check(self.values)
         client = cluster.members[0].ask

@@ -234,7 +234,7 @@ Test(managed_advice, the_last_holder_of_the_topology_needs_the_store) {
 
 enum { ROSTER = 40 };
 static struct topology_member members[ROSTER];
-static uint16_t marks[ROSTER];
+static uint32_t marks[ROSTER];
 static struct topology_record record;
 
 static struct advice_facts facts_of(uint32_t count, const char *prefix) {

@@ -121,7 +121,7 @@ Test(watchdog, a_failing_link_between_the_last_two_owners_is_an_outage) {
         fleet_run(fleet, 500);
     }
     cr_expect(is_raised(fleet, "keys_unavailable"));
-    cr_expect(strstr(fleet_status(fleet, 0).advice, "repair the network") != NULL);
+    cr_expect(strstr(fleet_status(fleet, 0).advice, "from m0, m1 to m0, m1") != NULL);
     FLEET_AWAIT(fleet, !is_raised(fleet, "keys_unavailable"));
     fleet_destroy(fleet);
 }
