@@ -16,17 +16,33 @@ static void raise_blame(struct peer *peer, enum blame blame) {
     peer->blame = blame > peer->blame ? blame : peer->blame;
 }
 
-static bool is_marked_down(const struct survey *survey, const struct peer *peer) {
+/* Returns NULL if the peer is not in the roster. */
+static const struct topology_member *member_of(const struct survey *survey,
+                                               const struct peer *peer) {
     const struct topology_record *record = survey->cluster->record;
-    const struct topology_member *member =
-        record != NULL ? topology_record_find(record, peer->gossip.name) : NULL;
+    return record != NULL ? topology_record_find(record, peer->gossip.name) : NULL;
+}
+
+static bool is_marked_down(const struct survey *survey, const struct peer *peer) {
+    const struct topology_member *member = member_of(survey, peer);
     return member != NULL && member->status == TOPOLOGY_DOWN;
 }
 
+/* Also true after its join has been suspended. */
+static bool is_joiner(const struct survey *survey, const struct peer *peer) {
+    const struct topology_member *member = member_of(survey, peer);
+    return peer_request(peer) != 0 &&
+           (member == NULL || (member->weight == 0 && !member->is_excluded));
+}
+
+/* New members often share a wrong firewall rule, and may outnumber the owners. Their links
+ * therefore do not count against an owner, unless the report points to that owner. */
 static void count_link(const struct survey *survey, struct peer *from, struct peer *to) {
-    (void)survey;
-    from->links_out++;
-    to->links_in++;
+    const bool is_from_joiner = is_joiner(survey, from), is_to_joiner = is_joiner(survey, to);
+    const bool has_contact = (from->faults.flags & FAULT_NO_CONTACT) == 0;
+    from->links_out += is_from_joiner || !is_to_joiner || !has_contact;
+    to->links_in +=
+        is_to_joiner || !is_from_joiner || (from->faults.peers_count == 1 && has_contact);
 }
 
 static void blame_link(const struct survey *survey, struct peer *from, struct peer *to) {
@@ -97,8 +113,8 @@ static bool blame_assign(struct survey *survey) {
         return false;
     }
     for (const struct peer *peer = survey->peers; peer < end; peer++) {
-        const bool is_owner =
-            peer_is_live(peer) && peer_has_report(peer) && peer->gossip.weight != 0;
+        const bool is_owner = peer_is_live(peer) && peer_has_report(peer) &&
+                              peer->gossip.weight != 0 && !is_joiner(survey, peer);
         survey->live_owners += is_owner;
         survey->unusable_owners += is_owner && peer->blame >= BLAME_ISOLATED;
         survey->has_older_coordinator |=

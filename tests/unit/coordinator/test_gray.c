@@ -143,6 +143,42 @@ Test(gray, a_faulty_joiner_is_withdrawn_when_an_owner_fails) {
     }
 }
 
+static void start_slow_joiners(const char *letters) {
+    for (; *letters != '\0'; letters++) {
+        node_of(*letters)->is_slow = true;
+        node_start(*letters);
+    }
+    world_run(LONG_MS);
+}
+
+Test(gray, unreachable_joiners_are_withdrawn_although_they_outnumber_the_owners) {
+    world_begin_managed(3, 1);
+    start_slow_joiners("defgh");
+    for (const char *letter = "abc"; *letter != '\0'; letter++) {
+        report(*letter, FAULT_MANY_LINKS, "defgh");
+    }
+    expect_down("defgh");
+    cr_expect_eq(latest()->change_epoch, 0);
+}
+
+Test(gray, joiners_that_reach_no_owner_get_none_marked_down) {
+    world_begin_managed(3, 1);
+    start_slow_joiners("defgh");
+    for (const char *letter = "defgh"; *letter != '\0'; letter++) {
+        report(*letter, FAULT_MANY_LINKS | FAULT_NO_CONTACT, "abc");
+    }
+    expect_down("defgh");
+}
+
+Test(gray, an_isolated_owner_gets_no_joiner_marked_down) {
+    world_begin_managed(3, 1);
+    start_slow_joiners("d");
+    report('c', FAULT_NO_CONTACT, "d");
+    expect_down("");
+    report('c', FAULT_MANY_LINKS | FAULT_NO_CONTACT, "abd");
+    expect_down("c");
+}
+
 Test(gray, each_relapse_doubles_the_wait_for_a_return) {
     world_begin_managed(5, 1);
     for (uint64_t wait_ms = 2000; wait_ms <= 16000; wait_ms *= 2) {
