@@ -70,7 +70,7 @@ void udp_blocked_describe(const struct henge_node *node, struct henge_condition_
     } else {
         CONDITION_CAUSE(out,
                         "members answer %s over TCP but not over UDP: it cannot gossip, so its "
-                        "ring lags behind and its own changes may not spread",
+                        "ring lags behind and its own changes are delayed",
                         node->config.name);
     }
     CONDITION_REMEDY(out,

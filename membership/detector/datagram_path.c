@@ -30,6 +30,7 @@ void datagram_path_bypassed(struct detector *detector, uint32_t slot) {
     if (path->is_blocked) {
         return;
     }
+    (void)notify(detector, &(struct detector_report){.kind = REPORT_PEER_STREAMED, .slot = slot});
     if (path->streamed++ == 0) {
         path->since_ns = detector->now_ns;
         return;

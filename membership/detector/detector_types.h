@@ -62,7 +62,8 @@ enum report_kind {
     REPORT_PEER_FINGERPRINT,
     /* This incarnation has failed a check (detector_check_silence). Messages that arrived before
      * time_ns may have been in flight when the check started, so they are no sign of life. */
-    REPORT_PEER_SILENT
+    REPORT_PEER_SILENT,
+    REPORT_PEER_STREAMED /* the peer has answered a probe only over a stream */
 };
 
 enum peer_mismatch { MISMATCH_RING = 1, MISMATCH_SETTINGS = 2 };

@@ -20,6 +20,7 @@ void anti_entropy_init(struct anti_entropy *anti_entropy, struct memory *memory,
     *anti_entropy = (struct anti_entropy){.memory = memory,
                                           .budget = token_bucket_of(SYNCS_PER_S, SYNCS_BURST),
                                           .wanted_slot = NO_SLOT,
+                                          .streamed_slot = NO_SLOT,
                                           .random_due_ns = TIME_NEVER};
     stream_payloads_init(&anti_entropy->pulls.payloads, memory, store);
 }
@@ -374,7 +375,34 @@ static void random_sync(struct anti_entropy *anti_entropy, struct node_state *st
     }
 }
 
+static bool has_other_table(const struct anti_entropy *anti_entropy, const struct node_state *state,
+                            uint32_t slot) {
+    for (uint32_t i = 0; i < anti_entropy->reports_count; i++) {
+        if (anti_entropy->reports[i].slot == slot) {
+            return anti_entropy->reports[i].fingerprint != state->table.fingerprint;
+        }
+    }
+    return false;
+}
+
+/* A member whose datagrams are blocked cannot gossip its own record, so its probers fetch it. */
+static void pull_from_streamed(struct anti_entropy *anti_entropy, struct node_state *state) {
+    const uint32_t slot = anti_entropy->streamed_slot;
+    anti_entropy->streamed_slot = NO_SLOT;
+    if (slot >= state->table.count || state->settings.profile->is_sync_full ||
+        is_paused(anti_entropy, state) || !has_other_table(anti_entropy, state, slot)) {
+        return;
+    }
+    const struct member *member = member_at(state, slot);
+    if (member->record != NULL) {
+        (void)pull_by_stream(&anti_entropy->pulls, state, PULL_FOR_SYNC, &member->record->address,
+                             member_generation(member),
+                             UINT64_C(1) << table_bucket(member->record->name_hash));
+    }
+}
+
 void anti_entropy_step(struct anti_entropy *anti_entropy, struct node_state *state) {
+    pull_from_streamed(anti_entropy, state);
     if (state->table.live_count == 0) {
         anti_entropy->random_due_ns = TIME_NEVER;
         anti_entropy->random_mean_ns = 0;

@@ -35,6 +35,7 @@ struct anti_entropy {
     uint64_t full_until_ns;       /* the table was full; differences are ignored until then */
     uint64_t paused_ns, pause_ns; /* start and length of an anti_entropy_pause */
     uint64_t random_due_ns, random_mean_ns; /* the mean doubles up to SYNC_PERIODS_RANDOM */
+    uint32_t streamed_slot; /* a peer that has just answered only over a stream, or NO_SLOT */
     uint64_t stream_due_ns; /* while UDP is blocked: the earliest time for the next pull */
     struct memory *memory;
     struct peer_report *reports;

@@ -122,6 +122,7 @@ Test(network, a_member_with_blocked_udp_says_so_and_keeps_its_ring_current) {
         hosts_tap = i % 2 == 0 ? block_inbound : block_outbound;
         cr_assert(becomes(victim, "udp_blocked", true), "case %d", i);
         cr_assert_eq(host_join(start(), 0, HOSTS_WAIT_MS), HENGE_OK);
+        cr_assert_eq(henge_node_set_weight(hosts[victim].node, 2), HENGE_OK);
         expect_quiet(SETTLED_MS, victim);
         cr_assert(has(victim, "udp_blocked"));
         cr_assert_eq(alive_at(victim), count);

@@ -119,6 +119,8 @@ static void note_report(struct world_node *node, const struct detector_report *r
         cr_assert_eq(report->generation, world.nodes[slot - 1].generation);
         node->far_ms[slot] = report->number;
         break;
+    case REPORT_PEER_STREAMED:
+        break;
     case REPORT_PEER_SILENT:
         node->silent[slot]++;
         break;
