@@ -31,8 +31,8 @@
  *                    A primary that is only slow is reported, but not replaced.
  *                    Replacing a failed primary also needs the topology store. If all owners of
  *                    some range are faulty, or more than 12 members are, a faulty one may have to
- *                    remain a primary. So may one with a pinned view while another owner is down.
- *                    The condition keys_unavailable then reports it.
+ *                    remain a primary. So may one with a pinned view while another owner is down
+ *                    or faulty. The condition keys_unavailable then reports it.
  *   Bounded memory   A shard holds at most memory_bytes_max, plus its messenger's queues. Beyond
  *                    that, it rejects operations. */
 #ifndef HENGE_REPLICA_H

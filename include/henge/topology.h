@@ -362,8 +362,10 @@ struct henge_roster_member {
     uint32_t weight, next_weight; /* in the current and the next ring; 0: it is not in that ring */
     enum henge_roster_status status;
     uint64_t status_epoch;
-    bool is_empty; /* it has lost its disk, and has not fetched its ranges again */
-    bool is_lost;  /* HENGE_CHANGE_LOST */
+    /* It has lost its disk, and has not fetched its ranges again. With HENGE_PRESENCE_OTHER_DISK,
+     * the epoch may not record that yet. */
+    bool is_empty;
+    bool is_lost; /* HENGE_CHANGE_LOST */
     bool is_fetching;
     double progress; /* of its fetches, 0..1 */
     enum henge_presence presence;

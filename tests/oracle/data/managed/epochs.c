@@ -20,6 +20,7 @@ struct placement {
 struct roster {
     uint64_t digest, change_epoch;
     member_set empty;
+    member_set uncertain; /* shown as empty, but perhaps not recorded as such yet */
     uint64_t status_epochs[STORES_MAX];
 };
 
@@ -178,10 +179,11 @@ static struct roster roster_of(const struct member *member,
                                    entry.next_weight,
                                    entry.status,
                                    entry.status_epoch,
-                                   entry.is_empty,
                                    entry.is_lost};
         roster.digest = henge_ring_hash(fields, sizeof(fields));
-        roster.empty |= entry.is_empty ? set_of(index) : 0;
+        const bool is_uncertain = entry.is_empty && entry.presence == HENGE_PRESENCE_OTHER_DISK;
+        roster.uncertain |= is_uncertain ? set_of(index) : 0;
+        roster.empty |= entry.is_empty && !is_uncertain ? set_of(index) : 0;
         roster.status_epochs[index] = entry.status_epoch;
     }
     return roster;
@@ -216,8 +218,13 @@ void epochs_observe_status(const struct member *member) {
         epoch->has_roster = true;
         epoch->roster = roster;
         tally_steps(entry.summary);
-    } else if (epoch->roster.digest != roster.digest) {
+    } else if (epoch->roster.digest != roster.digest ||
+               ((epoch->roster.empty ^ roster.empty) &
+                ~(epoch->roster.uncertain | roster.uncertain)) != 0) {
         fail(FAILURE_EPOCHS, "%s has another roster in epoch %" PRIu64, member->name, status.epoch);
+    } else {
+        epoch->roster.empty |= roster.empty;
+        epoch->roster.uncertain &= roster.uncertain;
     }
 }
 
