@@ -90,6 +90,16 @@ static bool handle_fingerprint(struct membership *membership, const struct membe
     return completes_list(membership, report) || is_new || differs || state->isolation.is_isolated;
 }
 
+/* `reporter` is NULL if this node does not know the member that has declared it dead. */
+static void handle_own_death(struct membership *membership, const struct member *reporter,
+                             const struct detector_report *report) {
+    if (report->generation == member_generation(member_own(&membership->state))) {
+        const struct update death = {.liveness = {report->generation, report->version, HENGE_DEAD}};
+        returns_declared_dead(membership, &death,
+                              reporter != NULL ? reporter->record->name_hash : 0);
+    }
+}
+
 bool membership_report(struct membership *membership, const struct detector_report *report,
                        uint64_t now_ns) {
     struct node_state *state = &membership->state;
@@ -138,11 +148,7 @@ bool membership_report(struct membership *membership, const struct detector_repo
         state->is_udp_blocked = report->flag;
         return true;
     case REPORT_DECLARED_DEAD:
-        if (report->generation == member_generation(member_own(state))) {
-            const struct update death = {
-                .liveness = {report->generation, report->version, HENGE_DEAD}};
-            returns_declared_dead(membership, &death, is_member ? member->record->name_hash : 0);
-        }
+        handle_own_death(membership, member, report);
         return true;
     case REPORT_PEER_SLOW:
         /* With a backlog, the reply may have been delayed in this node's own queue. */

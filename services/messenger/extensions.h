@@ -11,8 +11,8 @@ enum henge_status messenger_request_to_service(struct henge_messenger *messenger
                                                const void *header, size_t header_bytes,
                                                uint64_t *id_out);
 
-/* Returns whether a connection to that service of the member is open. If there is none, it starts to
- * connect, and a failure counts against the link as it would for a request (links.c). */
+/* Returns whether a connection to that service of the member is open. If there is none, it starts
+ * to connect, and a failure counts against the link as it would for a request (links.c). */
 bool messenger_reaches(struct henge_messenger *messenger, uint32_t slot, uint16_t service);
 
 /* From now on, a member whose traffic stops is checked for silence (silence.c). */

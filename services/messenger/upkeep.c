@@ -26,7 +26,7 @@ static bool is_idle(const struct connection *connection) {
 void connection_ponged(struct henge_messenger *messenger, struct connection *connection) {
     const bool is_acknowledged =
         connection->ping_block != 0 && connection->ping_block == connection->blocks_made;
-    /* A link probe (links.c) leaves the connection open: under packet loss, reconnecting is slow. */
+    /* A link probe (links.c) leaves the connection open, as reconnecting is slow under loss. */
     const bool has_expired = connection->has_expired;
     connection->ping_block = 0;
     connection->has_expired = false;
