@@ -34,6 +34,17 @@ static bool has_stalled(struct henge_node *node, uint64_t since_ns, uint64_t now
     return now_ns >= due_ns;
 }
 
+/* Returns the cause of an overdue sync. A thread that has made progress since the sync began is not
+ * blocked in it. If that thread has stopped as well, it may just have missed the completion. */
+static uint32_t overdue_sync_fault(const struct henge_watchdog *watchdog, uint64_t now_ns) {
+    const bool is_asynchronous =
+        (uint32_t)watchdog->seen_progress !=
+        atomic_load_explicit(&watchdog->sync_progress, memory_order_relaxed);
+    const bool has_stopped = watchdog->seen_progress % 2 != 0 &&
+                             now_ns >= watchdog->seen_ns + watchdog->evidence->stall_ns / 2;
+    return is_asynchronous && has_stopped ? FAULT_STALLED : FAULT_DISK_HUNG;
+}
+
 static uint32_t watchdog_faults(struct henge_node *node, struct henge_watchdog *watchdog,
                                 uint64_t now_ns) {
     const uint64_t progress = counter_get(&watchdog->progress);
@@ -43,9 +54,10 @@ static uint32_t watchdog_faults(struct henge_node *node, struct henge_watchdog *
         watchdog->seen_progress = progress;
         watchdog->seen_ns = now_ns;
     }
+    const bool is_overdue = sync_ns != 0 && has_stalled(node, sync_ns, now_ns);
     return (progress % 2 != 0 && has_stalled(node, watchdog->seen_ns, now_ns) ? FAULT_STALLED
                                                                               : 0u) |
-           (sync_ns != 0 && has_stalled(node, sync_ns, now_ns) ? FAULT_DISK_HUNG : 0u) |
+           (is_overdue ? overdue_sync_fault(watchdog, now_ns) : 0u) |
            (slow_ns != 0 && now_ns < slow_ns + SLOW_DISK_HOLD_NS ? FAULT_DISK_SLOW : 0u);
 }
 

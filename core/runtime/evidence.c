@@ -81,6 +81,8 @@ void henge_watchdog_idle(struct henge_watchdog *watchdog) {
 
 void henge_watchdog_sync_begin(struct henge_watchdog *watchdog) {
     if (watchdog != NULL && counter_get(&watchdog->sync_ns) == 0) {
+        atomic_store_explicit(&watchdog->sync_progress, (uint32_t)counter_get(&watchdog->progress),
+                              memory_order_relaxed);
         counter_set(&watchdog->sync_ns, runtime_clock_now(watchdog->evidence->clock) | 1);
     }
 }

@@ -20,10 +20,11 @@ struct henge_watchdog {
     _Atomic bool is_in_use;
 
     /* Written by the thread that uses the watchdog. */
-    counter progress;    /* odd while the thread is working */
-    counter sync_ns;     /* when the sync in progress began; 0: there is none */
-    counter slow_ns;     /* when the last of a series of slow syncs ended */
-    uint32_t slow_syncs; /* in a row */
+    counter progress;               /* odd while the thread is working */
+    counter sync_ns;                /* when the sync in progress began; 0: there is none */
+    counter slow_ns;                /* when the last of a series of slow syncs ended */
+    uint32_t slow_syncs;            /* in a row */
+    _Atomic uint32_t sync_progress; /* the low bits of `progress` when that sync began */
 
     /* Gossip thread: the last value of `progress`, and when it was first seen. */
     uint64_t seen_progress, seen_ns;

@@ -46,7 +46,10 @@ HENGE_PUBLIC void henge_watchdog_idle(struct henge_watchdog *watchdog);
 /* Bracket a sync that requests wait for. The disk counts as hung while one has taken longer than
  * topology.stall_ms, and as slow after three in a row have taken a sixth of that. A watchdog times
  * one sync, so if they overlap, end and begin again whenever the oldest completes. An end without
- * a begin is ignored, and so is a second begin. [wait-free] */
+ * a begin is ignored, and so is a second begin.
+ *
+ * After starting an asynchronous sync, call henge_watchdog_progress. If the thread then hangs
+ * before it can report the end, henge blames the thread instead of the disk. [wait-free] */
 HENGE_PUBLIC void henge_watchdog_sync_begin(struct henge_watchdog *watchdog);
 /* See henge_watchdog_sync_begin. [wait-free] */
 HENGE_PUBLIC void henge_watchdog_sync_end(struct henge_watchdog *watchdog);

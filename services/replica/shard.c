@@ -307,6 +307,7 @@ enum henge_status henge_shard_poll(struct henge_shard *shard, uint64_t now_ns,
     henge_watchdog_progress(shard->watchdog);
     work(shard);
     storage_watch(shard);
+    henge_watchdog_progress(shard->watchdog); /* the thread is not blocked in a sync */
     plan_next_poll(shard);
     shard->submitted_ns = 0;
     *next_ns_out = time_later(shard->next_ns, now_ns);

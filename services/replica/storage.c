@@ -249,6 +249,7 @@ void storage_watch(struct henge_shard *shard) {
         }
         storage->watched_call = oldest;
     }
+    henge_watchdog_progress(storage->watchdog); /* the thread is not blocked in that call */
 }
 
 void storage_free(struct henge_shard *shard) {

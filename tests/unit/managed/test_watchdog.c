@@ -73,6 +73,44 @@ Test(watchdog, a_late_poll_counts_only_after_punctual_ones) {
     fleet_destroy(fleet);
 }
 
+/* Returns the cause of members_stalled as another member sees it, or "". */
+static const char *stall_cause(struct fleet *fleet) {
+    static struct henge_condition_state states[HENGE_CONDITIONS_MAX];
+    size_t count;
+    states[0].size_bytes = sizeof(states[0]);
+    cr_assert_eq(henge_conditions_get(fleet->members[0].node, states, HENGE_CONDITIONS_MAX, &count),
+                 HENGE_OK);
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(states[i].name, "members_stalled") == 0) {
+            return states[i].cause;
+        }
+    }
+    return "";
+}
+
+static void expect_blame(bool is_asynchronous, bool keeps_working, const char *culprit) {
+    struct fleet *fleet = fleet_settled(4);
+    struct henge_watchdog *watchdog = watchdog_of(fleet, 2);
+    henge_watchdog_progress(watchdog);
+    henge_watchdog_sync_begin(watchdog);
+    for (int i = 0; i < 100; i++) {
+        if (is_asynchronous && (i == 0 || (keeps_working && i % 10 == 0))) {
+            henge_watchdog_progress(watchdog);
+        }
+        fleet_run(fleet, 100);
+        const char *cause = stall_cause(fleet);
+        cr_assert(cause[0] == '\0' || strstr(cause, culprit) != NULL, "%s", cause);
+    }
+    cr_expect(is_down(fleet, 2) && is_raised(fleet, "members_stalled"));
+    fleet_destroy(fleet);
+}
+
+Test(watchdog, an_overdue_sync_is_blamed_on_the_disk_unless_its_thread_hangs_elsewhere) {
+    expect_blame(false, false, "has a disk");
+    expect_blame(true, true, "has a disk");
+    expect_blame(true, false, "has an application thread");
+}
+
 Test(watchdog, a_slow_disk_is_reported_but_stays_a_primary) {
     struct fleet *fleet = fleet_settled(4);
     struct henge_watchdog *watchdog = watchdog_of(fleet, 2);
