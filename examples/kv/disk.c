@@ -124,6 +124,10 @@ static void report(struct disk *disk, int error) {
     }
 }
 
+bool disk_has_io_error(const struct disk *disk) {
+    return disk != NULL && disk->logged_error != 0 && !files_are_full(disk->logged_error);
+}
+
 static int write_step(void *context) {
     struct disk *disk = context;
     return tree_write(disk->tree, &disk->checkpoint);

@@ -59,6 +59,7 @@ struct tree *tree_open(const char *directory, size_t map_bytes, struct store_sta
 _Noreturn void files_reject(const char *problem);
 void files_check(int error);
 void files_report(int error); /* explains a failed write, without exiting */
+bool files_are_full(int error);
 
 /* The event loop reads a snapshot, which tree_refresh renews. Records are valid until then. */
 const struct record *tree_find(struct tree *tree, uint64_t hash, struct slice key);

@@ -118,7 +118,7 @@ uint64_t store_hash(const struct store *store, struct slice key);
  * bucket, and STORE_PREFETCHES calls later the bucket's first entry. */
 void store_prefetch(struct store *store, uint64_t hash);
 /* Copies the record into the store, unless a newer version is already there. Returns false if the
- * store is full. */
+ * store is full or its disk has failed. */
 bool store_put(struct store *store, uint64_t hash, const struct record *record);
 /* Erases the key's record, if any, without a tombstone. Returns false if the store is full. */
 bool store_remove(struct store *store, uint64_t hash, struct slice key);
@@ -166,6 +166,7 @@ bool disk_write(struct store *store, uint64_t hash, const struct record *record)
 bool disk_remove(struct store *store, uint64_t hash, struct slice key);
 bool disk_save(struct store *store, const struct store_identity *identity);
 bool disk_must_wait(struct store *store, size_t bytes);
+bool disk_has_io_error(const struct disk *disk); /* the last failure was not for lack of space */
 void disk_poll(struct store *store);
 bool disk_finish_sync(struct store *store, bool waits); /* false: it is still in progress */
 void disk_start_sync(struct store *store);              /* of the open batch */

@@ -51,10 +51,12 @@ static void write_begin(struct storage *storage) {
 
 /* A failure tells henge that all unsynced writes may be lost, so it reports the rollbacks too. */
 static void end_call(struct storage *storage, struct henge_storage_call *call, bool is_ok) {
+    enum henge_status status = HENGE_OK;
     if (!is_ok) {
         storage->rollbacks = storage->store->rollbacks;
+        status = disk_has_io_error(storage->store->disk) ? HENGE_SYSTEM : HENGE_FULL;
     }
-    henge_storage_done(call, is_ok ? HENGE_OK : HENGE_FULL);
+    henge_storage_done(call, status);
 }
 
 bool storage_is_due(const struct storage *storage) {

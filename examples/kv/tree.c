@@ -61,9 +61,15 @@ void files_check(int error) {
     }
 }
 
+bool files_are_full(int error) {
+    return error == ENOSPC || error == EDQUOT || error == EFBIG || error == MDB_MAP_FULL;
+}
+
 void files_report(int error) {
     fprintf(stderr, "kv: cannot write to %s: %s; %s\n", data_directory, mdb_strerror(error),
-            error == MDB_MAP_FULL ? "restart with a higher KV_MAP_MB" : "check the disk space");
+            error == MDB_MAP_FULL   ? "restart with a higher KV_MAP_MB"
+            : files_are_full(error) ? "check the disk space"
+                                    : "check the disk");
 }
 
 static bool is_found(int error) {

@@ -29,7 +29,7 @@ static struct store store;
 static struct model current, *durable; /* the latter is shared by all runs */
 static char directory[] = "/tmp/henge-kv-store.XXXXXX";
 static char value[LARGE_BYTES];
-static atomic_bool log_fails, commit_fails, commit_hangs;
+static atomic_bool log_fails, log_is_read_only, commit_fails, commit_hangs;
 static atomic_uint commits_failed;
 
 static void fail(const char *condition, int line) {
@@ -71,6 +71,10 @@ uint64_t __wrap_henge_ring_hash(const void *key, size_t size) {
 }
 
 ssize_t __wrap_pwrite(int fd, const void *bytes, size_t size, off_t offset) {
+    if (log_is_read_only && offset > 0) {
+        errno = EROFS;
+        return -1;
+    }
     return __real_pwrite(fd, bytes, log_fails && offset > 0 ? size / 2 : size, offset);
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl*) */
@@ -212,6 +216,7 @@ static void run_with_failing_commits(void) {
         change_and_commit(false);
     }
     check_range(0, 0);
+    CHECK(!disk_has_io_error(store.disk));
     commit_fails = false;
     while (!store_put(&store, hash_of(0), record_of(0, UINT32_MAX, UINT32_MAX % VALUE_BYTES))) {
         usleep(10000);
@@ -219,6 +224,16 @@ static void run_with_failing_commits(void) {
     }
     current.versions[0] = UINT32_MAX;
     change_and_commit(false);
+}
+
+/* The operator must not be told to free space. */
+static void run_with_read_only_log(void) {
+    open_store(MAP_BYTES);
+    log_is_read_only = true;
+    CHECK(store_save(&store, &(struct store_identity){.disk_id = current.disk_id + 1}));
+    store_commit(&store, true);
+    CHECK(store.rollbacks == 1 && disk_has_io_error(store.disk));
+    check_range(0, 0);
 }
 
 /* Writes continue during a checkpoint until the log is full, and then wait for it. */
@@ -270,6 +285,7 @@ int main(int argc, char **argv) {
     for (long seed = first; seed < first + RUNS; seed++) {
         run(seed == first + RUNS / 2 ? run_with_failing_commits : run_randomly, seed);
     }
+    run(run_with_read_only_log, first);
     run(run_with_hanging_commits, first);
     run(run_deletion, first);
     CHECK(unlink("kv.lmdb") == 0 && unlink("kv.log") == 0 && rmdir(directory) == 0);
