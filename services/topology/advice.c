@@ -163,15 +163,21 @@ static void say_add(struct writer *writer, int64_t count) {
 /* --- Nothing can be recorded --- */
 
 static bool advise_impaired(struct writer *writer) {
-    const struct group impaired = {.all = MEMBER_IMPAIRED};
+    const struct group impaired = {.all = MEMBER_IMPAIRED}, faulty = {.all = MEMBER_FAULTY};
     const struct topology_member *first = first_of(writer, impaired);
     if (first == NULL) {
         return false;
     }
-    say_names(writer, "repair", impaired);
-    say(writer,
-        ", which %s running but may not be serving; see the log there and 'henge explain %s'",
-        by_number(writer, impaired, "is", "are"), first->name);
+    if (writer->facts->store == HENGE_STORE_OK && count_of(writer, faulty) == 0) {
+        say_names(writer, "wait for the return of", impaired);
+        say(writer, ", which %s marked down without a known fault; after two minutes,",
+            by_number(writer, impaired, "is", "are"));
+    } else {
+        say_names(writer, "repair", impaired);
+        say(writer, ", which %s running but may not be serving;",
+            by_number(writer, impaired, "is", "are"));
+    }
+    say(writer, " see the log there and 'henge explain %s'", first->name);
     if (count_of(writer, (struct group){.all = MEMBER_IMPAIRED | MEMBER_JOINING}) > 0) {
         say(writer, "; otherwise run 'henge topology abort'");
     }
@@ -287,7 +293,8 @@ static bool advise_majority(struct writer *writer) {
         return true;
     }
     say_names(writer, "restart", gone);
-    say(writer, " or repair the network, to restore a majority");
+    say(writer, " with %s original data_dir or repair the network, to restore a majority",
+        by_number(writer, gone, "its", "their"));
     say_recover_without_gone(writer);
     return true;
 }

@@ -32,7 +32,8 @@ enum member_mark {
     MEMBER_UNANSWERED = 1 << 13,  /* reports a failing link */
     MEMBER_REMOVED = 1 << 14,     /* running, but drained or removed on request */
     MEMBER_ROLLED_BACK = 1 << 15, /* on a backup of its disk; not yet recorded */
-    MEMBER_UNREACHED = 1 << 16    /* at the other end of a failing link */
+    MEMBER_UNREACHED = 1 << 16,   /* at the other end of a failing link */
+    MEMBER_FAULTY = 1 << 17       /* impaired, and not merely marked down */
 };
 
 /* What declaring members lost would put at risk, as fractions of all keys. */

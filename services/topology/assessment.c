@@ -13,10 +13,11 @@ static uint32_t marks_of_running(const struct topology_member *member,
                                  const struct presence *presence) {
     const bool is_unrecorded =
         presence->kind == HENGE_PRESENCE_RESTARTED || presence->kind == HENGE_PRESENCE_OTHER_DISK;
-    const bool is_impaired = presence->is_failing || presence->kind == HENGE_PRESENCE_SILENT ||
-                             (member->status == TOPOLOGY_DOWN && !is_unrecorded);
+    const bool is_faulty = presence->is_failing || presence->kind == HENGE_PRESENCE_SILENT;
+    const bool is_impaired = is_faulty || (member->status == TOPOLOGY_DOWN && !is_unrecorded);
     return (presence->kind == HENGE_PRESENCE_SUSPECT ? MEMBER_SUSPECT : 0) |
            (is_unrecorded ? MEMBER_UNRECORDED : 0) | (is_impaired ? MEMBER_IMPAIRED : 0) |
+           (is_faulty ? MEMBER_FAULTY : 0) |
            (disk_is_rolled_back(presence->report.disk_id, member) ? MEMBER_ROLLED_BACK : 0) |
            (presence->is_in_other_zone ? MEMBER_MISPLACED : 0) |
            (presence->faults.peers_count > 0 ? MEMBER_UNANSWERED : 0) |

@@ -73,6 +73,7 @@ Test(managed_advice, data_is_given_up_only_when_nothing_else_works) {
     fleet_kill(fleet, 2);
     FLEET_AWAIT(fleet, strstr(remedy_of(fleet, "no_majority"),
                               "'henge topology recover --lost m2 --lost m3 --lost m4'"));
+    cr_expect(advises(fleet, "restart m2, m3, m4 with their original data_dir"));
     plan = plan_lost(fleet, 3);
     char loss[128];
     snprintf(loss, sizeof(loss), "latest writes to %.3g%% of the keys and all data of %.3g%%",
@@ -154,6 +155,22 @@ Test(managed_advice, a_dead_member_does_not_hide_a_failing_one) {
     fleet_kill(fleet, 2);
     cr_assert_eq(henge_node_set_health(fleet->members[1].node, HENGE_FAILING), HENGE_OK);
     FLEET_AWAIT(fleet, advises(fleet, "repair m1") && advises(fleet, "Also restart m2"));
+    fleet_destroy(fleet);
+}
+
+Test(managed_advice, a_member_that_has_recovered_needs_no_repair) {
+    struct fleet *fleet = fleet_settled(4);
+    struct henge_watchdog *watchdog;
+    cr_assert_eq(henge_watchdog_create(fleet->members[2].node, &watchdog), HENGE_OK);
+    for (int relapse = 0; relapse < 3; relapse++) {
+        henge_watchdog_progress(watchdog);
+        FLEET_AWAIT(fleet, fleet_roster(fleet, 0, 2).status == HENGE_ROSTER_DOWN);
+        cr_expect(advises(fleet, "repair m2"));
+        henge_watchdog_idle(watchdog);
+        FLEET_AWAIT(fleet, !advises(fleet, "repair m2"));
+        cr_expect(relapse == 0 || advises(fleet, "wait for the return of m2"));
+        fleet_settle(fleet, 4);
+    }
     fleet_destroy(fleet);
 }
 
