@@ -3,6 +3,7 @@
  *     detector.c      create, receive, step, deadline, and the peer list
  *     schedule.c      when probes start, and their timeouts
  *     probe.c         the stages of a probe, up to its result
+ *     late_answers.c  pings that outlive their probe
  *     receive.c       message handlers
  *     relay.c         indirect probes on behalf of other nodes
  *     send.c          outgoing messages, by datagram and by stream
@@ -67,6 +68,7 @@ struct probe {
     bool is_hinted;        /* without reports_failure, it fails only on a closed port */
     bool is_silence_check; /* detector_check_silence; is_hinted is set too */
     bool is_refused; /* the target's host reported a closed port, so waiting longer is useless */
+    bool is_extended; /* the relays have been asked again, over streams */
     struct probe_target target;
     uint64_t end_ns;  /* replies received up to this time count */
     uint64_t next_ns; /* when this stage ends or is retried */
@@ -116,6 +118,7 @@ struct relay {
     uint64_t target_generation;
     uint64_t next_ns; /* when the NACK is due; after that, when the origin's probe ends */
     uint64_t end_ns;
+    uint32_t stream; /* on which the request arrived, or 0 for a datagram */
     bool is_nacked;
 };
 
@@ -271,6 +274,7 @@ uint64_t probe_sent_ns(const struct probe *probe, uint32_t sequence);
 /* Counts a relay's NACK, at most once. Returns false if this probe did not use that relay. */
 bool probe_nacked(struct probe *probe, uint32_t sequence, uint64_t relay_name_hash);
 
+/* late_answers.c */
 void late_answers_deinit(struct late_answers *answers);
 /* Remembers an unanswered ping. */
 void late_answers_expect(struct late_answers *answers, const struct late_ping *ping);
@@ -318,6 +322,12 @@ uint32_t send_next_sequence(struct detector *detector);
 /* Fills in the header and sends the message. Returns false if no buffer is available. */
 bool send_message(struct detector *detector, const struct henge_address *address,
                   uint64_t generation, uint8_t type, struct probe_message *message);
+/* Like send_message, but over a new stream. */
+bool send_message_by_stream(struct detector *detector, const struct henge_address *address,
+                            uint64_t generation, uint8_t type, struct probe_message *message);
+/* Like send_message, but replies on the stream of a request. */
+bool send_stream_answer(struct detector *detector, uint32_t stream, uint8_t type,
+                        struct probe_message *message);
 /* Like send_message, but replies to the stream or address of the request. */
 bool send_answer(struct detector *detector, const struct incoming *question, uint8_t type,
                  struct probe_message *message);

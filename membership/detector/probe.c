@@ -16,37 +16,6 @@ enum { REFUSED_TIMEOUTS = 2 }; /* an indirect reply takes two round trips */
 #define SILENCE_TIMEOUT_MIN_NS (50 * NS_PER_MS)
 #define SILENCE_CHECK_MIN_NS (6 * SILENCE_TIMEOUT_MIN_NS)
 
-/* Late replies. */
-
-void late_answers_deinit(struct late_answers *answers) {
-    memory_release(answers->memory, answers->pings, answers->capacity * sizeof(*answers->pings),
-                   HENGE_MEMORY_MEMBER);
-}
-
-void late_answers_expect(struct late_answers *answers, const struct late_ping *ping) {
-    if (memory_grow_array(answers->memory, &answers->pings, &answers->capacity, answers->count,
-                          LATE_PINGS_MAX, sizeof(*ping), HENGE_MEMORY_MEMBER)) {
-        answers->pings[answers->count++] = *ping;
-    } else if (answers->count > 0) {
-        answers->pings[answers->oldest] = *ping;
-        answers->oldest = (answers->oldest + 1) % answers->count;
-    }
-}
-
-bool late_answers_take(struct late_answers *answers, uint32_t sequence, uint64_t name_hash,
-                       uint64_t generation, struct late_ping *ping_out) {
-    for (uint32_t i = 0; i < answers->count && sequence != 0; i++) {
-        struct late_ping *ping = &answers->pings[i];
-        if (ping->sequence == sequence && ping->name_hash == name_hash &&
-            ping->generation == generation) {
-            *ping_out = *ping;
-            ping->sequence = 0;
-            return true;
-        }
-    }
-    return false;
-}
-
 static void expect_late(struct detector *detector, const struct probe *probe) {
     if (probe->sequence_direct != 0) {
         const struct late_ping ping = {.name_hash = probe->target.name_hash,
@@ -132,19 +101,24 @@ void probing_begin(struct detector *detector, struct probe *probe, struct probe_
     send_direct(detector, probe);
 }
 
+static struct probe_message ping_req_of(const struct detector *detector, const struct probe *probe,
+                                        uint32_t sequence, const struct held *held) {
+    const uint64_t remaining_us = (probe->end_ns - detector->now_ns) / NS_PER_US;
+    return (struct probe_message){
+        .sequence = sequence,
+        .name_hash = probe->target.name_hash,
+        .generation = probe->target.generation,
+        .held = *held,
+        .remaining_us = remaining_us > UINT32_MAX ? UINT32_MAX : (uint32_t)remaining_us};
+}
+
 static void send_ping_reqs(struct detector *detector, struct probe *probe,
                            const struct held *held) {
     const struct peers *peers = &detector->peers;
     uint32_t slots[PROBE_RELAYS_MAX];
     const uint32_t count = peers_sample_alive(peers, &detector->random, probe->target.slot, slots,
                                               detector->settings.indirect);
-    const uint64_t remaining_us = (probe->end_ns - detector->now_ns) / NS_PER_US;
-    struct probe_message request = {
-        .sequence = send_next_sequence(detector),
-        .name_hash = probe->target.name_hash,
-        .generation = probe->target.generation,
-        .held = *held,
-        .remaining_us = remaining_us > UINT32_MAX ? UINT32_MAX : (uint32_t)remaining_us};
+    struct probe_message request = ping_req_of(detector, probe, send_next_sequence(detector), held);
     for (uint32_t i = 0; i < count; i++) {
         const struct detector_peer *relay = peers_known(peers, peers_at(peers, slots[i]));
         if (send_message(detector, &relay->address, relay->generation, MESSAGE_PING_REQ,
@@ -218,6 +192,35 @@ static void go_indirect(struct detector *detector, struct probe *probe) {
     detector->counters.probes_indirect += probe->relays_asked > 0;
 }
 
+/* If this node's datagrams are blocked, no relay has heard of the probe, and one cut link would get
+ * a healthy member suspected. The probe is then extended once, to ask the relays over streams.
+ * Returns true if it has been. */
+static bool extend_by_streams(struct detector *detector, struct probe *probe) {
+    if (detector->datagram_path.streamed == 0 || probe->is_extended || probe->relays_asked == 0) {
+        return false;
+    }
+    const struct peers *peers = &detector->peers;
+    const struct held held = held_of_target(detector, probe, peers_at(peers, probe->target.slot));
+    probe->is_extended = true;
+    probe->stage = PROBE_INDIRECT;
+    probe->end_ns = probe->next_ns =
+        detector->now_ns + time_later(2 * probe->timeout_ns, detector->settings.period_ns / 2);
+    if (is_periodic(detector, probe)) { /* or the next period's late start looks like a pause */
+        detector->next_period_ns = time_later(detector->next_period_ns, probe->end_ns);
+    }
+    probe->sequence_stream = send_next_sequence(detector);
+    struct probe_message request = ping_req_of(detector, probe, probe->sequence_stream, &held);
+    uint32_t slots[PROBE_RELAYS_MAX];
+    const uint32_t count = peers_sample_alive(peers, &detector->random, probe->target.slot, slots,
+                                              detector->settings.indirect);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct detector_peer *relay = peers_known(peers, peers_at(peers, slots[i]));
+        (void)send_message_by_stream(detector, &relay->address, relay->generation, MESSAGE_PING_REQ,
+                                     &request);
+    }
+    return true;
+}
+
 /* The local health penalty for a failed probe (Lifeguard, section IV B). If all NACKs arrived, this
  * node's network works and only the target is silent. If one is missing, or no relay was asked,
  * this node may be at fault. */
@@ -266,6 +269,9 @@ static void conclude_silence_check(struct detector *detector, struct probe *prob
 static void conclude(struct detector *detector, struct probe *probe) {
     if (probe->is_silence_check) {
         conclude_silence_check(detector, probe);
+        return;
+    }
+    if (extend_by_streams(detector, probe)) {
         return;
     }
     /* An unhealthy node's traffic stalls with every peer, so its hints need corroboration. */

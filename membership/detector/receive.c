@@ -242,10 +242,6 @@ static struct incoming incoming_of(const struct detector *detector,
     return incoming;
 }
 
-static bool is_for_streams(uint8_t type) {
-    return type == MESSAGE_PING || type == MESSAGE_ACK || type == MESSAGE_NOT_ME;
-}
-
 void receive_message(struct detector *detector, const struct probe_message *message,
                      const struct packet_source *source) {
     struct incoming incoming = incoming_of(detector, message, source);
@@ -261,11 +257,6 @@ void receive_message(struct detector *detector, const struct probe_message *mess
         } else {
             detector->counters.misdirected++;
         }
-        return;
-    }
-    /* Streams carry only pings and their replies. */
-    if (source->stream != 0 && !is_for_streams(message->header.type)) {
-        detector->counters.misdirected++;
         return;
     }
     /* A datagram reply proves that datagrams pass in both directions. */

@@ -132,11 +132,21 @@ void relay_ping_req(struct detector *detector, const struct incoming *incoming) 
     relay->origin = source->address;
     relay->origin_generation = incoming->message->header.source_generation;
     relay->origin_sequence = request->sequence;
+    relay->stream = source->stream;
     relay->target_name_hash = request->name_hash;
     relay->target_generation = request->generation;
     if (!send_ping(detector, target, sequence, request->held.flags != 0 ? &request->held : NULL)) {
         relays_remove(&detector->relays, relay);
         detector->counters.relays_dropped++;
+    }
+}
+
+static void answer_origin(struct detector *detector, const struct relay *relay, uint8_t type,
+                          struct probe_message *message) {
+    if (relay->stream != 0) {
+        (void)send_stream_answer(detector, relay->stream, type, message);
+    } else {
+        (void)send_message(detector, &relay->origin, relay->origin_generation, type, message);
     }
 }
 
@@ -150,7 +160,7 @@ bool relay_ack(struct detector *detector, const struct probe_message *ack) {
     reply.sequence = relay->origin_sequence;
     reply.held = (struct held){0};
     reply.checksums = 0; /* they were salted with this node's sequence number */
-    (void)send_message(detector, &relay->origin, relay->origin_generation, MESSAGE_ACK, &reply);
+    answer_origin(detector, relay, MESSAGE_ACK, &reply);
     relays_remove(&detector->relays, relay);
     return true;
 }
@@ -165,10 +175,10 @@ void relay_step(struct detector *detector) {
             relay->next_ns = relay->end_ns;
         } else {
             struct probe_message nack = {.sequence = relay->origin_sequence};
-            (void)send_message(detector, &relay->origin, relay->origin_generation, MESSAGE_NACK,
-                               &nack);
+            answer_origin(detector, relay, MESSAGE_NACK, &nack);
             relay->is_nacked = true;
-            relay->next_ns = relay->end_ns;
+            /* A stream carries only one reply, so there is no later ACK to wait for. */
+            relay->next_ns = relay->stream != 0 ? detector->now_ns : relay->end_ns;
         }
         relay = relays_due(&detector->relays, detector->now_ns);
     }

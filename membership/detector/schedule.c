@@ -251,6 +251,8 @@ static void begin_verification(struct detector *detector, struct probe *probe) {
     const struct peer *peer = peers_at(&detector->peers, probe->target.slot);
     const bool is_refuted = peers_known(&detector->peers, peer)->version > probe->target.version;
     const bool is_healthy = detector->health.score <= VERIFY_HEALTH_MAX;
+    /* If this node's datagrams are blocked, only a whole probe can fetch the refutation. */
+    probe->is_hinted |= detector->datagram_path.streamed > 0 && !probe->reports_failure;
     if (((is_healthy && probe->reports_failure) || probe->is_hinted) && !is_refuted) {
         probe->reports_failure = is_healthy;
         probing_begin(detector, probe, probe->target, probe_length(detector, peer));

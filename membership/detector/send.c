@@ -1,8 +1,8 @@
 /* membership/detector/send.c - the detector's outgoing messages.
  *
- * Most are datagrams, but a PING and its reply can also use a stream. If the path drops datagrams
- * but passes streams, as some firewalls do, this last attempt of a probe shows that the member is
- * alive. */
+ * Most are datagrams, but a request and its reply can also use a stream. If the path drops
+ * datagrams but passes streams, as some firewalls do, this last attempt of a probe shows that the
+ * member is alive. */
 #include "membership/detector/detector.h"
 #include "membership/detector/detector_internal.h"
 
@@ -123,6 +123,20 @@ void send_deinit(struct detector *detector) {
     }
 }
 
+bool send_message_by_stream(struct detector *detector, const struct henge_address *address,
+                            uint64_t generation, uint8_t type, struct probe_message *message) {
+    const struct packet_target target = {
+        .address = *address, .generation = generation, .channel = CHANNEL_DETECTOR};
+    message->header = header_of(detector, type);
+    return send_by_stream(detector, &target, 0, message);
+}
+
+bool send_stream_answer(struct detector *detector, uint32_t stream, uint8_t type,
+                        struct probe_message *message) {
+    message->header = header_of(detector, type);
+    return send_by_stream(detector, NULL, stream, message);
+}
+
 bool send_answer(struct detector *detector, const struct incoming *question, uint8_t type,
                  struct probe_message *message) {
     const struct packet_source *source = question->source;
@@ -130,8 +144,7 @@ bool send_answer(struct detector *detector, const struct incoming *question, uin
         return send_message(detector, &source->address, question->message->header.source_generation,
                             type, message);
     }
-    message->header = header_of(detector, type);
-    return send_by_stream(detector, NULL, source->stream, message);
+    return send_stream_answer(detector, source->stream, type, message);
 }
 
 static struct probe_message ping_of(const struct detector *detector, const struct peer *peer,
@@ -155,10 +168,8 @@ bool send_ping(struct detector *detector, const struct peer *peer, uint32_t sequ
 
 bool send_ping_by_stream(struct detector *detector, const struct peer *peer, uint32_t sequence,
                          const struct held *held) {
-    const struct probe_message message = ping_of(detector, peer, sequence, held);
-    const struct detector_peer *identity = peers_known(&detector->peers, peer);
-    const struct packet_target target = {.address = identity->address,
-                                         .generation = identity->generation,
-                                         .channel = CHANNEL_DETECTOR};
-    return send_by_stream(detector, &target, 0, &message);
+    struct probe_message message = ping_of(detector, peer, sequence, held);
+    const struct detector_peer *target = peers_known(&detector->peers, peer);
+    return send_message_by_stream(detector, &target->address, target->generation, MESSAGE_PING,
+                                  &message);
 }

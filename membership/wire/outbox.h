@@ -61,8 +61,8 @@ struct outbox {
      * token has TOKEN_DETECTOR. A detector lends at most DETECTOR_STREAM_PAYLOADS_MAX at a time.
      *
      * A stream belongs to the channel of its target, and both the request and the reply go to that
-     * component. On the detector's channel, a request is one PING and the reply is one ACK or
-     * NOT_ME. */
+     * component. On the detector's channel, a request is one PING or PING_REQ, and it has one
+     * reply. */
 
     /* Opens a stream to `target` and sends the payload. Replies arrive as messages whose source has
      * the stream and the dialed address. membership_stream_ended(request_token) reports the end of

@@ -132,6 +132,52 @@ Test(network, a_member_with_blocked_udp_says_so_and_keeps_its_ring_current) {
     }
 }
 
+static int cut_victim_from_first(int from, int to) {
+    return from == victim && to == 0 ? NOWHERE : to;
+}
+
+static bool block_once_first_is_contacted(struct host_datagram *datagram) {
+    if (datagram->from == victim && datagram->to == 0) {
+        hosts_tap = block_outbound;
+    }
+    return hosts_tap != block_outbound;
+}
+
+/* In some cases, the first probe that fails is that of the healthy member. It is then suspected
+ * before the block is diagnosed, and the next periodic probe of it may come too late. */
+Test(network, blocked_udp_and_a_cut_link_get_no_healthy_member_declared_dead) {
+    for (int i = 0; i < 16; i++) {
+        reset();
+        form(i < SIZES ? sizes[i] : NOWHERE);
+        hosts_run(3000 * (uint64_t)i);
+        victim = count - 1;
+        hosts_tap = i < SIZES ? block_inbound : block_once_first_is_contacted;
+        hosts_stream_route = cut_victim_from_first;
+        for (int second = 0; second < 90; second++) {
+            hosts_run(1000);
+            cr_assert_eq(host_stats(victim).members_dead, 0U, "case %d", i);
+        }
+        cr_assert_eq(alive_at(victim), count, "case %d", i);
+    }
+}
+
+static bool block_all(struct host_datagram *datagram) {
+    (void)datagram;
+    return false;
+}
+
+Test(network, a_crash_is_detected_although_udp_is_blocked_everywhere) {
+    form(5);
+    hosts_tap = block_all;
+    cr_assert(becomes(0, "udp_blocked", true));
+    host_stop(4);
+    for (int second = 0; host_stats(0).members_dead == 0; second++) {
+        cr_assert_lt(second, 300);
+        hosts_run(1000);
+    }
+    cr_assert_eq(alive_at(0), 4);
+}
+
 Test(network, a_node_that_starts_with_blocked_udp_says_so) {
     for (int i = 0; i < 2; i++) {
         reset();

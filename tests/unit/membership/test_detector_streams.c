@@ -140,16 +140,26 @@ Test(streams, ping_over_a_stream_is_answered_over_it) {
     world_destroy();
 }
 
-Test(streams, requests_for_others_do_not_come_over_streams) {
-    streams_create(NULL, 3, 3);
-    struct henge_address client = client_of(1);
-    struct probe_message request = world_request(1, 2, 5, 500000);
-    carry(&request, 0, &client, 9);
-    struct probe_message nack = {.header = world_head(1, MESSAGE_NACK), .sequence = 5};
-    carry(&nack, 0, &client, 9);
-    cr_assert_eq(world_counters(0).misdirected, 2);
-    cr_assert_eq(world.log_count + calls_count, 0);
-    world_destroy();
+/* Node 2 answers the relay's ping, and node 3 does not. */
+Test(streams, indirect_probe_over_a_stream_gets_one_reply_on_it) {
+    for (uint32_t target = 2; target <= 3; target++) {
+        streams_create(NULL, 4, 3);
+        struct henge_address client = client_of(1);
+        struct probe_message request = world_request(1, target, 5, 500000);
+        carry(&request, 0, &client, 9);
+        world_run(PERIOD);
+        uint32_t replies = 0;
+        for (uint32_t i = 0; i < calls_count; i++) {
+            if (calls[i].stream == 9) {
+                replies++;
+                cr_assert_eq(calls[i].message.header.type,
+                             target == 2 ? MESSAGE_ACK : MESSAGE_NACK);
+                cr_assert_eq(calls[i].message.sequence, 5);
+            }
+        }
+        cr_assert_eq(replies, 1);
+        world_destroy();
+    }
 }
 
 /* A lent payload is not written to. At most sixteen are lent. */
