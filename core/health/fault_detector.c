@@ -125,7 +125,7 @@ static uint64_t suppression_ns(const struct henge_node *node, const struct recor
 }
 
 static uint64_t report_delay_ns(const struct henge_node *node, const struct record *peer) {
-    return node->evidence.stall_ns * 2 / 3 + suppression_ns(node, peer, SAMPLE_NS);
+    return evidence_link_ns(&node->evidence) + suppression_ns(node, peer, SAMPLE_NS);
 }
 
 static bool has_enough_reporters(const struct henge_node *node, const struct record *peer,

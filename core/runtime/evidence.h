@@ -67,6 +67,11 @@ struct henge_watchdog *evidence_add_watchdog(struct evidence *evidence, struct m
 /* The first of the application's watchdogs, including destroyed ones, which are idle. */
 struct henge_watchdog *evidence_watchdogs(const struct evidence *evidence);
 
+/* How long the failures of a link must span before it counts as failing. */
+static inline uint64_t evidence_link_ns(const struct evidence *evidence) {
+    return evidence->stall_ns * 2 / 3;
+}
+
 /* See henge_watchdog_request. */
 void evidence_answered(struct evidence *evidence, uint32_t slot);
 void evidence_failed(struct evidence *evidence, uint32_t slot);

@@ -92,8 +92,12 @@ static bool is_stuck(struct henge_messenger *messenger, const struct connection 
     return awaits_input && stream_is_retransmitting(messenger->transport, connection->stream);
 }
 
-/* A handshake is as good as a ping. Returns false if the member is suspected or gone. */
-static bool probe(struct henge_messenger *messenger, const struct henge_view *view, uint32_t slot) {
+/* A handshake is as good as a ping. Returns false if the member is suspected or gone.
+ *
+ * Once a link has failed for long enough to be reported, an unanswered probe keeps it failing. An
+ * adapter shows no retransmissions, so its link would otherwise recover whenever it is idle. */
+static bool probe(struct henge_messenger *messenger, const struct henge_view *view, uint32_t slot,
+                  bool is_failing) {
     struct connection *connection;
     if (!is_probed(view, slot)) {
         return false;
@@ -101,6 +105,10 @@ static bool probe(struct henge_messenger *messenger, const struct henge_view *vi
     if (connection_to(messenger, view, slot, 0, messenger->probed_service, &connection) !=
         HENGE_OK) {
         return true;
+    }
+    if (is_failing &&
+        (connection->ping_block != 0 || connection->state == CONNECTION_HANDSHAKING)) {
+        link_failed(messenger, connection);
     }
     if (stream_is_retransmitting(messenger->transport, connection->stream) &&
         connection->state != CONNECTION_CONNECTING) {
@@ -126,7 +134,9 @@ static void probe_all(struct henge_messenger *messenger, const struct henge_view
     bool has_probed = false, has_black_hole = false;
     for (uint32_t i = 0; i < EVIDENCE_LINKS; i++) {
         const uint32_t hole = evidence_black_hole_at(evidence, i).slot;
-        has_probed |= probe(messenger, view, evidence_link_at(evidence, i).slot);
+        const struct failing_link link = evidence_link_at(evidence, i);
+        const bool is_failing = hole != link.slot && link.span_ns >= evidence_link_ns(evidence);
+        has_probed |= probe(messenger, view, link.slot, is_failing);
         has_black_hole |= is_probed(view, hole);
         trial_begin(messenger, view, hole);
     }
@@ -139,7 +149,7 @@ static void probe_all(struct henge_messenger *messenger, const struct henge_view
                                          hash64_text(messenger->node->config.name),
                                          CONTROL_PEERS + 2, control_peers);
     for (size_t i = 0; i < count; i++) {
-        (void)probe(messenger, view, control_peers[i]);
+        (void)probe(messenger, view, control_peers[i], false);
         if (has_black_hole) {
             trial_begin(messenger, view, control_peers[i]);
         }

@@ -202,13 +202,16 @@ Test(watchdog, small_answers_do_not_hide_links_that_drop_large_packets) {
     fleet_destroy(fleet);
 }
 
-/* The messengers answer pings, but no request. */
+/* The messengers answer pings, but no request. One that is NULL is not polled. */
 static void run_with_messengers(struct fleet *fleet, struct henge_messenger *messengers[3],
                                 uint32_t ms) {
     struct henge_message_event event;
     uint64_t next_ns;
     for (uint32_t i = 0; i < ms / 10; i++) {
         fleet_run(fleet, 10);
+        if (messengers[i % 3] == NULL) {
+            continue;
+        }
         cr_assert_eq(henge_messenger_poll(messengers[i % 3], fleet->now_ns, &next_ns), HENGE_OK);
         while (henge_messenger_next(messengers[i % 3], &event) == HENGE_OK) {
         }
@@ -232,6 +235,37 @@ Test(watchdog, probing_a_link_does_not_close_its_connection) {
     cr_expect_eq(messengers[1]->live_count, 1);
     run_with_messengers(fleet, messengers, 40000);
     cr_expect_eq(messengers[0]->live_count, 0, "idle connections still expire");
+    for (uint32_t i = 0; i < 3; i++) {
+        henge_messenger_destroy(messengers[i]);
+    }
+    fleet_destroy(fleet);
+}
+
+/* The memory transport has no retransmissions to observe, like an adapter. */
+Test(watchdog, a_link_keeps_failing_without_requests_until_it_answers) {
+    struct fleet *fleet = fleet_settled(3);
+    struct henge_messenger *messengers[3];
+    for (uint32_t i = 0; i < 3; i++) {
+        cr_assert_eq(henge_messenger_create(fleet->members[i].node, NULL, &messengers[i]),
+                     HENGE_OK);
+    }
+    struct henge_messenger *without_second[3] = {messengers[0], NULL, messengers[2]};
+    const struct henge_message request = {.size_bytes = sizeof(request),
+                                          .target = HENGE_TO_MEMBER,
+                                          .slot = slot_of(fleet, 1),
+                                          .timeout_ms = 500};
+    cr_assert_eq(henge_request(messengers[0], &request, NULL), HENGE_OK);
+    run_with_messengers(fleet, messengers, 300);
+    for (int i = 0; i < 10; i++) {
+        cr_assert_eq(henge_request(messengers[0], &request, NULL), HENGE_OK);
+        run_with_messengers(fleet, without_second, 600);
+    }
+    for (int second = 0; second < 30; second++) {
+        cr_assert(is_raised(fleet, "links_failing"), "after %d s", second);
+        run_with_messengers(fleet, without_second, 1000);
+    }
+    run_with_messengers(fleet, messengers, 3000);
+    cr_expect_not(is_raised(fleet, "links_failing"));
     for (uint32_t i = 0; i < 3; i++) {
         henge_messenger_destroy(messengers[i]);
     }
