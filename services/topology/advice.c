@@ -451,13 +451,14 @@ static bool advise_lost_owners(struct writer *writer) {
 
 /* The coordinator keeps a change in the queue while it would cost keys their quorum. */
 static bool advise_queue(struct writer *writer) {
-    const struct topology_record *record = writer->facts->record;
-    const struct topology_queued *replacement = writer->facts->replacement;
-    if (record->change_epoch != 0 || replacement == NULL) {
+    const struct replacement *replacement = &writer->facts->replacement;
+    if (replacement->is_running) { /* it cannot even preempt a change that has stalled */
+        say(writer, "restart %s in zone \"%s\"", replacement->name, replacement->zone);
+    } else if (replacement->name != NULL && writer->facts->record->change_epoch == 0) {
+        say_start(writer, "start", replacement->name, replacement->zone);
+    } else {
         return false;
     }
-    const struct topology_member *old = topology_record_find(record, replacement->name);
-    say_start(writer, "start", replacement->new_name, old != NULL ? old->zone : "");
     say(writer, ", for which a queued change is waiting; otherwise run 'henge topology abort'");
     return true;
 }

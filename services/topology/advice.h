@@ -42,6 +42,13 @@ struct loss {
     double all_data;      /* every owner is missing; included in the above */
 };
 
+/* The new member of a queued replacement, which is not running in the zone that it needs. */
+struct replacement {
+    const char *name; /* NULL: there is none */
+    const char *zone;
+    bool is_running;
+};
+
 struct advice_facts {
     const struct topology_record *record;
     const uint32_t *marks; /* enum member_mark, by roster index */
@@ -56,8 +63,8 @@ struct advice_facts {
     bool is_restoring;                    /* the hold dates from an imported backup */
     bool lacks_quorum, next_lacks_quorum; /* for some range of each ring */
     bool is_change_stalled;               /* the condition change_stalled */
-    const struct topology_queued *replacement; /* queued, and its new member is not running */
-    struct loss loss;                          /* if every MEMBER_NEEDED were declared lost */
+    struct replacement replacement;
+    struct loss loss; /* if every MEMBER_NEEDED were declared lost */
 };
 
 /* Writes the next step, or "" if there is none. If the names of the members do not fit, the text

@@ -94,18 +94,23 @@ static void mark_queued_removals(const struct topology_record *record, uint32_t 
     }
 }
 
-static const struct topology_queued *
-find_unstarted_replacement(const struct henge_topology *topology) {
+static struct replacement find_waiting_replacement(const struct henge_topology *topology) {
     for (uint32_t i = 0; i < topology->record->queue_count; i++) {
         const struct topology_queued *change = &topology->record->queue[i];
         struct henge_member peer;
-        if (change->kind == HENGE_CHANGE_REPLACE &&
-            (henge_members_find(topology->view, change->new_name, &peer) != HENGE_OK ||
-             peer.status > HENGE_SUSPECT)) {
-            return change;
+        if (change->kind != HENGE_CHANGE_REPLACE) {
+            continue;
+        }
+        const struct topology_member *old = topology_record_find(topology->record, change->name);
+        const char *zone = old != NULL ? old->zone : "";
+        const bool is_running =
+            henge_members_find(topology->view, change->new_name, &peer) == HENGE_OK &&
+            peer.status <= HENGE_SUSPECT;
+        if (!is_running || (old != NULL && strcmp(peer.zone != NULL ? peer.zone : "", zone) != 0)) {
+            return (struct replacement){change->new_name, zone, is_running};
         }
     }
-    return NULL;
+    return (struct replacement){.name = NULL};
 }
 
 static const char *find_foreign(const struct henge_topology *topology) {
@@ -322,7 +327,7 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
         .lacks_quorum = current.lacks_quorum,
         .next_lacks_quorum = next.lacks_quorum,
         .is_change_stalled = topology->advice.is_change_stalled,
-        .replacement = find_unstarted_replacement(topology),
+        .replacement = find_waiting_replacement(topology),
         .loss = loss_with_fork(current.loss, topology->advice.is_forked)};
     remedy_out[0] = '\0';
     if (advice_write(&facts, topology->advice.text, sizeof(topology->advice.text))) {

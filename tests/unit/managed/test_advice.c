@@ -213,6 +213,18 @@ Test(managed_advice, a_queued_replacement_asks_for_its_new_member) {
     fleet_destroy(fleet);
 }
 
+Test(managed_advice, a_queued_replacement_in_the_wrong_zone_is_not_waited_for) {
+    struct fleet *fleet = fleet_settled(3);
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_REPLACE, "m1", "m3"), HENGE_OK);
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_REPLACE, "m2", "m4"), HENGE_OK);
+    fleet->members[3].fetches_left = 0;
+    fleet_start(fleet, 3);
+    snprintf(fleet->config.zone, sizeof(fleet->config.zone), "elsewhere");
+    fleet_start(fleet, 4);
+    FLEET_AWAIT(fleet, advises(fleet, "restart m4 in zone \"\", for which a queued change"));
+    fleet_destroy(fleet);
+}
+
 Test(managed_advice, a_failing_member_is_told_why_it_cannot_join) {
     struct fleet *fleet = fleet_settled(4);
     cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_DRAIN, "m3", NULL), HENGE_OK);
