@@ -258,8 +258,10 @@ void epochs_audit(uint32_t key) {
 
 static bool must_change(const struct epoch *before, const struct epoch *after, uint32_t key) {
     const struct placement *old = &before->keys[key], *new = &after->keys[key];
+    /* An uncertain member may have been recorded as empty already, on an earlier disk. */
+    const member_set was_empty = before->roster.empty | before->roster.uncertain;
     const member_set emptied =
-        before->has_roster && after->has_roster ? after->roster.empty & ~before->roster.empty : 0;
+        before->has_roster && after->has_roster ? after->roster.empty & ~was_empty : 0;
     return old->order != new->order || old->primary != new->primary ||
            (emptied & (new->current | new->next)) != 0;
 }
