@@ -35,14 +35,16 @@ static bool has_stalled(struct henge_node *node, uint64_t since_ns, uint64_t now
 }
 
 /* Returns the cause of an overdue sync. A thread that has made progress since the sync began is not
- * blocked in it. If that thread has stopped as well, it may just have missed the completion. */
+ * blocked in it. If that thread has stopped as well, it may just have missed the completion,
+ * unless it has stopped while saving the topology. */
 static uint32_t overdue_sync_fault(const struct henge_watchdog *watchdog, uint64_t now_ns) {
     const bool is_asynchronous =
         (uint32_t)watchdog->seen_progress !=
         atomic_load_explicit(&watchdog->sync_progress, memory_order_relaxed);
     const bool has_stopped = watchdog->seen_progress % 2 != 0 &&
                              now_ns >= watchdog->seen_ns + watchdog->evidence->stall_ns / 2;
-    return is_asynchronous && has_stopped ? FAULT_STALLED : FAULT_DISK_HUNG;
+    const bool is_saving = counter_get(&watchdog->evidence->own.sync_ns) != 0;
+    return is_asynchronous && has_stopped && !is_saving ? FAULT_STALLED : FAULT_DISK_HUNG;
 }
 
 static uint32_t watchdog_faults(struct henge_node *node, struct henge_watchdog *watchdog,
