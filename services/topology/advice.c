@@ -411,7 +411,9 @@ static bool advise_down_owners(struct writer *writer) {
     const int64_t shortfall = count + count_of(writer, lost) - spare_owners(writer);
     /* A removal cannot finish while a source or a receiver is not serving. */
     say_names(writer, advise_impaired(writer) ? ". Also restart" : "restart", down);
-    say(writer, ", with an empty data_dir if %s disk was lost or restored from a backup",
+    say(writer,
+        ", with an empty data_dir if %s disk was lost or restored from a backup, or repair the "
+        "network",
         by_number(writer, down, "its", "a"));
     say_if_gone(writer, down);
     if (shortfall <= 0) {
