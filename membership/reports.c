@@ -157,6 +157,10 @@ bool membership_report(struct membership *membership, const struct detector_repo
     case REPORT_PEER_STREAMED:
         membership->anti_entropy.streamed_slot = is_member ? slot : NO_SLOT;
         return true;
+    case REPORT_UNKNOWN_STREAMED:
+        membership->anti_entropy.unknown_generation = report->generation;
+        membership->anti_entropy.unknown_slot = is_member ? slot : NO_SLOT;
+        return true;
     case REPORT_PROBES:
         state->isolation.failed = report->number;
         return true;

@@ -134,6 +134,7 @@ static void heal_partitions(struct membership *membership) {
             (void)message_send_update(state, &contact.death, &contact.address);
         }
         anti_entropy_send(state, &contact.address, 0, 0);
+        anti_entropy_seek_unknown(&membership->anti_entropy, state, &contact.address);
         seed_locator_heal(&membership->seed_locator, state,
                           &membership->anti_entropy.pulls.payloads, seeds, &contact.address);
     }

@@ -43,6 +43,17 @@ void datagram_path_bypassed(struct detector *detector, uint32_t slot) {
     }
 }
 
+void datagram_path_pinged(struct detector *detector, const struct message_header *sender) {
+    const struct peer *peer = peers_find(&detector->peers, sender->source_name_hash);
+    if (peer == NULL || peers_generation(&detector->peers, peer) < sender->source_generation) {
+        const struct detector_report report = {
+            .kind = REPORT_UNKNOWN_STREAMED,
+            .slot = peer != NULL ? peers_slot(&detector->peers, peer) : 0,
+            .generation = sender->source_generation};
+        (void)notify(detector, &report);
+    }
+}
+
 void datagram_path_reset(struct detector *detector) {
     const bool was_blocked = detector->datagram_path.is_blocked;
     detector->datagram_path = (struct datagram_path){.is_blocked = false};

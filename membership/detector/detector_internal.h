@@ -372,6 +372,8 @@ uint32_t pending_compact(struct pending_reports *pending_reports);
 /* datagram_path.c */
 /* A probe of this peer was answered over a stream but not by datagram. */
 void datagram_path_bypassed(struct detector *detector, uint32_t slot);
+/* A PING for this node has arrived over a stream. */
+void datagram_path_pinged(struct detector *detector, const struct message_header *sender);
 /* A reply has arrived by datagram. */
 void datagram_path_reset(struct detector *detector);
 /* Call after notify_outcome. */

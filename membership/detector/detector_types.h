@@ -63,7 +63,10 @@ enum report_kind {
     /* This incarnation has failed a check (detector_check_silence). Messages that arrived before
      * time_ns may have been in flight when the check started, so they are no sign of life. */
     REPORT_PEER_SILENT,
-    REPORT_PEER_STREAMED /* the peer has answered a probe only over a stream */
+    REPORT_PEER_STREAMED, /* the peer has answered a probe only over a stream */
+    /* A process of this unknown generation has pinged this node over a stream. `slot` is that of an
+     * older generation, or 0. */
+    REPORT_UNKNOWN_STREAMED
 };
 
 enum peer_mismatch { MISMATCH_RING = 1, MISMATCH_SETTINGS = 2 };

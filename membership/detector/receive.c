@@ -84,6 +84,9 @@ static void receive_ping(struct detector *detector, const struct incoming *incom
         return;
     }
     own_pinged(detector);
+    if (incoming->source->stream != 0) {
+        datagram_path_pinged(detector, &ping->header);
+    }
     /* Refute first, so that the ACK carries the new version. */
     handle_held_status(detector, incoming);
     struct probe_message reply = *ping;

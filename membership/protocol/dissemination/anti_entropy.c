@@ -21,6 +21,7 @@ void anti_entropy_init(struct anti_entropy *anti_entropy, struct memory *memory,
                                           .budget = token_bucket_of(SYNCS_PER_S, SYNCS_BURST),
                                           .wanted_slot = NO_SLOT,
                                           .streamed_slot = NO_SLOT,
+                                          .unknown_slot = NO_SLOT,
                                           .random_due_ns = TIME_NEVER};
     stream_payloads_init(&anti_entropy->pulls.payloads, memory, store);
 }
@@ -385,7 +386,36 @@ static bool has_other_table(const struct anti_entropy *anti_entropy, const struc
     return false;
 }
 
-/* A member whose datagrams are blocked cannot gossip its own record, so its probers fetch it. */
+/* In a join burst or under overload, members are missing although datagrams pass. */
+static bool misses_a_process(const struct anti_entropy *anti_entropy,
+                             const struct node_state *state) {
+    return anti_entropy->unknown_generation != 0 && !state->is_overloaded &&
+           !is_paused(anti_entropy, state);
+}
+
+void anti_entropy_seek_unknown(struct anti_entropy *anti_entropy, struct node_state *state,
+                               const struct henge_address *address) {
+    if (misses_a_process(anti_entropy, state) &&
+        pull_by_stream(&anti_entropy->pulls, state, PULL_FOR_SYNC, address,
+                       anti_entropy->unknown_generation, BUCKETS_ALL)) {
+        anti_entropy->unknown_generation = 0;
+    }
+}
+
+/* A member that has restarted is most likely at its old address. */
+static void seek_successor(struct anti_entropy *anti_entropy, struct node_state *state) {
+    const uint32_t slot = anti_entropy->unknown_slot;
+    anti_entropy->unknown_slot = NO_SLOT;
+    const struct member *member = slot < state->table.count ? member_at(state, slot) : NULL;
+    const uint64_t generation = anti_entropy->unknown_generation;
+    if (member != NULL && member->record != NULL && member_generation(member) < generation) {
+        anti_entropy_seek_unknown(anti_entropy, state, &member->record->address);
+        anti_entropy->unknown_generation = generation; /* in case it has moved */
+    }
+}
+
+/* A member whose datagrams are blocked cannot gossip its own record, so its probers fetch it. It may
+ * also know the process that is missing here. */
 static void pull_from_streamed(struct anti_entropy *anti_entropy, struct node_state *state) {
     const uint32_t slot = anti_entropy->streamed_slot;
     anti_entropy->streamed_slot = NO_SLOT;
@@ -394,14 +424,20 @@ static void pull_from_streamed(struct anti_entropy *anti_entropy, struct node_st
         return;
     }
     const struct member *member = member_at(state, slot);
-    if (member->record != NULL) {
-        (void)pull_by_stream(&anti_entropy->pulls, state, PULL_FOR_SYNC, &member->record->address,
-                             member_generation(member),
-                             UINT64_C(1) << table_bucket(member->record->name_hash));
+    if (member->record == NULL) {
+        return;
+    }
+    const uint64_t buckets = misses_a_process(anti_entropy, state)
+                                 ? BUCKETS_ALL
+                                 : UINT64_C(1) << table_bucket(member->record->name_hash);
+    if (pull_by_stream(&anti_entropy->pulls, state, PULL_FOR_SYNC, &member->record->address,
+                       member_generation(member), buckets)) {
+        anti_entropy->unknown_generation = 0;
     }
 }
 
 void anti_entropy_step(struct anti_entropy *anti_entropy, struct node_state *state) {
+    seek_successor(anti_entropy, state);
     pull_from_streamed(anti_entropy, state);
     if (state->table.live_count == 0) {
         anti_entropy->random_due_ns = TIME_NEVER;

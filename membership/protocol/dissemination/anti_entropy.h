@@ -36,6 +36,10 @@ struct anti_entropy {
     uint64_t paused_ns, pause_ns; /* start and length of an anti_entropy_pause */
     uint64_t random_due_ns, random_mean_ns; /* the mean doubles up to SYNC_PERIODS_RANDOM */
     uint32_t streamed_slot; /* a peer that has just answered only over a stream, or NO_SLOT */
+    /* A process that has pinged this node over a stream, but is missing from the table: its
+     * generation or 0, and the slot of its predecessor or NO_SLOT. */
+    uint32_t unknown_slot;
+    uint64_t unknown_generation;
     uint64_t stream_due_ns; /* while UDP is blocked: the earliest time for the next pull */
     struct memory *memory;
     struct peer_report *reports;
@@ -63,6 +67,10 @@ void anti_entropy_ring_changed(struct anti_entropy *anti_entropy);
 /* A repair has changed the table. There may be more to repair, so the next random SYNC is sent
  * early. */
 void anti_entropy_repaired(struct anti_entropy *anti_entropy, struct node_state *state);
+/* If a process that reaches this node only over streams is missing from the table, tries to fetch
+ * its record from this address. Any other process there ignores the request. */
+void anti_entropy_seek_unknown(struct anti_entropy *anti_entropy, struct node_state *state,
+                               const struct henge_address *address);
 /* The table was too full to accept a pulled member. */
 void anti_entropy_table_full(struct anti_entropy *anti_entropy, struct node_state *state);
 /* Stops sending and answering SYNCs while tables are known to differ. The pause is longer in an

@@ -161,6 +161,53 @@ Test(network, blocked_udp_and_a_cut_link_get_no_healthy_member_declared_dead) {
     }
 }
 
+static bool block_both(struct host_datagram *datagram) {
+    return block_inbound(datagram) && block_outbound(datagram);
+}
+
+static bool block_between_halves(struct host_datagram *datagram) {
+    return (datagram->from < 2) == (datagram->to < 2);
+}
+
+static void await_all_alive_at_first(int case_number) {
+    for (int second = 0; alive_at(0) != count; second++) {
+        cr_assert_lt(second, 300, "case %d", case_number);
+        hosts_run(1000);
+    }
+}
+
+/* The first is away either briefly, or until the victim has forgotten it. The second stops before
+ * the victim can learn of the first from it. */
+Test(network, a_member_with_blocked_udp_finds_the_others_after_all_have_restarted) {
+    for (int i = 0; i < 2; i++) {
+        reset();
+        hosts[0].config.dead_shown_s = 30;
+        form(3);
+        victim = 0;
+        hosts_tap = block_both;
+        host_stop(1);
+        hosts_run(i == 0 ? 1000 : 120000);
+        cr_assert_eq(host_start(1), HENGE_OK);
+        cr_assert_eq(host_join(1, 2, HOSTS_WAIT_MS), HENGE_OK);
+        host_stop(2);
+        cr_assert_eq(host_start(2), HENGE_OK);
+        cr_assert_eq(host_join(2, 1, HOSTS_WAIT_MS), HENGE_OK);
+        hosts_run(60000);
+        await_all_alive_at_first(i);
+    }
+}
+
+Test(network, restarts_and_joins_cross_a_split_that_only_streams_bridge) {
+    form(5);
+    hosts_tap = block_between_halves;
+    host_stop(4);
+    cr_assert_eq(host_start(4), HENGE_OK);
+    cr_assert_eq(host_join(4, 3, HOSTS_WAIT_MS), HENGE_OK);
+    cr_assert_eq(host_join(start(), 3, HOSTS_WAIT_MS), HENGE_OK);
+    hosts_run(20000);
+    await_all_alive_at_first(0);
+}
+
 static bool block_all(struct host_datagram *datagram) {
     (void)datagram;
     return false;
