@@ -100,6 +100,11 @@ static void handle_own_death(struct membership *membership, const struct member 
     }
 }
 
+static void note_unknown(struct anti_entropy *anti_entropy, uint32_t slot, uint64_t generation) {
+    anti_entropy->unknown_slot = slot;
+    anti_entropy->unknown_generation = generation;
+}
+
 bool membership_report(struct membership *membership, const struct detector_report *report,
                        uint64_t now_ns) {
     struct node_state *state = &membership->state;
@@ -158,8 +163,7 @@ bool membership_report(struct membership *membership, const struct detector_repo
         membership->anti_entropy.streamed_slot = is_member ? slot : NO_SLOT;
         return true;
     case REPORT_UNKNOWN_STREAMED:
-        membership->anti_entropy.unknown_generation = report->generation;
-        membership->anti_entropy.unknown_slot = is_member ? slot : NO_SLOT;
+        note_unknown(&membership->anti_entropy, is_member ? slot : NO_SLOT, report->generation);
         return true;
     case REPORT_PROBES:
         state->isolation.failed = report->number;

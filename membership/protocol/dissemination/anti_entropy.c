@@ -414,8 +414,8 @@ static void seek_successor(struct anti_entropy *anti_entropy, struct node_state 
     }
 }
 
-/* A member whose datagrams are blocked cannot gossip its own record, so its probers fetch it. It may
- * also know the process that is missing here. */
+/* A member whose datagrams are blocked cannot gossip its own record, so its probers fetch it. It
+ * may also know the process that is missing here. */
 static void pull_from_streamed(struct anti_entropy *anti_entropy, struct node_state *state) {
     const uint32_t slot = anti_entropy->streamed_slot;
     anti_entropy->streamed_slot = NO_SLOT;
