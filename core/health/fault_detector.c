@@ -19,6 +19,7 @@ enum { PUNCTUAL_POLLS_MIN = 3 };
 enum { REPORTERS_MAX = 3 }; /* further reports about the same member would add nothing */
 /* A silent member is reported for at most this many probe periods. By then it is suspected. */
 enum { SILENT_PERIODS_MAX = 5 };
+#define MISSED_OWNER_NS (60 * NS_PER_S) /* how long one is reported after its last ping */
 #define SILENT_STEP_NS (25 * NS_PER_MS) /* in which a report reaches most members */
 
 /* --- The node itself --- */
@@ -206,6 +207,64 @@ static void links_sample(struct henge_node *node, struct fault_report *report, u
     }
 }
 
+/* --- Owners whose restart this node has missed ---
+ *
+ * This node sends them no requests, so no link fails, although it cannot form a quorum with them.
+ * To them it looks healthy, because it answers their probes. */
+
+/* Returns the name hash of the owner with this ID, or 0. */
+static uint64_t owner_with(const struct topology_record *record, uint32_t peer_id) {
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const uint64_t name_hash = hash64_text(record->members[i].name);
+        if (record->members[i].weight != 0 && fault_peer_id(name_hash) == peer_id) {
+            return name_hash;
+        }
+    }
+    return 0;
+}
+
+void fault_detector_unknown_peer(struct henge_node *node, const struct detector_report *report,
+                                 uint64_t now_ns) {
+    const uint64_t name_hash = node->gossip->topology != NULL
+                                   ? owner_with(&node->gossip->topology->record, report->number)
+                                   : 0;
+    struct missed_owner *entry = NULL;
+    for (uint32_t i = 0; i < MISSED_OWNERS_MAX && name_hash != 0; i++) {
+        struct missed_owner *other = &node->faults.missed[i];
+        if (other->name_hash == name_hash || (other->name_hash == 0 && entry == NULL)) {
+            entry = other;
+        }
+    }
+    if (entry != NULL) {
+        *entry = (struct missed_owner){.name_hash = name_hash,
+                                       .generation = report->generation,
+                                       .first_ns = entry->name_hash != 0 ? entry->first_ns : now_ns,
+                                       .last_ns = now_ns};
+    }
+}
+
+static void missed_owners_sample(struct henge_node *node, struct fault_report *report,
+                                 uint64_t now_ns) {
+    const struct membership *membership = node->gossip->membership;
+    for (uint32_t i = 0; i < MISSED_OWNERS_MAX; i++) {
+        struct missed_owner *owner = &node->faults.missed[i];
+        if (owner->name_hash == 0) {
+            continue;
+        }
+        const uint32_t slot = membership_find(membership, owner->name_hash);
+        const uint32_t id = fault_peer_id(owner->name_hash);
+        if (now_ns > owner->last_ns + MISSED_OWNER_NS ||
+            (slot < membership_slots(membership) &&
+             member_generation(membership_member(membership, slot)) >= owner->generation)) {
+            owner->name_hash = 0;
+        } else if (has_stalled(node, owner->first_ns, now_ns) &&
+                   report->peers_count < FAULT_PEERS_MAX && !fault_report_names(report, id)) {
+            report->peers[report->peers_count++] = id;
+            report->flags |= FAULT_NO_CONTACT; /* the fault is on this side */
+        }
+    }
+}
+
 /* --- A silent member --- */
 
 /* Returns NULL if there is none, or it has shown a sign of life, or gossip has taken over. */
@@ -302,6 +361,7 @@ void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     if (is_watching) {
         detector->report.flags |= own_faults(node, now_ns);
         links_sample(node, &detector->report, now_ns);
+        missed_owners_sample(node, &detector->report, now_ns);
         silence_sample(node, &detector->report, now_ns);
     }
     node->conditions.inputs.has_unscanned_changes |= detector->is_unpublished;

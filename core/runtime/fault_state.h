@@ -24,6 +24,14 @@ struct silent_peer {
     bool is_reported;
 };
 
+/* An owner that has restarted and pings this node, which cannot fetch its record. */
+struct missed_owner {
+    uint64_t name_hash; /* 0: none */
+    uint64_t generation;
+    uint64_t first_ns, last_ns; /* of its pings */
+};
+enum { MISSED_OWNERS_MAX = 2 }; /* enough to show that this node is at fault */
+
 struct fault_detector {
     uint64_t sampled_ns;
     uint64_t due_ns;     /* of a sample before the next tick of the conditions; 0: none */
@@ -34,6 +42,7 @@ struct fault_detector {
     uint64_t many_links_ns; /* until when FAULT_MANY_LINKS applies */
     struct link_watch links[EVIDENCE_LINKS];
     struct silent_peer silent;
+    struct missed_owner missed[MISSED_OWNERS_MAX];
     struct fault_report report;
     bool is_unpublished; /* the node's metadata has no space for the report */
 };

@@ -49,6 +49,7 @@ void datagram_path_pinged(struct detector *detector, const struct message_header
         const struct detector_report report = {
             .kind = REPORT_UNKNOWN_STREAMED,
             .slot = peer != NULL ? peers_slot(&detector->peers, peer) : 0,
+            .number = (uint32_t)sender->source_name_hash,
             .generation = sender->source_generation};
         (void)notify(detector, &report);
     }

@@ -65,7 +65,7 @@ enum report_kind {
     REPORT_PEER_SILENT,
     REPORT_PEER_STREAMED, /* the peer has answered a probe only over a stream */
     /* A process of this unknown generation has pinged this node over a stream. `slot` is that of an
-     * older generation, or 0. */
+     * older generation, or 0, and `number` has the low bits of its name hash. */
     REPORT_UNKNOWN_STREAMED
 };
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""firewalls.py BUILD: kv members whose firewalls drop only incoming TCP packets."""
+"""firewalls.py BUILD: kv members whose firewalls drop packets in only one direction."""
 import os
 import subprocess
 import sys
@@ -22,15 +22,31 @@ def count_resets(member):
     return int(subprocess.check_output(command).split()[-2])
 
 
-def unreachable_joiners(cluster):
+def missed_restarts(cluster, monitor):
+    """The victim answers probes, but cannot learn of the new processes, so it has no quorum."""
+    first, second, victim = cluster.members
+    drop(f'iifname != "e*" oifname "{victim.name}" ip protocol udp',
+         f'iifname "{victim.name}" tcp dport 7946')
+    for member in first, second:
+        member.kill()
+        member.start()
+        until(lambda: not count_in_log(monitor, f"restarted: {member.name}") and "not recorded")
+    cluster.await_availability()
+    until(lambda: f"{victim.name} to n" not in (verdict := monitor.verdict()) and verdict)
+    heal()
+    cluster.settle()
+
+
+def unreachable_joiners(cluster, monitor):
     """They could fetch their ranges, but must not become owners, even in an idle cluster."""
-    monitor, joiners = Monitor(cluster), [Kv(number, cluster) for number in (4, 5)]
+    joiners = [Kv(number, cluster) for number in (4, 5)]
+    reports = count_in_log(monitor, "unreachable: ")
     drop(*(f'oifname "{joiner.name}" tcp dport 7946' for joiner in joiners))
     cluster.members += joiners
     for joiner in joiners:
         joiner.start()
-    until(lambda: not count_in_log(monitor, "unreachable: ") + count_in_log(monitor, "joined: ")
-          and "the joiners are not reported")
+    until(lambda: count_in_log(monitor, "unreachable: ") + count_in_log(monitor, "joined: ")
+          == reports and "the joiners are not reported")
     cluster.await_availability()
     assert not count_in_log(monitor, "joined: ")
     heal()
@@ -59,7 +75,9 @@ def main(build):
     cluster = Cluster(f"{build}/examples/example_kv", f"{build}/tools", 3, "lan")
     cluster.settle()
     cluster.await_availability()
-    unreachable_joiners(cluster)
+    monitor = Monitor(cluster)
+    missed_restarts(cluster, monitor)
+    unreachable_joiners(cluster, monitor)
     broken_connections(cluster)
     return 0
 
