@@ -6,6 +6,8 @@
  * probed member. */
 #include "membership/detector/detector_internal.h"
 
+#include "henge/members.h"
+
 enum {
     BLOCKED_PROBES = 5,
     BLOCKED_PERIODS = 8,
@@ -27,6 +29,11 @@ static void ping_others(struct detector *detector, uint32_t probed_slot) {
 
 void datagram_path_bypassed(struct detector *detector, uint32_t slot) {
     struct datagram_path *path = &detector->datagram_path;
+    /* The block may have caused that suspicion, and the next periodic probe could come too late. */
+    const struct peer *suspect = peers_at(&detector->peers, path->suspected_slot);
+    if (suspect != NULL && peers_known(&detector->peers, suspect)->status == HENGE_SUSPECT) {
+        schedule_hint(detector, suspect);
+    }
     if (path->is_blocked) {
         return;
     }

@@ -157,6 +157,7 @@ struct lent_payload {
 
 struct datagram_path {
     uint32_t streamed; /* probes answered over a stream since the last datagram reply */
+    uint16_t suspected_slot; /* the last one since then, without asking relays over streams */
     bool is_blocked;
     uint64_t since_ns; /* when the first of them was answered */
 };

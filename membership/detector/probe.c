@@ -305,6 +305,9 @@ static void conclude(struct detector *detector, struct probe *probe) {
     /* A version that has risen in the meantime shows that the peer is alive. */
     if (peers_known(&detector->peers, peer)->version == target->version) {
         notify_failed(detector, peer, probe->is_refused);
+        if (!probe->is_extended) {
+            detector->datagram_path.suspected_slot = (uint16_t)target->slot;
+        }
     }
 }
 
@@ -415,7 +418,9 @@ void probing_answered(struct detector *detector, struct probe *probe, uint32_t s
     /* A reply that arrived only over the stream says nothing about this node's health. */
     if (sequence == probe->sequence_stream) {
         detector->counters.probes_streamed++;
-        datagram_path_bypassed(detector, probe->target.slot);
+        if (!probe->is_extended) { /* otherwise only a relay has reached the target */
+            datagram_path_bypassed(detector, probe->target.slot);
+        }
     } else if (!probe->is_hinted) {
         local_health_improve(&detector->health);
     }

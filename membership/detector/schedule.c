@@ -115,6 +115,26 @@ static uint64_t probe_length(const struct detector *detector, const struct peer 
     return length_ns < longest_ns ? length_ns : longest_ns;
 }
 
+/* If this node's datagrams are blocked, the member may be reachable only through a relay. Its
+ * refutation then arrives with the next pull of the table. */
+static void ping_dead_by_relay(struct detector *detector, const struct peer *peer) {
+    const struct peers *peers = &detector->peers;
+    uint32_t slot;
+    if (peers_sample_alive(peers, &detector->random, peers_slot(peers, peer), &slot, 1) == 0) {
+        return;
+    }
+    const struct detector_peer *target = peers_known(peers, peer);
+    const struct detector_peer *relay = peers_known(peers, peers_at(peers, slot));
+    struct probe_message request = {.sequence = send_next_sequence(detector),
+                                    .name_hash = target->name_hash,
+                                    .generation = target->generation,
+                                    .held = send_held(detector, peer),
+                                    .remaining_us =
+                                        (uint32_t)(detector->settings.period_ns / NS_PER_US)};
+    (void)send_message_by_stream(detector, &relay->address, relay->generation, MESSAGE_PING_REQ,
+                                 &request);
+}
+
 /* Pings a DEAD member, so that it learns of its death and refutes it if it is alive. Nothing
  * changes if it does not reply. */
 static void ping_dead(struct detector *detector) {
@@ -124,9 +144,13 @@ static void ping_dead(struct detector *detector) {
     }
     uint32_t slot = rotation_next(&detector->peers.dead, &detector->random);
     detector->periods_to_dead = DEAD_PERIODS;
-    if (slot != ROTATION_NONE) {
-        (void)send_ping(detector, peers_at(&detector->peers, slot), send_next_sequence(detector),
-                        NULL);
+    if (slot == ROTATION_NONE) {
+        return;
+    }
+    const struct peer *peer = peers_at(&detector->peers, slot);
+    (void)send_ping(detector, peer, send_next_sequence(detector), NULL);
+    if (detector->datagram_path.is_blocked) {
+        ping_dead_by_relay(detector, peer);
     }
 }
 
@@ -251,8 +275,6 @@ static void begin_verification(struct detector *detector, struct probe *probe) {
     const struct peer *peer = peers_at(&detector->peers, probe->target.slot);
     const bool is_refuted = peers_known(&detector->peers, peer)->version > probe->target.version;
     const bool is_healthy = detector->health.score <= VERIFY_HEALTH_MAX;
-    /* If this node's datagrams are blocked, only a whole probe can fetch the refutation. */
-    probe->is_hinted |= detector->datagram_path.streamed > 0 && !probe->reports_failure;
     if (((is_healthy && probe->reports_failure) || probe->is_hinted) && !is_refuted) {
         probe->reports_failure = is_healthy;
         probing_begin(detector, probe, probe->target, probe_length(detector, peer));

@@ -165,6 +165,31 @@ static bool block_both(struct host_datagram *datagram) {
     return block_inbound(datagram) && block_outbound(datagram);
 }
 
+static int separate_victim_and_first(int from, int to) {
+    return (from == victim && to == 0) || (from == 0 && to == victim) ? NOWHERE : to;
+}
+
+/* The second member can then still probe the victim, but not relay its probes. */
+static bool block_both_and_relaying(struct host_datagram *datagram) {
+    return block_both(datagram) && (datagram->from != 1 || datagram->to != 0);
+}
+
+Test(network, a_member_with_blocked_udp_gets_a_wrong_death_refuted_through_a_relay) {
+    form(3);
+    victim = 2;
+    hosts_tap = block_both_and_relaying;
+    hosts_stream_route = separate_victim_and_first;
+    for (int second = 0; host_stats(victim).members_dead == 0; second++) {
+        cr_assert_lt(second, 600);
+        hosts_run(1000);
+    }
+    hosts_tap = block_both;
+    for (int second = 0; alive_at(victim) < count; second++) {
+        cr_assert_lt(second, 600);
+        hosts_run(1000);
+    }
+}
+
 static bool block_between_halves(struct host_datagram *datagram) {
     return (datagram->from < 2) == (datagram->to < 2);
 }
