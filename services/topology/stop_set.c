@@ -38,7 +38,13 @@ static bool peers_survey(struct stop_set *set, const struct roll_call_result *ro
             .is_present = is_present,
             .is_coordinator = is_present && report.has_store && report.may_propose &&
                               report.store == HENGE_STORE_OK && (faults.flags & FAULTS_HUNG) == 0};
-        for (uint32_t j = 0; peer.status <= HENGE_SUSPECT && j < faults.peers_count; j++) {
+        /* If the reporter has been set aside, the fault is at its end of the links. */
+        const struct topology_member *recorded =
+            faults.peers_count > 0 ? topology_record_find(&set->view->topology->record, peer.name)
+                                   : NULL;
+        const bool is_credible =
+            peer.status <= HENGE_SUSPECT && (recorded == NULL || recorded->status != TOPOLOGY_DOWN);
+        for (uint32_t j = 0; is_credible && j < faults.peers_count; j++) {
             has_memory &= map_set(blamed, faults.peers[j], 0);
         }
     }

@@ -313,3 +313,22 @@ Test(stop_check, bad_queries_are_errors) {
     cr_expect_eq(ask(fleet, 0, query).status, HENGE_INVALID);
     fleet_destroy(fleet);
 }
+
+Test(stop_check, the_failing_links_of_a_member_that_is_set_aside_do_not_count_against_others) {
+    struct fleet *fleet = fleet_settled(5);
+    struct henge_watchdog *watchdog;
+    cr_assert_eq(henge_watchdog_create(fleet->members[4].node, &watchdog), HENGE_OK);
+    for (int step = 0; step < 20; step++) {
+        for (uint32_t i = 0; i < 4; i++) {
+            const struct henge_view *view; /* the nodes of a runtime share their slots */
+            henge_reader_begin(fleet->members[i].reader, &view);
+            henge_watchdog_request(watchdog, henge_view_self(view), false);
+            henge_reader_end(fleet->members[i].reader);
+        }
+        fleet_run(fleet, 500);
+    }
+    cr_assert_eq(fleet_roster(fleet, 0, 4).status, HENGE_ROSTER_DOWN);
+    cr_expect_eq(result_of(fleet, 1 << 4), HENGE_STOP_SAFE);
+    cr_expect_neq(result_of(fleet, 1 << 3), HENGE_STOP_SAFE);
+    fleet_destroy(fleet);
+}
