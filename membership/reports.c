@@ -100,9 +100,12 @@ static void handle_own_death(struct membership *membership, const struct member 
     }
 }
 
-static void note_unknown(struct anti_entropy *anti_entropy, uint32_t slot, uint64_t generation) {
-    anti_entropy->unknown_slot = slot;
-    anti_entropy->unknown_generation = generation;
+static void note_unknown(struct anti_entropy *anti_entropy, uint32_t slot,
+                         const struct detector_report *report) {
+    if (!report->flag) {
+        anti_entropy->unknown_slot = slot;
+        anti_entropy->unknown_generation = report->generation;
+    }
 }
 
 bool membership_report(struct membership *membership, const struct detector_report *report,
@@ -162,8 +165,8 @@ bool membership_report(struct membership *membership, const struct detector_repo
     case REPORT_PEER_STREAMED:
         membership->anti_entropy.streamed_slot = is_member ? slot : NO_SLOT;
         return true;
-    case REPORT_UNKNOWN_STREAMED:
-        note_unknown(&membership->anti_entropy, is_member ? slot : NO_SLOT, report->generation);
+    case REPORT_UNEXPECTED_PING:
+        note_unknown(&membership->anti_entropy, is_member ? slot : NO_SLOT, report);
         return true;
     case REPORT_PROBES:
         state->isolation.failed = report->number;

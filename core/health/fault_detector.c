@@ -207,7 +207,7 @@ static void links_sample(struct henge_node *node, struct fault_report *report, u
     }
 }
 
-/* --- Owners whose restart this node has missed ---
+/* --- Owners that probe this node, but are unknown, suspected or dead here ---
  *
  * This node sends them no requests, so no link fails, although it cannot form a quorum with them.
  * To them it looks healthy, because it answers their probes. */
@@ -223,8 +223,8 @@ static uint64_t owner_with(const struct topology_record *record, uint32_t peer_i
     return 0;
 }
 
-void fault_detector_unknown_peer(struct henge_node *node, const struct detector_report *report,
-                                 uint64_t now_ns) {
+void fault_detector_unexpected_ping(struct henge_node *node, const struct detector_report *report,
+                                    uint64_t now_ns) {
     const uint64_t name_hash = node->gossip->topology != NULL
                                    ? owner_with(&node->gossip->topology->record, report->number)
                                    : 0;
@@ -252,13 +252,19 @@ static void missed_owners_sample(struct henge_node *node, struct fault_report *r
             continue;
         }
         const uint32_t slot = membership_find(membership, owner->name_hash);
+        const struct member *member =
+            slot < membership_slots(membership) ? membership_member(membership, slot) : NULL;
+        const bool is_known = member != NULL && member_generation(member) >= owner->generation;
+        /* A suspect may have crashed since, so only a later ping shows that this node is wrong. */
+        const bool has_lasted = is_known
+                                    ? owner->last_ns >= owner->first_ns + node->evidence.stall_ns
+                                    : has_stalled(node, owner->first_ns, now_ns);
         const uint32_t id = fault_peer_id(owner->name_hash);
         if (now_ns > owner->last_ns + MISSED_OWNER_NS ||
-            (slot < membership_slots(membership) &&
-             member_generation(membership_member(membership, slot)) >= owner->generation)) {
+            (is_known && (member->status == HENGE_ALIVE || member->status == HENGE_LEFT))) {
             owner->name_hash = 0;
-        } else if (has_stalled(node, owner->first_ns, now_ns) &&
-                   report->peers_count < FAULT_PEERS_MAX && !fault_report_names(report, id)) {
+        } else if (has_lasted && report->peers_count < FAULT_PEERS_MAX &&
+                   !fault_report_names(report, id)) {
             report->peers[report->peers_count++] = id;
             report->flags |= FAULT_NO_CONTACT; /* the fault is on this side */
         }

@@ -15,9 +15,9 @@ void fault_detector_step(struct henge_node *node, uint64_t now_ns);
 void fault_detector_peer_silent(struct henge_node *node, const struct detector_report *report,
                                 uint64_t now_ns);
 
-/* Takes a REPORT_UNKNOWN_STREAMED. */
-void fault_detector_unknown_peer(struct henge_node *node, const struct detector_report *report,
-                                 uint64_t now_ns);
+/* Takes a REPORT_UNEXPECTED_PING. */
+void fault_detector_unexpected_ping(struct henge_node *node, const struct detector_report *report,
+                                    uint64_t now_ns);
 
 static inline uint64_t fault_detector_deadline(const struct henge_node *node) {
     return node->faults.due_ns != 0 ? node->faults.due_ns : TIME_NEVER;

@@ -131,8 +131,8 @@ static bool on_message(struct henge_node *node, const struct role_message *messa
         fault_detector_peer_silent(node, &message->as.report, now_ns);
         return true;
     }
-    if (message->kind == ROLE_REPORT && message->as.report.kind == REPORT_UNKNOWN_STREAMED) {
-        fault_detector_unknown_peer(node, &message->as.report, now_ns);
+    if (message->kind == ROLE_REPORT && message->as.report.kind == REPORT_UNEXPECTED_PING) {
+        fault_detector_unexpected_ping(node, &message->as.report, now_ns);
     }
     node_log_detector_message(&node->log, node->gossip, message, now_ns);
     return gossip_node_message(node->gossip, message, now_ns);

@@ -24,7 +24,7 @@ struct silent_peer {
     bool is_reported;
 };
 
-/* An owner that has restarted and pings this node, which cannot fetch its record. */
+/* An owner that pings this node, although it is not known here to be alive. */
 struct missed_owner {
     uint64_t name_hash; /* 0: none */
     uint64_t generation;

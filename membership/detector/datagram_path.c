@@ -52,9 +52,13 @@ void datagram_path_bypassed(struct detector *detector, uint32_t slot) {
 
 void datagram_path_pinged(struct detector *detector, const struct message_header *sender) {
     const struct peer *peer = peers_find(&detector->peers, sender->source_name_hash);
-    if (peer == NULL || peers_generation(&detector->peers, peer) < sender->source_generation) {
+    const uint64_t known = peer != NULL ? peers_generation(&detector->peers, peer) : 0;
+    const bool is_known = peer != NULL && known == sender->source_generation;
+    if (is_known ? peers_known(&detector->peers, peer)->status != HENGE_ALIVE
+                 : known < sender->source_generation) {
         const struct detector_report report = {
-            .kind = REPORT_UNKNOWN_STREAMED,
+            .kind = REPORT_UNEXPECTED_PING,
+            .flag = is_known,
             .slot = peer != NULL ? peers_slot(&detector->peers, peer) : 0,
             .number = (uint32_t)sender->source_name_hash,
             .generation = sender->source_generation};

@@ -64,9 +64,10 @@ enum report_kind {
      * time_ns may have been in flight when the check started, so they are no sign of life. */
     REPORT_PEER_SILENT,
     REPORT_PEER_STREAMED, /* the peer has answered a probe only over a stream */
-    /* A process of this unknown generation has pinged this node over a stream. `slot` is that of an
-     * older generation, or 0, and `number` has the low bits of its name hash. */
-    REPORT_UNKNOWN_STREAMED
+    /* A process has pinged this node over a stream, although its generation is unknown or, with
+     * `flag`, it is not considered alive. `slot` is that of its name or 0, and `number` has the low
+     * bits of its name hash. */
+    REPORT_UNEXPECTED_PING
 };
 
 enum peer_mismatch { MISMATCH_RING = 1, MISMATCH_SETTINGS = 2 };

@@ -37,6 +37,17 @@ def missed_restarts(cluster, monitor):
     cluster.settle()
 
 
+def no_outgoing_traffic(cluster, monitor):
+    """In an idle cluster, the victim suspects all others before a request to them has failed."""
+    victim = cluster.members[2]
+    reports = count_in_log(monitor, "unreachable: ")
+    drop(f'iifname "{victim.name}" ip protocol udp', f'iifname "{victim.name}" tcp dport 7946')
+    until(lambda: count_in_log(monitor, "unreachable: ") == reports and "it is not set aside")
+    cluster.await_availability()
+    heal()
+    cluster.settle()
+
+
 def unreachable_joiners(cluster, monitor):
     """They could fetch their ranges, but must not become owners, even in an idle cluster."""
     joiners = [Kv(number, cluster) for number in (4, 5)]
@@ -77,6 +88,7 @@ def main(build):
     cluster.await_availability()
     monitor = Monitor(cluster)
     missed_restarts(cluster, monitor)
+    no_outgoing_traffic(cluster, monitor)
     unreachable_joiners(cluster, monitor)
     broken_connections(cluster)
     return 0

@@ -120,7 +120,7 @@ static void note_report(struct world_node *node, const struct detector_report *r
         node->far_ms[slot] = report->number;
         break;
     case REPORT_PEER_STREAMED:
-    case REPORT_UNKNOWN_STREAMED:
+    case REPORT_UNEXPECTED_PING:
         break;
     case REPORT_PEER_SILENT:
         node->silent[slot]++;
