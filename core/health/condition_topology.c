@@ -303,8 +303,8 @@ void keys_unavailable_describe(const struct henge_node *node, struct henge_condi
     const char *state = "have no usable primary or quorum";
     if (causes == OUTAGE_FAILING) {
         state = "are at risk";
-        cause = "their primary or quorum depends on members that are stalled or report that they "
-                "are failing, although those may still be serving";
+        cause = "their primary or quorum depends on members that are stalled or isolated, or "
+                "report that they are failing, although those may still be serving";
     } else if ((causes & OUTAGE_LINKS) != 0) {
         cause = "requests to or from their primary get no answer";
     } else if ((causes & OUTAGE_NO_SOURCES) != 0) {

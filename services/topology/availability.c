@@ -80,7 +80,10 @@ static uint8_t impairment_of(const struct topology_member *member,
                                      [HENGE_PRESENCE_SILENT] = OUTAGE_SILENT,
                                      [HENGE_PRESENCE_RESTARTED] = OUTAGE_UNRECORDED,
                                      [HENGE_PRESENCE_OTHER_DISK] = OUTAGE_OTHER_DISK};
-    return (uint8_t)(causes[presence->kind] | (presence->is_failing ? OUTAGE_FAILING : 0) |
+    /* A member that reaches no other may be unable to fetch the epoch in which it has to vote. */
+    const bool is_failing = presence->is_failing || (member->status == TOPOLOGY_DOWN &&
+                                                     fault_report_is_isolated(&presence->faults));
+    return (uint8_t)(causes[presence->kind] | (is_failing ? OUTAGE_FAILING : 0) |
                      (member->is_empty ? OUTAGE_EMPTY : 0) |
                      (member->status == TOPOLOGY_DOWN ? OUTAGE_MARKED_DOWN : 0));
 }

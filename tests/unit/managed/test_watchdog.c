@@ -164,6 +164,22 @@ Test(watchdog, a_failing_link_between_the_last_two_owners_is_an_outage) {
     fleet_destroy(fleet);
 }
 
+Test(watchdog, keys_that_need_the_vote_of_an_isolated_member_are_at_risk) {
+    struct fleet *fleet = fleet_settled(5);
+    struct henge_watchdog *watchdog = watchdog_of(fleet, 3);
+    for (int i = 0; i < 80; i++) {
+        if (i == 40) {
+            cr_assert(is_down(fleet, 3) && !is_raised(fleet, "keys_unavailable"));
+            fleet_kill(fleet, 4);
+        }
+        henge_watchdog_request(watchdog, slot_of(fleet, 0), false);
+        henge_watchdog_request(watchdog, slot_of(fleet, 1), false);
+        fleet_run(fleet, 500);
+    }
+    cr_expect(is_raised(fleet, "keys_unavailable"));
+    fleet_destroy(fleet);
+}
+
 Test(watchdog, a_failing_link_of_a_member_without_keys_is_not_settled) {
     struct fleet *fleet = fleet_settled(3);
     fleet->config.weight = 0;
