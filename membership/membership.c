@@ -390,6 +390,10 @@ const struct member *membership_member(const struct membership *membership, uint
     return member_at(&membership->state, slot);
 }
 
+uint32_t membership_failed_probes(const struct membership *membership) {
+    return membership->state.isolation.failed;
+}
+
 uint32_t membership_find(const struct membership *membership, uint64_t name_hash) {
     return table_find(&membership->state.table, name_hash);
 }

@@ -223,6 +223,8 @@ uint32_t membership_slots_expected(const struct membership *membership);
 const struct member *membership_member(const struct membership *membership, uint32_t slot);
 /* The whole table, for fast scans. Valid until the next mutating call. */
 const struct table *membership_table(const struct membership *membership);
+/* How many of this node's last 8 periodic probes have failed. */
+uint32_t membership_failed_probes(const struct membership *membership);
 /* Returns UINT32_MAX if no member has this name. */
 uint32_t membership_find(const struct membership *membership, uint64_t name_hash);
 /* The slot of the member that points to this record, or NO_SLOT. */

@@ -19,6 +19,7 @@ enum { PUNCTUAL_POLLS_MIN = 3 };
 enum { REPORTERS_MAX = 3 }; /* further reports about the same member would add nothing */
 /* A silent member is reported for at most this many probe periods. By then it is suspected. */
 enum { SILENT_PERIODS_MAX = 5 };
+enum { ISOLATED_PROBES = 4 };           /* failed ones, of the last 8 */
 #define MISSED_OWNER_NS (60 * NS_PER_S) /* how long one is reported after its last ping */
 #define SILENT_STEP_NS (25 * NS_PER_MS) /* in which a report reaches most members */
 
@@ -207,10 +208,10 @@ static void links_sample(struct henge_node *node, struct fault_report *report, u
     }
 }
 
-/* --- Owners that probe this node, but are unknown, suspected or dead here ---
+/* --- Owners that probe this node, although it cannot probe them ---
  *
- * This node sends them no requests, so no link fails, although it cannot form a quorum with them.
- * To them it looks healthy, because it answers their probes. */
+ * Such a node misses restarts and epochs, and sends no requests to members that it considers dead,
+ * so no link need fail. To the others it looks healthy, because it answers their probes. */
 
 /* Returns the name hash of the owner with this ID, or 0. */
 static uint64_t owner_with(const struct topology_record *record, uint32_t peer_id) {
@@ -246,6 +247,8 @@ void fault_detector_unexpected_ping(struct henge_node *node, const struct detect
 static void missed_owners_sample(struct henge_node *node, struct fault_report *report,
                                  uint64_t now_ns) {
     const struct membership *membership = node->gossip->membership;
+    /* A refutation can arrive with a ping, so it does not show that this node's probes work. */
+    const bool reaches_others = membership_failed_probes(membership) < ISOLATED_PROBES;
     for (uint32_t i = 0; i < MISSED_OWNERS_MAX; i++) {
         struct missed_owner *owner = &node->faults.missed[i];
         if (owner->name_hash == 0) {
@@ -261,7 +264,8 @@ static void missed_owners_sample(struct henge_node *node, struct fault_report *r
                                     : has_stalled(node, owner->first_ns, now_ns);
         const uint32_t id = fault_peer_id(owner->name_hash);
         if (now_ns > owner->last_ns + MISSED_OWNER_NS ||
-            (is_known && (member->status == HENGE_ALIVE || member->status == HENGE_LEFT))) {
+            (is_known &&
+             ((member->status == HENGE_ALIVE && reaches_others) || member->status == HENGE_LEFT))) {
             owner->name_hash = 0;
         } else if (has_lasted && report->peers_count < FAULT_PEERS_MAX &&
                    !fault_report_names(report, id)) {

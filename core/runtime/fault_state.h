@@ -24,7 +24,7 @@ struct silent_peer {
     bool is_reported;
 };
 
-/* An owner that pings this node, although it is not known here to be alive. */
+/* An owner that pings this node, although this node cannot probe it. */
 struct missed_owner {
     uint64_t name_hash; /* 0: none */
     uint64_t generation;

@@ -54,7 +54,8 @@ void datagram_path_pinged(struct detector *detector, const struct message_header
     const struct peer *peer = peers_find(&detector->peers, sender->source_name_hash);
     const uint64_t known = peer != NULL ? peers_generation(&detector->peers, peer) : 0;
     const bool is_known = peer != NULL && known == sender->source_generation;
-    if (is_known ? peers_known(&detector->peers, peer)->status != HENGE_ALIVE
+    const bool reaches_none = (detector->outcomes & FAILED_PROBES_MASK) == FAILED_PROBES_MASK;
+    if (is_known ? reaches_none || peers_known(&detector->peers, peer)->status != HENGE_ALIVE
                  : known < sender->source_generation) {
         const struct detector_report report = {
             .kind = REPORT_UNEXPECTED_PING,

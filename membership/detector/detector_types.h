@@ -65,8 +65,8 @@ enum report_kind {
     REPORT_PEER_SILENT,
     REPORT_PEER_STREAMED, /* the peer has answered a probe only over a stream */
     /* A process has pinged this node over a stream, although its generation is unknown or, with
-     * `flag`, it is not considered alive. `slot` is that of its name or 0, and `number` has the low
-     * bits of its name hash. */
+     * `flag`, this node's probes fail to reach it. `slot` is that of its name or 0, and `number`
+     * has the low bits of its name hash. */
     REPORT_UNEXPECTED_PING
 };
 

@@ -9,7 +9,8 @@ if(TARGET example_kv_unfenced)
         henge_integration_test(gray_failover SCRIPT gray_failover.py
             ARGUMENTS ${PROJECT_BINARY_DIR} disk_hangs tcp_blocked --steady 3 --no-targets
             TIMEOUT 900)
-        henge_integration_test(gray_firewalls SCRIPT firewalls.py ARGUMENTS ${PROJECT_BINARY_DIR})
+        henge_integration_test(gray_firewalls SCRIPT firewalls.py ARGUMENTS ${PROJECT_BINARY_DIR}
+            TIMEOUT 900)
         henge_waits(40 gray_failover gray_firewalls)
     endif()
     set(engines $<TARGET_FILE:example_kv>)

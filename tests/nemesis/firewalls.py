@@ -37,11 +37,13 @@ def missed_restarts(cluster, monitor):
     cluster.settle()
 
 
-def no_outgoing_traffic(cluster, monitor):
-    """In an idle cluster, the victim suspects all others before a request to them has failed."""
+def no_outgoing_connections(cluster, monitor, udp_side):
+    """The victim answers probes over TCP, and no request fails because the cluster is idle. Its own
+    probes fail, and it could not fetch an epoch."""
     victim = cluster.members[2]
     reports = count_in_log(monitor, "unreachable: ")
-    drop(f'iifname "{victim.name}" ip protocol udp', f'iifname "{victim.name}" tcp dport 7946')
+    drop(f'{udp_side} "{victim.name}" ip protocol udp',
+         f'iifname "{victim.name}" tcp dport 7946 tcp flags syn')
     until(lambda: count_in_log(monitor, "unreachable: ") == reports and "it is not set aside")
     cluster.await_availability()
     heal()
@@ -88,7 +90,8 @@ def main(build):
     cluster.await_availability()
     monitor = Monitor(cluster)
     missed_restarts(cluster, monitor)
-    no_outgoing_traffic(cluster, monitor)
+    for udp_side in "iifname", "oifname":
+        no_outgoing_connections(cluster, monitor, udp_side)
     unreachable_joiners(cluster, monitor)
     broken_connections(cluster)
     return 0
