@@ -308,8 +308,9 @@ const char *seal_refusal_text(enum seal_refusal refusal) {
                                    "sender's key_file",
         [SEAL_REFUSED_KEY] = "they are encrypted with a different key; give both nodes the same "
                              "key_file",
-        [SEAL_REFUSED_TAG] = "the sender has a different cluster label, or they were corrupted in "
-                             "transit; give both nodes the same label",
+        /* A key ID is one byte, so two unrelated keys can have the same one. */
+        [SEAL_REFUSED_TAG] = "the sender has a different cluster label or key, or they were "
+                             "corrupted in transit; give both nodes the same label and key_file",
         [SEAL_REFUSED_REPLAY] =
             "they are duplicates or too old; the network is duplicating them, they are being "
             "replayed, or the sender was restored from a snapshot and its clock needs correcting",

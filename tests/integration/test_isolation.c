@@ -44,6 +44,12 @@ static void strangers_never_meet(const char *const *their_flags, const char *the
     char directory[128];
     struct daemon ours[2], theirs[2];
     daemons_begin(directory);
+    if (their_directory) { /* an unrelated key could have the same ID, and so another diagnosis */
+        char command[1024];
+        snprintf(command, sizeof(command), "%s/henge keygen --like %s/key > %s/key", daemon_bin(),
+                 directory, their_directory);
+        cr_assert_eq(daemon_run(command, NULL, 0), 0);
+    }
     cr_assert(daemons_cluster(ours, 2, directory, NULL));
     const char *flags[DAEMON_FLAGS_MAX] = {NULL};
     size_t used = 0;

@@ -226,6 +226,13 @@ Test(seal, a_refused_packet_gives_its_reason) {
                  SEAL_REFUSED_FOREIGN);
 }
 
+Test(seal, the_remedy_names_the_key_file_if_a_different_key_has_the_same_id) {
+    struct seal_keyring ours = keyring_of(key_of(1), "cluster");
+    struct seal_keyring theirs = keyring_of(key_of(2), "cluster");
+    theirs.keys[0].id = ours.keys[0].id;
+    cr_assert_not_null(strstr(seal_refusal_text(refusal_of(&theirs, &ours, 0, 0)), "key_file"));
+}
+
 Test(seal, key_ids_are_never_zero_and_depend_on_the_key_alone) {
     bool is_seen[256] = {false};
     size_t distinct = 0;
