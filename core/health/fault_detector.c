@@ -19,9 +19,9 @@ enum { PUNCTUAL_POLLS_MIN = 3 };
 enum { REPORTERS_MAX = 3 }; /* further reports about the same member would add nothing */
 /* A silent member is reported for at most this many probe periods. By then it is suspected. */
 enum { SILENT_PERIODS_MAX = 5 };
-enum { ISOLATED_PROBES = 4 };           /* failed ones, of the last 8 */
-#define MISSED_OWNER_NS (60 * NS_PER_S) /* how long one is reported after its last ping */
-#define SILENT_STEP_NS (25 * NS_PER_MS) /* in which a report reaches most members */
+enum { MANY_PROBES = 3, ISOLATED_PROBES = 4 }; /* failed ones, of the last 8 */
+#define MISSED_OWNER_NS (60 * NS_PER_S)        /* how long one is reported after its last ping */
+#define SILENT_STEP_NS (25 * NS_PER_MS)        /* in which a report reaches most members */
 
 /* --- The node itself --- */
 
@@ -203,7 +203,10 @@ static void links_sample(struct henge_node *node, struct fault_report *report, u
     if (failing > 1) {
         detector->many_links_ns = now_ns + MANY_LINKS_HOLD_NS;
     }
-    if (report->peers_count > 0 && now_ns < detector->many_links_ns) {
+    /* Links to suspects are not watched, so only the probes show that those fail too. */
+    if (report->peers_count > 0 &&
+        (now_ns < detector->many_links_ns ||
+         membership_failed_probes(node->gossip->membership) >= MANY_PROBES)) {
         report->flags |= FAULT_MANY_LINKS;
     }
 }

@@ -171,14 +171,34 @@ void evidence_large_packets(struct evidence *evidence, uint32_t slot, bool have_
     }
 }
 
+void evidence_connect(struct evidence *evidence, uint32_t slot, bool has_connected) {
+    if (has_connected) {
+        series_end(evidence->connects, slot);
+    } else {
+        series_extend(evidence, evidence->connects, slot);
+    }
+}
+
 struct failing_link evidence_black_hole_at(struct evidence *evidence, uint32_t index) {
     return series_read(evidence, &evidence->black_holes[index]);
 }
 
+struct failing_link evidence_connect_at(struct evidence *evidence, uint32_t index) {
+    return series_read(evidence, &evidence->connects[index]);
+}
+
+struct failing_link evidence_unanswered_at(struct evidence *evidence, uint32_t index) {
+    return series_read(evidence, &evidence->links[index]);
+}
+
+static struct failing_link longer_of(struct failing_link first, struct failing_link second) {
+    return second.span_ns > first.span_ns ? second : first;
+}
+
 struct failing_link evidence_link_at(struct evidence *evidence, uint32_t index) {
-    const struct failing_link link = series_read(evidence, &evidence->links[index]);
-    const struct failing_link hole = evidence_black_hole_at(evidence, index);
-    return hole.span_ns > link.span_ns ? hole : link;
+    return longer_of(
+        longer_of(evidence_unanswered_at(evidence, index), evidence_black_hole_at(evidence, index)),
+        evidence_connect_at(evidence, index));
 }
 
 void henge_watchdog_request(struct henge_watchdog *watchdog, uint32_t slot, bool is_answered) {

@@ -45,6 +45,8 @@ struct evidence {
     _Atomic uint64_t links[EVIDENCE_LINKS];
     /* The same for large packets, which can be lost even though small ones are answered. */
     _Atomic uint64_t black_holes[EVIDENCE_LINKS];
+    /* The same for new connections, which can fail even though established ones work. */
+    _Atomic uint64_t connects[EVIDENCE_LINKS];
     char end_padding[EVIDENCE_LINE_BYTES];
 };
 
@@ -77,9 +79,15 @@ void evidence_answered(struct evidence *evidence, uint32_t slot);
 void evidence_failed(struct evidence *evidence, uint32_t slot);
 /* Records whether a member that accepts small packets has also received large ones. */
 void evidence_large_packets(struct evidence *evidence, uint32_t slot, bool have_arrived);
+/* Records whether a new connection to a member could be established. */
+void evidence_connect(struct evidence *evidence, uint32_t slot, bool has_connected);
 /* Returns an entry of `black_holes`, and removes it instead if its last failure is too old. */
 struct failing_link evidence_black_hole_at(struct evidence *evidence, uint32_t index);
-/* The same for both tables. Returns the longer series. */
+/* The same for `connects`. */
+struct failing_link evidence_connect_at(struct evidence *evidence, uint32_t index);
+/* The same for `links`. */
+struct failing_link evidence_unanswered_at(struct evidence *evidence, uint32_t index);
+/* The same for all tables. Returns the longest series. */
 struct failing_link evidence_link_at(struct evidence *evidence, uint32_t index);
 
 #endif

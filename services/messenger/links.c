@@ -14,7 +14,11 @@
  * sends more than a packet's worth of ordinary pings, to which the server returns as many pongs. If
  * the peer's kernel does not acknowledge them, the path drops large packets: a path MTU black hole
  * (RFC 2923). Only the sender can distinguish that from a slow application, so each end reports its
- * own direction, and a server whose replies are stuck starts trials too. */
+ * own direction, and a server whose replies are stuck starts trials too.
+ *
+ * A stateful firewall, or a full connection tracking table, blocks only new connections. Answers to
+ * the node's other messengers would hide that, so failed connects are also recorded separately, and
+ * trials continue until one succeeds. Trials to a few other members show which end is blocked. */
 #include "base/hash.h"
 #include "services/messenger/extensions.h"
 #include "services/messenger/messenger_internal.h"
@@ -66,6 +70,23 @@ void links_trial_received(struct henge_messenger *messenger, struct connection *
     }
 }
 
+/* Trials often stall under packet loss, so they count only once other connects keep failing. */
+void links_connect_failed(struct henge_messenger *messenger, const struct connection *connection) {
+    link_failed(messenger, connection);
+    if (links_are_watched(messenger) &&
+        (!link_is_trial(messenger, connection) || messenger->has_failing_connects)) {
+        evidence_connect(&messenger->node->evidence, connection->slot, false);
+        messenger->probing_ns = runtime_now_ns(messenger->node->runtime) + LINKS_PROBING_NS;
+    }
+}
+
+void links_connected(struct henge_messenger *messenger, const struct connection *connection) {
+    evidence_connect(&messenger->node->evidence, connection->slot, true);
+    if (link_is_trial(messenger, connection)) {
+        link_answered(messenger, connection);
+    }
+}
+
 /* A trial that is merely slow proves nothing, and is replaced by the next one. */
 static void trial_check(struct henge_messenger *messenger, struct connection *trial,
                         uint64_t now_ns) {
@@ -74,18 +95,14 @@ static void trial_check(struct henge_messenger *messenger, struct connection *tr
         evidence_large_packets(&messenger->node->evidence, trial->slot, false);
         messenger->probing_ns = now_ns + LINKS_PROBING_NS;
         connection_close(messenger, trial, HENGE_GONE);
-    } else if (trial->state != CONNECTION_CONNECTING && now_ns > trial->attempt_ns + TRIAL_NS) {
+    } else if (now_ns > trial->attempt_ns + TRIAL_NS) {
         connection_close(messenger, trial, HENGE_GONE);
     }
 }
 
 /* --- Probes --- */
 
-static bool is_stuck(struct henge_messenger *messenger, const struct connection *connection,
-                     uint64_t now_ns) {
-    if (connection->state == CONNECTION_CONNECTING) {
-        return now_ns > connection->attempt_ns + LINKS_TICK_NS;
-    }
+static bool is_stuck(struct henge_messenger *messenger, const struct connection *connection) {
     const bool awaits_input = !list_is_empty(&connection->requests) ||
                               connection->ping_block != 0 || connection->abandoned_id != 0 ||
                               connection->state == CONNECTION_HANDSHAKING;
@@ -129,18 +146,34 @@ bool messenger_reaches(struct henge_messenger *messenger, uint32_t slot, uint16_
     return status == HENGE_OK && connection->state == CONNECTION_OPEN;
 }
 
+/* Returns true if connects have recently begun to fail, so that the control peers need trials. */
+static bool retry_connects(struct henge_messenger *messenger, const struct henge_view *view) {
+    struct evidence *evidence = &messenger->node->evidence;
+    bool is_recent = false;
+    for (uint32_t i = 0; i < EVIDENCE_LINKS; i++) {
+        const struct failing_link link = evidence_connect_at(evidence, i);
+        trial_begin(messenger, view, link.slot);
+        if (is_probed(view, link.slot) && link.span_ns >= evidence->stall_ns / 4) {
+            messenger->has_failing_connects = true;
+            is_recent |= link.span_ns < evidence->stall_ns;
+        }
+    }
+    return is_recent;
+}
+
 static void probe_all(struct henge_messenger *messenger, const struct henge_view *view) {
     struct evidence *evidence = &messenger->node->evidence;
-    bool has_probed = false, has_black_hole = false;
+    bool has_probed = false, needs_trials = retry_connects(messenger, view);
     for (uint32_t i = 0; i < EVIDENCE_LINKS; i++) {
         const uint32_t hole = evidence_black_hole_at(evidence, i).slot;
         const struct failing_link link = evidence_link_at(evidence, i);
-        const bool is_failing = hole != link.slot && link.span_ns >= evidence_link_ns(evidence);
+        const bool is_failing = hole != link.slot && evidence_unanswered_at(evidence, i).span_ns >=
+                                                         evidence_link_ns(evidence);
         has_probed |= probe(messenger, view, link.slot, is_failing);
-        has_black_hole |= is_probed(view, hole);
+        needs_trials |= is_probed(view, hole);
         trial_begin(messenger, view, hole);
     }
-    if (!has_probed && !has_black_hole) {
+    if (!has_probed && !needs_trials) {
         return;
     }
     /* The walk may also return this member, and one that has just been probed. */
@@ -150,7 +183,7 @@ static void probe_all(struct henge_messenger *messenger, const struct henge_view
                                          CONTROL_PEERS + 2, control_peers);
     for (size_t i = 0; i < count; i++) {
         (void)probe(messenger, view, control_peers[i], false);
-        if (has_black_hole) {
+        if (needs_trials) {
             trial_begin(messenger, view, control_peers[i]);
         }
     }
@@ -161,10 +194,14 @@ static void check_all(struct henge_messenger *messenger, const struct henge_view
     for (struct list_link *link = messenger->live.next; link != &messenger->live;) {
         struct connection *connection = LIST_ITEM(link, struct connection, live);
         link = link->next;
-        if (link_is_trial(messenger, connection)) {
+        if (connection->state == CONNECTION_CONNECTING) {
+            if (now_ns > connection->attempt_ns + LINKS_TICK_NS) {
+                links_connect_failed(messenger, connection);
+            }
+        } else if (link_is_trial(messenger, connection)) {
             trial_check(messenger, connection, now_ns);
         } else if (!connection->is_server) {
-            if (is_stuck(messenger, connection, now_ns)) {
+            if (is_stuck(messenger, connection)) {
                 link_failed(messenger, connection);
             }
         } else if (stream_is_retransmitting(messenger->transport, connection->stream)) {
@@ -189,6 +226,7 @@ void links_tick(struct henge_messenger *messenger, uint64_t now_ns) {
     henge_reader_begin(messenger->reader, &view);
     messenger_check_view(messenger, view);
     check_all(messenger, view, now_ns);
+    messenger->has_failing_connects = false;
     if (messenger->probing_ns != 0) {
         probe_all(messenger, view);
     }

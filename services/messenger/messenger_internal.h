@@ -274,10 +274,11 @@ struct henge_messenger {
     uint64_t silence_ns;  /* the next sample of silence.c; 0: none */
     bool watches_silence; /* messenger_watch_silence */
     bool has_unsampled_input;
-    uint64_t links_ns;       /* the next tick of links.c */
-    uint64_t probing_ns;     /* probe until this time, after a failure; 0 = not probing */
-    uint16_t probed_service; /* of the connection that failed last */
-    uint64_t input_bytes;    /* of the receive buffers above INPUT_BYTES_MIN */
+    uint64_t links_ns;         /* the next tick of links.c */
+    uint64_t probing_ns;       /* probe until this time, after a failure; 0 = not probing */
+    uint16_t probed_service;   /* of the connection that failed last */
+    bool has_failing_connects; /* on this node, as of the last tick */
+    uint64_t input_bytes;      /* of the receive buffers above INPUT_BYTES_MIN */
 
     /* A pool of full-size blocks. It keeps enough for a full queue, because faulting in new pages
      * costs more than copying a block. */
@@ -398,6 +399,8 @@ static inline bool link_is_trial(const struct henge_messenger *messenger,
 }
 
 void links_tick(struct henge_messenger *messenger, uint64_t now_ns);
+void links_connected(struct henge_messenger *messenger, const struct connection *connection);
+void links_connect_failed(struct henge_messenger *messenger, const struct connection *connection);
 /* Call it after connection_received. May close the trial. */
 void links_trial_received(struct henge_messenger *messenger, struct connection *trial);
 

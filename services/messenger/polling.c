@@ -26,12 +26,10 @@ static void on_connected(void *context, uint32_t stream, int error) {
     struct connection *connection = connection_find(messenger, stream);
     if (connection != NULL && error != 0) {
         hints_connection_failed(messenger, connection);
-        link_failed(messenger, connection);
+        links_connect_failed(messenger, connection);
         connection_closed(messenger, connection);
     } else if (connection != NULL) {
-        if (link_is_trial(messenger, connection)) {
-            link_answered(messenger, connection);
-        }
+        links_connected(messenger, connection);
         connection_connected(messenger, connection);
     }
     notify_loop(messenger);
