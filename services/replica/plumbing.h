@@ -72,7 +72,7 @@ struct peer_link {
     uint32_t calls;         /* in flight */
     uint64_t served_ns;     /* when it last sent a request as a primary */
     uint64_t missed;        /* the regions in which it has missed this shard's writes */
-    uint64_t reached_epoch; /* the last change during which it has accepted a connection */
+    uint64_t reached_epoch; /* of the last join or return in which it accepted a connection */
     /* round.c: the ballots that the next barrier will decide, and those of the one in flight. */
     struct list_link unasked, asked;
     struct list_link due; /* in shard->barrier_links */

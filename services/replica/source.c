@@ -146,20 +146,24 @@ static void get_next(struct henge_shard *shard, struct serving *serving) {
 
 /* --- Requests --- */
 
-/* A joiner fetches over connections that it has opened, but must accept connections to vote. If a
- * firewall prevents that, completing its fetches would make it an owner that no primary reaches. */
-static bool is_unreached_joiner(struct henge_shard *shard, uint32_t slot) {
+/* A member fetches over connections that it has opened, but must accept connections to serve. If a
+ * firewall prevents that, completing its fetches would make a joiner an owner that no primary
+ * reaches, and a returning member a primary that no request reaches. A refill does not wait, because
+ * it restores a missing copy. */
+static bool is_unreached(struct henge_shard *shard, uint32_t slot) {
     const struct topology_member *member = roster_at(shard->view, slot);
-    if (member == NULL || member->weight != 0) {
+    if (member == NULL ||
+        (member->weight != 0 && (member->status != TOPOLOGY_CATCHING_UP || member->is_empty))) {
         return false;
     }
-    const uint64_t change_epoch = shard->view->topology->record.change_epoch;
+    const uint64_t epoch =
+        member->weight == 0 ? shard->view->topology->record.change_epoch : member->status_epoch;
     struct peer_link *link = link_at(shard, slot, 0);
-    if (link != NULL && link->reached_epoch != change_epoch &&
+    if (link != NULL && link->reached_epoch != epoch &&
         messenger_reaches(shard->messenger, slot, peer_at(shard, slot)->service)) {
-        link->reached_epoch = change_epoch;
+        link->reached_epoch = epoch;
     }
-    return link == NULL || link->reached_epoch != change_epoch;
+    return link == NULL || link->reached_epoch != epoch;
 }
 
 static void run(struct henge_shard *shard, struct task *task) {
@@ -168,7 +172,7 @@ static void run(struct henge_shard *shard, struct task *task) {
     const struct scan scan = {page->first, page->last, page->lane, SOURCE_RECORDS};
     if (serving->wants_values) {
         get_next(shard, serving);
-    } else if (!is_admitted(shard, serving) || is_unreached_joiner(shard, serving->sender) ||
+    } else if (!is_admitted(shard, serving) || is_unreached(shard, serving->sender) ||
                storage_scan(shard, &scan, shard->epoch, scanned, serving) == NULL) {
         finish(shard, serving, ANSWER_REJECTED, 0);
     }
