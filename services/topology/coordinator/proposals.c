@@ -7,6 +7,7 @@
 /* A standby takes over if a coordinator before it has left work undone for this long. That covers
  * one whose application has stalled while its gossip thread keeps answering. */
 #define TAKEOVER_NS NS_PER_S
+#define LAST_TAKEOVER_NS (10 * NS_PER_S)
 #define RETRY_NS (2 * NS_PER_S)
 #define HINT_PERIOD_NS (10 * NS_PER_S)
 
@@ -83,15 +84,37 @@ static bool compose(struct coordinator *coordinator, struct draft *draft) {
     return draft_has_notes(draft);
 }
 
-/* The number of coordinators that this one waits for. A silent one is not worth waiting for. */
-static uint32_t rank_of(const struct coordinator *coordinator, const struct survey *survey) {
-    const struct peer *self = survey_find(survey, coordinator->name);
-    uint32_t rank = coordinator->election.rank;
-    for (const struct peer *peer = survey->peers; rank > 0 && self != NULL && peer < self; peer++) {
-        /* The election has already passed over one that is not live. */
-        rank -= peer_is_silent(peer) && peer_is_live(peer) && peer->report.may_propose;
+/* Also true for a member that wants no keys, such as an operator's henged. */
+static bool is_up(const struct draft *draft, const struct peer *peer) {
+    if (draft->base == NULL || peer == NULL) {
+        return true;
     }
-    return rank;
+    const struct topology_member *member = topology_record_find(draft->base, peer->gossip.name);
+    return member != NULL ? member->status == TOPOLOGY_UP : peer_request(peer) == 0;
+}
+
+/* Returns how long this coordinator leaves the work to others. One that is not up may
+ * be behind a firewall, where its view of the cluster is wrong, so it goes last. */
+static uint64_t takeover_delay_ns(const struct coordinator *coordinator,
+                                  const struct draft *draft) {
+    const struct survey *survey = draft->situation->survey;
+    const struct peer *self = survey_find(survey, coordinator->name);
+    const bool is_self_up = is_up(draft, self);
+    uint32_t rank = coordinator->election.rank;
+    for (const struct peer *peer = survey->peers; peer < survey->peers + survey->count; peer++) {
+        /* The election has already passed over these. */
+        if (!peer_is_live(peer) || !peer->report.may_propose || peer->blame == BLAME_HUNG ||
+            peer_is_foreign(peer, draft->base)) {
+            continue;
+        }
+        const bool is_peer_up = is_up(draft, peer);
+        if (peer_is_silent(peer) || (is_self_up && !is_peer_up)) {
+            rank -= rank > 0 && self != NULL && peer < self;
+        } else if (!is_self_up && is_peer_up && peer->blame == BLAME_NONE) {
+            return LAST_TAKEOVER_NS;
+        }
+    }
+    return rank * TAKEOVER_NS;
 }
 
 static bool is_my_turn(struct coordinator *coordinator, const struct draft *draft) {
@@ -100,8 +123,7 @@ static bool is_my_turn(struct coordinator *coordinator, const struct draft *draf
         coordinator->work_epoch = draft->record.epoch;
     }
     const struct store_session *session = &coordinator->session;
-    const uint32_t rank = rank_of(coordinator, draft->situation->survey);
-    return draft_is_due(draft, coordinator->work_ns + rank * TAKEOVER_NS) &&
+    return draft_is_due(draft, coordinator->work_ns + takeover_delay_ns(coordinator, draft)) &&
            (session->write_health == HENGE_STORE_UNKNOWN ||
             draft_is_due(draft, session->write_failed_ns + RETRY_NS));
 }

@@ -217,7 +217,7 @@ Test(members, a_flapping_member_is_promoted_later) {
 Test(members, coordinators_that_disagree_back_off) {
     world_begin_managed(3, 1);
     node_of('b')->sees_dead = 'a';
-    world_run(1500);
+    world_run(2800);
     cr_assert(latest()->epoch == 4u && entry('a')->status == TOPOLOGY_UP, "down, returned and up");
     world_run(30000);
     cr_assert(latest()->epoch <= 16u);
@@ -226,6 +226,26 @@ Test(members, coordinators_that_disagree_back_off) {
     node_kill('a');
     world_run(200);
     cr_assert(entry('a')->status == TOPOLOGY_DOWN, "new evidence is not delayed");
+}
+
+Test(members, a_coordinator_that_is_not_up_acts_only_if_the_others_do_not) {
+    world_begin_managed(5, 1);
+    node_of('a')->is_behind = true;
+    node_start('a');
+    world_run(3000);
+    cr_assert(entry('a')->status == TOPOLOGY_CATCHING_UP);
+    const uint64_t epoch = latest()->epoch;
+    node_of('a')->sees_dead = 'd';
+    world_run(8000);
+    cr_assert(latest()->epoch == epoch, "it has acted on its wrong view");
+    node_of('a')->sees_dead = 0;
+    node_kill('e');
+    world_run(200);
+    cr_assert(entry('e')->status == TOPOLOGY_DOWN, "the others have waited for it");
+    node_of('b')->is_stalled = node_of('c')->is_stalled = true;
+    node_kill('d');
+    world_run(15000);
+    cr_assert(entry('d')->status == TOPOLOGY_DOWN);
 }
 
 Test(members, a_failure_right_after_a_return_is_recorded_immediately) {
@@ -243,7 +263,7 @@ Test(members, a_failure_right_after_a_return_is_recorded_immediately) {
 Test(members, a_disputed_member_that_has_failed_is_marked_down) {
     world_begin_managed(3, 1);
     node_of('b')->sees_dead = node_of('c')->sees_dead = 'a';
-    world_run(1000);
+    world_run(11000); /* until it records its own return */
     cr_assert(entry('a')->status != TOPOLOGY_DOWN);
     node_kill('a');
     world_run(4000);
