@@ -76,7 +76,7 @@ static int datagram_send(void *context, int endpoint, const struct henge_address
     (void)endpoint;
     if (host >= MEMBERS_MAX || !ports[host].is_open || ports[host].queued == QUEUED_MAX ||
         !has_link(sender->index, host) || set_has(world.deaf, host) ||
-        sender->state == MEMBER_DOWN ||
+        set_has(world.mute, sender->index) || sender->state == MEMBER_DOWN ||
         (world.loss_percent > 0 && draw(DICE_NETWORK, 100) < world.loss_percent)) {
         return 0;
     }
@@ -157,12 +157,18 @@ static int stream_connect(void *context, const struct henge_address *from,
     return -EHOSTUNREACH;
 }
 
+static bool is_handshake_dropped(uint32_t client, uint32_t server) {
+    return client != server &&
+           (set_has(world.cannot_connect, client) || set_has(world.cannot_accept, server));
+}
+
 static int stream_connected(void *context, int stream) {
     struct end *server = &ends[stream ^ 1];
     if (ends[stream].state != END_CONNECTING) {
         return 0;
     }
-    if (context != world.current || !is_flowing(stream)) {
+    if (context != world.current || !is_flowing(stream) ||
+        is_handshake_dropped(ends[stream].host, server->host)) {
         return -EAGAIN;
     }
     if (!ports[server->host].is_open) {

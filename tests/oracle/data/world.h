@@ -151,6 +151,8 @@ struct world {
     member_set firewalled;           /* their streams stall, but their datagrams arrive */
     member_set severed[MEMBERS_MAX]; /* the same, for the streams that a member opens to these */
     member_set deaf;                 /* they receive no datagrams */
+    member_set mute;                 /* they send no datagrams */
+    member_set cannot_accept, cannot_connect; /* their established streams keep working */
     member_set delayed[MEMBERS_MAX]; /* destinations for which a member's streams are held up */
     uint32_t loss_percent;
     uint32_t slow_streams_percent; /* of the writes to an idle stream are delayed */

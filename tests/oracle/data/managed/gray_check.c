@@ -4,8 +4,10 @@
 #include "tests/oracle/data/managed/liveness.h"
 #include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/member.h"
+#include "tests/oracle/data/network.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
+#include <stdio.h>
 #include <string.h>
 
 enum {
@@ -18,8 +20,9 @@ enum {
 };
 
 struct trial {
-    enum gray_kind kind;
-    struct member *victim, *other;
+    enum gray_kind kind; /* GRAY_KINDS: a firewall */
+    const char *name;
+    struct member *victim, *other, *third;
     member_set unhealthy;   /* do not count toward a majority, and serve no clients */
     member_set may_be_down; /* those, and the ends of a cut link */
 };
@@ -54,7 +57,7 @@ static void check_down_marks(const struct trial *trial) {
         if (!world.members[i].is_retired && !set_has(trial->may_be_down, i) && entry.weight != 0 &&
             entry.status == HENGE_ROSTER_DOWN) {
             fail(FAILURE_UNAVAILABLE, "%s is healthy, but is marked down because of %s (%s)",
-                 entry.name, trial->victim->name, gray_names[trial->kind]);
+                 entry.name, trial->victim->name, trial->name);
         }
     }
 }
@@ -96,7 +99,7 @@ static void await_service(const struct trial *trial, uint64_t limit_ms) {
             model.workload->submit(key, true);
             if (world.now_ms - start_ms > limit_ms) {
                 fail(FAILURE_UNAVAILABLE, "key %u stays unavailable because of %s (%s)", key,
-                     trial->victim->name, gray_names[trial->kind]);
+                     trial->victim->name, trial->name);
             }
         }
     }
@@ -123,7 +126,7 @@ static void check_conditions(const struct trial *trial) {
          member++) {
         if (is_healthy(trial, member) && !names_victim(trial, member)) {
             fail(FAILURE_UNAVAILABLE, "no condition on %s names %s (%s)", member->name,
-                 trial->victim->name, gray_names[trial->kind]);
+                 trial->victim->name, trial->name);
         }
     }
 }
@@ -141,7 +144,8 @@ static struct member *pick_primary(member_set excluded) {
 }
 
 /* A member that still serves some keys is set aside only while the others are healthy. */
-static void inject(struct trial *trial, struct member *third) {
+static void inject(struct trial *trial) {
+    struct member *third = trial->third;
     const bool is_cut = trial->kind == GRAY_LINK_CUT || trial->kind == GRAY_LINK_CUT_ONE_WAY;
     trial->unhealthy = is_cut ? 0 : set_of(trial->victim->index);
     trial->may_be_down = set_of(trial->victim->index) |
@@ -161,37 +165,119 @@ static void inject(struct trial *trial, struct member *third) {
     }
 }
 
-bool gray_check(void) {
-    struct trial trial = {.kind = (enum gray_kind)draw(DICE_SCHEDULE, GRAY_KINDS)};
-    struct member *chosen[3];
+/* Returns false if the cluster does not settle, or is too small for a trial. */
+static bool prepare(struct trial *trial) {
+    struct member **roles[] = {&trial->victim, &trial->other, &trial->third};
     member_set excluded = 0;
     world_run(CALM_MS);
-    if (!managed_converge()) {
+    if (!managed_converge() || world.parameters.replicas < 3) {
         return false;
     }
     for (uint32_t i = 0; i < 3; i++) {
-        if (world.parameters.replicas < 3 || (chosen[i] = pick_primary(excluded)) == NULL) {
-            return true;
+        *roles[i] = pick_primary(excluded);
+        if (*roles[i] == NULL) {
+            return false;
         }
-        excluded |= set_of(chosen[i]->index);
+        excluded |= set_of((*roles[i])->index);
+    }
+    return true;
+}
+
+static void check_steady_service(const struct trial *trial, uint64_t limit_ms) {
+    for (const uint64_t end_ms = world.now_ms + PERSISTS_MS; world.now_ms < end_ms;) {
+        await_service(trial, limit_ms);
+        world_run(1000);
+    }
+}
+
+static bool recovers(const struct trial *trial) {
+    trace(NULL, "FAULTS END");
+    model.gateway = NULL;
+    gray_end_all();
+    trial->third->start_ms = world.now_ms;
+    return failures == 0 && managed_converge();
+}
+
+bool gray_check(void) {
+    struct trial trial = {.kind = (enum gray_kind)draw(DICE_SCHEDULE, GRAY_KINDS)};
+    if (!prepare(&trial)) {
+        return failures == 0;
     }
     if (trial.kind == GRAY_REACHES_ONE && set_count(operator_staying()) == 3) {
         trial.kind = GRAY_LINK_CUT; /* among three members, that is the same fault */
     }
-    trial.victim = chosen[0];
-    trial.other = chosen[1];
-    inject(&trial, chosen[2]);
+    trial.name = gray_names[trial.kind];
+    inject(&trial);
     await_service(&trial, FAILOVER_MS);
     world_run(REPORT_MS);
     check_conditions(&trial);
-    for (const uint64_t end_ms = world.now_ms + PERSISTS_MS; world.now_ms < end_ms;) {
-        await_service(&trial, SERVE_MS);
-        world_run(1000);
+    check_steady_service(&trial, SERVE_MS);
+    tally("available while it persists", trial.name);
+    return recovers(&trial);
+}
+
+/* --- Firewalls --- */
+
+enum rule { UDP_IN = 1, UDP_OUT = 2, SYN_IN = 4, SYN_OUT = 8, ALL_RULES = 15 };
+
+static void set_firewall(member_set victim, uint32_t rules) {
+    world.deaf = (rules & UDP_IN) != 0 ? victim : 0;
+    world.mute = (rules & UDP_OUT) != 0 ? victim : 0;
+    world.cannot_accept = (rules & SYN_IN) != 0 ? victim : 0;
+    world.cannot_connect = (rules & SYN_OUT) != 0 ? victim : 0;
+    network_changed();
+}
+
+/* Each member finds the fault only when it needs a new connection. */
+static void await_lasting_service(const struct trial *trial) {
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        await_service(trial, FAILOVER_MS);
     }
-    tally("available while it persists", gray_names[trial.kind]);
-    trace(NULL, "FAULTS END");
-    model.gateway = NULL;
-    gray_end_all();
-    chosen[2]->start_ms = world.now_ms;
-    return failures == 0 && managed_converge();
+    check_steady_service(trial, FAILOVER_MS);
+}
+
+static void add_second_fault(const struct trial *trial) {
+    const uint32_t choice = draw(DICE_SCHEDULE, 5);
+    if (choice <= GRAY_APPLICATION_HANGS) {
+        gray_begin(trial->victim, (enum gray_kind)choice, trial->other, NEVER);
+        return;
+    }
+    struct member *member = choice == 2 ? trial->victim : trial->third;
+    trace(member, "FAULT crash and restart");
+    member_stop(member, STOP_CRASH, world.now_ms);
+    world_run(CALM_MS); /* in which it may be marked down */
+}
+
+bool gray_check_firewall(void) {
+    char name[64];
+    struct trial trial = {.kind = GRAY_KINDS, .name = name};
+    const uint32_t rules = draw_between(DICE_SCHEDULE, 1, ALL_RULES);
+    if (!prepare(&trial)) {
+        return failures == 0;
+    }
+    snprintf(name, sizeof(name), "firewall:%s%s%s%s", (rules & UDP_IN) != 0 ? " UDP-in" : "",
+             (rules & UDP_OUT) != 0 ? " UDP-out" : "", (rules & SYN_IN) != 0 ? " SYN-in" : "",
+             (rules & SYN_OUT) != 0 ? " SYN-out" : "");
+    trace(trial.victim, "FAULT %s", name);
+    trial.unhealthy = trial.may_be_down = set_of(trial.victim->index);
+    set_firewall(trial.unhealthy, rules);
+    if (draw_chance(DICE_SCHEDULE, 50)) {
+        trace(trial.victim, "FAULT streams reset");
+        network_reset_streams(trial.victim);
+    }
+    await_lasting_service(&trial);
+    if (draw_chance(DICE_SCHEDULE, 70)) {
+        add_second_fault(&trial);
+        await_lasting_service(&trial);
+    }
+    /* A victim that is still up may not have needed a new connection yet. */
+    const bool is_up = model_roster_entry(trial.other, trial.victim).status == HENGE_ROSTER_UP;
+    check_steady_service(&trial, is_up && rules >= SYN_IN ? FAILOVER_MS : SERVE_MS);
+    tally("available while it persists", "firewall");
+    set_firewall(0, 0);
+    /* If it has been taken out, flap damping would delay this process's return for minutes. */
+    if (model.out_after_ms != UINT32_MAX) {
+        member_stop(trial.victim, STOP_CRASH, world.now_ms);
+    }
+    return recovers(&trial);
 }

@@ -13,4 +13,9 @@
  * and waits for the cluster to settle again. */
 bool gray_check(void);
 
+/* The same for a firewall that drops one member's datagrams or new connections, in any combination
+ * of directions, often followed by a restart or a hang. Such a member may keep serving, so only
+ * the first two properties apply. Needs --replica, whose requests use real streams. */
+bool gray_check_firewall(void);
+
 #endif

@@ -269,7 +269,8 @@ static bool survives_random_schedule(void) {
             managed_survives_maintenance()) &&
            (!(only_is_set() || (kind >= 9 && kind < 14)) || mistakes_are_survived()) &&
            (!only_selects("dead_joiners", kind == 14) || managed_survives_dead_joiners()) &&
-           (!only_selects("gray_check", kind >= 15) || gray_check());
+           (!only_selects("gray_check", kind >= 15) || gray_check()) &&
+           (!only_selects("firewall_check", roll(4) == 0) || gray_check_firewall());
 }
 
 static bool survives_directed_schedule(void) {
