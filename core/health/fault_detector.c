@@ -194,6 +194,10 @@ static void links_sample(struct henge_node *node, struct fault_report *report, u
         if (watch->is_reported) {
             report->peers[report->peers_count++] = fault_peer_id(peer->name_hash);
             report->flags |= watch->has_contact ? 0u : FAULT_NO_CONTACT;
+            const struct failing_link hole = evidence_black_hole_at(evidence, i);
+            if (hole.slot == link.slot && hole.span_ns >= evidence_link_ns(evidence)) {
+                report->flags |= FAULT_BLACK_HOLE;
+            }
         }
     }
     if (active > 0) {

@@ -56,6 +56,10 @@ static void blame_link(const struct survey *survey, struct peer *from, struct pe
         raise_blame(to, BLAME_LINKS);
     } else if (is_credible) {
         raise_blame(to, BLAME_ONE_LINK);
+        /* The reporter's replies are lost too, which the other end's probes cannot detect. */
+        if ((from->faults.flags & FAULT_BLACK_HOLE) != 0) {
+            raise_blame(from, BLAME_ONE_LINK);
+        }
     }
 }
 

@@ -218,6 +218,18 @@ Test(watchdog, small_answers_do_not_hide_links_that_drop_large_packets) {
     fleet_destroy(fleet);
 }
 
+Test(watchdog, both_ends_of_a_link_that_drops_large_packets_one_way_are_set_aside) {
+    struct fleet *fleet = fleet_settled(3);
+    struct evidence *evidence = &fleet->members[2].node->evidence;
+    for (int i = 0; i < 60; i++) {
+        evidence_large_packets(evidence, slot_of(fleet, 1), false);
+        evidence_answered(evidence, slot_of(fleet, 0));
+        fleet_run(fleet, 500);
+        cr_assert(!is_down(fleet, 0) && (i < 20 || (is_down(fleet, 1) && is_down(fleet, 2))));
+    }
+    fleet_destroy(fleet);
+}
+
 /* The messengers answer pings, but no request. One that is NULL is not polled. */
 static void run_with_messengers(struct fleet *fleet, struct henge_messenger *messengers[3],
                                 uint32_t ms) {
