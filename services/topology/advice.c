@@ -3,7 +3,7 @@
  * Each advise_* function handles one kind of trouble, and returns whether it applied. They are
  * tried in order, and each may assume that the earlier ones did not apply:
  *
- *     the store --> a majority --> the data --> the change --> links --> down owners --> waiting
+ *     UDP --> the store --> a majority --> data --> the change --> links --> down owners --> waiting
  */
 #include "services/topology/advice.h"
 #include <stdarg.h>
@@ -158,6 +158,32 @@ static void say_start(struct writer *writer, const char *verb, const char *name,
 
 static void say_add(struct writer *writer, int64_t count) {
     say(writer, "start %lld new member%s", (long long)count, count == 1 ? "" : "s");
+}
+
+/* --- This member's view may be wrong --- */
+
+static bool advise_udp(struct writer *writer) {
+    if (!writer->facts->is_udp_blocked || count_of(writer, gone) == 0) {
+        return false;
+    }
+    say(writer,
+        "allow UDP between the members; until then restart none that is running, because it "
+        "could not rejoin");
+    say_names(writer, ". Also check whether", gone);
+    say(writer, " %s stopped", by_number(writer, gone, "has", "have"));
+    return true;
+}
+
+/* A member that seems gone may be serving on the other side of a firewall. The caveat is left out
+ * of a short text, in which the names matter more. */
+static void say_restart_caveat(struct writer *writer) {
+    static const char caveat[] =
+        ". If an unreachable member still responds on its own host, repair the network first";
+    const struct group unreachable = {.all = MEMBER_GONE, .none = MEMBER_LEAVING | MEMBER_JOINING};
+    if (count_of(writer, unreachable) > 0 && writer->used + sizeof(caveat) <= writer->capacity &&
+        !writer->omits_names) {
+        say(writer, "%s", caveat);
+    }
 }
 
 /* --- Nothing can be recorded --- */
@@ -523,10 +549,14 @@ static void advise_leftovers(struct writer *writer) {
 
 static bool advise(struct writer *writer) {
     writer->text[0] = '\0';
+    if (advise_udp(writer)) {
+        return true;
+    }
     if (advise_import(writer) || advise_store(writer) || advise_majority(writer) ||
         advise_data(writer) || advise_abort(writer) || advise_links(writer) ||
         advise_joiners(writer) || advise_down_owners(writer) || advise_lost_owners(writer) ||
         advise_impaired(writer) || advise_queue(writer) || advise_waiting(writer)) {
+        say_restart_caveat(writer);
         return true;
     }
     advise_leftovers(writer);

@@ -63,6 +63,7 @@ struct advice_facts {
     bool is_restoring;                    /* the hold dates from an imported backup */
     bool lacks_quorum, next_lacks_quorum; /* for some range of each ring */
     bool is_change_stalled;               /* the condition change_stalled */
+    bool is_udp_blocked;                  /* the condition udp_blocked */
     struct replacement replacement;
     struct loss loss; /* if every MEMBER_NEEDED were declared lost */
 };

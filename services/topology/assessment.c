@@ -327,6 +327,7 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
         .lacks_quorum = current.lacks_quorum,
         .next_lacks_quorum = next.lacks_quorum,
         .is_change_stalled = topology->advice.is_change_stalled,
+        .is_udp_blocked = topology->advice.is_udp_blocked,
         .replacement = find_waiting_replacement(topology),
         .loss = loss_with_fork(current.loss, topology->advice.is_forked)};
     remedy_out[0] = '\0';

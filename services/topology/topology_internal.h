@@ -235,9 +235,9 @@ struct journal {
 
 struct advice {
     char text[ADVICE_BYTES];
-    uint64_t epoch;         /* on which it is based */
-    bool is_change_stalled; /* likewise */
-    bool is_forked;         /* likewise */
+    uint64_t epoch;                         /* on which it is based */
+    bool is_change_stalled, is_udp_blocked; /* likewise */
+    bool is_forked;                         /* likewise */
     uint64_t logged_hash;
 };
 

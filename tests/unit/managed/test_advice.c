@@ -298,6 +298,17 @@ Test(managed_advice, members_that_have_stopped_coordinating_are_repaired_first) 
     cr_expect(strstr(text, "repair n0, n1, n2") == text, "%s", text);
 }
 
+Test(managed_advice, members_that_may_be_behind_a_firewall_are_not_restarted_blindly) {
+    char text[ADVICE_BYTES];
+    struct advice_facts facts = facts_of(3, "n");
+    marks[1] = marks[2] = MEMBER_GONE;
+    cr_expect(advice_write(&facts, text, sizeof(text)));
+    cr_expect(strstr(text, "repair the network first") != NULL, "%s", text);
+    facts.is_udp_blocked = true;
+    cr_expect(advice_write(&facts, text, sizeof(text)));
+    cr_expect(strstr(text, "allow UDP") == text && strstr(text, "--lost") == NULL, "%s", text);
+}
+
 Test(managed_advice, neither_of_two_clusters_is_assumed_to_be_the_right_one) {
     char text[ADVICE_BYTES];
     struct advice_facts facts = facts_of(3, "n");
