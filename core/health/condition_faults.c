@@ -61,6 +61,15 @@ static bool item_add(struct item_list *list, const char *first, const char *seco
     return true;
 }
 
+static void list_reporters(const struct henge_node *node, uint32_t flag, struct item_list *list) {
+    bool has_capacity = true;
+    for (uint32_t slot = 0; slot < slots_of(node) && has_capacity; slot++) {
+        if ((report_at(node, slot).flags & flag) != 0) {
+            has_capacity = item_add(list, live_record(node, slot)->name, "", "");
+        }
+    }
+}
+
 /* --- Members that make no progress --- */
 
 bool members_stalled_holds(const struct henge_node *node, uint64_t now_ns) {
@@ -169,6 +178,35 @@ void links_failing_describe(const struct henge_node *node, struct henge_conditio
                           "down because of it return by themselves");
 }
 
+bool links_lossy_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return (node->conditions.inputs.fault_flags & FAULT_LOSSY_LINKS) != 0;
+}
+
+/* Only the ends of a lossy link know each other. Other nodes name the members to ask. */
+void links_lossy_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    struct item_list list = {0};
+    bool has_capacity = true;
+    for (uint32_t i = 0; i < node->faults.lossy_count && has_capacity; i++) {
+        const uint32_t slot = node->faults.lossy_slots[i];
+        const struct record *peer = slot < slots_of(node) ? live_record(node, slot) : NULL;
+        has_capacity = peer == NULL || item_add(&list, node->config.name, " to ", peer->name);
+    }
+    const bool is_local = list.count > 0;
+    if (!is_local) {
+        list_reporters(node, FAULT_LOSSY_LINKS, &list);
+    }
+    CONDITION_CAUSE(out, "packet loss keeps stalling requests%s%s",
+                    is_local         ? ": "
+                    : list.count > 0 ? " on "
+                                     : "",
+                    list.text);
+    CONDITION_REMEDY(
+        out,
+        "check the network between those hosts, each of which names its own lossy "
+        "links; if all lead to one member, stop it once 'henge topology ok-to-stop' allows that");
+}
+
 /* --- Slow disks --- */
 
 bool disks_slow_holds(const struct henge_node *node, uint64_t now_ns) {
@@ -178,12 +216,7 @@ bool disks_slow_holds(const struct henge_node *node, uint64_t now_ns) {
 
 void disks_slow_describe(const struct henge_node *node, struct henge_condition_state *out) {
     struct item_list list = {0};
-    bool has_capacity = true;
-    for (uint32_t slot = 0; slot < slots_of(node) && has_capacity; slot++) {
-        if ((report_at(node, slot).flags & FAULT_DISK_SLOW) != 0) {
-            has_capacity = item_add(&list, live_record(node, slot)->name, "", "");
-        }
-    }
+    list_reporters(node, FAULT_DISK_SLOW, &list);
     CONDITION_CAUSE(out, "disk syncs are slow%s%s, which delays writes",
                     list.count > 0 ? " on " : "", list.text);
     /* A drain is refused unless there is a member to spare. */

@@ -17,6 +17,9 @@ void storage_failing_describe(const struct henge_node *node, struct henge_condit
 bool links_failing_holds(const struct henge_node *node, uint64_t now_ns);
 void links_failing_describe(const struct henge_node *node, struct henge_condition_state *out);
 
+bool links_lossy_holds(const struct henge_node *node, uint64_t now_ns);
+void links_lossy_describe(const struct henge_node *node, struct henge_condition_state *out);
+
 bool disks_slow_holds(const struct henge_node *node, uint64_t now_ns);
 void disks_slow_describe(const struct henge_node *node, struct henge_condition_state *out);
 

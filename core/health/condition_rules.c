@@ -523,6 +523,8 @@ const struct condition_rule condition_rules[CONDITION_COUNT] = {
         .is_present = members_stalled_holds, .describe = members_stalled_describe},
     [CONDITION_LINKS_FAILING] = {"links_failing", WARNING,
         .is_present = links_failing_holds, .describe = links_failing_describe},
+    [CONDITION_LINKS_LOSSY] = {"links_lossy", WARNING,
+        .is_present = links_lossy_holds, .describe = links_lossy_describe},
     [CONDITION_DISKS_SLOW] = {"disks_slow", WARNING,
         .is_present = disks_slow_holds, .describe = disks_slow_describe},
     [CONDITION_MEMBERS_SUSPECT] = {"members_suspect", WARNING, UNSTABLE, .log_after_ms = ROUTINE_MS,

@@ -16,6 +16,8 @@ enum { PUNCTUAL_POLLS_MIN = 3 };
 #define SLOW_DISK_HOLD_NS (30 * NS_PER_S)
 /* Links that failed together recover one by one, as TCP retries each of them. */
 #define MANY_LINKS_HOLD_NS (15 * NS_PER_S)
+/* Under heavy packet loss, a link that works can look cut for about this long. */
+#define LOSSY_SILENCE_NS (12 * NS_PER_S)
 enum { REPORTERS_MAX = 3 }; /* further reports about the same member would add nothing */
 /* A silent member is reported for at most this many probe periods. By then it is suspected. */
 enum { SILENT_PERIODS_MAX = 5 };
@@ -175,10 +177,33 @@ static void link_follow(struct link_watch *watch, struct failing_link link, bool
     }
 }
 
+/* Returns the number of links to live members that have recently stalled and recovered. */
+static uint32_t lossy_links_sample(struct henge_node *node, struct fault_report *report) {
+    struct fault_detector *detector = &node->faults;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < EVIDENCE_LINKS; i++) {
+        const struct failing_link link = evidence_series_at(&node->evidence, LINK_LOSSY, i);
+        const struct link_watch watch = {.slot = (uint16_t)link.slot,
+                                         .is_active = link.slot != HENGE_NO_SLOT,
+                                         .is_reported = true};
+        if (peer_of(node, &watch) == NULL) {
+            continue;
+        }
+        count++;
+        if (link.span_ns >= 2 * node->evidence.stall_ns &&
+            detector->lossy_count < FAULT_PEERS_MAX) {
+            detector->lossy_slots[detector->lossy_count++] = watch.slot;
+            report->flags |= FAULT_LOSSY_LINKS;
+        }
+    }
+    return count;
+}
+
 static void links_sample(struct henge_node *node, struct fault_report *report, uint64_t now_ns) {
     struct fault_detector *detector = &node->faults;
     struct evidence *evidence = &node->evidence;
     const bool has_contact = atomic_load_explicit(&evidence->has_contact, memory_order_relaxed);
+    const bool is_lossy = lossy_links_sample(node, report) > 1;
     uint32_t active = 0, failing = 0;
     for (uint32_t i = 0; i < EVIDENCE_LINKS; i++) {
         struct link_watch *watch = &detector->links[i];
@@ -194,7 +219,8 @@ static void links_sample(struct henge_node *node, struct fault_report *report, u
         if (watch->is_reported) {
             report->peers[report->peers_count++] = fault_peer_id(peer->name_hash);
             report->flags |= watch->has_contact ? 0u : FAULT_NO_CONTACT;
-            const struct failing_link hole = evidence_black_hole_at(evidence, i);
+            report->flags |= is_lossy && link.span_ns < LOSSY_SILENCE_NS ? FAULT_MANY_LINKS : 0u;
+            const struct failing_link hole = evidence_series_at(evidence, LINK_BLACK_HOLE, i);
             if (hole.slot == link.slot && hole.span_ns >= evidence_link_ns(evidence)) {
                 report->flags |= FAULT_BLACK_HOLE;
             }
@@ -374,6 +400,7 @@ void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     }
     detector->sampled_ns = now_ns;
     detector->due_ns = 0;
+    detector->lossy_count = 0;
     detector->report = (struct fault_report){.flags = storage};
     if (is_watching) {
         detector->report.flags |= own_faults(node, now_ns);

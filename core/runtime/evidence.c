@@ -141,7 +141,9 @@ static void series_extend(const struct evidence *evidence, _Atomic uint64_t *tab
     entry_replace(link, entry, prefix << TICK_BITS | tick);
 }
 
-static struct failing_link series_read(const struct evidence *evidence, _Atomic uint64_t *link) {
+struct failing_link evidence_series_at(struct evidence *evidence, enum link_fault fault,
+                                       uint32_t index) {
+    _Atomic uint64_t *link = &evidence->links[fault][index];
     const uint64_t entry = counter_get(link);
     const uint32_t first = entry >> TICK_BITS & TICK_MASK, last = entry & TICK_MASK;
     if (entry == 0 || ns_between(last, tick_of(evidence)) > LINK_EXPIRY_NS) {
@@ -153,52 +155,32 @@ static struct failing_link series_read(const struct evidence *evidence, _Atomic 
 }
 
 void evidence_answered(struct evidence *evidence, uint32_t slot) {
-    series_end(evidence->links, slot);
+    series_end(evidence->links[LINK_UNANSWERED], slot);
     if (!atomic_load_explicit(&evidence->has_contact, memory_order_relaxed)) {
         atomic_store_explicit(&evidence->has_contact, true, memory_order_relaxed);
     }
 }
 
 void evidence_failed(struct evidence *evidence, uint32_t slot) {
-    series_extend(evidence, evidence->links, slot);
+    series_extend(evidence, evidence->links[LINK_UNANSWERED], slot);
 }
 
-void evidence_large_packets(struct evidence *evidence, uint32_t slot, bool have_arrived) {
-    if (have_arrived) {
-        series_end(evidence->black_holes, slot);
+void evidence_record(struct evidence *evidence, enum link_fault fault, uint32_t slot,
+                     bool has_failed) {
+    if (has_failed) {
+        series_extend(evidence, evidence->links[fault], slot);
     } else {
-        series_extend(evidence, evidence->black_holes, slot);
+        series_end(evidence->links[fault], slot);
     }
-}
-
-void evidence_connect(struct evidence *evidence, uint32_t slot, bool has_connected) {
-    if (has_connected) {
-        series_end(evidence->connects, slot);
-    } else {
-        series_extend(evidence, evidence->connects, slot);
-    }
-}
-
-struct failing_link evidence_black_hole_at(struct evidence *evidence, uint32_t index) {
-    return series_read(evidence, &evidence->black_holes[index]);
-}
-
-struct failing_link evidence_connect_at(struct evidence *evidence, uint32_t index) {
-    return series_read(evidence, &evidence->connects[index]);
-}
-
-struct failing_link evidence_unanswered_at(struct evidence *evidence, uint32_t index) {
-    return series_read(evidence, &evidence->links[index]);
-}
-
-static struct failing_link longer_of(struct failing_link first, struct failing_link second) {
-    return second.span_ns > first.span_ns ? second : first;
 }
 
 struct failing_link evidence_link_at(struct evidence *evidence, uint32_t index) {
-    return longer_of(
-        longer_of(evidence_unanswered_at(evidence, index), evidence_black_hole_at(evidence, index)),
-        evidence_connect_at(evidence, index));
+    struct failing_link longest = evidence_series_at(evidence, LINK_UNANSWERED, index);
+    for (enum link_fault fault = LINK_BLACK_HOLE; fault < LINK_LOSSY; fault++) {
+        const struct failing_link link = evidence_series_at(evidence, fault, index);
+        longest = link.span_ns > longest.span_ns ? link : longest;
+    }
+    return longest;
 }
 
 void henge_watchdog_request(struct henge_watchdog *watchdog, uint32_t slot, bool is_answered) {

@@ -14,6 +14,16 @@ struct runtime_clock;
 
 enum { EVIDENCE_LINKS = 64, EVIDENCE_LINE_BYTES = 128 };
 
+/* The ways in which a link can fail. Each is tracked separately, because a success of one kind does
+ * not disprove the others. */
+enum link_fault {
+    LINK_UNANSWERED = 0,
+    LINK_BLACK_HOLE,    /* large packets are lost, even if small ones are answered */
+    LINK_CONNECT_FAILS, /* even if established connections work */
+    LINK_LOSSY,         /* connections stall and recover, so the link does not count as failing */
+    LINK_FAULTS
+};
+
 struct henge_watchdog {
     struct evidence *evidence;
     struct henge_watchdog *next;
@@ -40,13 +50,9 @@ struct evidence {
     _Atomic(struct henge_watchdog *) watchdogs; /* freed with the node */
     _Atomic bool is_watched;
     _Atomic bool has_contact; /* an answer has arrived; the sampler clears it */
-    /* The members whose last request failed, by slot % EVIDENCE_LINKS; 0: none. A member whose
+    /* The members whose links have a fault, by slot % EVIDENCE_LINKS; 0: none. A member whose
      * entry is taken goes unrecorded, which is harmless because only a few can be reported. */
-    _Atomic uint64_t links[EVIDENCE_LINKS];
-    /* The same for large packets, which can be lost even though small ones are answered. */
-    _Atomic uint64_t black_holes[EVIDENCE_LINKS];
-    /* The same for new connections, which can fail even though established ones work. */
-    _Atomic uint64_t connects[EVIDENCE_LINKS];
+    _Atomic uint64_t links[LINK_FAULTS][EVIDENCE_LINKS];
     char end_padding[EVIDENCE_LINE_BYTES];
 };
 
@@ -77,17 +83,13 @@ static inline uint64_t evidence_link_ns(const struct evidence *evidence) {
 /* See henge_watchdog_request. */
 void evidence_answered(struct evidence *evidence, uint32_t slot);
 void evidence_failed(struct evidence *evidence, uint32_t slot);
-/* Records whether a member that accepts small packets has also received large ones. */
-void evidence_large_packets(struct evidence *evidence, uint32_t slot, bool have_arrived);
-/* Records whether a new connection to a member could be established. */
-void evidence_connect(struct evidence *evidence, uint32_t slot, bool has_connected);
-/* Returns an entry of `black_holes`, and removes it instead if its last failure is too old. */
-struct failing_link evidence_black_hole_at(struct evidence *evidence, uint32_t index);
-/* The same for `connects`. */
-struct failing_link evidence_connect_at(struct evidence *evidence, uint32_t index);
-/* The same for `links`. */
-struct failing_link evidence_unanswered_at(struct evidence *evidence, uint32_t index);
-/* The same for all tables. Returns the longest series. */
+/* Begins or extends a series of failures, or ends it. */
+void evidence_record(struct evidence *evidence, enum link_fault fault, uint32_t slot,
+                     bool has_failed);
+/* Returns an entry of `links`, and removes it instead if its last failure is too old. */
+struct failing_link evidence_series_at(struct evidence *evidence, enum link_fault fault,
+                                       uint32_t index);
+/* The same for all faults but LINK_LOSSY. Returns the longest series. */
 struct failing_link evidence_link_at(struct evidence *evidence, uint32_t index);
 
 #endif

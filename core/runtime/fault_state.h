@@ -41,6 +41,8 @@ struct fault_detector {
         oldest_ns;          /* of the views that are held, and since when it is outdated */
     uint64_t many_links_ns; /* until when FAULT_MANY_LINKS applies */
     struct link_watch links[EVIDENCE_LINKS];
+    uint16_t lossy_slots[FAULT_PEERS_MAX]; /* the members behind FAULT_LOSSY_LINKS */
+    uint32_t lossy_count;
     struct silent_peer silent;
     struct missed_owner missed[MISSED_OWNERS_MAX];
     struct fault_report report;

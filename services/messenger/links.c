@@ -63,7 +63,7 @@ void links_trial_received(struct henge_messenger *messenger, struct connection *
         return;
     }
     if (trial->received_bytes >= TRIAL_BYTES) {
-        evidence_large_packets(&messenger->node->evidence, trial->slot, true);
+        evidence_record(&messenger->node->evidence, LINK_BLACK_HOLE, trial->slot, false);
         connection_close(messenger, trial, HENGE_GONE);
     } else if (trial->blocks_made == 0 && !trial_send(messenger, trial)) {
         connection_close(messenger, trial, HENGE_GONE);
@@ -75,13 +75,13 @@ void links_connect_failed(struct henge_messenger *messenger, const struct connec
     link_failed(messenger, connection);
     if (links_are_watched(messenger) &&
         (!link_is_trial(messenger, connection) || messenger->has_failing_connects)) {
-        evidence_connect(&messenger->node->evidence, connection->slot, false);
+        evidence_record(&messenger->node->evidence, LINK_CONNECT_FAILS, connection->slot, true);
         messenger->probing_ns = runtime_now_ns(messenger->node->runtime) + LINKS_PROBING_NS;
     }
 }
 
 void links_connected(struct henge_messenger *messenger, const struct connection *connection) {
-    evidence_connect(&messenger->node->evidence, connection->slot, true);
+    evidence_record(&messenger->node->evidence, LINK_CONNECT_FAILS, connection->slot, false);
     if (link_is_trial(messenger, connection)) {
         link_answered(messenger, connection);
     }
@@ -92,7 +92,7 @@ static void trial_check(struct henge_messenger *messenger, struct connection *tr
                         uint64_t now_ns) {
     if (trial->state == CONNECTION_OPEN &&
         stream_is_retransmitting(messenger->transport, trial->stream)) {
-        evidence_large_packets(&messenger->node->evidence, trial->slot, false);
+        evidence_record(&messenger->node->evidence, LINK_BLACK_HOLE, trial->slot, true);
         messenger->probing_ns = now_ns + LINKS_PROBING_NS;
         connection_close(messenger, trial, HENGE_GONE);
     } else if (now_ns > trial->attempt_ns + TRIAL_NS) {
@@ -106,7 +106,8 @@ static bool is_stuck(struct henge_messenger *messenger, const struct connection 
     const bool awaits_input = !list_is_empty(&connection->requests) ||
                               connection->ping_block != 0 || connection->abandoned_id != 0 ||
                               connection->state == CONNECTION_HANDSHAKING;
-    return awaits_input && stream_is_retransmitting(messenger->transport, connection->stream);
+    return (awaits_input || connection->is_server) &&
+           stream_is_retransmitting(messenger->transport, connection->stream);
 }
 
 /* A handshake is as good as a ping. Returns false if the member is suspected or gone.
@@ -151,7 +152,7 @@ static bool retry_connects(struct henge_messenger *messenger, const struct henge
     struct evidence *evidence = &messenger->node->evidence;
     bool is_recent = false;
     for (uint32_t i = 0; i < EVIDENCE_LINKS; i++) {
-        const struct failing_link link = evidence_connect_at(evidence, i);
+        const struct failing_link link = evidence_series_at(evidence, LINK_CONNECT_FAILS, i);
         trial_begin(messenger, view, link.slot);
         if (is_probed(view, link.slot) && link.span_ns >= evidence->stall_ns / 4) {
             messenger->has_failing_connects = true;
@@ -165,10 +166,11 @@ static void probe_all(struct henge_messenger *messenger, const struct henge_view
     struct evidence *evidence = &messenger->node->evidence;
     bool has_probed = false, needs_trials = retry_connects(messenger, view);
     for (uint32_t i = 0; i < EVIDENCE_LINKS; i++) {
-        const uint32_t hole = evidence_black_hole_at(evidence, i).slot;
+        const uint32_t hole = evidence_series_at(evidence, LINK_BLACK_HOLE, i).slot;
         const struct failing_link link = evidence_link_at(evidence, i);
-        const bool is_failing = hole != link.slot && evidence_unanswered_at(evidence, i).span_ns >=
-                                                         evidence_link_ns(evidence);
+        const bool is_failing =
+            hole != link.slot &&
+            evidence_series_at(evidence, LINK_UNANSWERED, i).span_ns >= evidence_link_ns(evidence);
         has_probed |= probe(messenger, view, link.slot, is_failing);
         needs_trials |= is_probed(view, hole);
         trial_begin(messenger, view, hole);
@@ -189,6 +191,32 @@ static void probe_all(struct henge_messenger *messenger, const struct henge_view
     }
 }
 
+/* A stall that ends by itself suggests packet loss rather than a cut. From then on, every stall on
+ * the link counts, because under heavy loss few of them end. */
+static void note_stall(struct henge_messenger *messenger, struct connection *connection,
+                       bool is_stalled) {
+    struct evidence *evidence = &messenger->node->evidence;
+    const uint32_t slot = connection->slot;
+    if (is_stalled ? evidence_series_at(evidence, LINK_LOSSY, slot % EVIDENCE_LINKS).slot == slot
+                   : connection->was_stalled) {
+        evidence_record(evidence, LINK_LOSSY, slot, true);
+    }
+    connection->was_stalled = is_stalled;
+}
+
+static void check_established(struct henge_messenger *messenger, const struct henge_view *view,
+                              struct connection *connection, uint64_t now_ns) {
+    const bool is_stalled = is_stuck(messenger, connection);
+    note_stall(messenger, connection, is_stalled);
+    if (is_stalled && connection->is_server) {
+        messenger->probing_ns = now_ns + LINKS_PROBING_NS;
+        messenger->probed_service = connection->service;
+        trial_begin(messenger, view, connection->slot);
+    } else if (is_stalled) {
+        link_failed(messenger, connection);
+    }
+}
+
 static void check_all(struct henge_messenger *messenger, const struct henge_view *view,
                       uint64_t now_ns) {
     for (struct list_link *link = messenger->live.next; link != &messenger->live;) {
@@ -200,14 +228,8 @@ static void check_all(struct henge_messenger *messenger, const struct henge_view
             }
         } else if (link_is_trial(messenger, connection)) {
             trial_check(messenger, connection, now_ns);
-        } else if (!connection->is_server) {
-            if (is_stuck(messenger, connection)) {
-                link_failed(messenger, connection);
-            }
-        } else if (stream_is_retransmitting(messenger->transport, connection->stream)) {
-            messenger->probing_ns = now_ns + LINKS_PROBING_NS;
-            messenger->probed_service = connection->service;
-            trial_begin(messenger, view, connection->slot);
+        } else {
+            check_established(messenger, view, connection, now_ns);
         }
     }
 }

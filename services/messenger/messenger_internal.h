@@ -174,6 +174,7 @@ struct connection {
     uint64_t blocks_seen; /* blocks_made at the last tick */
     uint64_t ping_block;  /* the block of the outstanding ping; 0 = none */
     bool was_unresponsive;
+    bool was_stalled;      /* at the last links_tick */
     bool has_expired;      /* it has been idle for too long, and the next pong may close it */
     bool is_authenticated; /* a record from the peer has been decrypted */
 

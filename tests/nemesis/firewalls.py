@@ -80,6 +80,20 @@ def broken_connections(cluster):
     cluster.await_availability()
 
 
+def lossy_links(cluster, monitor):
+    """Requests stall for seconds, although the links keep recovering."""
+    drop('iifname "n1" oifname "n*" ip protocol tcp numgen random mod 100 < 35',
+         'iifname "n*" oifname "n1" ip protocol tcp numgen random mod 100 < 35')
+    clients = [Connection(member.host, PATIENCE_S) for member in cluster.members]
+
+    def problem():
+        for client in clients:
+            client.socket.sendall("".join(f"SET {key} value\r\n" for key in KEYS[:6]).encode())
+        return "links_lossy" not in (verdict := monitor.verdict()) and verdict
+    until(problem)
+    heal()
+
+
 def main(build):
     if os.getpid() != 1:
         require_namespaces()
@@ -94,6 +108,7 @@ def main(build):
         no_outgoing_connections(cluster, monitor, udp_side)
     unreachable_joiners(cluster, monitor)
     broken_connections(cluster)
+    lossy_links(cluster, monitor)
     return 0
 
 

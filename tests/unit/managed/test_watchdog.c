@@ -203,15 +203,15 @@ Test(watchdog, small_answers_do_not_hide_links_that_drop_large_packets) {
     struct evidence *evidence = &fleet->members[2].node->evidence;
     for (int i = 0; i < 20; i++) {
         for (uint32_t peer = 0; peer < 2; peer++) {
-            evidence_large_packets(evidence, slot_of(fleet, peer), false);
+            evidence_record(evidence, LINK_BLACK_HOLE, slot_of(fleet, peer), true);
             evidence_answered(evidence, slot_of(fleet, peer));
         }
         fleet_run(fleet, 500);
         cr_assert(!is_down(fleet, 0) && !is_down(fleet, 1));
     }
     cr_expect(is_down(fleet, 2) && is_raised(fleet, "links_failing"));
-    evidence_large_packets(evidence, slot_of(fleet, 0), true);
-    evidence_large_packets(evidence, slot_of(fleet, 1), true);
+    evidence_record(evidence, LINK_BLACK_HOLE, slot_of(fleet, 0), false);
+    evidence_record(evidence, LINK_BLACK_HOLE, slot_of(fleet, 1), false);
     fleet_run(fleet, 3000); /* long before the evidence would expire */
     cr_expect_not(is_raised(fleet, "links_failing"));
     fleet_settle(fleet, 3);
@@ -222,11 +222,27 @@ Test(watchdog, both_ends_of_a_link_that_drops_large_packets_one_way_are_set_asid
     struct fleet *fleet = fleet_settled(3);
     struct evidence *evidence = &fleet->members[2].node->evidence;
     for (int i = 0; i < 60; i++) {
-        evidence_large_packets(evidence, slot_of(fleet, 1), false);
+        evidence_record(evidence, LINK_BLACK_HOLE, slot_of(fleet, 1), true);
         evidence_answered(evidence, slot_of(fleet, 0));
         fleet_run(fleet, 500);
         cr_assert(!is_down(fleet, 0) && (i < 20 || (is_down(fleet, 1) && is_down(fleet, 2))));
     }
+    fleet_destroy(fleet);
+}
+
+Test(watchdog, lossy_links_are_reported_and_delay_the_blame_for_one_of_them) {
+    struct fleet *fleet = fleet_settled(3);
+    struct evidence *evidence = &fleet->members[2].node->evidence;
+    for (int i = 0; i < 40; i++) {
+        evidence_record(evidence, LINK_LOSSY, slot_of(fleet, 0), true);
+        evidence_record(evidence, LINK_LOSSY, slot_of(fleet, 1), true);
+        evidence_answered(evidence, slot_of(fleet, 0));
+        evidence_failed(evidence, slot_of(fleet, 1));
+        fleet_run(fleet, 500);
+        cr_assert(i > 20 || !is_down(fleet, 1));
+    }
+    cr_expect(is_raised(fleet, "links_lossy") && is_down(fleet, 1));
+    FLEET_AWAIT(fleet, !is_raised(fleet, "links_lossy"));
     fleet_destroy(fleet);
 }
 
