@@ -203,8 +203,7 @@ void links_lossy_describe(const struct henge_node *node, struct henge_condition_
                     list.text);
     CONDITION_REMEDY(
         out,
-        "check the network between those hosts, each of which names its own lossy "
-        "links; if all lead to one member, stop it once 'henge topology ok-to-stop' allows that");
+        "run 'henge status' on each of those members, which names its own lossy links, and check the network there; if all lead to one member, stop it once 'henge topology ok-to-stop' allows that");
 }
 
 /* --- Slow disks --- */

@@ -3,7 +3,7 @@
  * Each advise_* function handles one kind of trouble, and returns whether it applied. They are
  * tried in order, and each may assume that the earlier ones did not apply:
  *
- *     UDP --> the store --> a majority --> data --> the change --> links --> down owners --> waiting
+ *     UDP --> store --> majority --> data --> change --> links --> down owners --> waiting
  */
 #include "services/topology/advice.h"
 #include <stdarg.h>
@@ -388,10 +388,14 @@ static bool advise_links(struct writer *writer) {
     const struct group unanswered = {.all = MEMBER_UNANSWERED};
     const struct group unreached = {.all = MEMBER_UNREACHED};
     static const char repair[] = "repair the network or the firewall that blocks requests from";
-    if (count_of(writer, unanswered) > 0) {
+    if (writer->facts->common_end != NULL) {
+        say(writer, "%s or to %s", repair, writer->facts->common_end);
+    } else if (count_of(writer, unanswered) > 0) {
         say_names(writer, repair, unanswered);
         if (count_of(writer, unreached) > 0) {
             say_names(writer, " to", unreached);
+        } else {
+            say(writer, " to members that own no keys");
         }
     } else if (writer->facts->unanswered_client != NULL && count_of(writer, gone) == 0) {
         say(writer, "%s %s", repair, writer->facts->unanswered_client);

@@ -58,6 +58,7 @@ struct advice_facts {
     const char *last_copy;   /* a member whose old records would be used after a loss, or NULL */
     const char *only_holder; /* this member, if no member with a store has the record; or NULL */
     const char *unanswered_client;        /* owns no keys, and reports a failing link; or NULL */
+    const char *common_end;               /* of all failing links, if there are several; or NULL */
     bool is_forked;                       /* the store is behind, because an epoch was reused */
     bool may_be_rolled_back;              /* as in struct henge_topology_plan */
     bool is_restoring;                    /* the hold dates from an imported backup */

@@ -76,6 +76,32 @@ static void mark_unreached(const struct henge_topology *topology, uint32_t *mark
     }
 }
 
+static bool is_on_every_link(const struct henge_topology *topology, const uint32_t *marks,
+                             uint32_t index) {
+    const uint32_t id = fault_peer_id(hash64_text(topology->record->members[index].name));
+    for (uint32_t i = 0; i < topology->record->members_count; i++) {
+        if (i != index && (marks[i] & MEMBER_UNANSWERED) != 0) {
+            const struct fault_report faults = presence_of(topology, i).faults;
+            if (faults.peers_count > 1 || !fault_report_names(&faults, id)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static const char *find_common_end(const struct henge_topology *topology, const uint32_t *marks) {
+    const char *name = NULL;
+    uint32_t ends = 0;
+    for (uint32_t i = 0; i < topology->record->members_count; i++) {
+        if ((marks[i] & (MEMBER_UNANSWERED | MEMBER_UNREACHED)) != 0) {
+            ends++;
+            name = is_on_every_link(topology, marks, i) ? topology->record->members[i].name : name;
+        }
+    }
+    return ends > 2 ? name : NULL;
+}
+
 /* A queued drain does not count for a missing member: the change in progress may be waiting for
  * that member, and only OUT and REPLACE preempt it. */
 static void mark_queued_removals(const struct topology_record *record, uint32_t *marks) {
@@ -321,6 +347,7 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
         .last_copy = last_copy,
         .only_holder = is_only_holder ? topology->node->config.name : NULL,
         .unanswered_client = availability_unanswered_client(topology),
+        .common_end = find_common_end(topology, marks),
         .is_forked = topology->advice.is_forked,
         .may_be_rolled_back = may_be_rolled_back(topology, store),
         .is_restoring = is_restoring(record),

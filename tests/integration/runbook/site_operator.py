@@ -131,7 +131,7 @@ class Operator:
         if ("gone for good" in step or words[0] == "evict") and not named <= self.destroyed:
             return False
         if "NEW" in words:
-            new = self.new_member(re.search(r"start NEW in zone (\S+)", step)[1])
+            new = self.new_member(re.search(r"start NEW in zone ([\w-]+)", step)[1])
             words[words.index("NEW")] = new.name
         command = " ".join(words)
         assert command not in self.steps, f"status repeats '{command}' after {self.steps}"

@@ -210,6 +210,7 @@ Test(watchdog, small_answers_do_not_hide_links_that_drop_large_packets) {
         cr_assert(!is_down(fleet, 0) && !is_down(fleet, 1));
     }
     cr_expect(is_down(fleet, 2) && is_raised(fleet, "links_failing"));
+    cr_expect(strstr(fleet_status(fleet, 0).advice, "requests from or to m2;") != NULL);
     evidence_record(evidence, LINK_BLACK_HOLE, slot_of(fleet, 0), false);
     evidence_record(evidence, LINK_BLACK_HOLE, slot_of(fleet, 1), false);
     fleet_run(fleet, 3000); /* long before the evidence would expire */
