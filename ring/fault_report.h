@@ -23,8 +23,9 @@ enum fault_flag {
     FAULT_MANY_LINKS = 1 << 5, /* several links failed recently; the fault may be local */
     FAULT_STORAGE_FULL = 1 << 6,
     FAULT_STORAGE_ERROR = 1 << 7,
-    FAULT_BLACK_HOLE = 1 << 8,  /* a link to `peers` drops large packets, and so large replies */
-    FAULT_LOSSY_LINKS = 1 << 9, /* connections keep stalling; `peers` does not list those */
+    FAULT_BLACK_HOLE = 1 << 8,   /* a link to `peers` drops large packets, and so large replies */
+    FAULT_LOSSY_LINKS = 1 << 9,  /* connections keep stalling; `peers` does not list those */
+    FAULT_NO_CONNECTS = 1 << 10, /* new connections fail, to other members as well as `peers` */
 
     FAULTS_STORAGE = FAULT_STORAGE_FULL | FAULT_STORAGE_ERROR,
     FAULTS_HUNG = FAULT_STALLED | FAULT_DISK_HUNG,

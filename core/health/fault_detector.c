@@ -199,6 +199,18 @@ static uint32_t lossy_links_sample(struct henge_node *node, struct fault_report 
     return count;
 }
 
+/* Returns the flags that say how a link is failing. */
+static uint32_t link_flags(struct evidence *evidence, uint32_t slot) {
+    const uint32_t index = slot % EVIDENCE_LINKS;
+    const struct failing_link hole = evidence_series_at(evidence, LINK_BLACK_HOLE, index);
+    const struct failing_link connects = evidence_series_at(evidence, LINK_CONNECT_FAILS, index);
+    const bool is_hole = hole.slot == slot && hole.span_ns >= evidence_link_ns(evidence);
+    const bool is_blocked = connects.slot == slot &&
+                            connects.span_ns >= evidence_link_ns(evidence) &&
+                            !evidence_has_connected_since(evidence, connects);
+    return (is_hole ? FAULT_BLACK_HOLE : 0u) | (is_blocked ? FAULT_NO_CONNECTS : 0u);
+}
+
 static void links_sample(struct henge_node *node, struct fault_report *report, uint64_t now_ns) {
     struct fault_detector *detector = &node->faults;
     struct evidence *evidence = &node->evidence;
@@ -220,10 +232,7 @@ static void links_sample(struct henge_node *node, struct fault_report *report, u
             report->peers[report->peers_count++] = fault_peer_id(peer->name_hash);
             report->flags |= watch->has_contact ? 0u : FAULT_NO_CONTACT;
             report->flags |= is_lossy && link.span_ns < LOSSY_SILENCE_NS ? FAULT_MANY_LINKS : 0u;
-            const struct failing_link hole = evidence_series_at(evidence, LINK_BLACK_HOLE, i);
-            if (hole.slot == link.slot && hole.span_ns >= evidence_link_ns(evidence)) {
-                report->flags |= FAULT_BLACK_HOLE;
-            }
+            report->flags |= link_flags(evidence, link.slot);
         }
     }
     if (active > 0) {

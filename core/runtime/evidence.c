@@ -165,6 +165,16 @@ void evidence_failed(struct evidence *evidence, uint32_t slot) {
     series_extend(evidence, evidence->links[LINK_UNANSWERED], slot);
 }
 
+void evidence_connected(struct evidence *evidence, uint32_t slot) {
+    series_end(evidence->links[LINK_CONNECT_FAILS], slot);
+    counter_set(&evidence->connected_tick, tick_of(evidence));
+}
+
+bool evidence_has_connected_since(const struct evidence *evidence, struct failing_link link) {
+    const uint64_t after_ns = ns_between(link.series, counter_get(&evidence->connected_tick));
+    return after_ns <= ns_between(link.series, tick_of(evidence));
+}
+
 void evidence_record(struct evidence *evidence, enum link_fault fault, uint32_t slot,
                      bool has_failed) {
     if (has_failed) {

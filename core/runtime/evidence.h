@@ -50,6 +50,7 @@ struct evidence {
     _Atomic(struct henge_watchdog *) watchdogs; /* freed with the node */
     _Atomic bool is_watched;
     _Atomic bool has_contact; /* an answer has arrived; the sampler clears it */
+    counter connected_tick;   /* of the last new connection to any member */
     /* The members whose links have a fault, by slot % EVIDENCE_LINKS; 0: none. A member whose
      * entry is taken goes unrecorded, which is harmless because only a few can be reported. */
     _Atomic uint64_t links[LINK_FAULTS][EVIDENCE_LINKS];
@@ -83,6 +84,10 @@ static inline uint64_t evidence_link_ns(const struct evidence *evidence) {
 /* See henge_watchdog_request. */
 void evidence_answered(struct evidence *evidence, uint32_t slot);
 void evidence_failed(struct evidence *evidence, uint32_t slot);
+/* Records that a new connection to a member has been established. */
+void evidence_connected(struct evidence *evidence, uint32_t slot);
+/* Returns whether that has happened, for any member, since this series began. */
+bool evidence_has_connected_since(const struct evidence *evidence, struct failing_link link);
 /* Begins or extends a series of failures, or ends it. */
 void evidence_record(struct evidence *evidence, enum link_fault fault, uint32_t slot,
                      bool has_failed);

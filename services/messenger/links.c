@@ -22,6 +22,7 @@
 #include "base/hash.h"
 #include "services/messenger/extensions.h"
 #include "services/messenger/messenger_internal.h"
+#include <string.h>
 
 #define LINKS_TICK_NS (500 * NS_PER_MS)
 /* After a longer gap between polls, the state of the connections is out of date. */
@@ -70,18 +71,29 @@ void links_trial_received(struct henge_messenger *messenger, struct connection *
     }
 }
 
-/* Trials often stall under packet loss, so they count only once other connects keep failing. */
+static bool has_series(struct evidence *evidence, enum link_fault fault, uint32_t slot) {
+    return evidence_series_at(evidence, fault, slot % EVIDENCE_LINKS).slot == slot;
+}
+
+/* A series begins only if messages are waiting, or the member answers nothing at all. Otherwise a
+ * rule that affects every member would make all links look broken, although they carry requests. */
 void links_connect_failed(struct henge_messenger *messenger, const struct connection *connection) {
+    struct evidence *evidence = &messenger->node->evidence;
     link_failed(messenger, connection);
+    const struct failing_link link = evidence_link_at(evidence, connection->slot % EVIDENCE_LINKS);
+    const bool is_silent = link.slot == connection->slot && link.span_ns >= evidence->stall_ns / 4;
     if (links_are_watched(messenger) &&
-        (!link_is_trial(messenger, connection) || messenger->has_failing_connects)) {
-        evidence_record(&messenger->node->evidence, LINK_CONNECT_FAILS, connection->slot, true);
+        (connection->out_first != NULL || is_silent ||
+         has_series(evidence, LINK_CONNECT_FAILS, connection->slot))) {
+        evidence_record(evidence, LINK_CONNECT_FAILS, connection->slot, true);
         messenger->probing_ns = runtime_now_ns(messenger->node->runtime) + LINKS_PROBING_NS;
     }
 }
 
 void links_connected(struct henge_messenger *messenger, const struct connection *connection) {
-    evidence_record(&messenger->node->evidence, LINK_CONNECT_FAILS, connection->slot, false);
+    if (strcmp(connection->name, messenger->node->config.name) != 0) {
+        evidence_connected(&messenger->node->evidence, connection->slot);
+    }
     if (link_is_trial(messenger, connection)) {
         link_answered(messenger, connection);
     }
@@ -147,19 +159,17 @@ bool messenger_reaches(struct henge_messenger *messenger, uint32_t slot, uint16_
     return status == HENGE_OK && connection->state == CONNECTION_OPEN;
 }
 
-/* Returns true if connects have recently begun to fail, so that the control peers need trials. */
+/* Returns true if no connect has succeeded for a while, so that the control peers need trials. */
 static bool retry_connects(struct henge_messenger *messenger, const struct henge_view *view) {
     struct evidence *evidence = &messenger->node->evidence;
-    bool is_recent = false;
+    bool may_be_blocked = false;
     for (uint32_t i = 0; i < EVIDENCE_LINKS; i++) {
         const struct failing_link link = evidence_series_at(evidence, LINK_CONNECT_FAILS, i);
         trial_begin(messenger, view, link.slot);
-        if (is_probed(view, link.slot) && link.span_ns >= evidence->stall_ns / 4) {
-            messenger->has_failing_connects = true;
-            is_recent |= link.span_ns < evidence->stall_ns;
-        }
+        may_be_blocked |= is_probed(view, link.slot) && link.span_ns >= evidence->stall_ns / 4 &&
+                          !evidence_has_connected_since(evidence, link);
     }
-    return is_recent;
+    return may_be_blocked;
 }
 
 static void probe_all(struct henge_messenger *messenger, const struct henge_view *view) {
@@ -197,8 +207,7 @@ static void note_stall(struct henge_messenger *messenger, struct connection *con
                        bool is_stalled) {
     struct evidence *evidence = &messenger->node->evidence;
     const uint32_t slot = connection->slot;
-    if (is_stalled ? evidence_series_at(evidence, LINK_LOSSY, slot % EVIDENCE_LINKS).slot == slot
-                   : connection->was_stalled) {
+    if (is_stalled ? has_series(evidence, LINK_LOSSY, slot) : connection->was_stalled) {
         evidence_record(evidence, LINK_LOSSY, slot, true);
     }
     connection->was_stalled = is_stalled;
@@ -207,14 +216,18 @@ static void note_stall(struct henge_messenger *messenger, struct connection *con
 static void check_established(struct henge_messenger *messenger, const struct henge_view *view,
                               struct connection *connection, uint64_t now_ns) {
     const bool is_stalled = is_stuck(messenger, connection);
-    note_stall(messenger, connection, is_stalled);
     if (is_stalled && connection->is_server) {
+        /* Replies are waiting, so the link is failing unless a trial gets through. */
+        if (connection->was_stalled) {
+            evidence_record(&messenger->node->evidence, LINK_CONNECT_FAILS, connection->slot, true);
+        }
         messenger->probing_ns = now_ns + LINKS_PROBING_NS;
         messenger->probed_service = connection->service;
         trial_begin(messenger, view, connection->slot);
     } else if (is_stalled) {
         link_failed(messenger, connection);
     }
+    note_stall(messenger, connection, is_stalled);
 }
 
 static void check_all(struct henge_messenger *messenger, const struct henge_view *view,
@@ -248,7 +261,6 @@ void links_tick(struct henge_messenger *messenger, uint64_t now_ns) {
     henge_reader_begin(messenger->reader, &view);
     messenger_check_view(messenger, view);
     check_all(messenger, view, now_ns);
-    messenger->has_failing_connects = false;
     if (messenger->probing_ns != 0) {
         probe_all(messenger, view);
     }

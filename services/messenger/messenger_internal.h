@@ -275,11 +275,10 @@ struct henge_messenger {
     uint64_t silence_ns;  /* the next sample of silence.c; 0: none */
     bool watches_silence; /* messenger_watch_silence */
     bool has_unsampled_input;
-    uint64_t links_ns;         /* the next tick of links.c */
-    uint64_t probing_ns;       /* probe until this time, after a failure; 0 = not probing */
-    uint16_t probed_service;   /* of the connection that failed last */
-    bool has_failing_connects; /* on this node, as of the last tick */
-    uint64_t input_bytes;      /* of the receive buffers above INPUT_BYTES_MIN */
+    uint64_t links_ns;       /* the next tick of links.c */
+    uint64_t probing_ns;     /* probe until this time, after a failure; 0 = not probing */
+    uint16_t probed_service; /* of the connection that failed last */
+    uint64_t input_bytes;    /* of the receive buffers above INPUT_BYTES_MIN */
 
     /* A pool of full-size blocks. It keeps enough for a full queue, because faulting in new pages
      * costs more than copying a block. */

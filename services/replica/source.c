@@ -148,8 +148,8 @@ static void get_next(struct henge_shard *shard, struct serving *serving) {
 
 /* A member fetches over connections that it has opened, but must accept connections to serve. If a
  * firewall prevents that, completing its fetches would make a joiner an owner that no primary
- * reaches, and a returning member a primary that no request reaches. A refill does not wait, because
- * it restores a missing copy. */
+ * reaches, and a returning member a primary that no request reaches. A refill does not wait,
+ * because it restores a missing copy. */
 static bool is_unreached(struct henge_shard *shard, uint32_t slot) {
     const struct topology_member *member = roster_at(shard->view, slot);
     if (member == NULL ||

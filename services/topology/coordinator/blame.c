@@ -45,6 +45,20 @@ static void count_link(const struct survey *survey, struct peer *from, struct pe
         is_to_joiner || !is_from_joiner || (from->faults.peers_count == 1 && has_contact);
 }
 
+/* Only its established connections work. */
+static bool cannot_connect(const struct peer *peer) {
+    return (peer->faults.flags & (FAULT_NO_CONNECTS | FAULT_NO_CONTACT)) == FAULT_NO_CONNECTS;
+}
+
+/* The other end's probes are small, so they can succeed although the reporter's replies are lost.
+ * A member without keys is not worth a second failover. */
+static bool may_lose_replies(const struct survey *survey, const struct peer *from,
+                             const struct peer *to) {
+    const struct topology_member *member = member_of(survey, to);
+    return member != NULL && member->weight != 0 && !cannot_connect(to) &&
+           ((from->faults.flags & FAULT_BLACK_HOLE) != 0 || is_marked_down(survey, from));
+}
+
 static void blame_link(const struct survey *survey, struct peer *from, struct peer *to) {
     /* Trouble on the reporter's other links is a reason not to act, but it does not show that this
      * link has recovered. */
@@ -54,10 +68,11 @@ static void blame_link(const struct survey *survey, struct peer *from, struct pe
         raise_blame(from, fault_report_is_isolated(&from->faults) ? BLAME_ISOLATED : BLAME_LINKS);
     } else if (degree_of(from) < degree_of(to)) {
         raise_blame(to, BLAME_LINKS);
+    } else if (cannot_connect(from) && !cannot_connect(to)) {
+        raise_blame(from, BLAME_ONE_LINK);
     } else if (is_credible) {
         raise_blame(to, BLAME_ONE_LINK);
-        /* The reporter's replies are lost too, which the other end's probes cannot detect. */
-        if ((from->faults.flags & FAULT_BLACK_HOLE) != 0) {
+        if (may_lose_replies(survey, from, to)) {
             raise_blame(from, BLAME_ONE_LINK);
         }
     }

@@ -50,9 +50,9 @@ henge_seeds(seeds 20)
 add_test(NAME data_oracle_firewalls
     COMMAND data_oracle --replica --only firewall_check --seeds ${seeds})
 henge_register_test(data_oracle_firewalls sim 600)
-# Only new connections fail (61, 103), an unreachable member keeps returning (48, 253), it is a
+# Only new connections fail (30, 61, 628), an unreachable member keeps returning (48, 253), it is a
 # coordinator (197, 772), or it reports one link although its probes fail too (865).
-foreach(seed 48 61 103 197 253 772 865)
+foreach(seed 30 48 61 197 253 628 772 865)
     add_test(NAME data_oracle_firewalls_seed_${seed}
         COMMAND data_oracle --replica --only firewall_check --seed ${seed})
     henge_register_test(data_oracle_firewalls_seed_${seed} sim 600)

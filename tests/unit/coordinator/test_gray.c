@@ -82,6 +82,14 @@ Test(gray, a_single_report_counts_only_if_the_reporter_reaches_others) {
     expect_down("c");
     report('c', 0, "b");
     expect_down("bc");
+    report('c', 0, "");
+    expect_down("bc"); /* until the link works in both directions */
+}
+
+Test(gray, a_member_that_cannot_connect_to_anyone_is_blamed_for_its_one_link) {
+    world_begin_managed(5, 1);
+    report('b', FAULT_NO_CONNECTS, "c");
+    expect_down("b");
 }
 
 Test(gray, no_range_is_left_without_a_primary) {

@@ -230,9 +230,10 @@ static void set_firewall(member_set victim, uint32_t rules) {
 
 /* Each member finds the fault only when it needs a new connection. */
 static void await_lasting_service(const struct trial *trial) {
-    for (uint32_t i = 0; i < world.stores_used; i++) {
+    uint32_t rounds = 0;
+    do {
         await_service(trial, FAILOVER_MS);
-    }
+    } while (++rounds < world.stores_used);
     check_steady_service(trial, FAILOVER_MS);
 }
 
