@@ -62,9 +62,9 @@ bool managed_survives_dead_joiners(void) {
         const uint64_t epoch = epochs_latest();
         world_run(QUIET_MS);
         /* Without a hold, a joiner that does no harm is taken out and forgotten in due course. One
-         * that was to get no partition has had no setback, so it may be forgotten on its own. */
-        const uint32_t held_epochs = model.wants_partitions ? count : 0;
-        if (epochs_latest() > epoch + (is_held ? held_epochs : 2 * count)) {
+         * may also be forgotten under a hold, if it was to get no range, or a new coordinator has
+         * not seen its setback. */
+        if (epochs_latest() > epoch + (is_held ? count : 2 * count)) {
             fail(FAILURE_STUCK, "the topology keeps changing while the joiners are down");
         }
     }
