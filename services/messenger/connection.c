@@ -191,6 +191,10 @@ void connection_lost(struct henge_messenger *messenger, struct connection *conne
         connection->failures += was_slow ? FAILURES_MAX / 2 + 1 : 1;
     }
     if (connection->failures > FAILURES_MAX) {
+        /* A member of a managed topology refuses explicitly, so something is resetting the link. */
+        if (!was_slow) {
+            link_failed(messenger, connection);
+        }
         connection_close(messenger, connection, HENGE_REFUSED);
         return;
     }

@@ -99,11 +99,11 @@ void links_connected(struct henge_messenger *messenger, const struct connection 
     }
 }
 
-/* A trial that is merely slow proves nothing, and is replaced by the next one. */
+/* A hello can be stuck too, behind a firewall that passes only the TCP handshake. A trial that is
+ * merely slow proves nothing, and is replaced by the next one. */
 static void trial_check(struct henge_messenger *messenger, struct connection *trial,
                         uint64_t now_ns) {
-    if (trial->state == CONNECTION_OPEN &&
-        stream_is_retransmitting(messenger->transport, trial->stream)) {
+    if (stream_is_retransmitting(messenger->transport, trial->stream)) {
         evidence_record(&messenger->node->evidence, LINK_BLACK_HOLE, trial->slot, true);
         messenger->probing_ns = now_ns + LINKS_PROBING_NS;
         connection_close(messenger, trial, HENGE_GONE);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that a member of examples/kv whose links drop large packets is set aside, and no other.
+"""Checks that a member of examples/kv whose links pass only small packets is set aside.
 
     black_hole.py PROGRAM
 
@@ -17,6 +17,9 @@ from namespaces import create_bridge, drop, heal, isolated, require_namespaces  
 
 HENGE = os.path.abspath(os.environ.get("HENGE_BIN", "build/release/tools")) + "/henge"
 LARGE_WRITES = [f"set key{number} {'x' * 4000}" for number in range(12)]
+RESET_AFTER_HANDSHAKE = """add table ip resets
+    add chain ip resets input { type filter hook input priority 0; }
+    add rule ip resets input iifname != lo tcp dport 7946 meta length > 64 reject with tcp reset"""
 
 
 def down_members():
@@ -51,6 +54,14 @@ def run(program):
 
     heal()
     settle(members)
+
+    drop('iifname "n1" tcp dport 7946 meta length > 64')  # only TCP's own packets pass
+    until(problem)
+    heal()
+    settle(members)
+
+    subprocess.run(["ip", "netns", "exec", "n1", "nft", RESET_AFTER_HANDSHAKE], check=True)
+    until(problem)
 
 
 def main():
