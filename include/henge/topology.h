@@ -271,7 +271,8 @@ struct henge_topology_plan {
     uint32_t unused;
     /* With HENGE_CHANGE_LOST, as fractions of all keys: those that lose a majority of their owners,
      * and with it perhaps their latest writes, and those among them that lose all owners.
-     * After a fork, HENGE_CHANGE_RECOVER may lose writes to all keys. */
+     * HENGE_CHANGE_RECOVER may lose writes to all keys after a fork, or if a missing disk may hold
+     * a later record. */
     double may_lose_writes, loses_all_data;
     /* With HENGE_CHANGE_RECOVER: the store has lost the record and every member has restarted, so
      * nothing shows whether their disks are backups. The fractions assume that they are not. */

@@ -238,6 +238,21 @@ static bool advise_import(struct writer *writer) {
     return true;
 }
 
+/* A recovery would supersede a later record, together with the owners that it has added. */
+static bool advise_volumes(struct writer *writer) {
+    const struct group unmounted = {.all = MEMBER_UNMOUNTED};
+    if (!writer->facts->may_be_outdated || count_of(writer, unmounted) == 0 ||
+        count_of(writer, gone) > 0 || writer->facts->only_holder != NULL) {
+        return false;
+    }
+    say_names(writer, "restart", unmounted);
+    say(writer,
+        " with %s original data_dir, which may hold a later topology; only if that data is gone for good, run 'henge topology recover'",
+        by_number(writer, unmounted, "its", "their"));
+    say_loss(writer);
+    return true;
+}
+
 static bool advise_store(struct writer *writer) {
     const enum henge_store_health store = writer->facts->store;
     const bool are_any_gone = count_of(writer, gone) > 0;
@@ -556,10 +571,11 @@ static bool advise(struct writer *writer) {
     if (advise_udp(writer)) {
         return true;
     }
-    if (advise_import(writer) || advise_store(writer) || advise_majority(writer) ||
-        advise_data(writer) || advise_abort(writer) || advise_links(writer) ||
-        advise_joiners(writer) || advise_down_owners(writer) || advise_lost_owners(writer) ||
-        advise_impaired(writer) || advise_queue(writer) || advise_waiting(writer)) {
+    if (advise_import(writer) || advise_volumes(writer) || advise_store(writer) ||
+        advise_majority(writer) || advise_data(writer) || advise_abort(writer) ||
+        advise_links(writer) || advise_joiners(writer) || advise_down_owners(writer) ||
+        advise_lost_owners(writer) || advise_impaired(writer) || advise_queue(writer) ||
+        advise_waiting(writer)) {
         say_restart_caveat(writer);
         return true;
     }

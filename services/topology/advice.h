@@ -61,6 +61,7 @@ struct advice_facts {
     const char *common_end;               /* of all failing links, if there are several; or NULL */
     bool is_forked;                       /* the store is behind, because an epoch was reused */
     bool may_be_rolled_back;              /* as in struct henge_topology_plan */
+    bool may_be_outdated;                 /* a missing disk may hold a later record */
     bool is_restoring;                    /* the hold dates from an imported backup */
     bool lacks_quorum, next_lacks_quorum; /* for some range of each ring */
     bool is_change_stalled;               /* the condition change_stalled */

@@ -205,6 +205,27 @@ static bool may_be_rolled_back(const struct henge_topology *topology,
     return has_restarted_owner;
 }
 
+/* Half of the owners can change the topology without the others. So if the store has lost the
+ * record, the latest one is certain to be found only on the disks of a majority. */
+static bool may_be_outdated(const struct henge_topology *topology, enum henge_store_health store) {
+    const struct topology_record *record = topology->record;
+    uint32_t electors = 0, disks = 0;
+    bool is_disk_missing = false;
+    if (store != HENGE_STORE_BEHIND || record_is_import(record)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        if (member->weight != 0 && !member->is_lost) {
+            const struct topology_report report = presence_of(topology, i).report;
+            electors++;
+            disks += report.run != 0 && report.disk_id == member->disk_id;
+            is_disk_missing |= report.run != 0 && report_lacks_data(&report, member);
+        }
+    }
+    return 2 * disks <= electors && (is_disk_missing || may_be_rolled_back(topology, store));
+}
+
 /* A backup is taken under a hold, so a restore lasts from the import until the release. */
 static bool is_restoring(const struct topology_record *record) {
     for (uint32_t i = record->history_count;
@@ -295,10 +316,10 @@ static void tally_ring(const struct henge_topology *topology, struct tally *tall
     }
 }
 
-/* A recovery keeps one version of a forked topology. The other one is unknown, and may have had
- * different owners for any key. */
-static struct loss loss_with_fork(struct loss loss, bool has_fork) {
-    loss.latest_writes = has_fork ? 1 : loss.latest_writes;
+/* A recovery keeps one version of a forked or outdated topology. The other one is unknown, and may
+ * have had different owners for any key. */
+static struct loss loss_with_fork(struct loss loss, bool may_have_fork) {
+    loss.latest_writes = may_have_fork ? 1 : loss.latest_writes;
     return loss;
 }
 
@@ -338,6 +359,7 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
     const char *foreign = store == HENGE_STORE_BEHIND ? find_foreign(topology) : NULL;
     const bool is_only_holder = store == HENGE_STORE_BEHIND && !does_a_coordinator_follow(topology);
     topology->advice.is_forked = store == HENGE_STORE_BEHIND && is_forked(topology);
+    const bool is_doubtful = may_be_outdated(topology, store);
     const struct advice_facts facts = {
         .record = record,
         .marks = marks,
@@ -350,13 +372,14 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
         .common_end = find_common_end(topology, marks),
         .is_forked = topology->advice.is_forked,
         .may_be_rolled_back = may_be_rolled_back(topology, store),
+        .may_be_outdated = is_doubtful,
         .is_restoring = is_restoring(record),
         .lacks_quorum = current.lacks_quorum,
         .next_lacks_quorum = next.lacks_quorum,
         .is_change_stalled = topology->advice.is_change_stalled,
         .is_udp_blocked = topology->advice.is_udp_blocked,
         .replacement = find_waiting_replacement(topology),
-        .loss = loss_with_fork(current.loss, topology->advice.is_forked)};
+        .loss = loss_with_fork(current.loss, topology->advice.is_forked || is_doubtful)};
     remedy_out[0] = '\0';
     if (advice_write(&facts, topology->advice.text, sizeof(topology->advice.text))) {
         (void)advice_write(&facts, remedy_out, HENGE_CONDITION_TEXT_BYTES);
@@ -392,11 +415,12 @@ bool assessment_loss(struct henge_topology *topology, const struct henge_change 
     }
     struct tally tally = {.record = record, .marks = marks, .only_with_gone = true};
     tally_ring(topology, &tally);
-    const struct loss loss = loss_with_fork(tally.loss, is_recovery && is_forked(topology));
     const struct coordinator_cluster cluster = steering_cluster(topology);
     struct topology_report acting;
     const enum henge_store_health store =
         coordinator_find(&cluster, &acting) != NULL ? acting.store : HENGE_STORE_UNKNOWN;
+    const struct loss loss = loss_with_fork(
+        tally.loss, is_recovery && (is_forked(topology) || may_be_outdated(topology, store)));
     plan->may_lose_writes = loss.latest_writes;
     plan->loses_all_data = loss.all_data;
     plan->may_be_rolled_back = is_recovery && may_be_rolled_back(topology, store);

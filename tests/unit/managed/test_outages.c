@@ -199,6 +199,22 @@ Test(managed_outages, a_fork_is_reported_with_what_its_recovery_may_discard) {
     fleet_destroy(fleet);
 }
 
+Test(managed_outages, volumes_that_may_hold_a_later_record_come_before_a_recovery) {
+    struct volume volumes[2];
+    struct fleet *fleet = fleet_settled(3);
+    fleet_kill(fleet, 0);
+    FLEET_AWAIT(fleet, fleet_status(fleet, 1).down == 1);
+    for (uint32_t i = 0; i < 2; i++) {
+        unmount(fleet, i + 1, &volumes[i]);
+    }
+    fleet->record_bytes = 0;
+    start_all(fleet);
+    FLEET_AWAIT(fleet,
+                has_condition(fleet, "store_unusable", "restart m1, m2 with their original"));
+    cr_expect(recovery_loss(fleet) == 1);
+    fleet_destroy(fleet);
+}
+
 Test(managed_outages, a_missing_volume_is_mentioned_before_a_majority_is_given_up) {
     struct volume volume;
     struct fleet *fleet = fleet_settled(3);
