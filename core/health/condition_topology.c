@@ -207,8 +207,9 @@ void store_unusable_describe(const struct henge_node *node, struct henge_conditi
                  "delete it and run 'henge topology recover'";
         break;
     case HENGE_STORE_FOREIGN:
-        cause = "holds the record of another cluster";
+        cause = "holds the record of another cluster, or of one that this node has not joined";
         remedy =
+            "if this node has not joined, check its key_file, label and seeds. Otherwise "
             "correct topology.store: each cluster needs a dedicated key or file. If all members "
             "of that cluster are gone for good, restore them from backups, or delete the "
             "record to start an empty cluster";

@@ -314,10 +314,14 @@ void store_session_validate(struct store_session *session, const struct survey *
             "%s already holds a topology, which the store lacks; see `henge status` there before you run `henge topology recover` on it, or clear its data_dir if it belongs to another cluster",
             holder);
     } else if (session->content == CONTENT_RECORD && !is_ours(session, survey)) {
-        distrust(session, HENGE_STORE_FOREIGN,
-                 "the stored record belongs to another cluster (ID %016" PRIx64
-                 "); give each cluster its own key in topology.store, and check data_dir",
-                 stored->cluster_id);
+        distrust(
+            session, HENGE_STORE_FOREIGN,
+            "the stored record belongs to another cluster (ID %016" PRIx64
+            "); %sgive each cluster its own key in topology.store, and check data_dir",
+            stored->cluster_id,
+            survey->cluster->record == NULL
+                ? "if this member cannot join it, check key_file, label and the seeds; otherwise "
+                : "");
     } else if (session->content == CONTENT_RECORD && is_of_another_restore(session, survey)) {
         distrust(session, HENGE_STORE_FOREIGN,
                  "the stored record belongs to another cluster that was restored with the same "

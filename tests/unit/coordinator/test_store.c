@@ -248,6 +248,7 @@ Test(store, the_record_of_another_cluster_is_neither_adopted_nor_overwritten) {
         node_start(world.nodes[i].name[0]);
     }
     expect_health(HENGE_STORE_FOREIGN, "another cluster");
+    expect_health(HENGE_STORE_FOREIGN, "check key_file");
     cr_assert(node_of('a')->held == NULL);
 
     static struct epoch own;
