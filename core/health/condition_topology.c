@@ -247,10 +247,11 @@ void store_unusable_describe(const struct henge_node *node, struct henge_conditi
         break;
     }
     CONDITION_CAUSE(out, "the topology store %s, %s", cause, consequence_of(node));
-    /* A plain recover is refused while members are missing, and loses writes after a fork. */
+    /* A plain recover is refused while members are missing, and can lose writes after a fork, or
+     * while disks are missing. */
     const bool needs_advice =
         store_of(node) == HENGE_STORE_BEHIND &&
-        (is_forked(node) ||
+        (is_forked(node) || counter_get(&health_of(node)->unavailable_ppm) > 0 ||
          counter_get(&health_of(node)->down) + counter_get(&health_of(node)->unrecorded) > 0);
     if (!needs_advice || !advice_as_remedy(node, out)) {
         CONDITION_REMEDY(out, "%s", remedy);

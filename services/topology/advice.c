@@ -6,47 +6,11 @@
  *     UDP --> store --> majority --> data --> change --> links --> down owners --> waiting
  */
 #include "services/topology/advice.h"
-#include <stdarg.h>
-#include <stdio.h>
-
-struct writer {
-    const struct advice_facts *facts;
-    char *text;
-    size_t used, capacity;
-    bool is_full;
-    bool omits_names;
-};
-
-/* The members that have every mark of `all` and no mark of `none`. */
-struct group {
-    uint32_t all, none;
-};
+#include "services/topology/advice_writer.h"
 
 static const struct group gone = {.all = MEMBER_GONE};
 static const struct group down = {.all = MEMBER_GONE, .none = MEMBER_LEAVING};
 static const struct group removed = {.all = MEMBER_REMOVED};
-
-static bool is_in(const struct writer *writer, struct group group, uint32_t index) {
-    return (writer->facts->marks[index] & (group.all | group.none)) == group.all;
-}
-
-static uint32_t count_of(const struct writer *writer, struct group group) {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < writer->facts->record->members_count; i++) {
-        count += is_in(writer, group, i);
-    }
-    return count;
-}
-
-/* NULL if the group is empty. */
-static const struct topology_member *first_of(const struct writer *writer, struct group group) {
-    for (uint32_t i = 0; i < writer->facts->record->members_count; i++) {
-        if (is_in(writer, group, i)) {
-            return &writer->facts->record->members[i];
-        }
-    }
-    return NULL;
-}
 
 /* Returns how many more members may leave. The coordinator refuses a change that would make this
  * negative. */
@@ -63,64 +27,17 @@ static int64_t spare_owners(const struct writer *writer) {
 
 /* --- Phrases --- */
 
-__attribute__((format(printf, 2, 3))) static void say(struct writer *writer, const char *format,
-                                                      ...) {
-    const size_t available = writer->capacity - writer->used;
-    va_list arguments;
-    va_start(arguments, format);
-    const int bytes = vsnprintf(writer->text + writer->used, available, format, arguments);
-    va_end(arguments);
-    writer->is_full |= bytes < 0 || (size_t)bytes >= available;
-    writer->used = writer->is_full ? writer->capacity - 1 : writer->used + (size_t)bytes;
-}
-
-static void say_each(struct writer *writer, struct group group, const char *separator) {
-    for (uint32_t i = 0, count = 0; i < writer->facts->record->members_count; i++) {
-        if (is_in(writer, group, i)) {
-            say(writer, "%s%s", count++ > 0 ? separator : "",
-                writer->facts->record->members[i].name);
-        }
-    }
-}
-
-/* Writes, for example, "restart n1, n2". */
-static void say_names(struct writer *writer, const char *verb, struct group group) {
-    const uint32_t count = count_of(writer, group);
-    say(writer, "%s ", verb);
-    if (writer->omits_names) {
-        say(writer, "%u member%s", count, count == 1 ? "" : "s");
-    } else {
-        say_each(writer, group, ", ");
-    }
-}
-
-/* Writes, for example, "run 'henge topology recover --lost n1 --lost n2'", where `prefix` is "
- * --lost ". */
-static void say_command(struct writer *writer, const char *command, const char *prefix,
-                        struct group group) {
-    say(writer, "run 'henge topology %s%s", command, prefix);
-    if (writer->omits_names) {
-        say(writer, "NAME...");
-    } else {
-        say_each(writer, group, prefix);
-    }
-    say(writer, "'");
-}
-
-static const char *by_number(const struct writer *writer, struct group group, const char *singular,
-                             const char *plural) {
-    return count_of(writer, group) == 1 ? singular : plural;
-}
-
 static void say_if_gone(struct writer *writer, struct group group) {
     say(writer, "; if %s gone for good, ", by_number(writer, group, "it is", "they are"));
 }
 
-static void say_loss(struct writer *writer) {
+static void say_loss(struct writer *writer, bool is_recovery) {
     const struct loss *loss = &writer->facts->loss;
-    if (loss->latest_writes > 0) {
+    const double latest_writes =
+        is_recovery && writer->facts->may_be_outdated ? 1 : loss->latest_writes;
+    if (latest_writes > 0) {
         say(writer, ", which may discard the latest writes to %.3g%% of the keys",
-            100 * loss->latest_writes);
+            100 * latest_writes);
     }
     if (loss->all_data > 0) {
         say(writer, " and all data of %.3g%%", 100 * loss->all_data);
@@ -134,12 +51,12 @@ static void say_last_resort(struct writer *writer, const char *command, const ch
     say(writer, "; only if %s gone for good, stop %s and ",
         by_number(writer, lost, "it is", "all of them are"), by_number(writer, lost, "it", "them"));
     say_command(writer, command, prefix, lost);
-    say_loss(writer);
 }
 
 static void say_recover_without_gone(struct writer *writer) {
     const struct group unmounted = {.all = MEMBER_NEEDED | MEMBER_UNMOUNTED};
     say_last_resort(writer, "recover", " --lost ", gone);
+    say_loss(writer, true);
     if (count_of(writer, unmounted) > 0) {
         say_names(writer, ". To lose less, first restart", unmounted);
         say(writer, " with %s original data_dir", by_number(writer, unmounted, "its", "their"));
@@ -241,15 +158,16 @@ static bool advise_import(struct writer *writer) {
 /* A recovery would supersede a later record, together with the owners that it has added. */
 static bool advise_volumes(struct writer *writer) {
     const struct group unmounted = {.all = MEMBER_UNMOUNTED};
-    if (!writer->facts->may_be_outdated || count_of(writer, unmounted) == 0 ||
-        count_of(writer, gone) > 0 || writer->facts->only_holder != NULL) {
+    if (writer->facts->store != HENGE_STORE_BEHIND || !writer->facts->may_be_outdated ||
+        count_of(writer, unmounted) == 0 || count_of(writer, gone) > 0 ||
+        writer->facts->only_holder != NULL) {
         return false;
     }
     say_names(writer, "restart", unmounted);
     say(writer,
         " with %s original data_dir, which may hold a later topology; only if that data is gone for good, run 'henge topology recover'",
         by_number(writer, unmounted, "its", "their"));
-    say_loss(writer);
+    say_loss(writer, true);
     return true;
 }
 
@@ -283,7 +201,7 @@ static bool advise_store(struct writer *writer) {
     } else if (writer->facts->is_forked) {
         say(writer, "give all coordinators the same topology.store, and run 'henge topology "
                     "recover'");
-        say_loss(writer);
+        say_loss(writer, true);
     } else if (store == HENGE_STORE_BEHIND) {
         if (writer->facts->may_be_rolled_back) {
             say(writer, "make sure that no member was started from a backup, or all later writes "
@@ -368,6 +286,7 @@ static bool advise_data(struct writer *writer) {
     }
     if (stopped_count == count_of(writer, needed)) {
         say_last_resort(writer, "lost", " ", needed);
+        say_loss(writer, false);
         return true;
     }
     if (stopped_count + unmounted_count > 0) {
@@ -378,7 +297,7 @@ static bool advise_data(struct writer *writer) {
         say(writer, "the lost disks cannot return, so ");
     }
     say_command(writer, "lost", " ", needed);
-    say_loss(writer);
+    say_loss(writer, false);
     if (writer->facts->last_copy != NULL) {
         say(writer,
             ". Keep %s running, and any other member with old records: those then become the "

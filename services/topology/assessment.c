@@ -205,13 +205,14 @@ static bool may_be_rolled_back(const struct henge_topology *topology,
     return has_restarted_owner;
 }
 
-/* Half of the owners can change the topology without the others. So if the store has lost the
- * record, the latest one is certain to be found only on the disks of a majority. */
+/* Half of the owners can change the topology without the others, so only the original disks of a
+ * majority are certain to have the latest record. Without them, a store that was restored from a
+ * backup even looks current. */
 static bool may_be_outdated(const struct henge_topology *topology, enum henge_store_health store) {
     const struct topology_record *record = topology->record;
     uint32_t electors = 0, disks = 0;
     bool is_disk_missing = false;
-    if (store != HENGE_STORE_BEHIND || record_is_import(record)) {
+    if (record_is_import(record)) {
         return false;
     }
     for (uint32_t i = 0; i < record->members_count; i++) {
@@ -219,8 +220,9 @@ static bool may_be_outdated(const struct henge_topology *topology, enum henge_st
         if (member->weight != 0 && !member->is_lost) {
             const struct topology_report report = presence_of(topology, i).report;
             electors++;
-            disks += report.run != 0 && report.disk_id == member->disk_id;
-            is_disk_missing |= report.run != 0 && report_lacks_data(&report, member);
+            disks += report.run != 0 && report.disk_id == member->disk_id && !member->is_empty;
+            is_disk_missing |= report.run != 0 && !report.has_no_data &&
+                               (report_lacks_data(&report, member) || member->former_disk_id != 0);
         }
     }
     return 2 * disks <= electors && (is_disk_missing || may_be_rolled_back(topology, store));
@@ -359,7 +361,6 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
     const char *foreign = store == HENGE_STORE_BEHIND ? find_foreign(topology) : NULL;
     const bool is_only_holder = store == HENGE_STORE_BEHIND && !does_a_coordinator_follow(topology);
     topology->advice.is_forked = store == HENGE_STORE_BEHIND && is_forked(topology);
-    const bool is_doubtful = may_be_outdated(topology, store);
     const struct advice_facts facts = {
         .record = record,
         .marks = marks,
@@ -372,14 +373,14 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
         .common_end = find_common_end(topology, marks),
         .is_forked = topology->advice.is_forked,
         .may_be_rolled_back = may_be_rolled_back(topology, store),
-        .may_be_outdated = is_doubtful,
+        .may_be_outdated = may_be_outdated(topology, store),
         .is_restoring = is_restoring(record),
         .lacks_quorum = current.lacks_quorum,
         .next_lacks_quorum = next.lacks_quorum,
         .is_change_stalled = topology->advice.is_change_stalled,
         .is_udp_blocked = topology->advice.is_udp_blocked,
         .replacement = find_waiting_replacement(topology),
-        .loss = loss_with_fork(current.loss, topology->advice.is_forked || is_doubtful)};
+        .loss = loss_with_fork(current.loss, topology->advice.is_forked)};
     remedy_out[0] = '\0';
     if (advice_write(&facts, topology->advice.text, sizeof(topology->advice.text))) {
         (void)advice_write(&facts, remedy_out, HENGE_CONDITION_TEXT_BYTES);

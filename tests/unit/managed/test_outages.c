@@ -215,6 +215,22 @@ Test(managed_outages, volumes_that_may_hold_a_later_record_come_before_a_recover
     fleet_destroy(fleet);
 }
 
+/* The store could have been restored to the epoch that the only intact disk has. */
+Test(managed_outages, that_also_holds_if_the_store_looks_current_and_records_them_as_empty) {
+    struct volume volumes[2];
+    struct fleet *fleet = fleet_settled(3);
+    fleet_kill(fleet, 0);
+    unmount(fleet, 1, &volumes[0]);
+    unmount(fleet, 2, &volumes[1]);
+    start_all(fleet);
+    FLEET_AWAIT(fleet, has_condition(fleet, "keys_unavailable", "lost m1 m2"));
+    cr_expect(recovery_loss(fleet) == 1);
+    fleet->record_bytes = 0;
+    FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "may hold a later topology"));
+    cr_expect(recovery_loss(fleet) == 1);
+    fleet_destroy(fleet);
+}
+
 Test(managed_outages, a_missing_volume_is_mentioned_before_a_majority_is_given_up) {
     struct volume volume;
     struct fleet *fleet = fleet_settled(3);
