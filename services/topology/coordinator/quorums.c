@@ -12,9 +12,8 @@ enum standing {
     STANDING_ABSENT = 0, /* it cannot be counted on to vote */
     STANDING_DOUBTFUL,   /* it votes, but has recently failed while it was gaining ranges */
     STANDING_RELIABLE,
-    /* These two are used only by quorums_strand_a_range. */
     STANDING_ASIDE,    /* it votes, but is marked down */
-    STANDING_CANDIDATE /* it is about to be marked down */
+    STANDING_CANDIDATE /* it is about to be marked down; only for quorums_strand_a_range */
 };
 
 static enum standing standing_of(const struct draft *draft, const struct topology_member *member,
@@ -30,6 +29,28 @@ static enum standing standing_of(const struct draft *draft, const struct topolog
     return is_cautious && watch != NULL && !draft_is_due(draft, watch_reliable_ns(watch))
                ? STANDING_DOUBTFUL
                : STANDING_RELIABLE;
+}
+
+static bool is_aside_for_links(const struct draft *draft, const struct topology_member *member) {
+    const struct peer *peer = survey_find(draft->situation->survey, member->name);
+    return member->status == TOPOLOGY_DOWN && !member->is_empty && peer_is_live(peer) &&
+           (peer->blame == BLAME_ONE_LINK || peer->blame == BLAME_LINKS);
+}
+
+/* A joiner's failing links can get owners set aside too. Those still vote, so their ranges would
+ * have a quorum without the join. */
+static void count_owners_aside(const struct draft *draft, uint8_t *standings) {
+    const struct topology_member *members = draft->record.members;
+    bool has_joiner = false;
+    for (uint32_t i = 0; i < draft->record.members_count; i++) {
+        has_joiner |= members[i].weight == 0 && members[i].next_weight != 0 &&
+                      is_aside_for_links(draft, &members[i]);
+    }
+    for (uint32_t i = 0; i < draft->record.members_count && has_joiner; i++) {
+        if (is_aside_for_links(draft, &members[i])) {
+            standings[i] = STANDING_ASIDE;
+        }
+    }
 }
 
 /* Returns a new owner that keeps the range from having a quorum, or HENGE_NO_SLOT. */
@@ -140,6 +161,7 @@ static enum henge_status check(const struct draft *draft, bool is_cautious) {
         owners += record->members[i].next_weight != 0;
         unreliable += record->members[i].next_weight != 0 && standings[i] != STANDING_RELIABLE;
     }
+    count_owners_aside(draft, standings);
     /* With too few failures to outvote the other owners of any range, there is no need to examine
      * the ranges. */
     const bool has_memory =

@@ -200,6 +200,18 @@ Test(gray, each_relapse_doubles_the_wait_for_a_return) {
     }
 }
 
+Test(gray, joiners_are_withdrawn_although_their_links_have_set_owners_aside) {
+    world_begin_managed(3, 1);
+    start_slow_joiners("de");
+    node_kill('c');
+    report('a', 0, "d");
+    report('d', 0, "a");
+    report('b', 0, "e");
+    report('e', 0, "b");
+    world_run(LONG_MS);
+    cr_assert_eq(latest()->change_epoch, 0);
+}
+
 Test(gray, nothing_is_set_aside_while_an_older_coordinator_would_undo_it) {
     world_begin_managed(5, 1);
     node_of('c')->report.ignores_faults = true;
