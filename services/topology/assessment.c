@@ -51,13 +51,17 @@ static uint32_t marks_of(const struct henge_topology *topology, uint32_t index) 
     return marks | marks_of_running(member, &presence);
 }
 
-/* While no epoch can be issued, only gossip shows which members lack their disks. */
+/* While no epoch can be issued, only gossip shows which members lack their disks, and which have
+ * them back. */
 static void mark_unrecorded_disks(const struct henge_topology *topology, uint32_t *marks) {
     for (uint32_t i = 0; i < topology->record->members_count; i++) {
         const struct topology_member *member = &topology->record->members[i];
         if (presence_lacks_disk(topology, i) && !member->is_empty &&
             !presence_of(topology, i).report.has_no_data) {
             marks[i] |= MEMBER_EMPTY | (disk_is_volatile(member->disk_id) ? 0 : MEMBER_UNMOUNTED);
+        } else if (member->is_empty &&
+                   presence_of(topology, i).report.disk_id == member->former_disk_id) {
+            marks[i] &= ~(uint32_t)MEMBER_UNMOUNTED;
         }
     }
 }
@@ -219,10 +223,11 @@ static bool may_be_outdated(const struct henge_topology *topology, enum henge_st
         const struct topology_member *member = &record->members[i];
         if (member->weight != 0 && !member->is_lost) {
             const struct topology_report report = presence_of(topology, i).report;
+            const uint64_t original = member->is_empty ? member->former_disk_id : member->disk_id;
             electors++;
-            disks += report.run != 0 && report.disk_id == member->disk_id && !member->is_empty;
-            is_disk_missing |= report.run != 0 && !report.has_no_data &&
-                               (report_lacks_data(&report, member) || member->former_disk_id != 0);
+            disks += report.run != 0 && report.disk_id == original;
+            is_disk_missing |= report.run != 0 && report.disk_id != original && original != 0 &&
+                               !disk_is_volatile(original) && !report.has_no_data;
         }
     }
     return 2 * disks <= electors && (is_disk_missing || may_be_rolled_back(topology, store));

@@ -228,6 +228,11 @@ Test(managed_outages, that_also_holds_if_the_store_looks_current_and_records_the
     fleet->record_bytes = 0;
     FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "may hold a later topology"));
     cr_expect(recovery_loss(fleet) == 1);
+
+    remount(fleet, 1, &volumes[0]); /* which no epoch can record */
+    fleet_start(fleet, 1);
+    FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "then run 'henge topology recover'"));
+    cr_expect(recovery_loss(fleet) == 0);
     fleet_destroy(fleet);
 }
 
