@@ -3,7 +3,7 @@
 #ifndef SERVICES_TOPOLOGY_ADVICE_WRITER_H
 #define SERVICES_TOPOLOGY_ADVICE_WRITER_H
 
-#include "services/topology/advice.h"
+#include "services/topology/advice_facts.h"
 
 struct writer {
     const struct advice_facts *facts;
