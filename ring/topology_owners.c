@@ -93,12 +93,35 @@ uint32_t topology_record_primary(const struct topology_record *record,
     return place < count ? owners[place] : (uint32_t)HENGE_NO_SLOT;
 }
 
-bool topology_record_contradicts(const struct topology_record *record, uint64_t epoch,
-                                 uint64_t proposal) {
+struct topology_trace topology_record_trace(const struct topology_record *record,
+                                            const char *name) {
+    const struct topology_member *member = topology_record_find(record, name);
+    if (record->history_count == 0) {
+        return (struct topology_trace){0};
+    }
+    return (struct topology_trace){.name = name,
+                                   .epoch = record->epoch,
+                                   .proposal = record->history[record->history_count - 1].proposal,
+                                   .rings_epoch = record->rings_epoch,
+                                   .up_epoch = member != NULL ? member->up_epoch : 0};
+}
+
+bool topology_record_contradicts(const struct topology_record *record,
+                                 const struct topology_trace *trace) {
+    if (trace->epoch == 0 || trace->epoch > record->epoch || record->history_count == 0) {
+        return false;
+    }
     for (uint32_t i = 0; i < record->history_count; i++) {
-        if (record->history[i].epoch == epoch) {
-            return record->history[i].proposal != proposal;
+        if (record->history[i].epoch == trace->epoch) {
+            return record->history[i].proposal != trace->proposal;
         }
     }
-    return record->history_count > 0 && record->history[0].epoch < epoch && epoch < record->epoch;
+    if (record->history[0].epoch < trace->epoch) { /* it was skipped */
+        return trace->epoch < record->epoch;
+    }
+    /* Both records must agree on a change that happened before either of them. */
+    const struct topology_member *member = topology_record_find(record, trace->name);
+    return (record->rings_epoch <= trace->epoch && record->rings_epoch != trace->rings_epoch) ||
+           (member != NULL && member->up_epoch <= trace->epoch &&
+            member->up_epoch != trace->up_epoch);
 }

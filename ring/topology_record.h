@@ -146,10 +146,21 @@ void topology_record_release(struct memory *memory, struct topology_record *reco
 /* Returns NULL if the roster has no such member. O(log members). */
 struct topology_member *topology_record_find(const struct topology_record *record,
                                              const char *name);
-/* Returns true if the history shows that the record does not descend from the one that `proposal`
- * created at `epoch`. Returns false if the history does not span that epoch. */
-bool topology_record_contradicts(const struct topology_record *record, uint64_t epoch,
-                                 uint64_t proposal);
+
+/* What one member remembers of a record, to check that a later one descends from it. */
+struct topology_trace {
+    const char *name; /* of that member; borrowed */
+    uint64_t epoch;   /* 0: there was no record */
+    uint64_t proposal, rings_epoch;
+    uint64_t up_epoch; /* 0 if the member was not in the roster */
+};
+
+struct topology_trace topology_record_trace(const struct topology_record *record, const char *name);
+/* Returns true if the record cannot descend from the traced one. Once the history no longer spans
+ * that epoch, this is noticed only until both the rings and the member's up_epoch change again. */
+bool topology_record_contradicts(const struct topology_record *record,
+                                 const struct topology_trace *trace);
+
 /* Builds one of the record's rings, in which a member's slot is its index in the roster. Free it
  * with ring_destroy. Returns NULL if out of memory or if there are too many virtual nodes. */
 struct henge_ring *topology_record_ring(struct memory *memory, const struct topology_record *record,

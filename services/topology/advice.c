@@ -7,6 +7,7 @@
  */
 #include "services/topology/advice.h"
 #include "services/topology/advice_writer.h"
+#include <string.h>
 
 static const struct group gone = {.all = MEMBER_GONE};
 static const struct group down = {.all = MEMBER_GONE, .none = MEMBER_LEAVING};
@@ -26,6 +27,13 @@ static int64_t spare_owners(const struct writer *writer) {
 }
 
 /* --- Phrases --- */
+
+/* A caveat is left out of a short text, in which the names matter more. */
+static void say_caveat(struct writer *writer, const char *caveat) {
+    if (writer->used + strlen(caveat) < writer->capacity && !writer->omits_names) {
+        say(writer, "%s", caveat);
+    }
+}
 
 static void say_if_gone(struct writer *writer, struct group group) {
     say(writer, "; if %s gone for good, ", by_number(writer, group, "it is", "they are"));
@@ -91,15 +99,13 @@ static bool advise_udp(struct writer *writer) {
     return true;
 }
 
-/* A member that seems gone may be serving on the other side of a firewall. The caveat is left out
- * of a short text, in which the names matter more. */
+/* A member that seems gone may be serving on the other side of a firewall. */
 static void say_restart_caveat(struct writer *writer) {
-    static const char caveat[] =
-        ". If an unreachable member still responds on its own host, repair the network first";
     const struct group unreachable = {.all = MEMBER_GONE, .none = MEMBER_LEAVING | MEMBER_JOINING};
-    if (count_of(writer, unreachable) > 0 && writer->used + sizeof(caveat) <= writer->capacity &&
-        !writer->omits_names) {
-        say(writer, "%s", caveat);
+    if (count_of(writer, unreachable) > 0) {
+        say_caveat(
+            writer,
+            ". If an unreachable member still responds on its own host, repair the network first");
     }
 }
 
@@ -303,6 +309,11 @@ static bool advise_data(struct writer *writer) {
             ". Keep %s running, and any other member with old records: those then become the "
             "last copy",
             writer->facts->last_copy);
+    }
+    if (writer->facts->may_be_outdated) {
+        say_caveat(
+            writer,
+            ". If the topology store was restored from a backup, it may discard every write since that backup");
     }
     return true;
 }

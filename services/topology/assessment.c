@@ -350,7 +350,8 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
     for (uint32_t i = 0; i < record->members_count; i++) {
         marks[i] = marks_of(topology, i);
     }
-    if (store != HENGE_STORE_OK || availability_awaits_a_disk(topology)) {
+    const struct attendance attendance = availability_attendance(topology);
+    if (store != HENGE_STORE_OK || 2 * attendance.witnesses <= attendance.electors) {
         mark_unrecorded_disks(topology, marks);
     }
     mark_unreached(topology, marks);

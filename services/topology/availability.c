@@ -41,20 +41,18 @@ bool presence_lacks_disk(const struct henge_topology *topology, uint32_t index) 
            presence_of(topology, index).kind == HENGE_PRESENCE_OTHER_DISK;
 }
 
-bool availability_awaits_a_disk(const struct henge_topology *topology) {
-    bool has_other_disk = false;
+struct attendance availability_attendance(const struct henge_topology *topology) {
+    struct attendance attendance = {0};
     for (uint32_t i = 0; i < topology->record->members_count; i++) {
         const struct topology_member *member = &topology->record->members[i];
-        const struct presence presence = presence_of(topology, i);
-        if (member->weight == 0 || presence.report.run == 0) {
-            continue;
+        if (member_is_elector(member)) {
+            const struct topology_report report = presence_of(topology, i).report;
+            attendance.electors++;
+            attendance.running += report.run != 0;
+            attendance.witnesses += report_is_of_witness(&report, member);
         }
-        if (!report_lacks_data(&presence.report, member)) {
-            return false;
-        }
-        has_other_disk |= !member->is_lost;
     }
-    return has_other_disk;
+    return attendance;
 }
 
 const char *availability_unanswered_client(const struct henge_topology *topology) {

@@ -157,7 +157,7 @@ static bool member_step(struct henge_topology *topology) {
 }
 
 /* Reports an epoch that has two versions, so that the coordinators stop. Gossip shows a fork while
- * both versions are current, and the history shows it once one has overtaken the other. */
+ * both versions are current, and the record shows it once one has overtaken the other. */
 static void fork_check(struct henge_topology *topology) {
     const struct topology_record *record = topology->record;
     if (record == NULL) {
@@ -165,11 +165,11 @@ static void fork_check(struct henge_topology *topology) {
     }
     uint64_t epoch =
         atomic_load_explicit(&topology->node->live_status.conflict_epoch, memory_order_relaxed);
-    if (topology_record_contradicts(record, topology->seen_epoch, topology->seen_proposal)) {
-        epoch = time_later(epoch, topology->seen_epoch);
+    if (topology_record_contradicts(record, &topology->seen)) {
+        epoch = time_later(epoch, topology->seen.epoch);
     }
     topology->report.fork_epoch = time_later(topology->report.fork_epoch, epoch);
-    remember_record(topology, record);
+    topology->seen = topology_record_trace(record, topology->node->config.name);
 }
 
 static enum henge_status work(struct henge_topology *topology) {

@@ -49,7 +49,7 @@ static enum henge_status adopt_saved(struct henge_topology *topology,
     const uint64_t cluster_id = saved->cluster_id;
     readiness->synced_epoch = readiness->opened_epoch = readiness->vouched_epoch = saved->epoch;
     /* Gossip may replace the saved record before the first poll, which must still notice a fork. */
-    remember_record(topology, saved);
+    topology->seen = topology_record_trace(saved, topology->node->config.name);
     const enum henge_status status =
         node_topology_restore(topology->node, content->record, content->record_bytes);
     view_enter(topology);

@@ -129,19 +129,12 @@ static uint64_t remaining_ms_of(const struct survey *survey, uint64_t wall_ms) {
     return 0;
 }
 
-/* Returns true if a majority could record the empty disks, but waits for a disk instead. Callers
- * rely on seeing them as empty before they declare them lost. */
+/* Returns true if a majority could record the empty disks, but may wait for a disk instead.
+ * Callers rely on seeing them as empty before they declare them lost. */
 static bool are_empty_disks_withheld(const struct henge_topology *topology) {
-    uint32_t owners = 0, lacking = 0;
-    if (!availability_awaits_a_disk(topology)) {
-        return false;
-    }
-    for (uint32_t i = 0; i < topology->record->members_count; i++) {
-        const struct topology_member *member = &topology->record->members[i];
-        owners += member->weight != 0 && !member->is_lost;
-        lacking += !member->is_lost && presence_lacks_disk(topology, i);
-    }
-    return 2 * lacking > owners;
+    const struct attendance attendance = availability_attendance(topology);
+    return 2 * attendance.running > attendance.electors &&
+           2 * attendance.witnesses <= attendance.electors;
 }
 
 static void roster_survey(const struct henge_topology *topology,

@@ -269,9 +269,9 @@ struct henge_topology {
     /* poll.c */
     uint64_t now_ns, next_ns;
     uint64_t view_number, peers_version;
-    uint64_t followed_epoch;            /* that the jobs reflect */
-    uint64_t seen_epoch, seen_proposal; /* identify the record of the last poll */
-    struct topology_link_call link;     /* the results of the last call */
+    uint64_t followed_epoch;        /* that the jobs reflect */
+    struct topology_trace seen;     /* of the record of the last poll */
+    struct topology_link_call link; /* the results of the last call */
     struct topology_report report;
     char report_text[TOPOLOGY_REPORT_BYTES]; /* as advertised; empty: there is no pair */
     uint64_t progress_ns;                    /* when the reported progress may change next */
@@ -321,14 +321,6 @@ static inline void view_leave(struct henge_topology *topology) {
     topology->view = NULL;
     topology->record = NULL;
     topology->self = NULL;
-}
-
-static inline void remember_record(struct henge_topology *topology,
-                                   const struct topology_record *record) {
-    if (record->history_count > 0) {
-        topology->seen_epoch = record->epoch;
-        topology->seen_proposal = record->history[record->history_count - 1].proposal;
-    }
 }
 
 static inline bool has_recorded_disk(const struct henge_topology *topology) {
@@ -489,8 +481,11 @@ struct availability {
 struct presence presence_of(const struct henge_topology *topology, uint32_t index);
 /* Returns whether the member is an owner that runs on another disk than the recorded one. */
 bool presence_lacks_disk(const struct henge_topology *topology, uint32_t index);
-/* Mirrors liveness_awaits_a_disk. */
-bool availability_awaits_a_disk(const struct henge_topology *topology);
+/* Unless most electors are witnesses, the coordinators may record nothing (coordinator/census.h). */
+struct attendance {
+    uint32_t electors, running, witnesses;
+};
+struct attendance availability_attendance(const struct henge_topology *topology);
 /* Returns a live member that is in neither ring and reports a failing link, or NULL. Such a member
  * still forwards requests. */
 const char *availability_unanswered_client(const struct henge_topology *topology);

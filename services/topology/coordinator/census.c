@@ -26,11 +26,54 @@ static void start(struct census *census, const struct situation *situation,
     }
 }
 
+static bool is_witness(const struct situation *situation, const struct topology_member *member) {
+    const struct peer *peer = survey_find(situation->survey, member->name);
+    return member_is_elector(member) && peer_is_live(peer) &&
+           report_is_of_witness(&peer->report, member);
+}
+
+/* They are chosen at the start, so that an answer is never credited to a later process. */
+static void choose_witnesses(struct census *census, const struct situation *situation,
+                             const struct topology_record *record) {
+    census->is_witnessed = false;
+    census->witnesses_asked = 0;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        situation->watches->all[i].is_witness = is_witness(situation, &record->members[i]);
+        census->witnesses_asked += situation->watches->all[i].is_witness;
+    }
+}
+
+static bool has_answered(const struct situation *situation, uint32_t index) {
+    const struct watch *watch = &situation->watches->all[index];
+    return watch->has_answered || strcmp(watch->name, situation->self) == 0;
+}
+
+static void count_witnesses(struct census *census, const struct situation *situation,
+                            const struct topology_record *record) {
+    uint32_t electors = 0, answered = 0, unheard = 0;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        electors += member_is_elector(member);
+        answered += member_is_elector(member) && situation->watches->all[i].is_witness;
+        unheard += !situation->watches->all[i].is_witness && is_witness(situation, member);
+    }
+    census->is_witnessed = 2 * answered > electors || electors == 0 || MUTANT(CENSUS_SKIPPED);
+    if (!census->is_witnessed && unheard > 0 &&
+        (answered + unheard > census->witnesses_asked ||
+         situation->now_ns >= census->began_ns + CONFIRMATION_NS)) {
+        census->stage = CENSUS_NONE;
+    }
+}
+
 const char *census_advance(struct census *census, struct situation *situation,
                            const struct topology_record *record, const struct batch *recovery) {
+    if (census->stage == CENSUS_CONFIRMED && !census->is_witnessed && recovery == NULL) {
+        count_witnesses(census, situation, record);
+    }
     if (census->stage == CENSUS_NONE ||
         (census->stage == CENSUS_ASKING && situation->now_ns >= census->began_ns + RESTART_NS)) {
         start(census, situation, record);
+        choose_witnesses(census, situation, record);
         census->stage = CENSUS_ASKING;
         census->is_for_swap = false;
     }
@@ -42,17 +85,16 @@ const char *census_advance(struct census *census, struct situation *situation,
     bool has_stragglers = false;
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
-        const bool has_answered =
-            situation->watches->all[i].has_answered || strcmp(member->name, situation->self) == 0;
+        const bool is_heard = has_answered(situation, i);
         const bool is_needed = recovery == NULL
                                    ? member_is_elector(member)
                                    : member_is_in_a_ring(member) && !member->is_lost &&
                                          !batch_has(*recovery, HENGE_CHANGE_LOST, member->name);
         const bool is_live = peer_is_live(survey_find(situation->survey, member->name));
         electors += is_needed;
-        answers += is_needed && has_answered;
-        has_stragglers |= !has_answered && is_live;
-        if (is_needed && !has_answered && (missing == NULL || !is_live)) {
+        answers += is_needed && is_heard;
+        has_stragglers |= !is_heard && is_live;
+        if (is_needed && !is_heard && (missing == NULL || !is_live)) {
             missing = member->name;
         }
     }
@@ -60,6 +102,9 @@ const char *census_advance(struct census *census, struct situation *situation,
     const uint64_t wait_ns = !has_enough ? RESTART_NS : has_stragglers ? STRAGGLERS_NS : 0;
     if (situation->now_ns >= census->began_ns + wait_ns || MUTANT(CENSUS_SKIPPED)) {
         census->stage = CENSUS_ANSWERED;
+        for (uint32_t i = 0; i < record->members_count; i++) {
+            situation->watches->all[i].is_witness &= has_answered(situation, i);
+        }
         return NULL;
     }
     situation->next_ns = time_earlier(situation->next_ns, census->began_ns + wait_ns);
@@ -86,10 +131,7 @@ bool census_confirm_swap(struct census *census, struct situation *situation,
     }
     struct reach reach = {0};
     for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct topology_member *member = &record->members[i];
-        reach_add(&reach, member,
-                  situation->watches->all[i].has_answered ||
-                      strcmp(member->name, situation->self) == 0);
+        reach_add(&reach, &record->members[i], has_answered(situation, i));
     }
     census->wanted = reach_shortfall(&reach, record, situation->self);
     situation->next_ns = time_earlier(situation->next_ns, census->began_ns + CONFIRMATION_NS);

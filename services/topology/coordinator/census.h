@@ -8,7 +8,11 @@
  * after the read whose revision the swap uses. If the store lost an epoch before that read, any
  * member that holds the epoch and answers prevents the swap. If it loses one afterwards, the
  * revision prevents it. A confirmation needs the same members as election_may_propose, so that half
- * of a cluster can still fail over. */
+ * of a cluster can still fail over.
+ *
+ * A member that has started without its disk answers too, but has forgotten its epochs. Only the
+ * answers of witnesses (report_is_of_witness) show that the store is current. Until a majority of
+ * the electors have answered as witnesses, the census is repeated whenever another one appears. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_CENSUS_H
 #define SERVICES_TOPOLOGY_COORDINATOR_CENSUS_H
 
@@ -29,9 +33,11 @@ struct census {
     uint64_t session; /* the number of the store session for which it counts */
     uint64_t cluster_id;
     uint64_t began_ns;
-    bool is_for_swap; /* CENSUS_CONFIRMED: the members are being asked to confirm a swap */
-    uint64_t basis;   /* a hash of the revision and the record that they confirm */
-    uint32_t wanted;  /* a lower bound on the answers that are still needed */
+    uint32_t witnesses_asked;
+    bool is_witnessed; /* by a majority, at some time in this session */
+    bool is_for_swap;  /* CENSUS_CONFIRMED: the members are being asked to confirm a swap */
+    uint64_t basis;    /* a hash of the revision and the record that they confirm */
+    uint32_t wanted;   /* a lower bound on the answers that are still needed */
 };
 
 /* Starts or advances the census, until a majority of the electors has answered. `recovery` is NULL,

@@ -15,11 +15,6 @@ struct election {
 
 struct election election_hold(const struct coordinator_cluster *cluster, const char *self);
 
-/* The electors are the owners in the current ring, except those that are permanently gone. */
-static inline bool member_is_elector(const struct topology_member *member) {
-    return member->weight != 0 && !(member->is_lost && member->status == TOPOLOGY_DOWN);
-}
-
 /* A member may propose if it reaches a majority of the electors, or if it is not marked down and
  * reaches both half of them and half of those that are not marked down. Without electors, every
  * member may. */

@@ -175,12 +175,19 @@ static inline bool store_access_is_fragile(const struct store_access *access) {
     return access->failing_count > 0 && access->usable_count == 1;
 }
 
-/* Returns whether the member has started without the durable data that the record attributes to
- * it. */
-static inline bool report_lacks_data(const struct topology_report *report,
-                                     const struct topology_member *member) {
-    return report->disk_id != member->disk_id && !disk_is_volatile(member->disk_id) &&
-           !member->is_empty && !report->has_no_data;
+/* The electors are the owners in the current ring, except those that are permanently gone. */
+static inline bool member_is_elector(const struct topology_member *member) {
+    return member->weight != 0 && !(member->is_lost && member->status == TOPOLOGY_DOWN);
+}
+
+/* Returns whether the reporting member is a witness: one that would remember an epoch that the
+ * store has lost, because it runs on a disk that the record knows. A member that has no durable
+ * data to lose counts as well. */
+static inline bool report_is_of_witness(const struct topology_report *report,
+                                        const struct topology_member *member) {
+    return report->run != 0 &&
+           (report->disk_id == member->disk_id || report->disk_id == member->former_disk_id ||
+            disk_is_volatile(member->disk_id) || report->has_no_data);
 }
 
 #endif

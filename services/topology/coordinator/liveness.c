@@ -205,22 +205,6 @@ static bool is_running(const struct draft *draft, const struct peer *peer) {
     return peer_is_live(peer) && !peer_is_foreign(peer, draft->base);
 }
 
-bool liveness_awaits_a_disk(const struct draft *draft) {
-    bool has_other_disk = false;
-    for (uint32_t i = 0; i < draft->record.members_count; i++) {
-        const struct topology_member *member = &draft->record.members[i];
-        const struct peer *peer = survey_find(draft->situation->survey, member->name);
-        if (member->weight == 0 || !is_running(draft, peer) || !peer_has_report(peer)) {
-            continue;
-        }
-        if (!report_lacks_data(&peer->report, member)) {
-            return false;
-        }
-        has_other_disk |= !member->is_lost;
-    }
-    return has_other_disk;
-}
-
 void liveness_record_restarts(struct draft *draft) {
     for (uint32_t i = 0; i < draft->record.members_count; i++) {
         struct topology_member *member = &draft->record.members[i];

@@ -72,7 +72,8 @@ static bool compose(struct coordinator *coordinator, struct draft *draft) {
         return init_compose(draft, cluster_id, coordinator->replicas) == HENGE_OK &&
                limits_check(draft) == HENGE_OK;
     }
-    if (liveness_awaits_a_disk(draft)) {
+    /* A missing disk may hold later epochs, which new ones would supersede. */
+    if (!coordinator->census.is_witnessed && quorums_lack_witnesses(draft)) {
         return false;
     }
     liveness_update(draft);

@@ -12,8 +12,11 @@ enum standing {
     STANDING_ABSENT = 0, /* it cannot be counted on to vote */
     STANDING_DOUBTFUL,   /* it votes, but has recently failed while it was gaining ranges */
     STANDING_RELIABLE,
-    STANDING_ASIDE,    /* it votes, but is marked down */
-    STANDING_CANDIDATE /* it is about to be marked down; only for quorums_strand_a_range */
+    STANDING_ASIDE,     /* it votes, but is marked down */
+    STANDING_CANDIDATE, /* it is about to be marked down; only for quorums_strand_a_range */
+    STANDING_WITNESS,   /* only for quorums_lack_witnesses, like the next */
+    STANDING_MISSING,   /* it has data according to the record, but is not a witness */
+    STANDINGS
 };
 
 static enum standing standing_of(const struct draft *draft, const struct topology_member *member,
@@ -85,9 +88,10 @@ static bool find_blocker(const struct draft *draft, const struct topology_record
     return true;
 }
 
-/* Finds the candidate if it is the last primary of a range that has a quorum. */
-static bool find_last_primary(const struct draft *draft, const struct topology_record *record,
-                              const uint8_t *standings, uint32_t *blocker_out) {
+/* Finds the first owner of a current range that `matches`, given its owners in each standing. */
+static bool find_range(const struct draft *draft, const struct topology_record *record,
+                       const uint8_t *standings, bool (*matches)(const uint32_t *, uint32_t),
+                       uint32_t *owner_out) {
     const struct survey *survey = draft->situation->survey;
     struct henge_ring *ring =
         topology_record_ring(survey->memory, record, survey->cluster->salt, HENGE_RING_CURRENT);
@@ -95,24 +99,43 @@ static bool find_last_primary(const struct draft *draft, const struct topology_r
     if (ring == NULL) {
         return false;
     }
-    *blocker_out = HENGE_NO_SLOT;
+    *owner_out = HENGE_NO_SLOT;
     for (size_t i = 0; henge_ring_range_at(ring, i, &range) == HENGE_OK; i++) {
         uint16_t owners[HENGE_ROUTE_OWNERS_MAX];
         const uint32_t count =
             (uint32_t)henge_ring_walk(ring, range.until, record->replicas, owners);
-        uint32_t candidate = HENGE_NO_SLOT, voters = 0, serving = 0;
+        uint32_t counts[STANDINGS] = {0};
         for (uint32_t j = 0; j < count; j++) {
-            candidate = standings[owners[j]] == STANDING_CANDIDATE ? owners[j] : candidate;
-            voters += standings[owners[j]] != STANDING_ABSENT;
-            serving += standings[owners[j]] == STANDING_RELIABLE;
+            counts[standings[owners[j]]]++;
         }
-        if (candidate != HENGE_NO_SLOT && serving == 0 && 2 * voters > count) {
-            *blocker_out = candidate;
+        if (matches(counts, count)) {
+            *owner_out = owners[0];
             break;
         }
     }
     ring_destroy(survey->memory, ring);
     return true;
+}
+
+/* The candidate is the last primary of a range that has a quorum. */
+static bool is_stranded(const uint32_t *counts, uint32_t owners) {
+    return counts[STANDING_CANDIDATE] > 0 && counts[STANDING_RELIABLE] == 0 &&
+           2 * counts[STANDING_ABSENT] < owners;
+}
+
+static bool find_stranded(const struct draft *draft, const struct topology_record *record,
+                          const uint8_t *standings, uint32_t *owner_out) {
+    return find_range(draft, record, standings, is_stranded, owner_out);
+}
+
+/* Half of the owners overlap every quorum. */
+static bool is_unwitnessed(const uint32_t *counts, uint32_t owners) {
+    return counts[STANDING_MISSING] > 0 && 2 * counts[STANDING_WITNESS] < owners;
+}
+
+static bool find_unwitnessed(const struct draft *draft, const struct topology_record *record,
+                             const uint8_t *standings, uint32_t *owner_out) {
+    return find_range(draft, record, standings, is_unwitnessed, owner_out);
 }
 
 /* Building rings is expensive, and every evaluation repeats the same query. */
@@ -202,7 +225,27 @@ bool quorums_strand_a_range(const struct draft *draft, const struct topology_mem
                        : other->status == TOPOLOGY_DOWN ? STANDING_ASIDE
                                                         : STANDING_RELIABLE;
     }
-    const bool has_memory = find_cached(draft, standings, find_last_primary, &blocker);
+    const bool has_memory = find_cached(draft, standings, find_stranded, &blocker);
     memory_release(memory, standings, record->members_count, HENGE_MEMORY_RING);
     return !has_memory || blocker != HENGE_NO_SLOT;
+}
+
+bool quorums_lack_witnesses(const struct draft *draft) {
+    const struct topology_record *record = &draft->record;
+    struct memory *memory = draft->situation->survey->memory;
+    uint8_t *standings = memory_alloc_array(memory, record->members_count, 1, HENGE_MEMORY_RING);
+    uint32_t owner = HENGE_NO_SLOT;
+    if (standings == NULL) {
+        return true;
+    }
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        const bool has_data = !member->is_empty && !member->is_lost;
+        standings[i] = draft->situation->watches->all[i].is_witness ? STANDING_WITNESS
+                       : has_data                                   ? STANDING_MISSING
+                                                                    : STANDING_ABSENT;
+    }
+    const bool has_memory = find_cached(draft, standings, find_unwitnessed, &owner);
+    memory_release(memory, standings, record->members_count, HENGE_MEMORY_RING);
+    return !has_memory || owner != HENGE_NO_SLOT;
 }

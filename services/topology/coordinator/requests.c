@@ -328,8 +328,7 @@ enum henge_status requests_apply(struct draft *draft, struct batch batch,
                                  struct henge_topology_plan *plan_out) {
     bool has_moves = false;
     const bool has_lost = batch_has(batch, HENGE_CHANGE_LOST, NULL);
-    if (has_lost && !batch_has(batch, HENGE_CHANGE_RECOVER, NULL) &&
-        liveness_awaits_a_disk(draft)) {
+    if (has_lost && !batch_has(batch, HENGE_CHANGE_RECOVER, NULL)) {
         liveness_record_restarts(draft);
     }
     for (uint32_t i = 0; i < batch.count; i++) {

@@ -359,10 +359,10 @@ void store_session_check_fork(struct store_session *session, const struct survey
     if (stored == NULL) {
         return;
     }
-    if (held != NULL && held->history_count > 0 &&
-        topology_record_contradicts(stored, held->epoch,
-                                    held->history[held->history_count - 1].proposal)) {
-        session->fork_epoch = time_later(session->fork_epoch, held->epoch);
+    const struct topology_trace trace =
+        held != NULL ? topology_record_trace(held, "") : (struct topology_trace){0};
+    if (topology_record_contradicts(stored, &trace)) {
+        session->fork_epoch = time_later(session->fork_epoch, trace.epoch);
     }
     for (size_t i = 0; i < survey->count; i++) {
         const struct peer *peer = &survey->peers[i];

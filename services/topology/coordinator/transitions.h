@@ -39,11 +39,8 @@ void checkpoints_update(struct draft *draft);
 /* --- liveness.c: down, catching up and up. Moves no ranges. --- */
 
 void liveness_update(struct draft *draft);
-/* Returns true if every running owner has started on another disk. Such members cannot tell whether
- * the store was restored from a backup, and their epochs could supersede those on the missing
- * disks. So nothing is recorded until a disk returns, or an operator declares a loss. */
-bool liveness_awaits_a_disk(const struct draft *draft);
-/* Records those members as empty, for such a declaration. */
+/* Call this before declaring members lost. Without enough witnesses (census.h), their empty disks
+ * have not been recorded yet. */
 void liveness_record_restarts(struct draft *draft);
 /* Call this after declaring members lost. If no owner has data any more, the old records of empty
  * members count as their data. */
@@ -83,6 +80,9 @@ enum henge_status quorums_check_starting(const struct draft *draft);
  * which `votes` holds, but without a primary. Also returns true if out of memory. */
 bool quorums_strand_a_range(const struct draft *draft, const struct topology_member *member,
                             bool (*votes)(const struct draft *, const struct topology_member *));
+/* Returns whether some range has too few witnesses to be copied, and so depends on another owner's
+ * disk. Also returns true if out of memory. */
+bool quorums_lack_witnesses(const struct draft *draft);
 
 /* --- stages.c: publish, then switch or abort. These need watches_find_gainers. --- */
 

@@ -29,6 +29,7 @@ struct watch {
     uint8_t relapses;      /* recent down marks for a reported fault */
     bool is_gainer;        /* it gains ranges in the change of `gainers_epoch` */
     bool has_answered;     /* in the current census */
+    bool is_witness;       /* in the census that began the store session; see census.h */
 };
 
 /* A cached result of quorums.c. */

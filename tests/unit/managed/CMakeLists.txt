@@ -1,7 +1,7 @@
 henge_unit_test(test_managed
     SOURCES fleet.c test_advice.c test_calls.c test_changes.c test_disks.c test_failures.c test_following.c
         test_other_threads.c test_outages.c test_placement.c test_progress.c
-        test_advice_walks.c test_stop_check.c test_watchdog.c
+        outage.c test_restores.c test_advice_walks.c test_stop_check.c test_watchdog.c
         test_partitions.c ../transfers/failing_allocator.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
     LINK topology stores sessions messenger)

@@ -1,6 +1,6 @@
 /* tests/unit/managed/test_outages.c - missing disks, failing members, and what the status and the
  * conditions say when the record and reality differ. */
-#include "tests/unit/managed/fleet.h"
+#include "tests/unit/managed/outage.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,52 +8,10 @@
 
 TestSuite(managed_outages, .timeout = 240);
 
-/* Whether the condition is active on member 0, with the text in its cause or remedy. */
-static bool has_condition(struct fleet *fleet, const char *name, const char *text) {
-    static struct henge_condition_state all[HENGE_CONDITIONS_MAX];
-    size_t count = 0;
-    all[0].size_bytes = sizeof(all[0]);
-    cr_assert_eq(henge_conditions_get(fleet->members[0].node, all, HENGE_CONDITIONS_MAX, &count),
-                 HENGE_OK);
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(all[i].name, name) == 0) {
-            return strstr(all[i].cause, text) != NULL || strstr(all[i].remedy, text) != NULL;
-        }
-    }
-    return false;
-}
-
 static double unavailable_share(const struct fleet *fleet) {
     struct henge_stats stats = {.size_bytes = sizeof(stats)};
     cr_assert_eq(henge_stats_get(fleet->members[0].node, &stats), HENGE_OK);
     return (double)stats.topology_unavailable_ppm / 1e6;
-}
-
-struct volume {
-    char path[FLEET_PATH_BYTES];
-    uint64_t versions[FLEET_KEYS];
-};
-
-/* Sets aside the member's file and keys, and leaves it with an empty data_dir. */
-static void unmount(struct fleet *fleet, uint32_t index, struct volume *volume) {
-    fleet_kill(fleet, index);
-    snprintf(volume->path, sizeof(volume->path), "%s/volume%u", fleet->directory, index);
-    memcpy(volume->versions, fleet->members[index].versions, sizeof(volume->versions));
-    cr_assert_eq(rename(fleet_file(fleet, index), volume->path), 0);
-    fleet_wipe(fleet, index);
-}
-
-static void remount(struct fleet *fleet, uint32_t index, const struct volume *volume) {
-    fleet_kill(fleet, index);
-    fleet_wipe(fleet, index);
-    memcpy(fleet->members[index].versions, volume->versions, sizeof(volume->versions));
-    cr_assert_eq(rename(volume->path, fleet_file(fleet, index)), 0);
-}
-
-static void start_all(struct fleet *fleet) {
-    for (uint32_t i = 0; i < 3; i++) {
-        fleet_start(fleet, i);
-    }
 }
 
 static struct fleet *fleet_unmounted(struct volume volumes[3]) {
@@ -84,155 +42,6 @@ Test(managed_outages, disks_that_return_are_served_again) {
     fleet_settle(fleet, 3);
     fleet_expect_in_place(fleet);
     cr_expect(!has_condition(fleet, "keys_unavailable", ""));
-    fleet_destroy(fleet);
-}
-
-Test(managed_outages, members_without_their_disks_do_not_continue_from_a_restored_store) {
-    static uint8_t backup[FLEET_RECORD_BYTES];
-    struct volume volumes[3];
-    struct fleet *fleet = fleet_settled(3);
-    const size_t backup_bytes = fleet->record_bytes;
-    memcpy(backup, fleet->record, backup_bytes);
-    for (uint32_t i = 3; i < 6; i++) {
-        fleet_start(fleet, i);
-    }
-    fleet_settle(fleet, 6);
-    cr_assert_eq(fleet_write(fleet, 1), FLEET_KEYS);
-    for (uint32_t i = 0; i < 6; i++) {
-        if (i < 3) {
-            unmount(fleet, i, &volumes[i]);
-        } else {
-            fleet_kill(fleet, i);
-        }
-    }
-    memcpy(fleet->record, backup, backup_bytes);
-    fleet->record_bytes = backup_bytes;
-    const uint32_t revision = fleet->revision;
-    for (uint32_t i = 0; i < 3; i++) {
-        fleet_start(fleet, i);
-        fleet_run(fleet, 10000);
-    }
-    cr_assert_eq(fleet->revision, revision);
-    for (uint32_t i = 0; i < 3; i++) {
-        remount(fleet, i, &volumes[i]);
-    }
-    for (uint32_t i = 0; i < 6; i++) {
-        fleet_start(fleet, i);
-    }
-    FLEET_AWAIT(fleet, fleet_status(fleet, 0).store == HENGE_STORE_BEHIND);
-    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_RECOVER, NULL, NULL), HENGE_OK);
-    fleet_settle(fleet, 6);
-    fleet_expect_in_place(fleet);
-    fleet_destroy(fleet);
-}
-
-static struct henge_topology_plan recovery_plan(struct fleet *fleet) {
-    const struct henge_change change = {.size_bytes = sizeof(change), .kind = HENGE_CHANGE_RECOVER};
-    struct henge_topology_plan plan = {.size_bytes = sizeof(plan)};
-    cr_assert_eq(henge_topology_plan(fleet->members[0].topology, &change, 1, &plan, NULL, 0),
-                 HENGE_OK);
-    return plan;
-}
-
-static double recovery_loss(struct fleet *fleet) {
-    return recovery_plan(fleet).may_lose_writes;
-}
-
-Test(managed_outages, a_recovery_warns_if_nothing_could_reveal_a_rollback) {
-    struct fleet *fleet = fleet_settled(3);
-    fleet->record_bytes = 0;
-    for (uint32_t i = 0; i < 3; i++) {
-        FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "'henge topology recover'"));
-        cr_expect(!recovery_plan(fleet).may_be_rolled_back, "m2 has kept running");
-        cr_expect_null(strstr(fleet_status(fleet, 0).advice, "backup"));
-        fleet_kill(fleet, i);
-        fleet_start(fleet, i);
-        fleet_run(fleet, 10000);
-    }
-    FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "all later writes will be lost"));
-    cr_expect(has_condition(fleet, "store_unusable", "'henge topology recover'"));
-    cr_expect(recovery_plan(fleet).may_be_rolled_back);
-    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_RECOVER, NULL, NULL), HENGE_OK);
-    fleet_settle(fleet, 3);
-    cr_expect(!recovery_plan(fleet).may_be_rolled_back);
-    fleet_expect_in_place(fleet);
-    fleet_destroy(fleet);
-}
-
-Test(managed_outages, a_fork_is_reported_with_what_its_recovery_may_discard) {
-    static uint8_t backup[FLEET_RECORD_BYTES];
-    struct fleet *fleet = fleet_settled(3);
-    const size_t backup_bytes = fleet->record_bytes;
-    memcpy(backup, fleet->record, backup_bytes);
-    fleet_start(fleet, 3);
-    fleet_settle(fleet, 4);
-    for (uint32_t i = 0; i < 4; i++) {
-        fleet_kill(fleet, i);
-        if (i < 3) {
-            fleet_wipe(fleet, i);
-        }
-    }
-    memcpy(fleet->record, backup, backup_bytes);
-    fleet->record_bytes = backup_bytes;
-    start_all(fleet);
-    FLEET_AWAIT(fleet, has_condition(fleet, "keys_unavailable", "lost m0 m1 m2"));
-    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_LOST, HENGE_EMPTY_MEMBERS, NULL), HENGE_OK);
-    fleet_settle(fleet, 3);
-    for (uint32_t i = 0; i < 8; i++) { /* overtakes the epoch of m3 */
-        const enum henge_change_kind kind = i % 2 == 0 ? HENGE_CHANGE_HOLD : HENGE_CHANGE_RELEASE;
-        cr_assert_eq(fleet_change(fleet, 0, kind, NULL, NULL), HENGE_OK);
-    }
-    cr_expect(recovery_loss(fleet) == 0);
-
-    fleet_start(fleet, 3);
-    FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "two conflicting records") &&
-                           has_condition(fleet, "store_unusable", "back up every member"));
-    cr_expect(has_condition(fleet, "store_unusable", "the latest writes to 100%"));
-    cr_expect(recovery_loss(fleet) == 1);
-    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_RECOVER, NULL, NULL), HENGE_OK);
-    fleet_settle(fleet, 4);
-
-    fleet->record_bytes = 0; /* a fork that has been resolved does not affect later recoveries */
-    FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "wiped"));
-    fleet_run(fleet, 3000);
-    cr_expect(!has_condition(fleet, "store_unusable", "back up") && recovery_loss(fleet) == 0);
-    fleet_destroy(fleet);
-}
-
-Test(managed_outages, volumes_that_may_hold_a_later_record_come_before_a_recovery) {
-    struct volume volumes[2];
-    struct fleet *fleet = fleet_settled(3);
-    fleet_kill(fleet, 0);
-    FLEET_AWAIT(fleet, fleet_status(fleet, 1).down == 1);
-    for (uint32_t i = 0; i < 2; i++) {
-        unmount(fleet, i + 1, &volumes[i]);
-    }
-    fleet->record_bytes = 0;
-    start_all(fleet);
-    FLEET_AWAIT(fleet,
-                has_condition(fleet, "store_unusable", "restart m1, m2 with their original"));
-    cr_expect(recovery_loss(fleet) == 1);
-    fleet_destroy(fleet);
-}
-
-/* The store could have been restored to the epoch that the only intact disk has. */
-Test(managed_outages, that_also_holds_if_the_store_looks_current_and_records_them_as_empty) {
-    struct volume volumes[2];
-    struct fleet *fleet = fleet_settled(3);
-    fleet_kill(fleet, 0);
-    unmount(fleet, 1, &volumes[0]);
-    unmount(fleet, 2, &volumes[1]);
-    start_all(fleet);
-    FLEET_AWAIT(fleet, has_condition(fleet, "keys_unavailable", "lost m1 m2"));
-    cr_expect(recovery_loss(fleet) == 1);
-    fleet->record_bytes = 0;
-    FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "may hold a later topology"));
-    cr_expect(recovery_loss(fleet) == 1);
-
-    remount(fleet, 1, &volumes[0]); /* which no epoch can record */
-    fleet_start(fleet, 1);
-    FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "then run 'henge topology recover'"));
-    cr_expect(recovery_loss(fleet) == 0);
     fleet_destroy(fleet);
 }
 
