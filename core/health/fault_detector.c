@@ -18,6 +18,8 @@ enum { PUNCTUAL_POLLS_MIN = 3 };
 #define MANY_LINKS_HOLD_NS (15 * NS_PER_S)
 /* Under heavy packet loss, a link that works can look cut for about this long. */
 #define LOSSY_SILENCE_NS (12 * NS_PER_S)
+/* A request that found no relay stays in flight for about this long, without being repeated. */
+#define UNRELAYED_HOLD_NS (6 * NS_PER_S)
 enum { REPORTERS_MAX = 3 }; /* further reports about the same member would add nothing */
 /* A silent member is reported for at most this many probe periods. By then it is suspected. */
 enum { SILENT_PERIODS_MAX = 5 };
@@ -209,6 +211,16 @@ static uint32_t link_flags(struct evidence *evidence, uint32_t slot) {
                             connects.span_ns >= evidence_link_ns(evidence) &&
                             !evidence_has_connected_since(evidence, connects);
     return (is_hole ? FAULT_BLACK_HOLE : 0u) | (is_blocked ? FAULT_NO_CONNECTS : 0u);
+}
+
+static void relays_sample(struct evidence *evidence, struct fault_report *report) {
+    const uint64_t relayed_ns = counter_get(&evidence->relayed_ns);
+    if (relayed_ns != 0 && !evidence_has_link_failures(evidence)) {
+        counter_set(&evidence->relayed_ns, 0);
+    } else if (report->peers_count > 0 &&
+               relayed_ns > counter_get(&evidence->unrelayed_ns) + UNRELAYED_HOLD_NS) {
+        report->flags |= FAULT_RELAYED;
+    }
 }
 
 static void links_sample(struct henge_node *node, struct fault_report *report, uint64_t now_ns) {
@@ -414,6 +426,7 @@ void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     if (is_watching) {
         detector->report.flags |= own_faults(node, now_ns);
         links_sample(node, &detector->report, now_ns);
+        relays_sample(&node->evidence, &detector->report);
         missed_owners_sample(node, &detector->report, now_ns);
         silence_sample(node, &detector->report, now_ns);
     }

@@ -198,3 +198,13 @@ void henge_watchdog_request(struct henge_watchdog *watchdog, uint32_t slot, bool
         (is_answered ? evidence_answered : evidence_failed)(watchdog->evidence, slot);
     }
 }
+
+bool evidence_has_link_failures(const struct evidence *evidence) {
+    uint64_t entries = 0;
+    for (enum link_fault fault = LINK_UNANSWERED; fault < LINK_LOSSY; fault++) {
+        for (uint32_t i = 0; i < EVIDENCE_LINKS; i++) {
+            entries |= counter_get(&evidence->links[fault][i]);
+        }
+    }
+    return entries != 0;
+}

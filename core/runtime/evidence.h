@@ -54,6 +54,8 @@ struct evidence {
     /* The members whose links have a fault, by slot % EVIDENCE_LINKS; 0: none. A member whose
      * entry is taken goes unrecorded, which is harmless because only a few can be reported. */
     _Atomic uint64_t links[LINK_FAULTS][EVIDENCE_LINKS];
+    /* When a replica last needed a relay and had one, or had none. */
+    counter relayed_ns, unrelayed_ns;
     char end_padding[EVIDENCE_LINE_BYTES];
 };
 
@@ -96,5 +98,7 @@ struct failing_link evidence_series_at(struct evidence *evidence, enum link_faul
                                        uint32_t index);
 /* The same for all faults but LINK_LOSSY. Returns the longest series. */
 struct failing_link evidence_link_at(struct evidence *evidence, uint32_t index);
+/* A cheap test that returns false if evidence_link_at would find nothing at any index. */
+bool evidence_has_link_failures(const struct evidence *evidence);
 
 #endif

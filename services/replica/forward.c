@@ -6,6 +6,7 @@
  * Both messages have one record per operation. In the request, version.high is the kind, plus the
  * command of an update. In the answer, it is an enum wire_outcome, version.low has the flags, the
  * status and the code, and the key is empty. */
+#include "services/replica/relay.h"
 #include "services/replica/requests.h"
 
 enum {
@@ -137,7 +138,7 @@ void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_l
                                     .body_bytes = body.size,
                                     .timeout_ms =
                                         queue_remaining_ms(shard, queue, true) + ANSWER_MS};
-    queue->forward = body.size > 0 ? call_send(shard, primary, &request, forwarded, queue) : NULL;
+    queue->forward = body.size > 0 ? relay_send(shard, primary, &request, forwarded, queue) : NULL;
     byte_buffer_free(&shard->blocks, &body);
     if (queue->forward == NULL) {
         queue_retry(shard, queue);

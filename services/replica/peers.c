@@ -4,6 +4,7 @@
 
 /* An unresponsive shard must not use up the messenger's requests. */
 enum { LINK_CALLS_MAX = MESSENGER_REQUESTS_MAX / 4 };
+enum { HEADER_BYTES_MAX = WIRE_HEADER_BYTES + WIRE_ENVELOPE_BYTES };
 
 struct unsent_answer {
     struct list_link link;
@@ -68,7 +69,7 @@ static struct peer_link *link_create(struct henge_shard *shard, uint64_t key, ui
         blocks_release(&shard->blocks, link, sizeof(*link));
         return NULL;
     }
-    *link = (struct peer_link){.slot = slot, .index = index};
+    *link = (struct peer_link){.slot = slot, .index = index, .detour.relay = HENGE_NO_SLOT};
     list_init(&link->unasked);
     list_init(&link->asked);
     list_init(&link->due);
@@ -107,6 +108,21 @@ static void call_free(struct henge_shard *shard, struct call *call) {
     blocks_release(&shard->blocks, call, sizeof(*call));
 }
 
+static size_t put_header(uint8_t bytes[HEADER_BYTES_MAX], const struct request *request,
+                         const struct peer_link *target) {
+    const struct envelope *envelope = request->envelope;
+    struct bytes_writer writer = bytes_writer_of(bytes, HEADER_BYTES_MAX);
+    bytes_put_u64(&writer, request->token);
+    bytes_put_u64(&writer, envelope != NULL ? envelope->kind : request->kind);
+    if (envelope == NULL) {
+        return WIRE_HEADER_BYTES;
+    }
+    bytes_put_u32(&writer, request->kind);
+    bytes_put_u32(&writer, target->index);
+    bytes_put(&writer, envelope->name, sizeof(envelope->name));
+    return HEADER_BYTES_MAX;
+}
+
 struct call *call_send(struct henge_shard *shard, struct peer_link *target,
                        const struct request *request,
                        void (*ended)(struct henge_shard *, void *, const struct answer *),
@@ -114,22 +130,24 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
     if (target == NULL || target->calls >= LINK_CALLS_MAX) {
         return NULL;
     }
-    const struct peer *peer = peer_at(shard, target->slot);
-    struct call *call = target->index < peer->shards ? call_create(shard, ended, owner) : NULL;
+    const struct peer_link *hop = request->envelope != NULL ? request->envelope->next_hop : target;
+    const struct peer *peer = peer_at(shard, hop->slot);
+    struct call *call = hop->index < peer->shards ? call_create(shard, ended, owner) : NULL;
     if (call == NULL) {
         return NULL;
     }
-    const uint64_t header[] = {htole64(request->token), htole64((uint64_t)request->kind)};
+    uint8_t header[HEADER_BYTES_MAX];
+    const size_t header_bytes = put_header(header, request, target);
     /* An odd context distinguishes the request from those of the application. */
     const struct henge_message message = {.size_bytes = sizeof(message),
                                           .target = HENGE_TO_MEMBER,
-                                          .slot = target->slot,
+                                          .slot = hop->slot,
                                           .timeout_ms = request->timeout_ms,
                                           .payload = request->body,
                                           .payload_bytes = request->body_bytes,
                                           .context = (char *)call + 1};
-    if (messenger_request_to_service(shard->messenger, (uint16_t)(peer->service + target->index),
-                                     &message, header, sizeof(header), NULL) != HENGE_OK) {
+    if (messenger_request_to_service(shard->messenger, (uint16_t)(peer->service + hop->index),
+                                     &message, header, header_bytes, NULL) != HENGE_OK) {
         call_free(shard, call);
         return NULL;
     }

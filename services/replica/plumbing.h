@@ -66,6 +66,16 @@ struct peer {
     bool is_legacy;
 };
 
+/* relay.c: the way around a failing link. */
+struct detour {
+    uint32_t relay;      /* a slot */
+    uint32_t cursor;     /* of the search in the roster */
+    uint64_t valid_ns;   /* until when that relay is known to work */
+    uint64_t test_ns;    /* when the next test is due */
+    uint64_t patient_ns; /* until when requests wait for a relay */
+    bool has_given_up;   /* the last search found none in that time */
+};
+
 /* A link to one shard of a member. It is freed only when this shard is. */
 struct peer_link {
     uint32_t slot, index;
@@ -77,6 +87,8 @@ struct peer_link {
     struct list_link unasked, asked;
     struct list_link due; /* in shard->barrier_links */
     bool is_asking;
+    bool needs_relay; /* for one of the unasked ballots */
+    struct detour detour;
     struct lease lease;
 };
 
@@ -89,12 +101,20 @@ struct call {
     uint64_t regions; /* marked as missed unless the target answers DONE */
 };
 
+/* Wraps a request on its way to or from a relay. */
+struct envelope {
+    enum request_kind kind;
+    struct peer_link *next_hop;
+    char name[HENGE_NAME_BYTES];
+};
+
 struct request {
     enum request_kind kind;
     uint64_t token;
     const void *body;
     size_t body_bytes;
     uint32_t timeout_ms;
+    const struct envelope *envelope; /* NULL: it goes straight to its target */
 };
 
 /* Where an answer goes: to a call of this shard, or else to a request of the messenger. */

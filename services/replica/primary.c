@@ -335,7 +335,9 @@ static void all_read_ended(struct henge_shard *shard, void *owner, struct round_
  * slow to answer, so it is asked only if there may be no space for a tombstone. */
 static bool may_ask_all(const struct henge_shard *shard, const struct henge_quorum *quorum) {
     const bool was_full = counter_get(&shard->replica->storage_status) == HENGE_FULL;
-    bool may_ask = true;
+    /* No owner knows of a write that is still at a relay. */
+    bool may_ask =
+        shard->relaying.write_epoch < quorum->since_epoch || MUTANT(RELAY_OUTLIVES_DELETE);
     for (uint32_t i = 0; i < quorum->count; i++) {
         const struct topology_member *owner = roster_at(shard->view, quorum->slots[i]);
         may_ask &= owner != NULL && !owner->is_empty &&

@@ -6,6 +6,7 @@
  * A barrier is a round that involves no storage, like Raft's ReadIndex (Ongaro's dissertation,
  * section 6.4). An owner votes for it by not having moved on to a later epoch than the primary's,
  * so one request to each shard serves all the reads that were waiting when it was sent. */
+#include "services/replica/relay.h"
 #include "services/replica/requests.h"
 
 enum { BARRIER_MS = 2000 };
@@ -28,7 +29,7 @@ struct round {
     struct round_result result;
     enum henge_status storage_status; /* of the last owner whose storage has failed */
     uint64_t failed_ns;               /* when the first ballot failed; 0: none has */
-    bool is_decided, has_rejection, has_own_failure;
+    bool is_decided, has_rejection, has_own_failure, needs_relay;
     struct ballot ballots[];
 };
 
@@ -111,6 +112,7 @@ static void barrier_join(struct henge_shard *shard, struct ballot *ballot,
     /* A barrier that was sent before the read arrived says nothing about it. */
     const bool joins_late = target->is_asking && MUTANT(BARRIER_JOINED_LATE);
     list_insert_last(joins_late ? &target->asked : &target->unasked, &ballot->link);
+    target->needs_relay |= ballot->round->needs_relay;
     if (!target->is_asking && list_is_empty(&target->due)) {
         list_insert_last(&shard->barrier_links, &target->due);
     }
@@ -141,10 +143,11 @@ void rounds_send_barriers(struct henge_shard *shard) {
         list_remove(link);
         list_take_all(&target->unasked, &target->asked);
         target->is_asking = !list_is_empty(&target->asked);
-        if (target->is_asking &&
-            call_send(shard, target, &request, barrier_ended, target) == NULL) {
+        if (target->is_asking && (target->needs_relay ? relay_send : call_send)(
+                                     shard, target, &request, barrier_ended, target) == NULL) {
             barrier_ended(shard, target, &(struct answer){.status = ANSWER_NONE});
         }
+        target->needs_relay = false;
     }
 }
 
@@ -176,7 +179,8 @@ static void ask_other(struct henge_shard *shard, uint64_t hash, const struct req
         barrier_join(shard, ballot, target);
         return;
     }
-    ballot->call = call_send(shard, target, request, count, ballot);
+    ballot->call = (ballot->round->needs_relay ? relay_send : call_send)(shard, target, request,
+                                                                         count, ballot);
     if (ballot->call != NULL) {
         ballot->call->regions = regions;
         return;
@@ -206,6 +210,8 @@ struct round *round_start(struct henge_shard *shard, const struct round_options 
                             .ended = options->ended,
                             .owner = options->owner,
                             .result.is_same = true};
+    /* A round that needs every owner relies on arriving after the earlier direct writes. */
+    round->needs_relay = !options->needs_all && relay_is_needed(shard, options->quorum);
     list_insert_last(&shard->rounds, &round->link);
     for (uint32_t i = 0; i < owners; i++) {
         const uint32_t slot = round->quorum.slots[i];

@@ -89,6 +89,10 @@ void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct reque
     if (epoch != 0 && request->kind == REQUEST_READ) {
         is_begun = begin_read(shard, request->token, &hashed, respondent);
     } else if (epoch != 0 && (is_write || !is_being_pulled(shard, hash))) {
+        if (!is_write &&
+            henge_record_version_is_newer(record->version, shard->relaying.forgotten)) {
+            shard->relaying.forgotten = record->version;
+        }
         struct batch *batch = commit_open(shard, is_write ? BATCH_MERGE : BATCH_REMOVE, epoch);
         is_begun = batch != NULL && commit_add(shard, batch, &hashed) &&
                    commit_wait(shard, batch, respondent);

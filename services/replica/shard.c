@@ -2,6 +2,7 @@
 #include "base/caller_struct.h"
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/background.h"
+#include "services/replica/relay.h"
 
 /* Work that keeps generating more work, such as a source's reads, continues in the next poll after
  * this many passes. */
@@ -13,27 +14,15 @@ enum { QUEUE_BYTES_MAX = 16 << 20, EARLY_FLUSH_BYTES = 16 << 10 };
 /* --- Creation --- */
 
 static void lists_init(struct henge_shard *shard) {
-    struct list_link *lists[] = {&shard->tasks,
-                                 &shard->peers.calls,
-                                 &shard->peers.unsent,
-                                 &shard->storage.running,
-                                 &shard->storage.completed,
-                                 &shard->commit.queued,
-                                 &shard->commit.applied,
-                                 &shard->commit.syncing,
-                                 &shard->commit.spare,
-                                 &shard->reads,
-                                 &shard->rounds,
-                                 &shard->ended_rounds,
-                                 &shard->barrier_links,
-                                 &shard->handover.questions,
-                                 &shard->origins,
-                                 &shard->servings,
-                                 &shard->pulls,
-                                 &shard->jobs,
-                                 &shard->queues.all,
-                                 &shard->queues.scheduled,
-                                 &shard->queues.waiting};
+    struct list_link *lists[] = {
+        &shard->tasks,          &shard->peers.calls,     &shard->peers.unsent,
+        &shard->relaying.calls, &shard->storage.running, &shard->storage.completed,
+        &shard->commit.queued,  &shard->commit.applied,  &shard->commit.syncing,
+        &shard->commit.spare,   &shard->reads,           &shard->rounds,
+        &shard->ended_rounds,   &shard->barrier_links,   &shard->handover.questions,
+        &shard->origins,        &shard->servings,        &shard->pulls,
+        &shard->jobs,           &shard->queues.all,      &shard->queues.scheduled,
+        &shard->queues.waiting};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         list_init(lists[i]);
     }
@@ -100,6 +89,7 @@ void shard_destroy(struct henge_shard *shard) {
     sweep_free(shard);
     source_free(shard);
     forward_free(shard);
+    relay_free(shard);
     handover_free(shard);
     rounds_free(shard);
     serve_free(shard);
@@ -133,22 +123,22 @@ static void receive(struct henge_shard *shard, const struct henge_message_event 
     struct request request = {.timeout_ms = event->timeout_ms};
     request.token = bytes_get_u64(&reader);
     const uint32_t kind = (uint32_t)bytes_get_u64(&reader);
-    if (kind < REQUEST_READ || kind > REQUEST_LEASE || shard->epoch == 0) {
+    if (kind < REQUEST_READ || kind > REQUEST_RELAYED || shard->epoch == 0) {
         respond_with(shard, respondent, ANSWER_REJECTED);
         return;
     }
     request.kind = (enum request_kind)kind;
     request.body = reader.at;
     request.body_bytes = bytes_left(&reader);
-    if (kind == REQUEST_READ || kind == REQUEST_WRITE || kind == REQUEST_FORWARD ||
-        kind == REQUEST_BARRIER) {
+    const uint32_t sender = kind == REQUEST_RELAYED ? relay_unwrap(shard, &request) : event->slot;
+    if (request_serves_clients(request.kind)) {
         shard->requested_ns = shard->now_ns;
     }
     switch (request.kind) {
     case REQUEST_READ:
     case REQUEST_WRITE:
     case REQUEST_FORGET:
-        serve_received(shard, event->slot, &request, event->id);
+        serve_received(shard, sender, &request, event->id);
         break;
     case REQUEST_FORWARD:
         forward_receive(shard, &request, event->id);
@@ -170,6 +160,12 @@ static void receive(struct henge_shard *shard, const struct henge_message_event 
         break;
     case REQUEST_LEASE:
         lease_receive(shard, event->slot, &request, event->id);
+        break;
+    case REQUEST_RELAY:
+        relay_receive(shard, event->slot, &request, event->id);
+        break;
+    case REQUEST_RELAYED: /* its envelope is invalid */
+        respond_with(shard, respondent, ANSWER_REJECTED);
         break;
     }
 }

@@ -89,6 +89,14 @@ struct peers {
     bool has_missed; /* some link has `missed` regions */
 };
 
+struct relaying {
+    struct list_link calls;
+    uint64_t check_ns;    /* when to refresh has_failures */
+    bool has_failures;    /* on some link of this node */
+    uint64_t write_epoch; /* in which this shard last sent a write through a relay */
+    struct henge_record_version forgotten; /* the newest tombstone that it was asked to remove */
+};
+
 struct storage {
     struct henge_storage engine;
     struct list_link running, completed; /* `running` is in the order in which they began */
@@ -188,6 +196,7 @@ struct henge_shard {
     uint64_t yielded_ns;   /* background work is paused until then */
     struct fence fence;
     struct peers peers;
+    struct relaying relaying;
     struct storage storage;
     struct commit commit;
 

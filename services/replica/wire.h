@@ -4,6 +4,7 @@
  *     answer   u32 status, u32 unused, u64 next, body
  *     record   u64 version.high, u64 version.low, u32 key bytes, u32 value bytes (all ones for a
  *              tombstone), key, value, zeros up to a multiple of 8 bytes
+ *     envelope u32 kind, u32 index of the target's shard, a name padded with zeros to 64 bytes
  *
  * Integers are little-endian. The kinds up to REQUEST_PULL are also understood by "legacy" members:
  * those that run the examples/kv of the first release with a managed topology. */
@@ -14,7 +15,7 @@
 #include "henge/storage.h"
 #include "services/replica/blocks.h"
 
-enum { WIRE_HEADER_BYTES = 16, WIRE_RECORD_HEADER_BYTES = 24 };
+enum { WIRE_HEADER_BYTES = 16, WIRE_RECORD_HEADER_BYTES = 24, WIRE_ENVELOPE_BYTES = 72 };
 enum { WIRE_MESSAGE_BYTES_MAX = 96 << 20 }; /* fits the largest key and value */
 
 enum request_kind {
@@ -29,8 +30,15 @@ enum request_kind {
     REQUEST_BARRIER,  /* `next` of the answer is the epoch in which the member admits requests */
     REQUEST_HANDOVER, /* answered once no write from before the token's epoch is in flight */
     REQUEST_MISSED,   /* the token has a bit for each region in which writes were missed */
-    REQUEST_LEASE     /* see lease.c */
+    REQUEST_LEASE,    /* see lease.c */
+    REQUEST_RELAY,    /* an envelope that names the target, and the body of another request */
+    REQUEST_RELAYED   /* the same, but it names the original sender */
 };
+
+static inline bool request_serves_clients(uint32_t kind) {
+    return kind == REQUEST_READ || kind == REQUEST_WRITE || kind == REQUEST_FORWARD ||
+           kind == REQUEST_BARRIER;
+}
 
 enum answer_status {
     ANSWER_DONE = 0,
@@ -38,7 +46,7 @@ enum answer_status {
     ANSWER_FULL,
     ANSWER_STORAGE_ERROR,
     ANSWER_DIFFERENT, /* COMPARE */
-    ANSWER_NONE = 255 /* never sent: the request has failed */
+    ANSWER_NONE = 255 /* the request has failed; only a relay sends this, if it is in doubt */
 };
 
 struct answer {

@@ -203,6 +203,9 @@ static struct links *links_survey(struct henge_topology *topology) {
     for (uint32_t i = 0; links != NULL && i < record->members_count; i++) {
         links[i] = (struct links){.faults = presence_of(topology, i).faults,
                                   .id = fault_peer_id(hash64_text(record->members[i].name))};
+        if ((links[i].faults.flags & FAULT_RELAYED) != 0) {
+            links[i].faults.peers_count = 0;
+        }
     }
     /* Only a few members report each peer, so most iterations of the outer loop do nothing. */
     for (uint32_t i = 0; links != NULL && i < record->members_count; i++) {

@@ -7,7 +7,7 @@ if(TARGET example_kv_unfenced)
         add_dependencies(integration_tests hangs)
         set(hangs --hangs $<TARGET_FILE:hangs>)
         henge_integration_test(gray_failover SCRIPT gray_failover.py
-            ARGUMENTS ${PROJECT_BINARY_DIR} disk_hangs tcp_blocked --steady 3 --no-targets
+            ARGUMENTS ${PROJECT_BINARY_DIR} disk_hangs tcp_blocked racks_split --steady 3 --no-targets
             TIMEOUT 900)
         henge_integration_test(gray_firewalls SCRIPT firewalls.py ARGUMENTS ${PROJECT_BINARY_DIR}
             TIMEOUT 900)

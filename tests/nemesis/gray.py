@@ -67,8 +67,16 @@ def connections_blocked_one_way(victim, other):
                f'iifname "{victim.name}" oifname "{other.name}" tcp sport 7946')
 
 
+def racks_split(victim, other):
+    """Two groups lose each other, but both reach one more member."""
+    rest = [member for member in victim.cluster.members if member not in (victim, other)][:-1]
+    left, right = [victim, *rest[::2]], [other, *rest[1::2]]
+    return cut(left + right, *(match for a in left for b in right
+                               for match in between(a.name, b.name)))
+
+
 HANGS = [disk_hangs, application_hangs, disk_slow]
-LINK_FAULTS = [link_cut, link_cut_one_way, connections_blocked_one_way]
+LINK_FAULTS = [link_cut, link_cut_one_way, connections_blocked_one_way, racks_split]
 FAULTS = [disk_hangs, application_hangs, tcp_blocked, reaches_one, *LINK_FAULTS, disk_slow]
 
 

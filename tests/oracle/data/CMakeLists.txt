@@ -6,8 +6,8 @@ foreach(name application disks epochs faults fetches gray gray_check history joi
         messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
-foreach(name application clients directed faults history leases refills repairs scenario silence
-        stage storage)
+foreach(name application clients directed faults history leases refills relays repairs scenario
+        silence stage storage)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 
@@ -50,6 +50,8 @@ henge_seeds(seeds 20)
 add_test(NAME data_oracle_firewalls
     COMMAND data_oracle --replica --only firewall_check --seeds ${seeds})
 henge_register_test(data_oracle_firewalls sim 600)
+add_test(NAME data_oracle_splits COMMAND data_oracle --replica --only split_check --seeds ${seeds})
+henge_register_test(data_oracle_splits sim 600)
 # Only new connections fail (30, 61, 628), an unreachable member keeps returning (48, 253), it is a
 # coordinator (197, 772), or it reports one link although its probes fail too (865).
 foreach(seed 30 48 61 197 253 628 772 865)
@@ -210,6 +212,9 @@ if(TARGET mutant_protocol)
         FORGETS_DURING_COPY:slow_copy FORGETS_DURING_READ:slow_load
         # A deletion also covers a record that its quorum lacks.
         UNKNOWN_KEY_SURVIVES:unknown_copy
+        # A relay bridges failing links, and a write that it delays does not undo a deletion.
+        NO_RELAYS=split_check RELAY_OUTLIVES_TOMBSTONE:late_relay
+        RELAY_OUTLIVES_RUN:late_relay_after_restart RELAY_OUTLIVES_DELETE:late_relay_of_unknown_key
         # A repair compares versions, and stays within its budget.
         DIGEST_IGNORES_VERSION:outdated_copy BUDGET_IGNORED:small_budget
         # Planned work fails no operation, and a failover does not wait for the failed member.

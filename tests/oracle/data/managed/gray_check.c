@@ -16,11 +16,12 @@ enum {
     CALM_MS = 10000, /* a suspicion from the earlier faults can still cause a down mark */
     REPORT_MS = 8000,
     PERSISTS_MS = 12000, /* longer than evidence is kept */
-    SERVE_MS = 3000
+    SERVE_MS = 3000,
+    SPLIT_SERVE_MS = 10000 /* a link that has carried no request yet must first be found to fail */
 };
 
 struct trial {
-    enum gray_kind kind; /* GRAY_KINDS: a firewall */
+    enum gray_kind kind; /* GRAY_KINDS: a firewall or a split */
     const char *name;
     struct member *victim, *other, *third;
     member_set unhealthy;   /* do not count toward a majority, and serve no clients */
@@ -280,5 +281,38 @@ bool gray_check_firewall(void) {
     if (model.out_after_ms != UINT32_MAX) {
         member_stop(trial.victim, STOP_CRASH, world.now_ms);
     }
+    return recovers(&trial);
+}
+
+/* --- Partial partitions --- */
+
+/* Separates two groups, or cuts arbitrary links in one direction. */
+static void split(const struct member *bridge) {
+    const bool has_groups = draw_chance(DICE_SCHEDULE, 50);
+    const member_set group = draw(DICE_SCHEDULE, set_of(world.stores_used));
+    for (uint32_t from = 0; from < world.stores_used; from++) {
+        const member_set lost = !has_groups ? draw(DICE_SCHEDULE, set_of(world.stores_used))
+                                : set_has(group, from) ? ~group
+                                                       : group;
+        world.severed[from] =
+            from == bridge->index ? 0 : lost & ~(set_of(from) | set_of(bridge->index));
+        trace(&world.members[from], "FAULT split: cannot connect to %#x", world.severed[from]);
+    }
+    network_changed();
+}
+
+bool gray_check_split(void) {
+    struct trial trial = {.kind = GRAY_KINDS, .name = "the only member that reaches all others"};
+    if (!prepare(&trial)) {
+        return failures == 0;
+    }
+    trial.may_be_down = ~set_of(trial.victim->index);
+    split(trial.victim);
+    await_lasting_service(&trial);
+    await_lasting_service(&trial);
+    check_steady_service(&trial, SPLIT_SERVE_MS);
+    tally("available while it persists", "split");
+    memset(world.severed, 0, sizeof(world.severed));
+    network_changed();
     return recovers(&trial);
 }

@@ -17,5 +17,8 @@ bool gray_check(void);
  * of directions, often followed by a restart or a hang. Such a member may keep serving, so only
  * the first two properties apply. Needs --replica, whose requests use real streams. */
 bool gray_check_firewall(void);
+/* The same for many failing links, which spare only those of one member. Every key must be
+ * available through every member. Only with --replica. */
+bool gray_check_split(void);
 
 #endif

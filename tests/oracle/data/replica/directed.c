@@ -10,6 +10,7 @@
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/refills.h"
+#include "tests/oracle/data/replica/relays.h"
 #include "tests/oracle/data/replica/repairs.h"
 #include "tests/oracle/data/replica/silence.h"
 #include "tests/oracle/data/replica/stage.h"
@@ -503,5 +504,8 @@ const struct directed directed_scenarios[] = {
     SCENARIO(outdated_copy, 3, 1),
     SCENARIO(unknown_copy, 3, 1),
     SCENARIO(small_budget, 3, 1),
+    SCENARIO(late_relay, 4, 1),
+    SCENARIO(late_relay_after_restart, 4, 1),
+    SCENARIO(late_relay_of_unknown_key, 4, 1),
     {NULL, 0, 0, NULL, 0},
 };

@@ -270,7 +270,8 @@ static bool survives_random_schedule(void) {
            (!(only_is_set() || (kind >= 9 && kind < 14)) || mistakes_are_survived()) &&
            (!only_selects("dead_joiners", kind == 14) || managed_survives_dead_joiners()) &&
            (!only_selects("gray_check", kind >= 15) || gray_check()) &&
-           (!only_selects("firewall_check", roll(4) == 0) || gray_check_firewall());
+           (!only_selects("firewall_check", roll(4) == 0) || gray_check_firewall()) &&
+           (!only_selects("split_check", roll(4) == 0) || gray_check_split());
 }
 
 static bool survives_directed_schedule(void) {

@@ -1,0 +1,63 @@
+/* tests/oracle/data/replica/relays.c - see relays.h. */
+#include "tests/oracle/data/replica/relays.h"
+#include "tests/oracle/data/managed/store.h"
+#include "tests/oracle/data/network.h"
+#include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/stage.h"
+
+/* The primary reaches only the outsider. The store is down, so it stays the primary. */
+static void force_relays(void) {
+    store_faults.down_until_ms = NEVER;
+    world.severed[stage.first->index] = set_of(stage.second->index) | set_of(stage.third->index);
+    network_changed();
+    for (const uint64_t end_ms = world.now_ms + 5000; world.now_ms < end_ms;) {
+        stage_execute(stage.first, ACTION_GET, SHORT_TIMEOUT_MS);
+    }
+    clients_expect_success = true;
+    stage_execute(stage.first, ACTION_GET, 0);
+    clients_expect_success = false;
+}
+
+static void delay_write(void) {
+    force_relays();
+    stage_hold_streams(stage.first, stage.outsider);
+    stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
+    world.severed[stage.first->index] = 0;
+    network_changed();
+    world_run(1500);
+    store_faults.down_until_ms = 0;
+}
+
+static void deliver_write(void) {
+    stage_release_streams();
+    world_run(1000);
+    const struct client_operation *get = stage_submit(stage.first, ACTION_GET, 0);
+    STAGE_AWAIT(get->ended != 0);
+    if (get->outcome == HENGE_DONE && get->seen != 0) {
+        fail(FAILURE_SURPLUS, "a relayed write brings back a deleted key");
+    }
+}
+
+void late_relay(void) {
+    delay_write();
+    stage_erase();
+    deliver_write();
+}
+
+void late_relay_after_restart(void) {
+    delay_write();
+    stage_erase();
+    stage_reboot(stage.second);
+    stage_reboot(stage.third);
+    world_run(1500);
+    deliver_write();
+}
+
+/* The primary's own copy of the write has been rolled back, so no owner has the key. */
+void late_relay_of_unknown_key(void) {
+    stage_erase();
+    delay_write();
+    stage_plant(stage.first, (struct copy){0});
+    stage_execute(stage.first, ACTION_DELETE, 0);
+    deliver_write();
+}
