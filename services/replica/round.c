@@ -161,6 +161,7 @@ static void ask_self(struct henge_shard *shard, const struct round_options *opti
         count_status(shard, ballot, is_admitted ? ANSWER_DONE : ANSWER_REJECTED);
         return;
     }
+    ASSERT(options->record != NULL);
     const struct henge_record record = record_in(options->record);
     ballot->call = call_create(shard, count, ballot);
     if (ballot->call == NULL) {
