@@ -99,6 +99,23 @@ function(henge_stress_test name)
     henge_register_test(${name} stress 600)
 endfunction()
 
+# Links the rooms into a target, and recompiles their files that have mutants (base/mutant.h). The
+# linker prefers those objects to the archives. token_bucket_take is inline, and has a mutant.
+function(henge_link_mutants target)
+    foreach(room ${ARGN})
+        get_target_property(sources ${room} SOURCES)
+        get_target_property(folder ${room} SOURCE_DIR)
+        foreach(source IN LISTS sources)
+            cmake_path(ABSOLUTE_PATH source BASE_DIRECTORY ${folder})
+            file(STRINGS ${source} mutants REGEX "MUTANT|token_bucket_take")
+            if(NOT mutants STREQUAL "")
+                target_sources(${target} PRIVATE ${source})
+            endif()
+        endforeach()
+    endforeach()
+    target_link_libraries(${target} PUBLIC ${ARGN})
+endfunction()
+
 function(henge_sim_test name)
     cmake_parse_arguments(TEST "" "" "SOURCES;LINK;ARGUMENTS" ${ARGN})
     add_executable(${name} ${TEST_SOURCES})

@@ -1,6 +1,6 @@
 # The data oracle: a replicated store on real runtimes under random faults. See main.c.
 set(DATA_ORACLE_SOURCES
-    application.c data_dir.c faults.c liveness.c main.c member.c network.c only.c safety.c
+    application.c data_dir.c faults.c liveness.c member.c network.c only.c safety.c
     scenario.c tally.c trace.c view.c world.c writes.c)
 foreach(name application disks epochs faults fetches gray gray_check history joiners liveness
         messages mistakes model operator primary replica scenario store)
@@ -11,9 +11,11 @@ foreach(name application clients directed faults history leases refills relays r
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 
-add_executable(data_oracle ${DATA_ORACLE_SOURCES})
-target_include_directories(data_oracle PRIVATE ${PROJECT_SOURCE_DIR})
-target_link_libraries(data_oracle PRIVATE henge_static)
+add_library(data_oracle_objects OBJECT ${DATA_ORACLE_SOURCES})
+target_include_directories(data_oracle_objects
+    PUBLIC ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
+add_executable(data_oracle main.c)
+target_link_libraries(data_oracle PRIVATE data_oracle_objects henge_static)
 add_dependencies(sim_tests data_oracle)
 henge_seeds(seeds 100)
 add_test(NAME data_oracle COMMAND data_oracle --seeds ${seeds})
@@ -100,16 +102,10 @@ if(TARGET mutant_protocol)
     list(TRANSFORM names REPLACE "\n    MUTANT_(.*)" "\"\\1\"")
     list(JOIN names "," names)
 
-    add_executable(data_oracle_mutants ${DATA_ORACLE_SOURCES})
-    foreach(room runtime transfers topology replica)
-        get_target_property(sources ${room} SOURCES)
-        get_target_property(folder ${room} SOURCE_DIR)
-        list(FILTER sources EXCLUDE REGEX "^check/") # has no mutants
-        list(TRANSFORM sources PREPEND ${folder}/)
-        target_sources(data_oracle_mutants PRIVATE ${sources})
-    endforeach()
+    add_executable(data_oracle_mutants main.c)
+    henge_link_mutants(data_oracle_mutants runtime transfers topology replica)
     set_property(SOURCE main.c PROPERTY COMPILE_DEFINITIONS MUTANT_NAMES=${names})
-    target_link_libraries(data_oracle_mutants PRIVATE mutant_protocol messenger)
+    target_link_libraries(data_oracle_mutants PRIVATE data_oracle_objects mutant_protocol messenger)
     add_dependencies(sim_tests data_oracle_mutants)
 
     # Searches from seed 1 until one fails. Faults are chosen with --only, or directed, so that a
