@@ -287,7 +287,7 @@ static bool advise_data(struct writer *writer) {
         say(writer, " with %s original data_dir", by_number(writer, unmounted, "its", "their"));
     }
     const bool has_alternatives = stopped_count + unmounted_count > 1;
-    if (has_alternatives) {
+    if (has_alternatives && writer->facts->loss.all_data <= 0) {
         say(writer, " (any one may be enough)");
     }
     if (stopped_count == count_of(writer, needed)) {
@@ -332,6 +332,7 @@ static bool advise_abort(struct writer *writer) {
 static bool advise_links(struct writer *writer) {
     const struct group unanswered = {.all = MEMBER_UNANSWERED};
     const struct group unreached = {.all = MEMBER_UNREACHED};
+    const struct group faulty = {.all = MEMBER_FAULTY};
     static const char repair[] = "repair the network or the firewall that blocks requests from";
     if (writer->facts->common_end != NULL) {
         say(writer, "%s or to %s", repair, writer->facts->common_end);
@@ -348,6 +349,9 @@ static bool advise_links(struct writer *writer) {
         return false;
     }
     say(writer, "; the condition links_failing names the links");
+    if (count_of(writer, faulty) > 0) {
+        say_names(writer, ". Also repair", faulty);
+    }
     if (count_of(writer, down) > 0) {
         say_names(writer, ". Also restart", down);
     }
