@@ -319,7 +319,8 @@ void keys_unavailable_describe(const struct henge_node *node, struct henge_condi
     } else if ((causes & (OUTAGE_EMPTY | OUTAGE_OTHER_DISK | OUTAGE_NO_FAILOVER)) == OUTAGE_EMPTY) {
         cause = "their owners are still refilling empty disks";
     }
-    const bool is_upper_bound = causes != OUTAGE_FAILING && (causes & OUTAGE_FAILING) != 0;
+    const bool is_upper_bound =
+        causes != OUTAGE_FAILING && (causes & (OUTAGE_FAILING | OUTAGE_LINKS)) != 0;
     CONDITION_CAUSE(out, "%s%.3g%% of the keys %s, because %s", is_upper_bound ? "up to " : "",
                     (double)counter_get(&health_of(node)->unavailable_ppm) / 1e4, state, cause);
     if (!advice_as_remedy(node, out)) {

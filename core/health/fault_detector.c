@@ -18,9 +18,10 @@ enum { PUNCTUAL_POLLS_MIN = 3 };
 #define MANY_LINKS_HOLD_NS (15 * NS_PER_S)
 /* Under heavy packet loss, a link that works can look cut for about this long. */
 #define LOSSY_SILENCE_NS (12 * NS_PER_S)
-/* A request that found no relay stays in flight for about this long, without being repeated. */
-#define UNRELAYED_HOLD_NS (6 * NS_PER_S)
+/* Relays must have worked for this long before an earlier lack of one is forgotten. */
+#define UNRELAYED_HOLD_NS (3 * NS_PER_S)
 enum { REPORTERS_MAX = 3 }; /* further reports about the same member would add nothing */
+enum { SMALL_CLUSTER = 64 };
 /* A silent member is reported for at most this many probe periods. By then it is suspected. */
 enum { SILENT_PERIODS_MAX = 5 };
 enum { MANY_PROBES = 3, ISOLATED_PROBES = 4 }; /* failed ones, of the last 8 */
@@ -213,12 +214,24 @@ static uint32_t link_flags(struct evidence *evidence, uint32_t slot) {
     return (is_hole ? FAULT_BLACK_HOLE : 0u) | (is_blocked ? FAULT_NO_CONNECTS : 0u);
 }
 
-static void relays_sample(struct evidence *evidence, struct fault_report *report) {
-    const uint64_t relayed_ns = counter_get(&evidence->relayed_ns);
-    if (relayed_ns != 0 && !evidence_has_link_failures(evidence)) {
-        counter_set(&evidence->relayed_ns, 0);
-    } else if (report->peers_count > 0 &&
-               relayed_ns > counter_get(&evidence->unrelayed_ns) + UNRELAYED_HOLD_NS) {
+/* A peer learns only from this report that large replies do not reach it, and then uses a relay. In
+ * a large cluster, that is not worth a report from every member. */
+static bool is_redundant(struct henge_node *node, const struct record *peer, uint32_t slot) {
+    const bool is_for_peer = (link_flags(&node->evidence, slot) & FAULT_BLACK_HOLE) != 0 &&
+                             membership_slots(node->gossip->membership) <= SMALL_CLUSTER;
+    return !is_for_peer && has_enough_reporters(node, peer, fault_report_names);
+}
+
+static void relays_sample(struct henge_node *node, struct fault_report *report) {
+    struct evidence *evidence = &node->evidence;
+    const uint64_t unrelayed_ns = counter_get(&evidence->unrelayed_ns);
+    const bool lacks_relay =
+        unrelayed_ns != 0 && counter_get(&evidence->relayed_ns) < unrelayed_ns + UNRELAYED_HOLD_NS;
+    if (lacks_relay && !evidence_has_link_failures(evidence)) {
+        counter_set(&evidence->unrelayed_ns, 0);
+    }
+    if (report->peers_count > 0 && (report->flags & FAULT_NO_CONTACT) == 0 && !lacks_relay &&
+        counter_get(&node->conditions.replica.shards) > 0) {
         report->flags |= FAULT_RELAYED;
     }
 }
@@ -236,10 +249,9 @@ static void links_sample(struct henge_node *node, struct fault_report *report, u
         const struct record *peer = peer_of(node, watch);
         active += watch->is_active;
         failing += peer != NULL && link.span_ns >= evidence->stall_ns / 3;
-        watch->is_reported =
-            peer != NULL && report->peers_count < FAULT_PEERS_MAX &&
-            (watch->is_reported || (link.span_ns >= report_delay_ns(node, peer) &&
-                                    !has_enough_reporters(node, peer, fault_report_names)));
+        watch->is_reported = peer != NULL && report->peers_count < FAULT_PEERS_MAX &&
+                             (watch->is_reported || (link.span_ns >= report_delay_ns(node, peer) &&
+                                                     !is_redundant(node, peer, link.slot)));
         if (watch->is_reported) {
             report->peers[report->peers_count++] = fault_peer_id(peer->name_hash);
             report->flags |= watch->has_contact ? 0u : FAULT_NO_CONTACT;
@@ -426,8 +438,8 @@ void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     if (is_watching) {
         detector->report.flags |= own_faults(node, now_ns);
         links_sample(node, &detector->report, now_ns);
-        relays_sample(&node->evidence, &detector->report);
         missed_owners_sample(node, &detector->report, now_ns);
+        relays_sample(node, &detector->report);
         silence_sample(node, &detector->report, now_ns);
     }
     node->conditions.inputs.has_unscanned_changes |= detector->is_unpublished;

@@ -20,6 +20,7 @@ enum link_fault {
     LINK_UNANSWERED = 0,
     LINK_BLACK_HOLE,    /* large packets are lost, even if small ones are answered */
     LINK_CONNECT_FAILS, /* even if established connections work */
+    LINK_NO_REPLIES,    /* TCP acknowledges pings, but no input arrives */
     LINK_LOSSY,         /* connections stall and recover, so the link does not count as failing */
     LINK_FAULTS
 };

@@ -5,6 +5,9 @@
  * that cannot be established, packets that the peer's kernel does not acknowledge, and a request
  * that times out. Any input from the member counts as an answer.
  *
+ * A replica's peers poll promptly, so its messenger does not wait for that timeout. It pings a
+ * connection on which replies are overdue, and a ping without a pong is a failure too.
+ *
  * After a failure, the messenger probes the member until it answers, because the application's
  * requests stop once the primaries have moved. It also probes a few others, which shows whether the
  * fault is on this side.
@@ -95,7 +98,7 @@ void links_connected(struct henge_messenger *messenger, const struct connection 
         evidence_connected(&messenger->node->evidence, connection->slot);
     }
     if (link_is_trial(messenger, connection)) {
-        link_answered(messenger, connection);
+        evidence_answered(&messenger->node->evidence, connection->slot);
     }
 }
 
@@ -114,15 +117,19 @@ static void trial_check(struct henge_messenger *messenger, struct connection *tr
 
 /* --- Probes --- */
 
+/* A handshake is as good as a ping. */
+static bool awaits_pong(const struct connection *connection) {
+    return connection->ping_block != 0 || connection->state == CONNECTION_HANDSHAKING;
+}
+
 static bool is_stuck(struct henge_messenger *messenger, const struct connection *connection) {
     const bool awaits_input = !list_is_empty(&connection->requests) ||
-                              connection->ping_block != 0 || connection->abandoned_id != 0 ||
-                              connection->state == CONNECTION_HANDSHAKING;
+                              connection->abandoned_id != 0 || awaits_pong(connection);
     return (awaits_input || connection->is_server) &&
            stream_is_retransmitting(messenger->transport, connection->stream);
 }
 
-/* A handshake is as good as a ping. Returns false if the member is suspected or gone.
+/* Returns false if the member is suspected or gone.
  *
  * Once a link has failed for long enough to be reported, an unanswered probe keeps it failing. An
  * adapter shows no retransmissions, so its link would otherwise recover whenever it is idle. */
@@ -136,8 +143,7 @@ static bool probe(struct henge_messenger *messenger, const struct henge_view *vi
         HENGE_OK) {
         return true;
     }
-    if (is_failing &&
-        (connection->ping_block != 0 || connection->state == CONNECTION_HANDSHAKING)) {
+    if (is_failing && awaits_pong(connection)) {
         link_failed(messenger, connection);
     }
     if (stream_is_retransmitting(messenger->transport, connection->stream) &&
@@ -213,6 +219,23 @@ static void note_stall(struct henge_messenger *messenger, struct connection *con
     connection->was_stalled = is_stalled;
 }
 
+/* The server may only be backing off after packet loss, in which case a trial gets an answer. */
+static void check_replies(struct henge_messenger *messenger, const struct henge_view *view,
+                          struct connection *connection, uint64_t now_ns) {
+    const bool is_waiting = connection->received_bytes == connection->received_at_check &&
+                            (!list_is_empty(&connection->requests) || awaits_pong(connection));
+    connection->received_at_check = connection->received_bytes;
+    connection->waiting_ticks = is_waiting ? connection->waiting_ticks + 1 : 0;
+    if (connection->waiting_ticks > 1 && awaits_pong(connection)) {
+        evidence_record(&messenger->node->evidence, LINK_NO_REPLIES, connection->slot, true);
+        messenger->probing_ns = now_ns + LINKS_PROBING_NS;
+        messenger->probed_service = connection->service;
+        trial_begin(messenger, view, connection->slot);
+    } else if (is_waiting && connection->state == CONNECTION_OPEN) {
+        connection_ping(messenger, connection);
+    }
+}
+
 static void check_established(struct henge_messenger *messenger, const struct henge_view *view,
                               struct connection *connection, uint64_t now_ns) {
     const bool is_stalled = is_stuck(messenger, connection);
@@ -228,6 +251,9 @@ static void check_established(struct henge_messenger *messenger, const struct he
         link_failed(messenger, connection);
     }
     note_stall(messenger, connection, is_stalled);
+    if (!is_stalled && !connection->is_server && messenger->watches_silence) {
+        check_replies(messenger, view, connection, now_ns);
+    }
 }
 
 static void check_all(struct henge_messenger *messenger, const struct henge_view *view,

@@ -178,7 +178,10 @@ struct connection {
     bool has_expired;      /* it has been idle for too long, and the next pong may close it */
     bool is_authenticated; /* a record from the peer has been decrypted */
 
-    uint16_t tried_service; /* links.c: the service that a trial asks for */
+    /* links.c */
+    uint16_t tried_service; /* that a trial asks for */
+    uint32_t waiting_ticks; /* in a row, at which it awaited input and had received none */
+    uint64_t received_at_check;
 
     /* hints.c */
     uint64_t received_at_tick;
@@ -414,6 +417,7 @@ static inline void link_answered(struct henge_messenger *messenger,
                                  const struct connection *connection) {
     if (messenger->is_managed && !connection->is_server) {
         evidence_answered(&messenger->node->evidence, connection->slot);
+        evidence_record(&messenger->node->evidence, LINK_NO_REPLIES, connection->slot, false);
     }
 }
 

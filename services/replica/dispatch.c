@@ -1,5 +1,6 @@
 /* services/replica/dispatch.c - starts each attempt at a batch, locally or on another primary, and
  * enforces the deadlines. */
+#include "services/replica/relay.h"
 #include "services/replica/requests.h"
 #include "services/replica/silence.h"
 
@@ -59,6 +60,7 @@ static void fail_unwanted(struct henge_shard *shard, struct queue *queue, bool i
 static void begin(struct henge_shard *shard, struct queue *queue) {
     queue->primary = henge_view_primary(shard->view, queue->hash, NULL);
     queue->epoch = shard->epoch;
+    queue->began_ns = shard->now_ns;
     queue->obsolete_ns = 0;
     const bool is_own = queue->primary == shard->self && shard_has(shard, queue->hash);
     if (!queue->is_in_doubt) {
@@ -164,6 +166,18 @@ static bool is_stalled(const struct henge_shard *shard, const struct queue *queu
     return round_is_stalled(shard, queue->round, wait_ns);
 }
 
+/* Abandons an attempt that is stuck on a failing link, once the next one could use a relay. */
+static void reroute(struct henge_shard *shard, struct queue *queue) {
+    if (relay_has_better_path(shard, queue->forward)) {
+        queue->stalls++;
+        forward_abandon(shard, queue);
+    } else if (queue->round != NULL && relay_is_needed(shard, &queue->quorum) &&
+               round_has_better_path(shard, queue->round)) {
+        queue->stalls++;
+        queue_retry(shard, queue);
+    }
+}
+
 void dispatch_tick(struct henge_shard *shard) {
     struct queues *queues = &shard->queues;
     if (shard->now_ns < queues->tick_ns) {
@@ -182,6 +196,10 @@ void dispatch_tick(struct henge_shard *shard) {
         } else if (queue->round != NULL && is_stalled(shard, queue, &silent)) {
             queue->stalls++;
             queue_retry(shard, queue);
+        } else if (queue->state > QUEUE_WAITING &&
+                   shard->now_ns >= queue->began_ns + (2 * STALLED_NS << queue->stalls)) {
+            counter_set(&shard->overdue_ns, shard->now_ns);
+            reroute(shard, queue);
         }
     }
     LIST_FOR_EACH(link, &queues->waiting) {

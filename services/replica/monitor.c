@@ -54,11 +54,16 @@ static uint64_t problems_of(struct henge_replica *replica, const struct henge_re
         replica->options.message_event != NULL && replica->node->config.topology_init_members == 0;
     uint64_t problems = has_gossip_mode ? 0 : REPLICA_NEEDS_TOPOLOGY;
     uint64_t pages = stats->fetches_full + stats->fetches_catching_up;
+    bool is_overdue = false;
     for (uint32_t i = 0; i < replica->options.shards; i++) {
         const struct henge_shard *shard = replica->shards[i];
         pages += counter_get(&shard->pages_done);
         problems |= counter_get(&shard->repair.has_failed) != 0 ? REPLICA_REPAIR_INCOMPLETE : 0u;
+        is_overdue |= now_ns < counter_get(&shard->overdue_ns) + SAMPLE_NS;
     }
+    /* A client that waits for each result fails only once per timeout. */
+    const uint64_t recent_ns =
+        RECENT_NS + (is_overdue ? replica->options.timeout_ms * NS_PER_MS : 0);
     if (!has_changed(&monitor->pages, pages, now_ns, FETCH_STALLED_NS) &&
         stats->fetches_running > 0) {
         problems |= REPLICA_FETCH_STALLED;
@@ -67,10 +72,10 @@ static uint64_t problems_of(struct henge_replica *replica, const struct henge_re
         problems |= counter_get(&replica->storage_status) == HENGE_FULL ? REPLICA_STORAGE_FULL
                                                                         : REPLICA_STORAGE_ERROR;
     }
-    if (has_changed(&monitor->in_doubt, stats->operations_in_doubt, now_ns, RECENT_NS)) {
+    if (has_changed(&monitor->in_doubt, stats->operations_in_doubt, now_ns, recent_ns)) {
         problems |= REPLICA_IN_DOUBT;
     }
-    if (has_changed(&monitor->not_executed, stats->operations_not_executed, now_ns, RECENT_NS)) {
+    if (has_changed(&monitor->not_executed, stats->operations_not_executed, now_ns, recent_ns)) {
         problems |= REPLICA_NOT_EXECUTED;
     }
     if (has_changed(&monitor->rejected, stats->operations_rejected, now_ns, RECENT_NS)) {

@@ -1,4 +1,7 @@
 /* services/replica/peers.c - other shards, and the requests and answers exchanged with them. */
+#include "base/hash.h"
+#include "core/runtime/runtime_internal.h"
+#include "ring/fault_report.h"
 #include "services/replica/plumbing.h"
 #include <stdlib.h>
 
@@ -29,6 +32,12 @@ static struct peer peer_look_up(const struct henge_shard *shard, uint32_t slot) 
         peer.shards = peer.is_legacy;
         return peer;
     }
+    const struct fault_report faults =
+        fault_report_read(henge_member_metadata_get(&member, FAULT_REPORT_KEY));
+    peer.is_hung = (faults.flags & FAULTS_HUNG) != 0;
+    peer.loses_replies =
+        (faults.flags & FAULT_BLACK_HOLE) != 0 &&
+        fault_report_names(&faults, fault_peer_id(hash64_text(shard->replica->node->config.name)));
     char *end;
     const unsigned long shards = strtoul(text, &end, 10);
     const unsigned long service = strtoul(end, NULL, 10);
@@ -152,6 +161,7 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
         return NULL;
     }
     call->target = target;
+    call->next_hop = hop->slot;
     target->calls++;
     shard->peers.has_unflushed = true;
     return call;

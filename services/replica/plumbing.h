@@ -64,6 +64,8 @@ struct peer {
     uint16_t shards; /* 0 if the member is gone, or runs no replica */
     uint16_t service;
     bool is_legacy;
+    bool is_hung;       /* according to its own report */
+    bool loses_replies; /* it reports that its large packets to this member are dropped */
 };
 
 /* relay.c: the way around a failing link. */
@@ -87,7 +89,6 @@ struct peer_link {
     struct list_link unasked, asked;
     struct list_link due; /* in shard->barrier_links */
     bool is_asking;
-    bool needs_relay; /* for one of the unasked ballots */
     struct detour detour;
     struct lease lease;
 };
@@ -98,7 +99,8 @@ struct call {
     void (*ended)(struct henge_shard *shard, void *owner, const struct answer *answer);
     void *owner; /* NULL if abandoned; `ended` is then not called */
     struct peer_link *target;
-    uint64_t regions; /* marked as missed unless the target answers DONE */
+    uint32_t next_hop; /* the slot of the target, or of a relay */
+    uint64_t regions;  /* marked as missed unless the target answers DONE */
 };
 
 /* Wraps a request on its way to or from a relay. */

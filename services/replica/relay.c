@@ -41,12 +41,15 @@ void relay_free(struct henge_shard *shard) {
     }
 }
 
-static bool is_failing(struct henge_shard *shard, uint32_t slot) {
+bool link_is_failing(struct henge_shard *shard, uint32_t slot) {
     struct relaying *relaying = &shard->relaying;
     struct evidence *evidence = &shard->replica->node->evidence;
     if (shard->now_ns >= relaying->check_ns) {
         relaying->check_ns = shard->now_ns + LINK_CHECK_NS;
         relaying->has_failures = evidence_has_link_failures(evidence);
+    }
+    if (peer_at(shard, slot)->loses_replies) {
+        return true;
     }
     if (!relaying->has_failures || slot == shard->self) {
         return false;
@@ -55,9 +58,13 @@ static bool is_failing(struct henge_shard *shard, uint32_t slot) {
     return link.slot == slot && link.span_ns >= evidence_link_ns(evidence);
 }
 
-static bool may_understand(struct henge_shard *shard, uint32_t slot) {
+static bool may_answer(struct henge_shard *shard, uint32_t slot) {
     const struct peer *peer = peer_at(shard, slot);
-    return peer->shards > 0 && !peer->is_legacy && henge_view_is_up(shard->view, slot);
+    return peer->shards > 0 && !peer->is_hung && henge_view_is_up(shard->view, slot);
+}
+
+static bool may_understand(struct henge_shard *shard, uint32_t slot) {
+    return may_answer(shard, slot) && !peer_at(shard, slot)->is_legacy;
 }
 
 /* --- Envelopes --- */
@@ -109,7 +116,7 @@ static struct call *send_through(struct henge_shard *shard, uint32_t relay,
 
 static bool has_relay(struct henge_shard *shard, const struct detour *detour) {
     return shard->now_ns < detour->valid_ns && may_understand(shard, detour->relay) &&
-           !is_failing(shard, detour->relay);
+           !link_is_failing(shard, detour->relay);
 }
 
 static void tested(struct henge_shard *shard, void *owner, const struct answer *answer) {
@@ -129,7 +136,7 @@ static bool test_relay(struct henge_shard *shard, struct peer_link *target, uint
     const struct request barrier = {.kind = REQUEST_BARRIER, .timeout_ms = TEST_MS};
     const struct topology_member *member = roster_at(shard->view, candidate);
     if (member == NULL || member->weight == 0 || candidate == shard->self ||
-        !may_understand(shard, candidate) || is_failing(shard, candidate)) {
+        !may_understand(shard, candidate) || link_is_failing(shard, candidate)) {
         return false;
     }
     struct relay_call *test =
@@ -158,7 +165,7 @@ static void search(struct henge_shard *shard, struct peer_link *target) {
 bool relay_is_needed(struct henge_shard *shard, const struct henge_quorum *quorum) {
     bool has_failing = false;
     for (uint32_t i = 0; i < quorum->count; i++) {
-        has_failing |= is_failing(shard, quorum->slots[i]);
+        has_failing |= link_is_failing(shard, quorum->slots[i]);
     }
     if (!has_failing) {
         return false;
@@ -166,8 +173,8 @@ bool relay_is_needed(struct henge_shard *shard, const struct henge_quorum *quoru
     struct henge_quorum direct = *quorum;
     for (uint32_t i = 0; i < quorum->count; i++) {
         const uint32_t slot = quorum->slots[i];
-        const bool is_reliable =
-            slot == shard->self || (roster_is_up(shard->view, slot) && !is_failing(shard, slot));
+        const bool is_reliable = slot == shard->self ||
+                                 (roster_is_up(shard->view, slot) && !link_is_failing(shard, slot));
         if (is_reliable && henge_quorum_add(&direct, slot)) {
             return false;
         }
@@ -175,15 +182,13 @@ bool relay_is_needed(struct henge_shard *shard, const struct henge_quorum *quoru
     return true;
 }
 
-struct call *relay_send(struct henge_shard *shard, struct peer_link *target,
-                        const struct request *request,
-                        void (*ended)(struct henge_shard *, void *, const struct answer *),
-                        void *owner) {
-    if (target == NULL || !is_failing(shard, target->slot) ||
-        !may_understand(shard, target->slot) || MUTANT(NO_RELAYS)) {
-        return call_send(shard, target, request, ended, owner);
-    }
-    struct evidence *evidence = &shard->replica->node->evidence;
+static bool may_use_relay(struct henge_shard *shard, const struct peer_link *target) {
+    return target != NULL && link_is_failing(shard, target->slot) &&
+           may_answer(shard, target->slot) && !MUTANT(NO_RELAYS);
+}
+
+/* Continues the search, and returns whether a relay is known to work. */
+static bool find_relay(struct henge_shard *shard, struct peer_link *target) {
     struct detour *detour = &target->detour;
     if (shard->now_ns >= detour->test_ns) {
         /* A write on the failing link would end in doubt, so a new search gets some time. */
@@ -193,21 +198,39 @@ struct call *relay_send(struct henge_shard *shard, struct peer_link *target,
         detour->test_ns = shard->now_ns + TEST_PERIOD_NS;
         search(shard, target);
     }
+    struct evidence *evidence = &shard->replica->node->evidence;
     if (has_relay(shard, detour)) {
         detour->patient_ns = shard->now_ns + 2 * TEST_PERIOD_NS;
         counter_set(&evidence->relayed_ns, shard->now_ns);
+        return true;
+    }
+    if (shard->now_ns >= detour->patient_ns) {
+        detour->has_given_up = true;
+        counter_set(&evidence->unrelayed_ns, shard->now_ns);
+    }
+    return false;
+}
+
+bool relay_has_better_path(struct henge_shard *shard, const struct call *call) {
+    return call != NULL && may_use_relay(shard, call->target) && find_relay(shard, call->target) &&
+           call->target->detour.relay != call->next_hop;
+}
+
+struct call *relay_send(struct henge_shard *shard, struct peer_link *target,
+                        const struct request *request,
+                        void (*ended)(struct henge_shard *, void *, const struct answer *),
+                        void *owner) {
+    if (!may_use_relay(shard, target)) {
+        return call_send(shard, target, request, ended, owner);
+    }
+    if (find_relay(shard, target)) {
         if (request->kind == REQUEST_WRITE) {
             shard->relaying.write_epoch = shard->epoch;
         }
-        return send_through(shard, detour->relay, target, *request, ended, owner);
+        return send_through(shard, target->detour.relay, target, *request, ended, owner);
     }
-    if (shard->now_ns < detour->patient_ns) {
-        return NULL;
-    }
-    detour->has_given_up = true;
-    counter_set(&evidence->unrelayed_ns, shard->now_ns);
     /* The link may still carry small messages, or those on an established connection. */
-    return call_send(shard, target, request, ended, owner);
+    return target->detour.has_given_up ? call_send(shard, target, request, ended, owner) : NULL;
 }
 
 /* --- The relay --- */
@@ -225,7 +248,7 @@ static bool pass_on(struct henge_shard *shard, uint32_t sender, struct request r
     uint32_t index;
     const uint32_t slot = open_envelope(shard, &request, &index);
     struct envelope envelope = {.kind = REQUEST_RELAYED, .next_hop = link_at(shard, slot, index)};
-    if (envelope.next_hop == NULL || !may_understand(shard, slot) || is_failing(shard, slot) ||
+    if (envelope.next_hop == NULL || !may_understand(shard, slot) || link_is_failing(shard, slot) ||
         shard->is_stopping || request.timeout_ms <= HOP_MS || !address(shard, sender, &envelope) ||
         !blocks_admit(&shard->blocks, SHARE_REPLICATION, request.body_bytes)) {
         return false;

@@ -17,6 +17,7 @@
 
 /* --- The sender --- */
 
+bool link_is_failing(struct henge_shard *shard, uint32_t slot);
 /* Returns whether a round may depend on owners whose links are failing. */
 bool relay_is_needed(struct henge_shard *shard, const struct henge_quorum *quorum);
 /* Like call_send, but uses a relay if the link is failing and one works. It also fails for a moment
@@ -25,6 +26,8 @@ struct call *relay_send(struct henge_shard *shard, struct peer_link *target,
                         const struct request *request,
                         void (*ended)(struct henge_shard *, void *, const struct answer *),
                         void *owner);
+/* Returns whether a call, which may be NULL, is stuck on a path that relay_send now avoids. */
+bool relay_has_better_path(struct henge_shard *shard, const struct call *call);
 
 /* --- The relay --- */
 

@@ -56,6 +56,8 @@ void round_abandon(struct henge_shard *shard, struct round *round);
 /* Returns true if the round is still waiting for an owner that is down, this long after another
  * owner has rejected it. */
 bool round_is_stalled(const struct henge_shard *shard, const struct round *round, uint64_t wait_ns);
+/* Applies relay_has_better_path to the requests that the round is waiting for. */
+bool round_has_better_path(struct henge_shard *shard, const struct round *round);
 /* Runs the callbacks of the rounds that have been decided. Returns false if there were none. */
 bool rounds_complete(struct henge_shard *shard);
 /* Sends one barrier to each shard that reads are waiting for. */
@@ -125,6 +127,7 @@ struct queue {
 
     /* The attempt in progress. At most one of the three pointers is set. */
     uint32_t primary;
+    uint64_t began_ns;
     /* obsolete_ns is when a later epoch replaced the attempt's token, or 0. */
     uint64_t epoch, obsolete_ns;
     struct call *forward;

@@ -105,14 +105,14 @@ static void count_status(struct henge_shard *shard, struct ballot *ballot,
 
 static void barrier_join(struct henge_shard *shard, struct ballot *ballot,
                          struct peer_link *target) {
-    if (target == NULL || peer_at(shard, target->slot)->is_legacy) {
+    if (target == NULL || peer_at(shard, target->slot)->is_legacy ||
+        (!ballot->round->needs_relay && link_is_failing(shard, target->slot))) {
         count_status(shard, ballot, ANSWER_NONE);
         return;
     }
     /* A barrier that was sent before the read arrived says nothing about it. */
     const bool joins_late = target->is_asking && MUTANT(BARRIER_JOINED_LATE);
     list_insert_last(joins_late ? &target->asked : &target->unasked, &ballot->link);
-    target->needs_relay |= ballot->round->needs_relay;
     if (!target->is_asking && list_is_empty(&target->due)) {
         list_insert_last(&shard->barrier_links, &target->due);
     }
@@ -143,11 +143,10 @@ void rounds_send_barriers(struct henge_shard *shard) {
         list_remove(link);
         list_take_all(&target->unasked, &target->asked);
         target->is_asking = !list_is_empty(&target->asked);
-        if (target->is_asking && (target->needs_relay ? relay_send : call_send)(
-                                     shard, target, &request, barrier_ended, target) == NULL) {
+        if (target->is_asking &&
+            relay_send(shard, target, &request, barrier_ended, target) == NULL) {
             barrier_ended(shard, target, &(struct answer){.status = ANSWER_NONE});
         }
-        target->needs_relay = false;
     }
 }
 
@@ -252,6 +251,14 @@ bool round_is_stalled(const struct henge_shard *shard, const struct round *round
         }
     }
     return false;
+}
+
+bool round_has_better_path(struct henge_shard *shard, const struct round *round) {
+    bool has_path = false;
+    for (uint32_t i = 0; i < round->quorum.count && !round->is_decided; i++) {
+        has_path |= relay_has_better_path(shard, round->ballots[i].call);
+    }
+    return has_path;
 }
 
 void round_abandon(struct henge_shard *shard, struct round *round) {

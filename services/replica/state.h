@@ -208,6 +208,7 @@ struct henge_shard {
     struct list_link origins; /* forward.c */
     uint64_t forwarded_ns;    /* when the last FORWARD arrived */
     uint64_t submitted_ns;    /* the time of the operations submitted since the last poll, or 0 */
+    counter overdue_ns;       /* when an attempt last took a second or more */
     uint64_t sequence;        /* of the last version */
     uint64_t last_doubt;      /* the highest `last` in `doubts` */
 

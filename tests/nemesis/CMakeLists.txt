@@ -11,7 +11,9 @@ if(TARGET example_kv_unfenced)
             TIMEOUT 900)
         henge_integration_test(gray_firewalls SCRIPT firewalls.py ARGUMENTS ${PROJECT_BINARY_DIR}
             TIMEOUT 900)
-        henge_waits(40 gray_failover gray_firewalls)
+        henge_integration_test(gray_replies SCRIPT lost_replies.py ARGUMENTS ${PROJECT_BINARY_DIR}
+            TIMEOUT 900)
+        henge_waits(40 gray_failover gray_firewalls gray_replies)
     endif()
     set(engines $<TARGET_FILE:example_kv>)
     if(TARGET example_rocks)

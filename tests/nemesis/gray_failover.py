@@ -93,6 +93,7 @@ def measure(options, fault):
         verdict = monitor.verdict()
         until(lambda: time.monotonic() < resumed() + options.steady and "writes keep failing")
         resumed_s = resumed() - start
+        until(lambda: "keys_unavailable" in (later := monitor.verdict()) and later)
     cluster.settle()
     marks = monitor.down_marks(since)
     print(f"{fault.__name__:28} resumed {resumed_s:4.1f} s, named {named_s:4.1f} s, "

@@ -70,6 +70,24 @@ Test(conditions, full_disks) {
     REPLICAS_AWAIT(!has(0, "storage_failing", "") && !has(0, "operations_failing", ""));
 }
 
+Test(conditions, a_client_that_waits_for_each_timeout) {
+    const struct henge_operation put = {
+        .size_bytes = sizeof(put), .kind = HENGE_OP_PUT, .done = ignore};
+    replicas.options.timeout_ms = 20000;
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    for (uint32_t i = 0; i < 3; i++) {
+        replicas.members[i].tables[0].holds_syncs = true;
+    }
+    for (uint32_t i = 0; i < 2; i++) {
+        cr_expect(!has(0, "operations_failing", ""));
+        cr_assert_eq(henge_shard_submit(henge_replica_shard(replicas.members[0].replica, 0), &put),
+                     HENGE_OK);
+        replicas_run(replicas.options.timeout_ms);
+    }
+    cr_expect(has(0, "operations_failing", "keep failing"));
+    REPLICAS_AWAIT(!has(0, "operations_failing", ""));
+}
+
 Test(conditions, a_fetch_from_sources_that_fail) {
     replicas_form(3, (uint32_t[]){1, 1, 1});
     write_for(5);
