@@ -237,9 +237,9 @@ struct call *relay_send(struct henge_shard *shard, struct peer_link *target,
 
 static void passed_on(struct henge_shard *shard, void *owner, const struct answer *answer) {
     struct relay_call *call = owner;
+    const struct answer rejection = {.status = ANSWER_REJECTED};
     const bool was_not_sent = answer->status == ANSWER_NONE && !answer->is_in_doubt;
-    respond(shard, (struct respondent){.id = call->id},
-            was_not_sent ? &(struct answer){.status = ANSWER_REJECTED} : answer);
+    respond(shard, (struct respondent){.id = call->id}, was_not_sent ? &rejection : answer);
     relay_call_free(shard, call);
 }
 
