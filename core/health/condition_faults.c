@@ -196,14 +196,14 @@ void links_lossy_describe(const struct henge_node *node, struct henge_condition_
     if (!is_local) {
         list_reporters(node, FAULT_LOSSY_LINKS, &list);
     }
-    CONDITION_CAUSE(out, "packet loss keeps stalling requests%s%s",
+    CONDITION_CAUSE(out, "congestion or packet loss keeps stalling requests%s%s",
                     is_local         ? ": "
                     : list.count > 0 ? " on "
                                      : "",
                     list.text);
     CONDITION_REMEDY(
         out,
-        "run 'henge status' on each of those members, which names its own lossy links, and check the network there; if all lead to one member, stop it once 'henge topology ok-to-stop' allows that");
+        "run 'henge status' on each of those members, which names its own lossy links, and check the network there; if all lead to one member and every other member is up and has no other fault, stop that one");
 }
 
 /* --- Slow disks --- */

@@ -28,10 +28,9 @@
  *   Order            Operations on one key that are submitted to one shard take effect in that
  *                    order, except that one in doubt may take effect at any later time.
  *   Availability     A key is available while a majority of its owners are healthy and connected,
- *                    directly or through one other member, and include its primary. Replacing a
- *                    primary needs the topology store and half of all members that own keys. One
- *                    that is only slow is reported, but not replaced.
- *                    Replacing a failed primary also needs the topology store. If all owners of
+ *                    directly or through a relay (docs/replication.md), and include its primary.
+ *                    A primary that is only slow is reported, but not replaced. Replacing a failed
+ *                    one needs the topology store and half of all owners. If all owners of
  *                    some range are faulty, or more than 12 members are, a faulty one may have to
  *                    remain a primary. So may one with a pinned view while another owner is down
  *                    or faulty. The condition keys_unavailable then reports it.

@@ -68,6 +68,7 @@ void links_trial_received(struct henge_messenger *messenger, struct connection *
     }
     if (trial->received_bytes >= TRIAL_BYTES) {
         evidence_record(&messenger->node->evidence, LINK_BLACK_HOLE, trial->slot, false);
+        evidence_record(&messenger->node->evidence, LINK_NO_REPLIES, trial->slot, false);
         connection_close(messenger, trial, HENGE_GONE);
     } else if (trial->blocks_made == 0 && !trial_send(messenger, trial)) {
         connection_close(messenger, trial, HENGE_GONE);
@@ -236,6 +237,28 @@ static void check_replies(struct henge_messenger *messenger, const struct henge_
     }
 }
 
+/* On a link with too little bandwidth, answers keep arriving, but ever later. A ping waits in the
+ * same queue as the requests, so it measures that backlog. */
+static void check_backlog(struct henge_messenger *messenger, struct connection *connection,
+                          uint64_t now_ns) {
+    struct evidence *evidence = &messenger->node->evidence;
+    const uint64_t oldest = list_is_empty(&connection->requests)
+                                ? 0
+                                : LIST_ITEM(connection->requests.next, struct request, link)->id;
+    if (oldest != 0 && oldest <= connection->id_at_check && connection->state == CONNECTION_OPEN) {
+        connection_ping(messenger, connection);
+    }
+    connection->id_at_check = messenger->last_id;
+    if (connection->ping_block == 0 || connection->ping_block != connection->ping_at_check) {
+        connection->ping_at_check = connection->ping_block;
+        connection->ping_seen_ns = now_ns;
+    } else if (now_ns >= connection->ping_seen_ns + evidence->stall_ns &&
+               evidence_link_at(evidence, connection->slot % EVIDENCE_LINKS).span_ns <
+                   evidence_link_ns(evidence)) {
+        evidence_record(evidence, LINK_LOSSY, connection->slot, true);
+    }
+}
+
 static void check_established(struct henge_messenger *messenger, const struct henge_view *view,
                               struct connection *connection, uint64_t now_ns) {
     const bool is_stalled = is_stuck(messenger, connection);
@@ -253,6 +276,7 @@ static void check_established(struct henge_messenger *messenger, const struct he
     note_stall(messenger, connection, is_stalled);
     if (!is_stalled && !connection->is_server && messenger->watches_silence) {
         check_replies(messenger, view, connection, now_ns);
+        check_backlog(messenger, connection, now_ns);
     }
 }
 

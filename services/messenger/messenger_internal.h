@@ -182,6 +182,8 @@ struct connection {
     uint16_t tried_service; /* that a trial asks for */
     uint32_t waiting_ticks; /* in a row, at which it awaited input and had received none */
     uint64_t received_at_check;
+    uint64_t id_at_check;                 /* messenger.last_id */
+    uint64_t ping_at_check, ping_seen_ns; /* ping_block, and when it last changed */
 
     /* hints.c */
     uint64_t received_at_tick;
@@ -417,7 +419,10 @@ static inline void link_answered(struct henge_messenger *messenger,
                                  const struct connection *connection) {
     if (messenger->is_managed && !connection->is_server) {
         evidence_answered(&messenger->node->evidence, connection->slot);
-        evidence_record(&messenger->node->evidence, LINK_NO_REPLIES, connection->slot, false);
+        /* A trial counts only once all of its pongs have arrived, as large replies may be lost. */
+        if (!link_is_trial(messenger, connection)) {
+            evidence_record(&messenger->node->evidence, LINK_NO_REPLIES, connection->slot, false);
+        }
     }
 }
 

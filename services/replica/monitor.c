@@ -59,7 +59,7 @@ static uint64_t problems_of(struct henge_replica *replica, const struct henge_re
         const struct henge_shard *shard = replica->shards[i];
         pages += counter_get(&shard->pages_done);
         problems |= counter_get(&shard->repair.has_failed) != 0 ? REPLICA_REPAIR_INCOMPLETE : 0u;
-        is_overdue |= now_ns < counter_get(&shard->overdue_ns) + SAMPLE_NS;
+        is_overdue |= now_ns < counter_get(&shard->overdue_ns) + RECENT_NS;
     }
     /* A client that waits for each result fails only once per timeout. */
     const uint64_t recent_ns =

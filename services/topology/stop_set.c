@@ -92,8 +92,9 @@ static void roster_survey(struct stop_set *set, const struct henge_topology *top
             member->is_owner = true;
             member->is_elector =
                 recorded->weight != 0 && !(recorded->is_lost && recorded->status == TOPOLOGY_DOWN);
-            member->has_gray_failure =
-                presence.kind != HENGE_PRESENCE_GONE && (presence.has_fault || is_blamed);
+            member->has_gray_failure = presence.kind != HENGE_PRESENCE_GONE &&
+                                       (presence.has_fault || is_blamed ||
+                                        (presence.faults.flags & FAULT_LOSSY_LINKS) != 0);
             member->problem = problem_of(member, recorded, &presence);
         }
     }

@@ -28,6 +28,26 @@ def check_reads(cluster, monitor, match):
     heal()
 
 
+def check_backlog(cluster, monitor):
+    """Replies arrive ever later, because a replica's link cannot keep up with the writes."""
+    cluster.settle()
+    client = Connection(cluster.members[0].host, PATIENCE_S)
+    keys = [key for key in cluster.keys_of_all_primaries(20)
+            if client.ask(f"PRIMARY {key}")[1] == "n1"]
+    subprocess.run("tc qdisc add dev n3 root tbf rate 1mbit burst 32k latency 100ms".split(),
+                   check=True)
+
+    def problem():
+        for key in keys * 3:
+            client.ask(f"SET {key} {VALUE}")
+        return "links_lossy" not in (verdict := monitor.verdict()) and verdict
+    until(problem)
+    answer = subprocess.run([*monitor.henge, "topology", "ok-to-stop", "n2", "--json"],
+                            capture_output=True, text=True)
+    assert answer.returncode != 0 and "n1" in answer.stdout, answer
+    subprocess.run("tc qdisc del dev n3 root".split(), check=True)
+
+
 def check_outage(cluster, monitor):
     """Without a relay, some keys are unavailable, and the verdict must say so."""
     cluster.settle()
@@ -49,8 +69,10 @@ def main(build):
     cluster.variables["KV_TIMEOUT_MS"] = str(2000 * PATIENCE_S)
     cluster.settle()
     monitor = Monitor(cluster)
+    check_backlog(cluster, monitor)
     check_reads(cluster, monitor, "tcp sport 7946 meta length > 64")  # only ACKs pass
     check_reads(cluster, monitor, "meta length > 1400")
+    check_reads(cluster, monitor, "tcp sport 7946 meta length > 1400")
     check_outage(cluster, monitor)
     return 0
 
