@@ -75,6 +75,24 @@ void datagram_path_reset(struct detector *detector) {
     }
 }
 
+static uint64_t bit_of(uint32_t slot) {
+    return UINT64_C(1) << slot % 64;
+}
+
+void datagram_path_acked(struct detector *detector, const struct incoming *ack) {
+    struct stream_peers *stream_peers = &detector->stream_peers;
+    const uint64_t bit = bit_of(peers_slot(&detector->peers, ack->peer));
+    if (ack->source->stream == 0) {
+        stream_peers->slots &= ~bit;
+    } else if (ack->message->sequence == stream_peers->sequence) {
+        stream_peers->slots |= bit;
+    }
+}
+
+bool datagram_path_needs_stream(const struct detector *detector, uint32_t slot) {
+    return (detector->stream_peers.slots & bit_of(slot)) != 0;
+}
+
 void datagram_path_probe_failed(struct detector *detector) {
     if ((detector->outcomes & FAILED_PROBES_MASK) == FAILED_PROBES_MASK) {
         datagram_path_reset(detector);

@@ -67,7 +67,7 @@ struct probe {
     bool reports_failure;  /* a full verification, rather than a single ping */
     bool is_hinted;        /* without reports_failure, it fails only on a closed port */
     bool is_silence_check; /* detector_check_silence; is_hinted is set too */
-    bool is_refused; /* the target's host reported a closed port, so waiting longer is useless */
+    bool is_refused;  /* the target's host reported a closed port, so waiting longer is useless */
     bool is_extended; /* the relays have been asked again, over streams */
     struct probe_target target;
     uint64_t end_ns;  /* replies received up to this time count */
@@ -156,10 +156,18 @@ struct lent_payload {
 };
 
 struct datagram_path {
-    uint32_t streamed; /* probes answered over a stream since the last datagram reply */
+    uint32_t streamed;       /* probes answered over a stream since the last datagram reply */
     uint16_t suspected_slot; /* the last one since then, without asking relays over streams */
     bool is_blocked;
     uint64_t since_ns; /* when the first of them was answered */
+};
+
+/* The peers that only streams reach, although datagrams to other peers may work. Indirect probes
+ * use streams on those hops as well. */
+struct stream_peers {
+    uint64_t slots; /* bit slot % 64; a collision costs one stream, or delays the effect */
+    /* The stream ping of the last probe whose direct pings went unanswered. */
+    uint32_t sequence;
 };
 
 struct recent_hint {
@@ -205,6 +213,7 @@ struct detector {
     uint64_t fingerprint_since_ns;
     uint64_t ring, shared_settings; /* detector_checksums_set */
     struct datagram_path datagram_path;
+    struct stream_peers stream_peers;
     struct local_health health;
     struct own_reach reach;
     uint64_t strained_ns; /* when overload last worsened local health, or 0 */
@@ -377,6 +386,9 @@ void datagram_path_bypassed(struct detector *detector, uint32_t slot);
 void datagram_path_pinged(struct detector *detector, const struct message_header *sender);
 /* A reply has arrived by datagram. */
 void datagram_path_reset(struct detector *detector);
+/* Call it for a peer's own ACK, after probing_answered. */
+void datagram_path_acked(struct detector *detector, const struct incoming *ack);
+bool datagram_path_needs_stream(const struct detector *detector, uint32_t slot);
 /* Call after notify_outcome. */
 void datagram_path_probe_failed(struct detector *detector);
 

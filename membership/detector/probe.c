@@ -125,6 +125,10 @@ static void send_ping_reqs(struct detector *detector, struct probe *probe,
                          &request)) {
             probe->sequence_indirect = request.sequence;
             probe->relays[probe->relays_asked++] = relay->name_hash;
+            if (datagram_path_needs_stream(detector, slots[i])) {
+                (void)send_message_by_stream(detector, &relay->address, relay->generation,
+                                             MESSAGE_PING_REQ, &request);
+            }
         }
     }
 }
@@ -412,6 +416,7 @@ void probing_answered(struct detector *detector, struct probe *probe, uint32_t s
     }
     if (probe_sent_ns(probe, sequence) == 0) {
         expect_late(detector, probe);
+        detector->stream_peers.sequence = probe->sequence_stream;
     }
     unanswered_drop(&detector->unanswered_peers, probe->target.slot);
     end_early(detector, probe);

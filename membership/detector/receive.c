@@ -189,6 +189,9 @@ static void receive_ack(struct detector *detector, struct incoming *incoming) {
     } else if (!is_own || !relay_ack(detector, ack)) {
         detector->counters.answers_late++;
     }
+    if (is_own && incoming->peer != NULL) {
+        datagram_path_acked(detector, incoming);
+    }
 }
 
 static void receive_nack(struct detector *detector, const struct incoming *incoming) {

@@ -135,9 +135,12 @@ void relay_ping_req(struct detector *detector, const struct incoming *incoming) 
     relay->stream = source->stream;
     relay->target_name_hash = request->name_hash;
     relay->target_generation = request->generation;
-    if (!send_ping(detector, target, sequence, request->held.flags != 0 ? &request->held : NULL)) {
+    const struct held *held = request->held.flags != 0 ? &request->held : NULL;
+    if (!send_ping(detector, target, sequence, held)) {
         relays_remove(&detector->relays, relay);
         detector->counters.relays_dropped++;
+    } else if (datagram_path_needs_stream(detector, peers_slot(&detector->peers, target))) {
+        (void)send_ping_by_stream(detector, target, sequence, held);
     }
 }
 

@@ -162,6 +162,53 @@ Test(streams, indirect_probe_over_a_stream_gets_one_reply_on_it) {
     }
 }
 
+/* Lets node 0 probe node 1, which answers only over the stream. */
+static void answer_over_stream(void) {
+    (void)world_run_to_ping(0, 1);
+    calls_count = 0;
+    world_run(PERIOD * 6 / 10);
+    cr_assert_eq(calls_count, 1);
+    const struct probe_message ack = {.header = world_head(1, MESSAGE_ACK),
+                                      .sequence = calls[0].message.sequence,
+                                      .name_hash = world_name(1),
+                                      .generation = FIRST_GENERATION + 1};
+    carry(&ack, 0, &world.nodes[1].address, 7);
+    calls_count = 0;
+}
+
+Test(streams, a_relay_pings_over_a_stream_only_a_peer_that_needs_it) {
+    streams_create(NULL, 3, 1);
+    struct probe_message request = world_request(2, 1, 5, 500000);
+    world_forge(0, &world.nodes[2].address, FIRST_GENERATION, &request);
+    cr_assert_eq(calls_count, 0);
+    answer_over_stream();
+    request.sequence++;
+    world_forge(0, &world.nodes[2].address, FIRST_GENERATION, &request);
+    cr_assert_eq(calls_count, 1);
+    struct probe_message ack = calls[0].message;
+    ack.header = world_head(1, MESSAGE_ACK);
+    carry(&ack, 0, &world.nodes[1].address, 8);
+    cr_assert_eq(world_sent_last(0, MESSAGE_ACK, 0)->message.sequence, request.sequence);
+
+    world_forge(0, &world.nodes[1].address, FIRST_GENERATION, &ack); /* datagrams work again */
+    request.sequence++;
+    world_forge(0, &world.nodes[2].address, FIRST_GENERATION, &request);
+    cr_assert_eq(calls_count, 1);
+    world_destroy();
+}
+
+Test(streams, a_relay_that_needs_a_stream_is_asked_over_one) {
+    streams_create(NULL, 3, 1);
+    answer_over_stream();
+    (void)world_run_to_ping(0, 2);
+    calls_count = 0;
+    world_run(PERIOD * 6 / 10);
+    cr_assert_geq(calls_count, 1);
+    cr_assert_eq(calls[0].message.header.type, MESSAGE_PING_REQ);
+    cr_assert_eq(calls[0].target.generation, FIRST_GENERATION + 1);
+    world_destroy();
+}
+
 /* A lent payload is not written to. At most sixteen are lent. */
 Test(streams, payloads_are_lent_until_the_stream_has_sent_them) {
     streams_create(NULL, 2, 2);
