@@ -75,6 +75,18 @@ static const char *problem_of(const struct stop_member *member,
     return member->is_present ? NULL : "did not confirm the current epoch";
 }
 
+/* A link to a member that is marked down costs no quorum of healthy owners. */
+static bool reports_owner_in_service(const struct topology_record *record,
+                                     const struct fault_report *faults) {
+    uint32_t down = 0;
+    for (uint32_t i = 0; faults->peers_count > 0 && i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        down += member->status == TOPOLOGY_DOWN &&
+                fault_report_names(faults, fault_peer_id(hash64_text(member->name)));
+    }
+    return down < faults->peers_count;
+}
+
 static void roster_survey(struct stop_set *set, const struct henge_topology *topology,
                           const struct map *blamed) {
     for (uint32_t i = 0; i < topology->record->members_count; i++) {
@@ -92,9 +104,11 @@ static void roster_survey(struct stop_set *set, const struct henge_topology *top
             member->is_owner = true;
             member->is_elector =
                 recorded->weight != 0 && !(recorded->is_lost && recorded->status == TOPOLOGY_DOWN);
-            member->has_gray_failure = presence.kind != HENGE_PRESENCE_GONE &&
-                                       (presence.has_fault || is_blamed ||
-                                        (presence.faults.flags & FAULT_LOSSY_LINKS) != 0);
+            member->has_gray_failure =
+                presence.kind != HENGE_PRESENCE_GONE &&
+                (presence.is_failing || is_blamed ||
+                 reports_owner_in_service(topology->record, &presence.faults) ||
+                 (presence.faults.flags & FAULT_LOSSY_LINKS) != 0);
             member->problem = problem_of(member, recorded, &presence);
         }
     }

@@ -314,6 +314,28 @@ Test(stop_check, bad_queries_are_errors) {
     fleet_destroy(fleet);
 }
 
+Test(stop_check, a_member_that_all_others_report_may_stop) {
+    struct fleet *fleet = fleet_settled(5);
+    struct henge_watchdog *watchdogs[4];
+    const struct henge_view *view; /* the nodes of a runtime share their slots */
+    henge_reader_begin(fleet->members[4].reader, &view);
+    const uint32_t slot = henge_view_self(view);
+    henge_reader_end(fleet->members[4].reader);
+    for (uint32_t i = 0; i < 4; i++) {
+        cr_assert_eq(henge_watchdog_create(fleet->members[i].node, &watchdogs[i]), HENGE_OK);
+    }
+    for (int step = 0; step < 20; step++) {
+        for (uint32_t i = 0; i < 4; i++) {
+            henge_watchdog_request(watchdogs[i], slot, false);
+        }
+        fleet_run(fleet, 500);
+    }
+    cr_assert_eq(fleet_roster(fleet, 0, 4).status, HENGE_ROSTER_DOWN);
+    cr_expect_eq(result_of(fleet, 1 << 4), HENGE_STOP_SAFE);
+    cr_expect_neq(result_of(fleet, 1 << 3), HENGE_STOP_SAFE);
+    fleet_destroy(fleet);
+}
+
 Test(stop_check, the_failing_links_of_a_member_that_is_set_aside_do_not_count_against_others) {
     struct fleet *fleet = fleet_settled(5);
     struct henge_watchdog *watchdog;
