@@ -27,6 +27,7 @@ enum fault_flag {
     FAULT_LOSSY_LINKS = 1 << 9,  /* connections keep stalling; `peers` does not list those */
     FAULT_NO_CONNECTS = 1 << 10, /* new connections fail, to other members as well as `peers` */
     FAULT_RELAYED = 1 << 11,     /* every request that needed those links has found a relay */
+    FAULT_LAGGING = 1 << 12,     /* `peers` answer, but have fallen behind the reporter's writes */
 
     FAULTS_STORAGE = FAULT_STORAGE_FULL | FAULT_STORAGE_ERROR,
     FAULTS_HUNG = FAULT_STALLED | FAULT_DISK_HUNG,

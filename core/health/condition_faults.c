@@ -163,13 +163,21 @@ static const char *peer_name(const struct henge_node *node, uint32_t peer_id) {
 
 void links_failing_describe(const struct henge_node *node, struct henge_condition_state *out) {
     struct item_list list = {0};
-    bool has_capacity = true;
-    for (uint32_t slot = 0; slot < slots_of(node) && has_capacity; slot++) {
+    bool has_capacity = true, has_lagging = false, has_unanswered = false;
+    for (uint32_t slot = 0; slot < slots_of(node); slot++) {
         const struct fault_report report = report_at(node, slot);
+        has_lagging |= (report.flags & FAULT_LAGGING) != 0;
+        has_unanswered |= (report.flags & FAULT_LAGGING) == 0 && report.peers_count > 0;
         for (uint32_t i = 0; i < report.peers_count && has_capacity; i++) {
             has_capacity = item_add(&list, live_record(node, slot)->name, " to ",
                                     peer_name(node, report.peers[i]));
         }
+    }
+    if (has_lagging && !has_unanswered) {
+        CONDITION_CAUSE(out, "links cannot keep up with the replicated writes: %s", list.text);
+        CONDITION_REMEDY(out, "check the bandwidth and the load of those hosts, or write less; "
+                              "members that are marked down because of it return by themselves");
+        return;
     }
     CONDITION_CAUSE(out, "requests between live members get no answer%s%s",
                     list.count > 0 ? ": " : "", list.text);

@@ -169,6 +169,13 @@ static const struct record *peer_of(const struct henge_node *node, const struct 
     return (fault_report_of(peer->record).flags & FAULTS_HUNG) == 0 ? peer->record : NULL;
 }
 
+/* Like peer_of, for a series that has no watch. The peer may be a suspect. */
+static const struct record *live_peer_of(const struct henge_node *node, struct failing_link link) {
+    const struct link_watch watch = {
+        .slot = (uint16_t)link.slot, .is_active = link.slot != HENGE_NO_SLOT, .is_reported = true};
+    return peer_of(node, &watch);
+}
+
 /* `has_contact`: some member has answered since the previous sample. */
 static void link_follow(struct link_watch *watch, struct failing_link link, bool has_contact) {
     if (watch->is_active && watch->slot == link.slot && watch->series == link.series) {
@@ -180,22 +187,27 @@ static void link_follow(struct link_watch *watch, struct failing_link link, bool
     }
 }
 
-/* Returns the number of links to live members that have recently stalled and recovered. */
+static bool is_marked_down(const struct henge_node *node, const struct record *peer) {
+    const struct topology_member *member =
+        topology_record_find(&node->gossip->topology->record, peer->name);
+    return member != NULL && member->status == TOPOLOGY_DOWN;
+}
+
+/* Returns the number of links to live members that have recently stalled and recovered. Those to a
+ * member that is marked down are not reported, because that would make this node look faulty. */
 static uint32_t lossy_links_sample(struct henge_node *node, struct fault_report *report) {
     struct fault_detector *detector = &node->faults;
     uint32_t count = 0;
     for (uint32_t i = 0; i < EVIDENCE_LINKS; i++) {
         const struct failing_link link = evidence_series_at(&node->evidence, LINK_LOSSY, i);
-        const struct link_watch watch = {.slot = (uint16_t)link.slot,
-                                         .is_active = link.slot != HENGE_NO_SLOT,
-                                         .is_reported = true};
-        if (peer_of(node, &watch) == NULL) {
+        const struct record *peer = live_peer_of(node, link);
+        if (peer == NULL) {
             continue;
         }
         count++;
-        if (link.span_ns >= 2 * node->evidence.stall_ns &&
+        if (link.span_ns >= 2 * node->evidence.stall_ns && !is_marked_down(node, peer) &&
             detector->lossy_count < FAULT_PEERS_MAX) {
-            detector->lossy_slots[detector->lossy_count++] = watch.slot;
+            detector->lossy_slots[detector->lossy_count++] = (uint16_t)link.slot;
             report->flags |= FAULT_LOSSY_LINKS;
         }
     }
@@ -271,6 +283,29 @@ static void links_sample(struct henge_node *node, struct fault_report *report, u
         (now_ns < detector->many_links_ns ||
          membership_failed_probes(node->gossip->membership) >= MANY_PROBES)) {
         report->flags |= FAULT_MANY_LINKS;
+    }
+}
+
+/* One flag describes all peers of a report, so links that get no answer take precedence. */
+static void lagging_links_sample(struct henge_node *node, struct fault_report *report,
+                                 const struct fault_report *previous, uint64_t now_ns) {
+    if (report->peers_count > 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < EVIDENCE_LINKS && report->peers_count < FAULT_PEERS_MAX; i++) {
+        const struct failing_link link = evidence_series_at(&node->evidence, LINK_LAGGING, i);
+        const struct record *peer = live_peer_of(node, link);
+        if (peer == NULL) {
+            continue;
+        }
+        const uint32_t id = fault_peer_id(peer->name_hash);
+        if (fault_report_names(previous, id) ||
+            (link.span_ns >= suppression_ns(node, peer, SAMPLE_NS) &&
+             !has_enough_reporters(node, peer, fault_report_names))) {
+            report->peers[report->peers_count++] = id;
+            report->flags |= FAULT_LAGGING;
+        }
+        node->faults.due_ns = now_ns + SAMPLE_NS;
     }
 }
 
@@ -434,11 +469,13 @@ void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     detector->sampled_ns = now_ns;
     detector->due_ns = 0;
     detector->lossy_count = 0;
+    const struct fault_report previous = detector->report;
     detector->report = (struct fault_report){.flags = storage};
     if (is_watching) {
         detector->report.flags |= own_faults(node, now_ns);
         links_sample(node, &detector->report, now_ns);
         missed_owners_sample(node, &detector->report, now_ns);
+        lagging_links_sample(node, &detector->report, &previous, now_ns);
         relays_sample(node, &detector->report);
         silence_sample(node, &detector->report, now_ns);
     }

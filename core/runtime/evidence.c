@@ -154,6 +154,10 @@ struct failing_link evidence_series_at(struct evidence *evidence, enum link_faul
         .slot = slot_of(entry), .series = first, .span_ns = ns_between(first, last)};
 }
 
+bool evidence_has_series(struct evidence *evidence, enum link_fault fault, uint32_t slot) {
+    return evidence_series_at(evidence, fault, slot % EVIDENCE_LINKS).slot == slot;
+}
+
 void evidence_answered(struct evidence *evidence, uint32_t slot) {
     series_end(evidence->links[LINK_UNANSWERED], slot);
     if (!atomic_load_explicit(&evidence->has_contact, memory_order_relaxed)) {
@@ -186,11 +190,16 @@ void evidence_record(struct evidence *evidence, enum link_fault fault, uint32_t 
 
 struct failing_link evidence_link_at(struct evidence *evidence, uint32_t index) {
     struct failing_link longest = evidence_series_at(evidence, LINK_UNANSWERED, index);
-    for (enum link_fault fault = LINK_BLACK_HOLE; fault < LINK_LOSSY; fault++) {
+    for (enum link_fault fault = LINK_BLACK_HOLE; fault < LINK_LAGGING; fault++) {
         const struct failing_link link = evidence_series_at(evidence, fault, index);
         longest = link.span_ns > longest.span_ns ? link : longest;
     }
     return longest;
+}
+
+bool evidence_link_is_failing(struct evidence *evidence, uint32_t slot) {
+    const struct failing_link link = evidence_link_at(evidence, slot % EVIDENCE_LINKS);
+    return link.slot == slot && link.span_ns >= evidence_link_ns(evidence);
 }
 
 void henge_watchdog_request(struct henge_watchdog *watchdog, uint32_t slot, bool is_answered) {

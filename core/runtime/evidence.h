@@ -21,7 +21,9 @@ enum link_fault {
     LINK_BLACK_HOLE,    /* large packets are lost, even if small ones are answered */
     LINK_CONNECT_FAILS, /* even if established connections work */
     LINK_NO_REPLIES,    /* TCP acknowledges pings, but no input arrives */
-    LINK_LOSSY,         /* connections stall and recover, so the link does not count as failing */
+    /* With these, requests still get answers. */
+    LINK_LAGGING, /* replication has a backlog (services/replica/lag.c) */
+    LINK_LOSSY,   /* connections stall and recover */
     LINK_FAULTS
 };
 
@@ -97,9 +99,12 @@ void evidence_record(struct evidence *evidence, enum link_fault fault, uint32_t 
 /* Returns an entry of `links`, and removes it instead if its last failure is too old. */
 struct failing_link evidence_series_at(struct evidence *evidence, enum link_fault fault,
                                        uint32_t index);
-/* The same for all faults but LINK_LOSSY. Returns the longest series. */
+bool evidence_has_series(struct evidence *evidence, enum link_fault fault, uint32_t slot);
+/* Returns the longest series at an index, of the faults that leave requests unanswered. */
 struct failing_link evidence_link_at(struct evidence *evidence, uint32_t index);
-/* A cheap test that returns false if evidence_link_at would find nothing at any index. */
+/* Returns whether such a series of this member has lasted for evidence_link_ns. */
+bool evidence_link_is_failing(struct evidence *evidence, uint32_t slot);
+/* A cheap test that returns false if no link has any fault but LINK_LOSSY. */
 bool evidence_has_link_failures(const struct evidence *evidence);
 
 #endif

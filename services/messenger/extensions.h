@@ -19,6 +19,11 @@ bool messenger_reaches(struct henge_messenger *messenger, uint32_t slot, uint16_
  * does not answer pings has a failing link (links.c). */
 void messenger_watch_silence(struct henge_messenger *messenger);
 
+/* Returns how long a message to that service of the member currently queues, or 0 if the wait is
+ * short or the connection is retransmitting. Needs messenger_watch_silence. */
+uint64_t messenger_backlog_ns(const struct henge_messenger *messenger, uint32_t slot,
+                              uint16_t service);
+
 /* Makes the descriptor readable. Whatever the caller has stored before is visible after the next
  * henge_messenger_poll. Any thread, and async-signal-safe, unless the runtime has `threads = 0`. */
 void messenger_wake(struct henge_messenger *messenger);

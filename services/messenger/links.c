@@ -30,7 +30,7 @@
 #define LINKS_TICK_NS (500 * NS_PER_MS)
 /* After a longer gap between polls, the state of the connections is out of date. */
 #define LATE_NS (2 * NS_PER_S)
-#define TRIAL_NS NS_PER_S /* how long a trial may take, from its connect */
+#define TRIAL_NS NS_PER_S /* how long each step of a trial may take */
 /* More than a jumbo frame, but within TCP's initial congestion window. */
 enum { TRIAL_BYTES = 10 * 1024 };
 enum { CONTROL_PEERS = 2 };
@@ -59,6 +59,7 @@ static bool trial_send(struct henge_messenger *messenger, struct connection *tri
         is_queued = outbox_add(messenger, trial, &ping, NULL, NULL) == HENGE_OK;
     }
     outbox_write(messenger, trial);
+    trial->attempt_ns = runtime_now_ns(messenger->node->runtime);
     return is_queued;
 }
 
@@ -75,10 +76,6 @@ void links_trial_received(struct henge_messenger *messenger, struct connection *
     }
 }
 
-static bool has_series(struct evidence *evidence, enum link_fault fault, uint32_t slot) {
-    return evidence_series_at(evidence, fault, slot % EVIDENCE_LINKS).slot == slot;
-}
-
 /* A series begins only if messages are waiting, or the member answers nothing at all. Otherwise a
  * rule that affects every member would make all links look broken, although they carry requests. */
 void links_connect_failed(struct henge_messenger *messenger, const struct connection *connection) {
@@ -88,7 +85,7 @@ void links_connect_failed(struct henge_messenger *messenger, const struct connec
     const bool is_silent = link.slot == connection->slot && link.span_ns >= evidence->stall_ns / 4;
     if (links_are_watched(messenger) &&
         (connection->out_first != NULL || is_silent ||
-         has_series(evidence, LINK_CONNECT_FAILS, connection->slot))) {
+         evidence_has_series(evidence, LINK_CONNECT_FAILS, connection->slot))) {
         evidence_record(evidence, LINK_CONNECT_FAILS, connection->slot, true);
         messenger->probing_ns = runtime_now_ns(messenger->node->runtime) + LINKS_PROBING_NS;
     }
@@ -104,14 +101,21 @@ void links_connected(struct henge_messenger *messenger, const struct connection 
 }
 
 /* A hello can be stuck too, behind a firewall that passes only the TCP handshake. A trial that is
- * merely slow proves nothing, and is replaced by the next one. */
+ * merely slow is replaced by the next one. It starts no series, but prolongs one of lost replies,
+ * whose connection may have been closed. */
 static void trial_check(struct henge_messenger *messenger, struct connection *trial,
                         uint64_t now_ns) {
+    struct evidence *evidence = &messenger->node->evidence;
     if (stream_is_retransmitting(messenger->transport, trial->stream)) {
-        evidence_record(&messenger->node->evidence, LINK_BLACK_HOLE, trial->slot, true);
+        evidence_record(evidence, LINK_BLACK_HOLE, trial->slot, true);
         messenger->probing_ns = now_ns + LINKS_PROBING_NS;
         connection_close(messenger, trial, HENGE_GONE);
     } else if (now_ns > trial->attempt_ns + TRIAL_NS) {
+        if (trial->state == CONNECTION_OPEN &&
+            evidence_has_series(evidence, LINK_NO_REPLIES, trial->slot)) {
+            evidence_record(evidence, LINK_NO_REPLIES, trial->slot, true);
+            messenger->probing_ns = now_ns + LINKS_PROBING_NS;
+        }
         connection_close(messenger, trial, HENGE_GONE);
     }
 }
@@ -123,10 +127,13 @@ static bool awaits_pong(const struct connection *connection) {
     return connection->ping_block != 0 || connection->state == CONNECTION_HANDSHAKING;
 }
 
+static bool awaits_input(const struct connection *connection) {
+    return !list_is_empty(&connection->requests) || connection->abandoned_id != 0 ||
+           awaits_pong(connection);
+}
+
 static bool is_stuck(struct henge_messenger *messenger, const struct connection *connection) {
-    const bool awaits_input = !list_is_empty(&connection->requests) ||
-                              connection->abandoned_id != 0 || awaits_pong(connection);
-    return (awaits_input || connection->is_server) &&
+    return (awaits_input(connection) || connection->is_server) &&
            stream_is_retransmitting(messenger->transport, connection->stream);
 }
 
@@ -191,6 +198,7 @@ static void probe_all(struct henge_messenger *messenger, const struct henge_view
         has_probed |= probe(messenger, view, link.slot, is_failing);
         needs_trials |= is_probed(view, hole);
         trial_begin(messenger, view, hole);
+        trial_begin(messenger, view, evidence_series_at(evidence, LINK_NO_REPLIES, i).slot);
     }
     if (!has_probed && !needs_trials) {
         return;
@@ -214,7 +222,7 @@ static void note_stall(struct henge_messenger *messenger, struct connection *con
                        bool is_stalled) {
     struct evidence *evidence = &messenger->node->evidence;
     const uint32_t slot = connection->slot;
-    if (is_stalled ? has_series(evidence, LINK_LOSSY, slot) : connection->was_stalled) {
+    if (is_stalled ? evidence_has_series(evidence, LINK_LOSSY, slot) : connection->was_stalled) {
         evidence_record(evidence, LINK_LOSSY, slot, true);
     }
     connection->was_stalled = is_stalled;
@@ -227,7 +235,7 @@ static void check_replies(struct henge_messenger *messenger, const struct henge_
                             (!list_is_empty(&connection->requests) || awaits_pong(connection));
     connection->received_at_check = connection->received_bytes;
     connection->waiting_ticks = is_waiting ? connection->waiting_ticks + 1 : 0;
-    if (connection->waiting_ticks > 1 && awaits_pong(connection)) {
+    if (connection->waiting_ticks >= LINKS_WAITING_TICKS && awaits_pong(connection)) {
         evidence_record(&messenger->node->evidence, LINK_NO_REPLIES, connection->slot, true);
         messenger->probing_ns = now_ns + LINKS_PROBING_NS;
         messenger->probed_service = connection->service;
@@ -250,13 +258,40 @@ static void check_backlog(struct henge_messenger *messenger, struct connection *
     }
     connection->id_at_check = messenger->last_id;
     if (connection->ping_block == 0 || connection->ping_block != connection->ping_at_check) {
+        connection->previous_ping_ns = connection->ping_block != 0 ? connection->ping_age_ns : 0;
         connection->ping_at_check = connection->ping_block;
         connection->ping_seen_ns = now_ns;
-    } else if (now_ns >= connection->ping_seen_ns + evidence->stall_ns &&
-               evidence_link_at(evidence, connection->slot % EVIDENCE_LINKS).span_ns <
-                   evidence_link_ns(evidence)) {
+    }
+    connection->ping_age_ns = now_ns - connection->ping_seen_ns;
+    if (connection->ping_age_ns >= evidence->stall_ns &&
+        !evidence_link_is_failing(evidence, connection->slot)) {
         evidence_record(evidence, LINK_LOSSY, connection->slot, true);
     }
+}
+
+uint64_t messenger_backlog_ns(const struct henge_messenger *messenger, uint32_t slot,
+                              uint16_t service) {
+    const uint32_t *stream = map_find(&messenger->by_member, target_key(slot, service));
+    const struct connection *connection =
+        stream != NULL ? connection_find(messenger, *stream) : NULL;
+    return connection != NULL && !connection->was_stalled
+               ? time_later(connection->ping_age_ns, connection->previous_ping_ns)
+               : 0;
+}
+
+/* TCP's backoff grows to two minutes, so a connection can stay stuck long after its link has been
+ * repaired, while the member is a primary again. Returns true if it should be replaced. */
+static bool is_stuck_after_repair(struct henge_messenger *messenger,
+                                  struct connection *connection) {
+    struct evidence *evidence = &messenger->node->evidence;
+    const bool is_failing = evidence_link_is_failing(evidence, connection->slot);
+    const bool has_recovered = !is_failing && !connection->was_failing;
+    const bool is_waiting =
+        connection->received_bytes == connection->received_at_failing && awaits_input(connection);
+    connection->was_failing = is_failing;
+    connection->received_at_failing = connection->received_bytes;
+    connection->failing_ticks = is_waiting ? connection->failing_ticks + is_failing : 0;
+    return has_recovered && connection->failing_ticks * LINKS_TICK_NS >= evidence->stall_ns;
 }
 
 static void check_established(struct henge_messenger *messenger, const struct henge_view *view,
@@ -291,6 +326,10 @@ static void check_all(struct henge_messenger *messenger, const struct henge_view
             }
         } else if (link_is_trial(messenger, connection)) {
             trial_check(messenger, connection, now_ns);
+        } else if (messenger->watches_silence && !connection->is_server &&
+                   is_stuck_after_repair(messenger, connection)) {
+            stream_reset_on_close(messenger->transport, connection->stream);
+            connection_close(messenger, connection, HENGE_GONE);
         } else {
             check_established(messenger, view, connection, now_ns);
         }

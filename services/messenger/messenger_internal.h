@@ -181,9 +181,13 @@ struct connection {
     /* links.c */
     uint16_t tried_service; /* that a trial asks for */
     uint32_t waiting_ticks; /* in a row, at which it awaited input and had received none */
-    uint64_t received_at_check;
+    uint32_t failing_ticks; /* since its last input, at which its link counted as failing */
+    bool was_failing;       /* at the last tick */
+    uint64_t received_at_check, received_at_failing;
     uint64_t id_at_check;                 /* messenger.last_id */
     uint64_t ping_at_check, ping_seen_ns; /* ping_block, and when it last changed */
+    uint64_t ping_age_ns;                 /* at the last tick */
+    uint64_t previous_ping_ns;            /* the age that the ping just before it reached */
 
     /* hints.c */
     uint64_t received_at_tick;
@@ -392,6 +396,7 @@ void silence_tick(struct henge_messenger *messenger, uint64_t now_ns);
 
 /* links.c */
 #define LINKS_PROBING_NS (10 * NS_PER_S)
+enum { LINKS_WAITING_TICKS = 2 }; /* without input, after which replies count as missing */
 /* A trial connection only tests the path to a member. It is filed under a service that a watched
  * messenger never uses. Its hello also has a different messenger ID, so that the server closes the
  * previous trial, whose FIN may never arrive, and not the messenger's regular connection. */
@@ -419,8 +424,8 @@ static inline void link_answered(struct henge_messenger *messenger,
                                  const struct connection *connection) {
     if (messenger->is_managed && !connection->is_server) {
         evidence_answered(&messenger->node->evidence, connection->slot);
-        /* A trial counts only once all of its pongs have arrived, as large replies may be lost. */
-        if (!link_is_trial(messenger, connection)) {
+        /* Other connections to the member prove nothing, because only large replies may be lost. */
+        if (connection->waiting_ticks >= LINKS_WAITING_TICKS) {
             evidence_record(&messenger->node->evidence, LINK_NO_REPLIES, connection->slot, false);
         }
     }

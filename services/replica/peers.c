@@ -162,6 +162,7 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
     }
     call->target = target;
     call->next_hop = hop->slot;
+    call->bytes = (uint32_t)(header_bytes + request->body_bytes);
     target->calls++;
     shard->peers.has_unflushed = true;
     return call;

@@ -78,6 +78,13 @@ struct detour {
     bool has_given_up;   /* the last search found none in that time */
 };
 
+/* lag.c: whether a link keeps up with the writes. */
+struct lag {
+    uint64_t outrun_ns; /* when a write last committed before this owner had answered */
+    uint64_t since_ns;  /* when its backlog began; 0: it has none */
+    uint64_t until_ns;  /* until when it counts as lagging; 0: it does not */
+};
+
 /* A link to one shard of a member. It is freed only when this shard is. */
 struct peer_link {
     uint32_t slot, index;
@@ -90,6 +97,7 @@ struct peer_link {
     struct list_link due; /* in shard->barrier_links */
     bool is_asking;
     struct detour detour;
+    struct lag lag;
     struct lease lease;
 };
 
@@ -100,6 +108,7 @@ struct call {
     void *owner; /* NULL if abandoned; `ended` is then not called */
     struct peer_link *target;
     uint32_t next_hop; /* the slot of the target, or of a relay */
+    uint32_t bytes;    /* of the request */
     uint64_t regions;  /* marked as missed unless the target answers DONE */
 };
 

@@ -54,8 +54,8 @@ bool link_is_failing(struct henge_shard *shard, uint32_t slot) {
     if (!relaying->has_failures || slot == shard->self) {
         return false;
     }
-    const struct failing_link link = evidence_link_at(evidence, slot % EVIDENCE_LINKS);
-    return link.slot == slot && link.span_ns >= evidence_link_ns(evidence);
+    return evidence_link_is_failing(evidence, slot) ||
+           evidence_has_series(evidence, LINK_LAGGING, slot);
 }
 
 static bool may_answer(struct henge_shard *shard, uint32_t slot) {

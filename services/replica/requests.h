@@ -67,6 +67,10 @@ void rounds_send_barriers(struct henge_shard *shard);
 bool rounds_have_old_write(const struct henge_shard *shard, uint64_t epoch);
 void rounds_free(struct henge_shard *shard);
 
+/* --- lag.c --- */
+
+void lag_step(struct henge_shard *shard);
+
 /* --- handover.c --- */
 
 /* Call this before the shard switches to a view with another epoch. */

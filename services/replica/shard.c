@@ -261,6 +261,7 @@ static void work(struct henge_shard *shard) {
     uint64_t messenger_ns = exchange(shard);
     follow_view(shard);
     const bool had_events = take_events(shard);
+    lag_step(shard);
     dispatch_tick(shard);
     tasks_run(shard);
     advance(shard);

@@ -11,6 +11,7 @@
  *                 commit.c      the queue of writes, and the group commit
  *   Requests      serve.c       an owner's side of a round
  *                 round.c       one request to all owners of a key
+ *                 lag.c         notices an owner that falls behind the rounds
  *                 handover.c    lets a former primary finish its writes
  *                 lease.c       lets a primary read without a round
  *                 absence.c     extends that to absent keys
@@ -85,6 +86,7 @@ struct peers {
     uint32_t links_count, links_capacity;
     struct list_link calls;  /* all of them */
     struct list_link unsent; /* answers that await HENGE_MESSAGE_WRITABLE */
+    uint64_t lag_tick_ns;
     bool has_unflushed;
     bool has_missed; /* some link has `missed` regions */
 };

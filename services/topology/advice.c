@@ -333,7 +333,8 @@ static bool advise_links(struct writer *writer) {
     const struct group unanswered = {.all = MEMBER_UNANSWERED};
     const struct group unreached = {.all = MEMBER_UNREACHED};
     const struct group faulty = {.all = MEMBER_FAULTY};
-    static const char repair[] = "repair the network or the firewall that blocks requests from";
+    static const char repair[] =
+        "repair the network or the firewall that blocks or delays requests from";
     if (writer->facts->common_end != NULL) {
         say(writer, "%s or to %s", repair, writer->facts->common_end);
     } else if (count_of(writer, unanswered) > 0) {

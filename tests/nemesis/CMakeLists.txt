@@ -11,9 +11,14 @@ if(TARGET example_kv_unfenced)
             TIMEOUT 900)
         henge_integration_test(gray_firewalls SCRIPT firewalls.py ARGUMENTS ${PROJECT_BINARY_DIR}
             TIMEOUT 900)
-        henge_integration_test(gray_replies SCRIPT lost_replies.py ARGUMENTS ${PROJECT_BINARY_DIR}
+        henge_integration_test(gray_under_load SCRIPT gray_failover.py
+            ARGUMENTS ${PROJECT_BINARY_DIR} bandwidth_limited racks_split_without_udp --steady 3
+                --no-targets
             TIMEOUT 900)
-        henge_waits(40 gray_failover gray_firewalls gray_replies)
+        set(sharded $<IF:$<TARGET_EXISTS:example_rocks>,example_rocks:2,example_kv>)
+        henge_integration_test(gray_replies SCRIPT lost_replies.py
+            ARGUMENTS ${PROJECT_BINARY_DIR} ${PROJECT_BINARY_DIR}/examples/${sharded} TIMEOUT 900)
+        henge_waits(40 gray_failover gray_under_load gray_firewalls gray_replies)
     endif()
     set(engines $<TARGET_FILE:example_kv>)
     if(TARGET example_rocks)

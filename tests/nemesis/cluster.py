@@ -17,7 +17,7 @@ from namespaces import create_host
 
 PATIENCE_S = 180
 CLIENT_PORT = 7001
-DOWN_NOTE = r"(?:down|failing|stalled|disk hung|view pinned|unreachable): ([^;]*)"
+DOWN_NOTE = r"(?:down|failing|stalled|disk hung|view pinned|lagging|unreachable): ([^;]*)"
 
 
 def engine(text):

@@ -4,10 +4,13 @@ Each is a context manager that takes the victim and another member, and yields t
 are at fault. Only those may be marked down."""
 import contextlib
 import os
+import threading
 
-from namespaces import drop, heal
+from cluster import PATIENCE_S, Connection, until
+from namespaces import drop, heal, shell
 
 TCP = "ip protocol tcp"
+LARGE_VALUE = "x" * 4000
 
 
 @contextlib.contextmanager
@@ -67,19 +70,82 @@ def connections_blocked_one_way(victim, other):
                f'iifname "{victim.name}" oifname "{other.name}" tcp sport 7946')
 
 
+def racks(victim, other):
+    """Returns two groups, and the remaining member."""
+    *rest, last = [member for member in victim.cluster.members if member not in (victim, other)]
+    return [victim, *rest[::2]], [other, *rest[1::2]], last
+
+
+def between_groups(left, right, match=""):
+    return [rule for a in left for b in right for rule in between(a.name, b.name, match)]
+
+
 def racks_split(victim, other):
     """Two groups lose each other, but both reach one more member."""
-    rest = [member for member in victim.cluster.members if member not in (victim, other)][:-1]
-    left, right = [victim, *rest[::2]], [other, *rest[1::2]]
-    return cut(left + right, *(match for a in left for b in right
-                               for match in between(a.name, b.name)))
+    left, right, _ = racks(victim, other)
+    return cut(left + right, *between_groups(left, right))
+
+
+def racks_split_without_udp(victim, other):
+    """The same, but that member reaches one group only over TCP."""
+    left, right, relay = racks(victim, other)
+    return cut(left + right, *between_groups(left, right),
+               *between_groups([relay], right, "ip protocol udp"))
+
+
+@contextlib.contextmanager
+def background_load(commands):
+    """Repeats each (member, command) on its own connection, whatever the replies are."""
+    is_done = threading.Event()
+
+    def repeat(member, command):
+        with contextlib.closing(Connection(member.host, PATIENCE_S)) as client:
+            while not is_done.wait(0.005):
+                client.ask(command)
+    for pair in commands:
+        threading.Thread(target=repeat, args=pair, daemon=True).start()
+    yield
+    is_done.set()
+
+
+def keys_of(member, count):
+    """Returns keys for large values, of which the member is the primary."""
+    with contextlib.closing(Connection(member.host, PATIENCE_S)) as client:
+        return [key for key in (f"large{number}" for number in range(200))
+                if client.ask(f"PRIMARY {key}")[1] == member.name][:count]
+
+
+@contextlib.contextmanager
+def large_replies_dropped(victim, other):
+    """The other member's large reads from the victim get no reply. Small packets pass."""
+    key, = keys_of(victim, 1)
+    with contextlib.closing(Connection(victim.host, PATIENCE_S)) as client:
+        until(lambda: client.ask(f"SET {key} {LARGE_VALUE}")[0] != "+" and "a write fails")
+    with background_load([(other, f"GET {key}")]), \
+            cut([victim, other], f'iifname "{victim.name}" oifname "{other.name}" '
+                                 "tcp sport 7946 meta length > 1400") as at_fault:
+        yield at_fault
+
+
+@contextlib.contextmanager
+def bandwidth_limited(victim, other):
+    """The victim receives 1 Mbit/s, while the other primaries write several times as much."""
+    members = [member for member in victim.cluster.members if member is not victim]
+    shell(f"tc qdisc add dev {victim.name} root tbf rate 1mbit burst 32k latency 100ms")
+    with background_load((member, f"SET {key} {LARGE_VALUE}") for member in members
+                         for key in keys_of(member, 5)):
+        yield [victim]
+    shell(f"tc qdisc del dev {victim.name} root")
 
 
 HANGS = [disk_hangs, application_hangs, disk_slow]
 LINK_FAULTS = [link_cut, link_cut_one_way, connections_blocked_one_way, racks_split]
 FAULTS = [disk_hangs, application_hangs, tcp_blocked, reaches_one, *LINK_FAULTS, disk_slow]
+# The nemesis test leaves these out, because they bring their own load or need most members up.
+STANDALONE = [racks_split_without_udp, large_replies_dropped, bandwidth_limited]
 
 
 def gateways(cluster, fault, victim):
     """The members through which every key must be available. Both ends of a link are."""
-    return [member for member in cluster.members if member is not victim or fault in LINK_FAULTS]
+    is_link = fault in (*LINK_FAULTS, racks_split_without_udp, large_replies_dropped)
+    return [member for member in cluster.members if member is not victim or is_link]

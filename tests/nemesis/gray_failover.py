@@ -18,10 +18,11 @@ from cluster import Cluster, Connection, Monitor, until  # noqa: E402
 from namespaces import create_bridge, isolated, require_namespaces  # noqa: E402
 
 RESUME_TARGET_S, NAMED_TARGET_S = 10, 30
-FAULTS = {fault.__name__: fault for fault in gray.FAULTS}
+FAULTS = {fault.__name__: fault for fault in gray.FAULTS + gray.STANDALONE}
 CAUSES = {gray.disk_hangs: "{} has a disk that does not complete syncs",
           gray.application_hangs: "{} has an application thread that makes no progress",
-          gray.disk_slow: "disk syncs are slow on {}"}
+          gray.disk_slow: "disk syncs are slow on {}",
+          gray.bandwidth_limited: "to {}"}
 
 
 def parse_arguments():

@@ -1,14 +1,17 @@
 #!/usr/bin/env python3
-"""lost_replies.py BUILD: requests between kv members arrive, but their replies are dropped. Clients
-wait for each result, and no timeout expires, so the members must notice that by themselves."""
+"""lost_replies.py BUILD ENGINE: requests between members arrive, but their replies are dropped.
+Clients wait for each result, and no timeout expires, so the members must notice that by themselves.
+ENGINE is as for run.py, and should have several shards."""
 import os
 import subprocess
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "integration"))
 
-from cluster import PATIENCE_S, Cluster, Connection, Monitor, until  # noqa: E402
-from namespaces import create_bridge, drop, heal, isolated, require_namespaces  # noqa: E402
+import gray  # noqa: E402
+from cluster import PATIENCE_S, Cluster, Connection, Monitor, engine, until  # noqa: E402
+from namespaces import create_bridge, drop, heal, isolated, require_namespaces, shell  # noqa: E402
 
 VALUE = "x" * 4000
 
@@ -25,6 +28,29 @@ def check_reads(cluster, monitor, match):
         for key in keys:
             assert client.ask(f"GET {key}")[1] == VALUE
     until(lambda: "links_failing" not in (verdict := monitor.verdict()) and verdict)
+    heal()
+
+
+def check_stuck_connection(cluster):
+    """Small replies to other shards keep arriving. After the repair, the old connections still lose
+    their large packets, which stands in for TCP's backoff."""
+    cluster.settle()
+    server, gateway = cluster.members[:2]
+    key, *others = gray.keys_of(server, 16)
+    client = Connection(gateway.host, PATIENCE_S)
+    until(lambda: client.ask(f"SET {key} {VALUE}")[0] != "+" and "a write fails")
+    rule = f'iifname "{server.name}" oifname "{gateway.name}" tcp sport 7946 meta length > 1400'
+    with gray.background_load((gateway, f"GET {other}") for other in others):
+        drop(rule)
+        assert client.ask(f"GET {key}")[1] == VALUE
+        time.sleep(5)
+    sockets = subprocess.check_output(["ip", "netns", "exec", gateway.name, "ss", "-Htn", "dst",
+                                       f"{server.host}:7946"], text=True)
+    ports = ", ".join(line.split()[3].rpartition(":")[2] for line in sockets.splitlines())
+    shell(f"nft 'flush chain bridge split forward; "
+          f"add rule bridge split forward {rule} tcp dport {{ {ports} }} drop'")
+    cluster.settle()
+    assert client.ask(f"GET {key}")[1] == VALUE
     heal()
 
 
@@ -60,15 +86,16 @@ def check_outage(cluster, monitor):
     until(lambda: "keys_unavailable" not in (verdict := monitor.verdict()) and verdict)
 
 
-def main(build):
+def main(build, program):
     if os.getpid() != 1:
         require_namespaces()
         return subprocess.run(isolated(sys.executable, *sys.argv)).returncode
     create_bridge()
-    cluster = Cluster(f"{build}/examples/example_kv", f"{build}/tools", 5, "lan")
+    cluster = Cluster([program], f"{build}/tools", 5, "lan")
     cluster.variables["KV_TIMEOUT_MS"] = str(2000 * PATIENCE_S)
     cluster.settle()
     monitor = Monitor(cluster)
+    check_stuck_connection(cluster)
     check_backlog(cluster, monitor)
     check_reads(cluster, monitor, "tcp sport 7946 meta length > 64")  # only ACKs pass
     check_reads(cluster, monitor, "meta length > 1400")
@@ -77,4 +104,4 @@ def main(build):
     return 0
 
 
-sys.exit(main(os.path.abspath(sys.argv[1])))
+sys.exit(main(os.path.abspath(sys.argv[1]), engine(sys.argv[2])))

@@ -166,7 +166,9 @@ static const char *fault_reason(const struct draft *draft, const struct topology
     if (peer->blame == BLAME_STORAGE) {
         return "failing";
     }
-    return peer->blame == BLAME_PINNED ? "view pinned" : "unreachable";
+    return peer->blame == BLAME_PINNED    ? "view pinned"
+           : peer->blame == BLAME_LAGGING ? "lagging"
+                                          : "unreachable";
 }
 
 const char *aside_reason(const struct draft *draft, const struct topology_member *member,

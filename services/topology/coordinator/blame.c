@@ -35,6 +35,11 @@ static bool is_joiner(const struct survey *survey, const struct peer *peer) {
            (member == NULL || (member->weight == 0 && !member->is_excluded));
 }
 
+static bool is_live_owner(const struct survey *survey, const struct peer *peer) {
+    return peer_is_live(peer) && peer_has_report(peer) && peer->gossip.weight != 0 &&
+           !is_joiner(survey, peer);
+}
+
 /* New members often share a wrong firewall rule, and may outnumber the owners. Their links
  * therefore do not count against an owner, unless the report points to that owner. */
 static void count_link(const struct survey *survey, struct peer *from, struct peer *to) {
@@ -78,10 +83,48 @@ static void blame_link(const struct survey *survey, struct peer *from, struct pe
     }
 }
 
-static void visit_links(const struct survey *survey, const struct map *by_id,
+static void count_lag(const struct survey *survey, struct peer *from, struct peer *to) {
+    (void)survey;
+    (void)from;
+    to->lag_reports++;
+}
+
+/* With a single reporter, either end may be slow, and a relay avoids that link. */
+static bool is_lagging(const struct peer *peer) {
+    return peer->lag_reports > 0 && peer->lag_reports + peer->links_in >= 2;
+}
+
+/* A slow member's own reports say nothing about the others. */
+static void note_lag(const struct survey *survey, struct peer *from, struct peer *to) {
+    (void)survey;
+    to->has_backlog |= is_lagging(to) || !is_lagging(from);
+}
+
+/* If half of the owners have a backlog, the network is saturated, and a failover would only add
+ * load. A member without primaries is left to finish its join or to catch up. */
+static void blame_lag(const struct survey *survey) {
+    struct peer *const end = survey->peers + survey->count;
+    uint32_t owners = 0, backlogs = 0;
+    for (const struct peer *peer = survey->peers; peer < end; peer++) {
+        owners += is_live_owner(survey, peer);
+        backlogs += peer->has_backlog;
+    }
+    for (struct peer *peer = survey->peers; peer < end; peer++) {
+        const struct topology_member *member = peer->has_backlog ? member_of(survey, peer) : NULL;
+        if (member != NULL && member->weight != 0 &&
+            (member->status == TOPOLOGY_DOWN ||
+             (member->status == TOPOLOGY_UP && is_lagging(peer) && 2 * backlogs < owners))) {
+            raise_blame(peer, BLAME_LAGGING);
+        }
+    }
+}
+
+/* Visits the reports whose FAULT_LAGGING is as in `lagging`. */
+static void visit_links(const struct survey *survey, const struct map *by_id, uint32_t lagging,
                         void (*visit)(const struct survey *, struct peer *from, struct peer *to)) {
     for (struct peer *from = survey->peers; from < survey->peers + survey->count; from++) {
-        for (uint32_t i = 0; i < from->faults.peers_count && has_links(from); i++) {
+        const bool is_visited = has_links(from) && (from->faults.flags & FAULT_LAGGING) == lagging;
+        for (uint32_t i = 0; i < from->faults.peers_count && is_visited; i++) {
             const uint32_t *index = map_find(by_id, from->faults.peers[i]);
             if (index != NULL && &survey->peers[*index] != from) {
                 visit(survey, from, &survey->peers[*index]);
@@ -109,8 +152,11 @@ static bool blame_links(const struct survey *survey) {
             !has_links(peer) || map_set(&by_id, fault_peer_id(hash64_text(peer->gossip.name)), i);
     }
     if (has_memory) {
-        visit_links(survey, &by_id, count_link);
-        visit_links(survey, &by_id, blame_link);
+        visit_links(survey, &by_id, 0, count_link);
+        visit_links(survey, &by_id, 0, blame_link);
+        visit_links(survey, &by_id, FAULT_LAGGING, count_lag);
+        visit_links(survey, &by_id, FAULT_LAGGING, note_lag);
+        blame_lag(survey);
         count_silence_reports(survey, &by_id);
     }
     map_deinit(&by_id);
@@ -132,8 +178,7 @@ static bool blame_assign(struct survey *survey) {
         return false;
     }
     for (const struct peer *peer = survey->peers; peer < end; peer++) {
-        const bool is_owner = peer_is_live(peer) && peer_has_report(peer) &&
-                              peer->gossip.weight != 0 && !is_joiner(survey, peer);
+        const bool is_owner = is_live_owner(survey, peer);
         survey->live_owners += is_owner;
         survey->unusable_owners += is_owner && peer->blame >= BLAME_ISOLATED;
         survey->has_older_coordinator |=

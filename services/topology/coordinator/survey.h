@@ -10,6 +10,7 @@
 enum blame {
     BLAME_NONE = 0,
     BLAME_PINNED,   /* it rejects requests for some keys */
+    BLAME_LAGGING,  /* it answers, but has fallen behind the writes of several primaries */
     BLAME_ONE_LINK, /* it does not answer one member */
     BLAME_LINKS,
     BLAME_ISOLATED, /* it gets no answer from any member */
@@ -23,6 +24,8 @@ struct peer {
     struct fault_report faults;
     uint32_t links_out, links_in; /* failing links reported by it, and reported against it */
     uint32_t silence_reports;     /* live members that report it as silent */
+    uint32_t lag_reports;         /* that name it, with FAULT_LAGGING */
+    bool has_backlog;             /* one of those is credible */
     enum blame blame;
 };
 

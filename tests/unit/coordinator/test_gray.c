@@ -92,6 +92,44 @@ Test(gray, a_member_that_cannot_connect_to_anyone_is_blamed_for_its_one_link) {
     expect_down("b");
 }
 
+Test(gray, a_member_that_lags_behind_two_primaries_is_set_aside_until_it_lags_behind_none) {
+    world_begin_managed(5, 1);
+    report('a', FAULT_LAGGING, "cd");
+    expect_down("");
+    report('b', FAULT_LAGGING, "c");
+    expect_down("c");
+    report('a', 0, "");
+    expect_down("c");
+    report('b', 0, "");
+    expect_down("");
+}
+
+Test(gray, nothing_fails_over_while_half_of_the_owners_lag) {
+    world_begin_managed(6, 1);
+    report('a', FAULT_LAGGING, "def");
+    report('b', FAULT_LAGGING, "d");
+    expect_down("");
+}
+
+Test(gray, the_reports_of_a_lagging_member_do_not_protect_it) {
+    world_begin_managed(3, 1);
+    report('a', FAULT_LAGGING, "c");
+    report('b', FAULT_LAGGING, "c");
+    report('c', FAULT_LAGGING, "ab");
+    expect_down("c");
+}
+
+Test(gray, a_lagging_joiner_finishes_its_join) {
+    world_begin_managed(3, 1);
+    node_of('d')->is_slow = true;
+    node_start('d');
+    world_run(LONG_MS);
+    report('a', FAULT_LAGGING, "d");
+    report('b', FAULT_LAGGING, "d");
+    expect_down("");
+    cr_expect_neq(entry('d')->next_weight, 0);
+}
+
 Test(gray, no_range_is_left_without_a_primary) {
     world_begin_managed(3, 1);
     report('a', 0, "b");

@@ -192,7 +192,7 @@ Test(watchdog, a_failing_link_of_a_member_without_keys_is_not_settled) {
     }
     cr_assert(is_raised(fleet, "links_failing") && !is_down(fleet, 1));
     cr_expect_not(fleet_status(fleet, 0).is_settled);
-    cr_expect(strstr(fleet_status(fleet, 0).advice, "blocks requests from m3") != NULL);
+    cr_expect(strstr(fleet_status(fleet, 0).advice, "requests from m3") != NULL);
     FLEET_AWAIT(fleet, fleet_status(fleet, 0).is_settled);
     fleet_destroy(fleet);
 }
