@@ -262,7 +262,7 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
                                                    .message_bytes_max = MESSAGE_BYTES_MAX,
                                                    .queue_bytes_max = QUEUE_BYTES_MAX};
     const struct henge_view *view;
-    char reason[HENGE_REASON_BYTES] = "see the log for details";
+    char reason[HENGE_REASON_BYTES] = "";
     /* If no seed responds in time, the node logs that and keeps retrying. */
     const enum henge_status status =
         henge_open(config, &options, JOIN_MS, &cluster->node, reason, sizeof(reason));
@@ -274,7 +274,9 @@ bool cluster_open(struct cluster *cluster, struct henge_config *config, size_t m
         henge_events_subscribe(cluster->node, 1 << HENGE_NAME_CONFLICT | 1 << HENGE_EPOCH_CHANGED,
                                EVENTS_KEPT, &cluster->events) != HENGE_OK ||
         getentropy(&cluster->writer, sizeof(cluster->writer)) != 0) {
-        fprintf(stderr, "kv: cannot start: %s%s\n", reason, routing_advice(reason));
+        fprintf(stderr, "kv: cannot start: %s%s\n",
+                reason[0] != '\0' ? reason : "out of memory, descriptors or readers (readers_max)",
+                routing_advice(reason));
         return false;
     }
     henge_reader_begin(cluster->reader, &view);
