@@ -309,6 +309,8 @@ static bool advise_data(struct writer *writer) {
             ". Keep %s running, and any other member with old records: those then become the "
             "last copy",
             writer->facts->last_copy);
+    } else if (count_of(writer, (struct group){.all = MEMBER_NEEDED | MEMBER_ROLLED_BACK}) > 0) {
+        say(writer, ". Members on backups then exit; restart them with an empty data_dir");
     }
     if (writer->facts->may_be_outdated) {
         say_caveat(
