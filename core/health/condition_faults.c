@@ -144,6 +144,22 @@ void storage_failing_describe(const struct henge_node *node, struct henge_condit
               "failed, use an empty one, and keep the old one until the topology has settled");
 }
 
+bool data_dir_missing_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return ((node->conditions.inputs.fault_flags | node->faults.report.flags) &
+            FAULT_NO_DATA_DIR) != 0;
+}
+
+void data_dir_missing_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    struct item_list list = {0};
+    list_reporters(node, FAULT_NO_DATA_DIR, &list);
+    CONDITION_CAUSE(out, "data_dir is no longer set, so a restart loses all data%s%s",
+                    list.count > 0 ? " on " : "", list.text);
+    CONDITION_REMEDY(out, "restart those members one at a time with an empty data_dir, and run "
+                          "'henge wait --settled' after each. To do without one on purpose, drain "
+                          "the member, restart it and add it again");
+}
+
 /* --- Links --- */
 
 bool links_failing_holds(const struct henge_node *node, uint64_t now_ns) {

@@ -14,6 +14,8 @@ void members_stalled_describe(const struct henge_node *node, struct henge_condit
 
 bool storage_failing_holds(const struct henge_node *node, uint64_t now_ns);
 void storage_failing_describe(const struct henge_node *node, struct henge_condition_state *out);
+bool data_dir_missing_holds(const struct henge_node *node, uint64_t now_ns);
+void data_dir_missing_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool links_failing_holds(const struct henge_node *node, uint64_t now_ns);
 void links_failing_describe(const struct henge_node *node, struct henge_condition_state *out);
 

@@ -519,6 +519,8 @@ const struct condition_rule condition_rules[CONDITION_COUNT] = {
         .is_present = is_node_slow, .describe = describe_node_slow},
     [CONDITION_STORAGE_FAILING] = {"storage_failing", WARNING,
         .is_present = storage_failing_holds, .describe = storage_failing_describe},
+    [CONDITION_DATA_DIR_MISSING] = {"data_dir_missing", WARNING,
+        .is_present = data_dir_missing_holds, .describe = data_dir_missing_describe},
     [CONDITION_MEMBERS_STALLED] = {"members_stalled", WARNING,
         .is_present = members_stalled_holds, .describe = members_stalled_describe},
     [CONDITION_LINKS_FAILING] = {"links_failing", WARNING,

@@ -113,7 +113,8 @@ static uint32_t own_faults(struct henge_node *node, uint64_t now_ns) {
 static uint32_t storage_faults(const struct henge_node *node) {
     const uint64_t problems = counter_get(&node->conditions.replica.problems);
     return ((problems & REPLICA_STORAGE_FULL) != 0 ? FAULT_STORAGE_FULL : 0u) |
-           ((problems & REPLICA_STORAGE_ERROR) != 0 ? FAULT_STORAGE_ERROR : 0u);
+           ((problems & REPLICA_STORAGE_ERROR) != 0 ? FAULT_STORAGE_ERROR : 0u) |
+           (counter_get(&node->conditions.topology.lacks_data_dir) != 0 ? FAULT_NO_DATA_DIR : 0u);
 }
 
 /* --- Links --- */

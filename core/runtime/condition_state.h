@@ -39,6 +39,7 @@ enum condition_id {
     CONDITION_NAME_CONTESTED,
     CONDITION_NODE_SLOW,
     CONDITION_STORAGE_FAILING,
+    CONDITION_DATA_DIR_MISSING,
     CONDITION_MEMBERS_STALLED,
     CONDITION_LINKS_FAILING,
     CONDITION_LINKS_LOSSY,
@@ -127,6 +128,7 @@ struct topology_health {
     counter is_blocked;     /* the change waits for a member that is down or in another zone */
     counter unsynced_epoch; /* the first epoch that is not on disk; 0: the node only observes */
     counter has_save_failed, is_foreign;
+    counter lacks_data_dir;                 /* although the member has had one */
     counter has_other_salt, other_replicas; /* services/topology/placement.c */
     counter unavailable_ppm, outage_causes; /* keys without a usable primary or quorum, and why */
     counter unrecorded;                     /* members whose failure or restart is in no epoch */

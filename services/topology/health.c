@@ -110,6 +110,10 @@ void health_publish(struct henge_topology *topology) {
                 topology->options.is_observer ? 0 : readiness->quiesced_epoch + 1);
     counter_set(&health->has_save_failed, readiness->has_save_failed);
     counter_set(&health->is_foreign, readiness->is_foreign);
+    counter_set(&health->lacks_data_dir, topology->node->config.data_dir[0] == '\0' &&
+                                             topology->self != NULL &&
+                                             member_is_in_a_ring(topology->self) &&
+                                             !disk_is_volatile(readiness->identity.disk_id));
     counter_set(&health->has_other_salt, topology->placement.has_other_salt);
     counter_set(&health->other_replicas, topology->placement.other_replicas);
     /* Advice that an epoch has made obsolete is worse than none. */
@@ -137,11 +141,12 @@ void health_publish(struct henge_topology *topology) {
 void health_withdraw(struct henge_topology *topology) {
     struct topology_health *health = health_of(topology);
     counter *const all[] = {
-        &health->is_polled,  &health->has_other_salt,   &health->other_replicas,
-        &health->store,      &health->watches_change,   &health->progress_percent,
-        &health->is_blocked, &health->unsynced_epoch,   &health->has_save_failed,
-        &health->is_foreign, &health->unavailable_ppm,  &health->unrecorded,
-        &health->misplaced,  &health->lacks_partitions, &health->zone_load_percent};
+        &health->is_polled,     &health->has_other_salt,   &health->other_replicas,
+        &health->store,         &health->watches_change,   &health->progress_percent,
+        &health->is_blocked,    &health->unsynced_epoch,   &health->has_save_failed,
+        &health->is_foreign,    &health->unavailable_ppm,  &health->unrecorded,
+        &health->misplaced,     &health->lacks_partitions, &health->zone_load_percent,
+        &health->lacks_data_dir};
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         counter_set(all[i], 0);
     }

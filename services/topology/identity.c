@@ -74,12 +74,27 @@ static const char *missing_evidence(const struct henge_topology *topology) {
                : NULL;
 }
 
+/* A volatile ID lets the coordinators give up a member's data without asking. An owner that had a
+ * data_dir has probably lost the setting by mistake, so its next ID is not volatile either. */
+static void stay_durable(struct henge_topology *topology) {
+    struct readiness *readiness = &topology->readiness;
+    const struct topology_member *self = topology->self;
+    const bool was_durable =
+        self->former_disk_id != 0 || (self->disk_id != 0 && !disk_is_volatile(self->disk_id));
+    if (was_durable && member_is_in_a_ring(self) && !topology->options.has_no_data &&
+        disk_is_volatile(readiness->identity.disk_id) && !has_recorded_disk(topology)) {
+        readiness->identity.disk_id = random_id(topology) >> 1 | 1;
+        readiness->is_identity_unsaved = true;
+    }
+}
+
 void identity_vet(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
     const struct topology_member *self = topology->self;
     if (self == NULL) {
         return;
     }
+    stay_durable(topology);
     const char *missing = missing_evidence(topology);
     if (MUTANT(NEW_DISK_UNNOTICED) && self->disk_id != 0) {
         readiness->identity.disk_id = self->disk_id;
@@ -132,7 +147,7 @@ void identity_vouch(struct henge_topology *topology) {
      * reported. */
     if (readiness->run_epoch == 0 || readiness->synced_epoch < readiness->run_epoch ||
         topology->self->is_empty || topology->options.has_no_data ||
-        disk_is_volatile(readiness->identity.disk_id)) {
+        topology->node->config.data_dir[0] == '\0') {
         topology->report.synced_epoch = readiness->considered_epoch = 0;
         return;
     }

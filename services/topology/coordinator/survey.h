@@ -89,9 +89,4 @@ static inline uint16_t peer_request(const struct peer *peer) {
     return peer->gossip.ring_state == HENGE_RING_DRAINING ? 0 : peer->gossip.weight;
 }
 
-/* Roster entries that are in neither ring only describe former members. */
-static inline bool member_is_in_a_ring(const struct topology_member *member) {
-    return member->weight != 0 || member->next_weight != 0;
-}
-
 #endif

@@ -143,6 +143,37 @@ Test(managed_outages, members_without_a_data_dir_restart_by_themselves) {
     fleet_destroy(fleet);
 }
 
+static void restart_without_data_dir(struct fleet *fleet, uint32_t index) {
+    struct fleet_member *member = &fleet->members[index];
+    const char first = member->data_dir[0];
+    member->data_dir[0] = '\0';
+    memset(member->versions, 0, sizeof(member->versions));
+    fleet_start(fleet, index);
+    member->data_dir[0] = first;
+}
+
+Test(managed_outages, members_that_have_lost_the_data_dir_setting_are_reported_and_awaited) {
+    struct fleet *fleet = fleet_settled(3);
+    for (uint32_t i = 0; i < 6; i++) { /* the second round has only the record to go by */
+        fleet_kill(fleet, i % 3);
+        restart_without_data_dir(fleet, i % 3);
+        fleet_settle(fleet, 3);
+        FLEET_AWAIT(
+            fleet, henge_condition_is_active(fleet->members[(i + 1) % 3].node, "data_dir_missing"));
+    }
+    cr_assert_eq(fleet_write(fleet, 1), FLEET_KEYS);
+    for (uint32_t i = 0; i < 3; i++) {
+        fleet_kill(fleet, i);
+    }
+    start_all(fleet);
+    fleet_run(fleet, 30000);
+    cr_expect(strstr(fleet->log, "all data lost") == NULL && !fleet_status(fleet, 0).is_settled);
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_LOST, HENGE_EMPTY_MEMBERS, NULL), HENGE_OK);
+    fleet_settle(fleet, 3);
+    cr_expect(!henge_condition_is_active(fleet->members[0].node, "data_dir_missing"));
+    fleet_destroy(fleet);
+}
+
 Test(managed_outages, an_unrecorded_restart_is_not_settled) {
     struct fleet *fleet = fleet_settled(3);
     fleet->is_store_down = true;
