@@ -137,10 +137,11 @@ static enum henge_stop_result evaluate(const struct henge_topology *topology,
         return HENGE_STOP_NO_MAJORITY;
     }
     if (failing != NULL) {
-        (void)snprintf(reason, HENGE_REASON_BYTES,
-                       "%s is stalled, failing or behind a failing link, and may not stay set "
-                       "aside while others are down; repair or stop it first",
-                       failing);
+        (void)snprintf(
+            reason, HENGE_REASON_BYTES,
+            "%s is slow, stalled, failing or behind a failing link, and may not stay set "
+            "aside while others are down; repair or stop it first",
+            failing);
         return HENGE_STOP_GRAY_FAILURE;
     }
     return HENGE_STOP_SAFE;

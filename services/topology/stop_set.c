@@ -70,7 +70,7 @@ static const char *problem_of(const struct stop_member *member,
         return recorded->is_empty ? "refilling" : "catching up";
     }
     if (member->has_gray_failure) {
-        return "stalled, failing or behind a failing link";
+        return "slow, stalled, failing or behind a failing link";
     }
     return member->is_present ? NULL : "did not confirm the current epoch";
 }
@@ -108,7 +108,7 @@ static void roster_survey(struct stop_set *set, const struct henge_topology *top
                 presence.kind != HENGE_PRESENCE_GONE &&
                 (presence.is_failing || is_blamed ||
                  reports_owner_in_service(topology->record, &presence.faults) ||
-                 (presence.faults.flags & FAULT_LOSSY_LINKS) != 0);
+                 (presence.faults.flags & (FAULT_LOSSY_LINKS | FAULT_DISK_SLOW)) != 0);
             member->problem = problem_of(member, recorded, &presence);
         }
     }

@@ -314,6 +314,20 @@ Test(stop_check, bad_queries_are_errors) {
     fleet_destroy(fleet);
 }
 
+Test(stop_check, a_member_with_a_slow_disk_may_stop_but_the_others_may_not) {
+    struct fleet *fleet = fleet_settled(3);
+    struct henge_watchdog *watchdog;
+    cr_assert_eq(henge_watchdog_create(fleet->members[2].node, &watchdog), HENGE_OK);
+    for (int step = 0; step < 6; step++) {
+        henge_watchdog_sync_begin(watchdog);
+        fleet_run(fleet, 1000);
+        henge_watchdog_sync_end(watchdog);
+    }
+    cr_expect_eq(result_of(fleet, 1 << 2), HENGE_STOP_SAFE);
+    cr_expect_neq(result_of(fleet, 1 << 1), HENGE_STOP_SAFE);
+    fleet_destroy(fleet);
+}
+
 Test(stop_check, a_member_that_all_others_report_may_stop) {
     struct fleet *fleet = fleet_settled(5);
     struct henge_watchdog *watchdogs[4];
