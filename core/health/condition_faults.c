@@ -160,6 +160,16 @@ void data_dir_missing_describe(const struct henge_node *node, struct henge_condi
                           "the member, restart it and add it again");
 }
 
+/* --- Operations on other members --- */
+
+void remote_operations_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    struct item_list list = {0};
+    list_reporters(node, FAULT_OPERATIONS, &list);
+    CONDITION_CAUSE(out, "operations keep failing on %s", list.count > 0 ? list.text : "a member");
+    CONDITION_REMEDY(out, "resolve the other conditions first; if there are none, run 'henge "
+                          "status' on those members");
+}
+
 /* --- Links --- */
 
 bool links_failing_holds(const struct henge_node *node, uint64_t now_ns) {

@@ -1,6 +1,7 @@
 /* core/health/condition_replica.c - see condition_replica.h. services/replica/monitor.c provides
  * the inputs. */
 #include "core/health/condition_replica.h"
+#include "core/health/condition_faults.h"
 #include "core/health/condition_text.h"
 #include "core/runtime/runtime_internal.h"
 
@@ -32,10 +33,15 @@ void not_initialized_describe(const struct henge_node *node, struct henge_condit
 
 bool operations_failing_holds(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
-    return has(node, REPLICA_IN_DOUBT | REPLICA_NOT_EXECUTED | REPLICA_REJECTING);
+    return has(node, REPLICA_OPERATIONS_FAIL) ||
+           (node->conditions.inputs.fault_flags & FAULT_OPERATIONS) != 0;
 }
 
 void operations_failing_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    if (!has(node, REPLICA_OPERATIONS_FAIL)) {
+        remote_operations_describe(node, out);
+        return;
+    }
     const bool is_overload = !has(node, REPLICA_IN_DOUBT | REPLICA_NOT_EXECUTED);
     CONDITION_CAUSE(out, "operations submitted on %s keep %s", node->config.name,
                     is_overload                   ? "being rejected, because too many are pending"

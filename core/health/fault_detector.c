@@ -27,6 +27,7 @@ enum { SILENT_PERIODS_MAX = 5 };
 enum { MANY_PROBES = 3, ISOLATED_PROBES = 4 }; /* failed ones, of the last 8 */
 #define MISSED_OWNER_NS (60 * NS_PER_S)        /* how long one is reported after its last ping */
 #define SILENT_STEP_NS (25 * NS_PER_MS)        /* in which a report reaches most members */
+#define OPERATIONS_NS (8 * NS_PER_S)           /* longer than one failure counts as a problem */
 
 /* --- The node itself --- */
 
@@ -195,7 +196,7 @@ static bool is_marked_down(const struct henge_node *node, const struct record *p
 }
 
 /* Returns the number of links to live members that have recently stalled and recovered. Those to a
- * member that is marked down are not reported, because that would make this node look faulty. */
+ * member that lags or is marked down are not reported, because this node would look faulty. */
 static uint32_t lossy_links_sample(struct henge_node *node, struct fault_report *report) {
     struct fault_detector *detector = &node->faults;
     uint32_t count = 0;
@@ -207,6 +208,7 @@ static uint32_t lossy_links_sample(struct henge_node *node, struct fault_report 
         }
         count++;
         if (link.span_ns >= 2 * node->evidence.stall_ns && !is_marked_down(node, peer) &&
+            !evidence_has_series(&node->evidence, LINK_LAGGING, link.slot) &&
             detector->lossy_count < FAULT_PEERS_MAX) {
             detector->lossy_slots[detector->lossy_count++] = (uint16_t)link.slot;
             report->flags |= FAULT_LOSSY_LINKS;
@@ -434,6 +436,31 @@ static void silence_sample(struct henge_node *node, struct fault_report *report,
     detector->due_ns = silent->is_reported ? now_ns + SAMPLE_NS : report_ns;
 }
 
+/* --- Operations that fail --- */
+
+static bool has_failing_operations(const struct fault_report *report, uint32_t peer_id) {
+    (void)peer_id;
+    return (report->flags & FAULT_OPERATIONS) != 0;
+}
+
+/* This shows an outage on every node, even if no other evidence explains it. */
+static uint32_t operations_fault(struct henge_node *node, const struct fault_report *previous,
+                                 uint64_t now_ns) {
+    struct fault_detector *detector = &node->faults;
+    const struct record *self = membership_member(node->gossip->membership, 0)->record;
+    if ((counter_get(&node->conditions.replica.problems) & REPLICA_OPERATIONS_FAIL) == 0) {
+        detector->operations_ns = 0;
+        return 0;
+    }
+    detector->operations_ns = detector->operations_ns != 0 ? detector->operations_ns : now_ns;
+    const uint64_t due_ns =
+        detector->operations_ns + OPERATIONS_NS + suppression_ns(node, self, NS_PER_S);
+    return has_failing_operations(previous, 0) ||
+                   (now_ns >= due_ns && !has_enough_reporters(node, self, has_failing_operations))
+               ? FAULT_OPERATIONS
+               : 0u;
+}
+
 /* --- The report --- */
 
 static bool advertise(struct henge_node *node, const struct fault_report *report, uint64_t now_ns) {
@@ -474,6 +501,7 @@ void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     detector->report = (struct fault_report){.flags = storage};
     if (is_watching) {
         detector->report.flags |= own_faults(node, now_ns);
+        detector->report.flags |= operations_fault(node, &previous, now_ns);
         links_sample(node, &detector->report, now_ns);
         missed_owners_sample(node, &detector->report, now_ns);
         lagging_links_sample(node, &detector->report, &previous, now_ns);

@@ -40,6 +40,7 @@ struct fault_detector {
     uint64_t oldest_epoch,
         oldest_ns;          /* of the views that are held, and since when it is outdated */
     uint64_t many_links_ns; /* until when FAULT_MANY_LINKS applies */
+    uint64_t operations_ns; /* since when the replica's operations have kept failing; 0: not now */
     struct link_watch links[EVIDENCE_LINKS];
     uint16_t lossy_slots[FAULT_PEERS_MAX]; /* the members behind FAULT_LOSSY_LINKS */
     uint32_t lossy_count;

@@ -13,7 +13,8 @@ enum replica_problem {
     REPLICA_REJECTING = 1 << 4,
     REPLICA_FETCH_STALLED = 1 << 5,
     REPLICA_REPAIR_INCOMPLETE = 1 << 6,
-    REPLICA_NEEDS_TOPOLOGY = 1 << 7 /* the application has no gossip mode to serve in meanwhile */
+    REPLICA_NEEDS_TOPOLOGY = 1 << 7, /* the application has no gossip mode to serve in meanwhile */
+    REPLICA_OPERATIONS_FAIL = REPLICA_IN_DOUBT | REPLICA_NOT_EXECUTED | REPLICA_REJECTING
 };
 
 /* The fields of struct henge_replica_stats that are metrics. */
@@ -21,11 +22,15 @@ enum replica_problem {
     X(operations_done)                                                                             \
     X(operations_not_executed)                                                                     \
     X(operations_in_doubt)                                                                         \
-    X(operations_rejected) X(operations_forwarded) X(write_rounds) X(read_rounds)                  \
-        X(barrier_rounds) X(rounds_failed) X(writes_missed) X(syncs) X(sync_ns) X(storage_errors)  \
-            X(fetches_running) X(records_fetched) X(stream_bytes_sent) X(stream_bytes_received)    \
-                X(stream_bytes_per_s) X(repair_passes) X(repair_failures) X(records_repaired)      \
-                    X(tombstones_collected) X(memory_bytes) X(leased_reads)
+    X(operations_rejected)                                                                         \
+    X(operations_forwarded)                                                                        \
+    X(write_rounds)                                                                                \
+    X(read_rounds)                                                                                 \
+    X(barrier_rounds)                                                                              \
+    X(rounds_failed) X(writes_missed) X(syncs) X(sync_ns) X(storage_errors) X(fetches_running)     \
+        X(records_fetched) X(stream_bytes_sent) X(stream_bytes_received) X(stream_bytes_per_s)     \
+            X(repair_passes) X(repair_failures) X(records_repaired) X(tombstones_collected)        \
+                X(memory_bytes) X(leased_reads)
 
 struct replica_health {
     counter shards;   /* 0: the node has no replica */

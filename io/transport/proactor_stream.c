@@ -278,6 +278,11 @@ bool stream_is_retransmitting(struct transport *transport, uint32_t id) {
            socket_is_retransmitting(stream->descriptor);
 }
 
+bool stream_is_congested(struct transport *transport, uint32_t id) {
+    const struct proactor_stream *stream = proactor_stream_find(transport, id);
+    return stream != NULL && stream->descriptor >= 0 && socket_is_congested(stream->descriptor);
+}
+
 bool stream_has_ended(struct transport *transport, uint32_t id) {
     const struct proactor_stream *stream = proactor_stream_find(transport, id);
     return stream != NULL && stream->descriptor >= 0 && socket_has_ended(stream->descriptor);

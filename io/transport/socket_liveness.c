@@ -1,8 +1,10 @@
 /* io/transport/socket_liveness.c - see socket_liveness.h. */
 #include "io/transport/socket_liveness.h"
 #include <errno.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #ifndef TCP_RTO_MAX_MS
@@ -61,6 +63,16 @@ bool socket_is_retransmitting(int descriptor) {
     return getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, &info, &bytes) == 0 &&
            (info.tcpi_retransmits > 0 || info.tcpi_probes > 0) &&
            info.tcpi_last_ack_recv >= EARLY_SILENCE_MS;
+}
+
+bool socket_is_congested(int descriptor) {
+    struct tcp_info info = {0};
+    socklen_t bytes = sizeof(info);
+    int unsent_bytes = 0;
+    return ioctl(descriptor, SIOCOUTQNSD, &unsent_bytes) == 0 && unsent_bytes > 0 &&
+           getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, &info, &bytes) == 0 &&
+           info.tcpi_unacked > 0 && info.tcpi_retransmits == 0 &&
+           info.tcpi_last_ack_recv < EARLY_SILENCE_MS;
 }
 
 bool socket_has_ended(int descriptor) {

@@ -28,6 +28,10 @@ void socket_reset_on_close(int descriptor);
  * probe is unanswered, and nothing has been acknowledged for 0.5 s. */
 bool socket_is_retransmitting(int descriptor);
 
+/* Returns true if the peer is acknowledging data while more is queued behind it, so the path works,
+ * but is the bottleneck. */
+bool socket_is_congested(int descriptor);
+
 /* True if the peer has already closed or reset the connection, and no input is left. */
 bool socket_has_ended(int descriptor);
 

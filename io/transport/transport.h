@@ -170,6 +170,7 @@ void stream_keep_alive(struct transport *transport, uint32_t stream);
 void stream_reset_on_close(struct transport *transport, uint32_t stream);
 bool stream_is_unresponsive(struct transport *transport, uint32_t stream);
 bool stream_is_retransmitting(struct transport *transport, uint32_t stream);
+bool stream_is_congested(struct transport *transport, uint32_t stream);
 bool stream_has_ended(struct transport *transport, uint32_t stream);
 /* Bytes that have arrived but that on_read has not reported yet. Bytes inside an adapter's own
  * buffers are not counted. */

@@ -258,25 +258,32 @@ static void check_backlog(struct henge_messenger *messenger, struct connection *
     }
     connection->id_at_check = messenger->last_id;
     if (connection->ping_block == 0 || connection->ping_block != connection->ping_at_check) {
-        connection->previous_ping_ns = connection->ping_block != 0 ? connection->ping_age_ns : 0;
+        connection->previous_backlog =
+            connection->ping_block != 0 ? connection->backlog : (struct backlog){0};
         connection->ping_at_check = connection->ping_block;
         connection->ping_seen_ns = now_ns;
+        connection->received_at_ping = connection->received_bytes;
     }
-    connection->ping_age_ns = now_ns - connection->ping_seen_ns;
-    if (connection->ping_age_ns >= evidence->stall_ns &&
+    connection->backlog =
+        (struct backlog){.wait_ns = now_ns - connection->ping_seen_ns,
+                         .input_bytes = connection->received_bytes - connection->received_at_ping};
+    if (connection->backlog.wait_ns >= evidence->stall_ns &&
         !evidence_link_is_failing(evidence, connection->slot)) {
         evidence_record(evidence, LINK_LOSSY, connection->slot, true);
     }
 }
 
-uint64_t messenger_backlog_ns(const struct henge_messenger *messenger, uint32_t slot,
-                              uint16_t service) {
+struct backlog messenger_backlog(const struct henge_messenger *messenger, uint32_t slot,
+                                 uint16_t service) {
     const uint32_t *stream = map_find(&messenger->by_member, target_key(slot, service));
     const struct connection *connection =
         stream != NULL ? connection_find(messenger, *stream) : NULL;
-    return connection != NULL && !connection->was_stalled
-               ? time_later(connection->ping_age_ns, connection->previous_ping_ns)
-               : 0;
+    if (connection == NULL || connection->ping_at_check == 0 || connection->was_stalled) {
+        return (struct backlog){.is_empty = connection == NULL || !connection->was_stalled};
+    }
+    return connection->backlog.wait_ns >= connection->previous_backlog.wait_ns
+               ? connection->backlog
+               : connection->previous_backlog;
 }
 
 /* TCP's backoff grows to two minutes, so a connection can stay stuck long after its link has been
@@ -294,6 +301,16 @@ static bool is_stuck_after_repair(struct henge_messenger *messenger,
     return has_recovered && connection->failing_ticks * LINKS_TICK_NS >= evidence->stall_ns;
 }
 
+/* A large request can take longer to send than any timeout, and trials starve next to it. That is
+ * overload, which a relay or a failover would spread. */
+static void check_progress(struct henge_messenger *messenger, struct connection *connection) {
+    if (awaits_input(connection) && stream_is_congested(messenger->transport, connection->stream)) {
+        link_answered(messenger, connection);
+        evidence_record(&messenger->node->evidence, LINK_BLACK_HOLE, connection->slot, false);
+        connection->waiting_ticks = connection->failing_ticks = 0;
+    }
+}
+
 static void check_established(struct henge_messenger *messenger, const struct henge_view *view,
                               struct connection *connection, uint64_t now_ns) {
     const bool is_stalled = is_stuck(messenger, connection);
@@ -309,7 +326,11 @@ static void check_established(struct henge_messenger *messenger, const struct he
         link_failed(messenger, connection);
     }
     note_stall(messenger, connection, is_stalled);
-    if (!is_stalled && !connection->is_server && messenger->watches_silence) {
+    if (is_stalled || connection->is_server) {
+        return;
+    }
+    check_progress(messenger, connection);
+    if (messenger->watches_silence) {
         check_replies(messenger, view, connection, now_ns);
         check_backlog(messenger, connection, now_ns);
     }

@@ -38,6 +38,7 @@
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "services/messenger/extensions.h"
 #include "services/messenger/message.h"
 #include "core/runtime/inbox.h"
 #include "core/runtime/runtime_internal.h"
@@ -186,8 +187,8 @@ struct connection {
     uint64_t received_at_check, received_at_failing;
     uint64_t id_at_check;                 /* messenger.last_id */
     uint64_t ping_at_check, ping_seen_ns; /* ping_block, and when it last changed */
-    uint64_t ping_age_ns;                 /* at the last tick */
-    uint64_t previous_ping_ns;            /* the age that the ping just before it reached */
+    uint64_t received_at_ping;
+    struct backlog backlog, previous_backlog; /* by the current ping, and the one just before it */
 
     /* hints.c */
     uint64_t received_at_tick;

@@ -173,6 +173,9 @@ void call_end(struct henge_shard *shard, struct call *call, const struct answer 
     call_free(shard, call);
     if (ended.target != NULL) {
         ended.target->calls--;
+        if (answer->status == ANSWER_NONE && answer->is_in_doubt) {
+            ended.target->lag.expired_bytes[ended.is_outrun] += ended.bytes;
+        }
         if (ended.regions != 0 && answer->status != ANSWER_DONE) {
             ended.target->missed |= ended.regions;
             shard->peers.has_missed = true;

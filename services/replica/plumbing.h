@@ -83,6 +83,8 @@ struct lag {
     uint64_t outrun_ns; /* when a write last committed before this owner had answered */
     uint64_t since_ns;  /* when its backlog began; 0: it has none */
     uint64_t until_ns;  /* until when it counts as lagging; 0: it does not */
+    /* The bytes of the requests that have timed out in that backlog, by call.is_outrun. */
+    uint64_t expired_bytes[2];
 };
 
 /* A link to one shard of a member. It is freed only when this shard is. */
@@ -110,6 +112,7 @@ struct call {
     uint32_t next_hop; /* the slot of the target, or of a relay */
     uint32_t bytes;    /* of the request */
     uint64_t regions;  /* marked as missed unless the target answers DONE */
+    bool is_outrun;    /* a write that has committed without this answer */
 };
 
 /* Wraps a request on its way to or from a relay. */

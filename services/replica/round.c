@@ -46,8 +46,9 @@ static void decide(struct henge_shard *shard, struct round *round, bool is_ok) {
     list_insert_last(&shard->ended_rounds, &round->link);
     COUNT(shard, rounds_failed, !is_ok);
     for (uint32_t i = 0; is_ok && round->kind == REQUEST_WRITE && i < round->quorum.count; i++) {
-        const struct call *call = round->ballots[i].call;
+        struct call *call = round->ballots[i].call;
         if (call != NULL && call->target != NULL) {
+            call->is_outrun = true;
             call->target->lag.outrun_ns = shard->now_ns;
         }
     }

@@ -100,20 +100,23 @@ static void note_lag(const struct survey *survey, struct peer *from, struct peer
     to->has_backlog |= is_lagging(to) || !is_lagging(from);
 }
 
-/* If half of the owners have a backlog, the network is saturated, and a failover would only add
- * load. A member without primaries is left to finish its join or to catch up. */
+/* If several members lag, or half of the owners report other congested links, the network may be
+ * saturated, and a failover would only spread the load. A member without primaries is left to
+ * finish its join or to catch up. */
 static void blame_lag(const struct survey *survey) {
     struct peer *const end = survey->peers + survey->count;
-    uint32_t owners = 0, backlogs = 0;
+    uint32_t owners = 0, backlogs = 0, congested = 0;
     for (const struct peer *peer = survey->peers; peer < end; peer++) {
         owners += is_live_owner(survey, peer);
         backlogs += peer->has_backlog;
+        congested += !is_lagging(peer) && (peer->faults.flags & FAULT_LOSSY_LINKS) != 0;
     }
+    const bool is_saturated = backlogs > 1 || 2 * congested >= owners;
     for (struct peer *peer = survey->peers; peer < end; peer++) {
         const struct topology_member *member = peer->has_backlog ? member_of(survey, peer) : NULL;
         if (member != NULL && member->weight != 0 &&
             (member->status == TOPOLOGY_DOWN ||
-             (member->status == TOPOLOGY_UP && is_lagging(peer) && 2 * backlogs < owners))) {
+             (member->status == TOPOLOGY_UP && is_lagging(peer) && !is_saturated))) {
             raise_blame(peer, BLAME_LAGGING);
         }
     }

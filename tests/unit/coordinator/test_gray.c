@@ -94,7 +94,7 @@ Test(gray, a_member_that_cannot_connect_to_anyone_is_blamed_for_its_one_link) {
 
 Test(gray, a_member_that_lags_behind_two_primaries_is_set_aside_until_it_lags_behind_none) {
     world_begin_managed(5, 1);
-    report('a', FAULT_LAGGING, "cd");
+    report('a', FAULT_LAGGING, "c");
     expect_down("");
     report('b', FAULT_LAGGING, "c");
     expect_down("c");
@@ -104,11 +104,17 @@ Test(gray, a_member_that_lags_behind_two_primaries_is_set_aside_until_it_lags_be
     expect_down("");
 }
 
-Test(gray, nothing_fails_over_while_half_of_the_owners_lag) {
+Test(gray, nothing_fails_over_while_the_network_is_saturated) {
     world_begin_managed(6, 1);
-    report('a', FAULT_LAGGING, "def");
+    report('a', FAULT_LAGGING, "de");
     report('b', FAULT_LAGGING, "d");
     expect_down("");
+    report('a', FAULT_LAGGING | FAULT_LOSSY_LINKS, "d");
+    report('e', FAULT_LOSSY_LINKS, "");
+    report('f', FAULT_LOSSY_LINKS, "");
+    expect_down("");
+    report('f', 0, "");
+    expect_down("d");
 }
 
 Test(gray, the_reports_of_a_lagging_member_do_not_protect_it) {

@@ -66,8 +66,11 @@ Test(conditions, full_disks) {
     cr_expect(has(0, "storage_failing", "m0 is full") && has(0, "storage_failing", "m2 is full"));
     cr_expect_not(replicas_are_settled());
     cr_expect(has(0, "operations_failing", "keep failing") && !has(2, "operations_failing", ""));
+    write_for(10);
+    cr_expect(has(2, "operations_failing", "failing on m0"));
     set_tables(false, false);
-    REPLICAS_AWAIT(!has(0, "storage_failing", "") && !has(0, "operations_failing", ""));
+    REPLICAS_AWAIT(!has(0, "storage_failing", "") && !has(0, "operations_failing", "") &&
+                   !has(2, "operations_failing", ""));
 }
 
 Test(conditions, a_client_that_waits_for_each_timeout) {
