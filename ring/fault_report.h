@@ -28,7 +28,7 @@ enum fault_flag {
     FAULT_NO_CONNECTS = 1 << 10, /* new connections fail, to other members as well as `peers` */
     FAULT_RELAYED = 1 << 11,     /* every request that needed those links has found a relay */
     FAULT_LAGGING = 1 << 12,     /* `peers` answer, but have fallen behind the reporter's writes */
-    FAULT_NO_DATA_DIR = 1 << 13, /* the reporter is an owner that used to have a data_dir */
+    FAULT_NO_DATA_DIR = 1 << 13, /* the reporter owns keys in a durable cluster without one */
     FAULT_OPERATIONS = 1 << 14,  /* the operations of its replica keep failing, for any reason */
 
     FAULTS_STORAGE = FAULT_STORAGE_FULL | FAULT_STORAGE_ERROR,

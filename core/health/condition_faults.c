@@ -153,11 +153,12 @@ bool data_dir_missing_holds(const struct henge_node *node, uint64_t now_ns) {
 void data_dir_missing_describe(const struct henge_node *node, struct henge_condition_state *out) {
     struct item_list list = {0};
     list_reporters(node, FAULT_NO_DATA_DIR, &list);
-    CONDITION_CAUSE(out, "data_dir is no longer set, so a restart loses all data%s%s",
+    CONDITION_CAUSE(out, "the cluster is durable, but data_dir is not set%s%s",
                     list.count > 0 ? " on " : "", list.text);
-    CONDITION_REMEDY(out, "restart those members one at a time with an empty data_dir, and run "
-                          "'henge wait --settled' after each. To do without one on purpose, drain "
-                          "the member, restart it and add it again");
+    CONDITION_REMEDY(out, "take the next step first, if there is one, because those members may "
+                          "have the only copy of some writes. Then restart one at a time, only "
+                          "when 'henge topology ok-to-stop' allows it, with data_dir set to a new "
+                          "directory. Keep any old one until the topology has settled");
 }
 
 /* --- Operations on other members --- */

@@ -128,7 +128,7 @@ struct topology_health {
     counter is_blocked;     /* the change waits for a member that is down or in another zone */
     counter unsynced_epoch; /* the first epoch that is not on disk; 0: the node only observes */
     counter has_save_failed, is_foreign;
-    counter lacks_data_dir;                 /* although the member has had one */
+    counter lacks_data_dir;                 /* although it owns keys in a durable cluster */
     counter has_other_salt, other_replicas; /* services/topology/placement.c */
     counter unavailable_ppm, outage_causes; /* keys without a usable primary or quorum, and why */
     counter unrecorded;                     /* members whose failure or restart is in no epoch */

@@ -30,10 +30,10 @@ static bool has_surplus(const struct henge_shard *shard, const struct peer_link 
 /* There is none if the member has a fault that explains it. */
 static struct backlog backlog_of(struct henge_shard *shard, const struct peer_link *link) {
     const struct peer *peer = peer_at(shard, link->slot);
-    return peer->is_hung || !henge_view_is_up(shard->view, link->slot)
-               ? (struct backlog){0}
-               : messenger_backlog(shard->messenger, link->slot,
-                                   (uint16_t)(peer->service + link->index));
+    if (peer->is_hung || !henge_view_is_up(shard->view, link->slot)) {
+        return (struct backlog){0};
+    }
+    return messenger_backlog(shard->messenger, link->slot, (uint16_t)(peer->service + link->index));
 }
 
 static bool is_another_behind(struct henge_shard *shard, uint32_t slot) {

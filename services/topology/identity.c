@@ -74,15 +74,31 @@ static const char *missing_evidence(const struct henge_topology *topology) {
                : NULL;
 }
 
-/* A volatile ID lets the coordinators give up a member's data without asking. An owner that had a
- * data_dir has probably lost the setting by mistake, so its next ID is not volatile either. */
+static bool was_durable(const struct topology_member *member) {
+    return member->former_disk_id != 0 || !disk_is_volatile(member->disk_id);
+}
+
+static bool are_all_owners_durable(const struct topology_record *record) {
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        if (record->members[i].weight != 0 && !was_durable(&record->members[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A volatile ID lets the coordinators give up a member's data without asking. If this member or all
+ * owners have had a data_dir, the setting is probably missing by mistake, so the ID is replaced
+ * before any epoch records it. */
 static void stay_durable(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
     const struct topology_member *self = topology->self;
-    const bool was_durable =
-        self->former_disk_id != 0 || (self->disk_id != 0 && !disk_is_volatile(self->disk_id));
-    if (was_durable && member_is_in_a_ring(self) && !topology->options.has_no_data &&
-        disk_is_volatile(readiness->identity.disk_id) && !has_recorded_disk(topology)) {
+    if (!disk_is_volatile(readiness->identity.disk_id) || topology->options.has_no_data ||
+        has_recorded_disk(topology)) {
+        return;
+    }
+    if ((self != NULL && self->disk_id != 0 && was_durable(self)) ||
+        are_all_owners_durable(topology->record)) {
         readiness->identity.disk_id = random_id(topology) >> 1 | 1;
         readiness->is_identity_unsaved = true;
     }
@@ -91,10 +107,10 @@ static void stay_durable(struct henge_topology *topology) {
 void identity_vet(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
     const struct topology_member *self = topology->self;
+    stay_durable(topology);
     if (self == NULL) {
         return;
     }
-    stay_durable(topology);
     const char *missing = missing_evidence(topology);
     if (MUTANT(NEW_DISK_UNNOTICED) && self->disk_id != 0) {
         readiness->identity.disk_id = self->disk_id;

@@ -143,7 +143,7 @@ Test(managed_outages, members_without_a_data_dir_restart_by_themselves) {
     fleet_destroy(fleet);
 }
 
-static void restart_without_data_dir(struct fleet *fleet, uint32_t index) {
+static void start_without_data_dir(struct fleet *fleet, uint32_t index) {
     struct fleet_member *member = &fleet->members[index];
     const char first = member->data_dir[0];
     member->data_dir[0] = '\0';
@@ -156,7 +156,7 @@ Test(managed_outages, members_that_have_lost_the_data_dir_setting_are_reported_a
     struct fleet *fleet = fleet_settled(3);
     for (uint32_t i = 0; i < 6; i++) { /* the second round has only the record to go by */
         fleet_kill(fleet, i % 3);
-        restart_without_data_dir(fleet, i % 3);
+        start_without_data_dir(fleet, i % 3);
         fleet_settle(fleet, 3);
         FLEET_AWAIT(
             fleet, henge_condition_is_active(fleet->members[(i + 1) % 3].node, "data_dir_missing"));
@@ -171,6 +171,16 @@ Test(managed_outages, members_that_have_lost_the_data_dir_setting_are_reported_a
     cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_LOST, HENGE_EMPTY_MEMBERS, NULL), HENGE_OK);
     fleet_settle(fleet, 3);
     cr_expect(!henge_condition_is_active(fleet->members[0].node, "data_dir_missing"));
+    fleet_destroy(fleet);
+}
+
+Test(managed_outages, a_member_that_joins_a_durable_cluster_without_a_data_dir_is_reported) {
+    struct fleet *fleet = fleet_settled(3);
+    start_without_data_dir(fleet, 3);
+    fleet_settle(fleet, 4);
+    FLEET_AWAIT(fleet, henge_condition_is_active(fleet->members[0].node, "data_dir_missing"));
+    cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_DRAIN, "m3", NULL), HENGE_OK);
+    FLEET_AWAIT(fleet, !henge_condition_is_active(fleet->members[0].node, "data_dir_missing"));
     fleet_destroy(fleet);
 }
 
