@@ -153,8 +153,8 @@ bool data_dir_missing_holds(const struct henge_node *node, uint64_t now_ns) {
 void data_dir_missing_describe(const struct henge_node *node, struct henge_condition_state *out) {
     struct item_list list = {0};
     list_reporters(node, FAULT_NO_DATA_DIR, &list);
-    CONDITION_CAUSE(out, "the cluster is durable, but data_dir is not set%s%s",
-                    list.count > 0 ? " on " : "", list.text);
+    CONDITION_CAUSE(out, "the cluster keeps data on disk, but data_dir is not set on %s",
+                    list.count > 0 ? list.text : "a member");
     CONDITION_REMEDY(out, "take the next step first, if there is one, because those members may "
                           "have the only copy of some writes. Then restart one at a time, only "
                           "when 'henge topology ok-to-stop' allows it, with data_dir set to a new "

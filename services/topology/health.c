@@ -110,14 +110,11 @@ void health_publish(struct henge_topology *topology) {
                 topology->options.is_observer ? 0 : readiness->quiesced_epoch + 1);
     counter_set(&health->has_save_failed, readiness->has_save_failed);
     counter_set(&health->is_foreign, readiness->is_foreign);
-    counter_set(&health->lacks_data_dir, topology->node->config.data_dir[0] == '\0' &&
-                                             topology->self != NULL &&
-                                             member_is_in_a_ring(topology->self) &&
-                                             !disk_is_volatile(readiness->identity.disk_id));
     counter_set(&health->has_other_salt, topology->placement.has_other_salt);
     counter_set(&health->other_replicas, topology->placement.other_replicas);
     /* Advice that an epoch has made obsolete is worse than none. */
     if (topology->record != NULL && topology->record->epoch != topology->advice.epoch) {
+        counter_set(&health->lacks_data_dir, identity_lacks_data_dir(topology));
         topology->advice.epoch = topology->record->epoch;
         topology->advice.text[0] = '\0';
         topology->availability_version = 0;

@@ -78,16 +78,27 @@ static bool was_durable(const struct topology_member *member) {
     return member->former_disk_id != 0 || !disk_is_volatile(member->disk_id);
 }
 
-static bool are_all_owners_durable(const struct topology_record *record) {
+struct durability {
+    uint32_t owners, durable;
+};
+
+static struct durability durability_of(const struct topology_record *record) {
+    struct durability result = {0};
     for (uint32_t i = 0; i < record->members_count; i++) {
-        if (record->members[i].weight != 0 && !was_durable(&record->members[i])) {
-            return false;
-        }
+        const struct topology_member *member = &record->members[i];
+        result.owners += member->weight != 0;
+        result.durable += member->weight != 0 && was_durable(member);
     }
-    return true;
+    return result;
 }
 
-/* A volatile ID lets the coordinators give up a member's data without asking. If this member or all
+bool identity_lacks_data_dir(const struct henge_topology *topology) {
+    return topology->node->config.data_dir[0] == '\0' && !topology->options.has_no_data &&
+           !topology->options.is_observer && topology->self != NULL &&
+           member_is_in_a_ring(topology->self) && durability_of(topology->record).durable > 0;
+}
+
+/* A volatile ID lets the coordinators give up a member's data without asking. If this member or most
  * owners have had a data_dir, the setting is probably missing by mistake, so the ID is replaced
  * before any epoch records it. */
 static void stay_durable(struct henge_topology *topology) {
@@ -97,8 +108,9 @@ static void stay_durable(struct henge_topology *topology) {
         has_recorded_disk(topology)) {
         return;
     }
+    const struct durability cluster = durability_of(topology->record);
     if ((self != NULL && self->disk_id != 0 && was_durable(self)) ||
-        are_all_owners_durable(topology->record)) {
+        2 * cluster.durable > cluster.owners) {
         readiness->identity.disk_id = random_id(topology) >> 1 | 1;
         readiness->is_identity_unsaved = true;
     }

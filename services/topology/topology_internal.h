@@ -381,6 +381,8 @@ bool identity_reclaim_disk(const struct topology_member *self, uint64_t disk_id,
 bool identity_knows_run(const struct disk_identity *identity, uint64_t run);
 /* Checks the record against the disk's identity, before it is synced. */
 void identity_vet(struct henge_topology *topology);
+/* Returns whether this member stores keys without a data_dir, although some owner has had one. */
+bool identity_lacks_data_dir(const struct henge_topology *topology);
 /* Puts the synced epoch in the report. Needs a record, and holdings that follow it. */
 void identity_vouch(struct henge_topology *topology);
 

@@ -184,6 +184,17 @@ Test(managed_outages, a_member_that_joins_a_durable_cluster_without_a_data_dir_i
     fleet_destroy(fleet);
 }
 
+Test(managed_outages, an_owner_that_has_never_had_a_data_dir_is_reported_next_to_durable_ones) {
+    struct fleet *fleet = fleet_create(1, NULL);
+    fleet->options.init_members = 3;
+    fleet_start(fleet, 0);
+    fleet_start(fleet, 1);
+    start_without_data_dir(fleet, 2);
+    fleet_settle(fleet, 3);
+    FLEET_AWAIT(fleet, henge_condition_is_active(fleet->members[0].node, "data_dir_missing"));
+    fleet_destroy(fleet);
+}
+
 Test(managed_outages, an_unrecorded_restart_is_not_settled) {
     struct fleet *fleet = fleet_settled(3);
     fleet->is_store_down = true;
