@@ -98,9 +98,9 @@ bool identity_lacks_data_dir(const struct henge_topology *topology) {
            member_is_in_a_ring(topology->self) && durability_of(topology->record).durable > 0;
 }
 
-/* A volatile ID lets the coordinators give up a member's data without asking. If this member or most
- * owners have had a data_dir, the setting is probably missing by mistake, so the ID is replaced
- * before any epoch records it. */
+/* A volatile ID lets the coordinators give up a member's data without asking. If this member or
+ * most owners have had a data_dir, the setting is probably missing by mistake, so the ID is
+ * replaced before any epoch records it. */
 static void stay_durable(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
     const struct topology_member *self = topology->self;
