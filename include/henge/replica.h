@@ -82,6 +82,13 @@ HENGE_PUBLIC void henge_update_reply(struct henge_update *update, const void *re
 
 /* --- The replica --- */
 
+/* The disk space of a member. */
+struct henge_space {
+    uint64_t capacity_bytes;
+    uint64_t free_bytes;   /* that new records can use */
+    uint64_t stored_bytes; /* that the records of all shards occupy */
+};
+
 /* A field of 0 has its default. */
 struct henge_replica_options {
     size_t size_bytes;
@@ -147,6 +154,12 @@ struct henge_replica_options {
      * the same top k bits have the same owners once the topology has first settled. It is recorded
      * too, and a later value is ignored. */
     uint32_t partitions_max;
+
+    /* Optional. Corrects henge's measurement of the file system of data_dir, which it finds in
+     * `space`. For example, add the free pages inside the engine's files, and subtract what its log
+     * and its compactions need. Called several times a second on shard 0's thread, so it must not
+     * block. */
+    void (*measure_space)(void *context, struct henge_space *space);
 };
 
 /* Creates the replica, its shards and its topology. Each shard uses one messenger and two readers.
@@ -312,6 +325,10 @@ struct henge_replica_stats {
     uint64_t tombstones_collected; /* as their primary */
     uint64_t memory_bytes;         /* at present */
     uint64_t leased_reads;         /* that needed no round; reads of a key may share one */
+    uint64_t damage_reports;       /* ranges that a storage has reported as damaged */
+    uint64_t ranges_damaged;       /* at present: those that have not been restored yet */
+    uint64_t ranges_unrecoverable; /* at present: those of them that no owner has intact */
+    uint64_t records_verified;     /* whose values a repair pass has read */
 };
 
 /* Set size_bytes first. Any thread. [wait-free] */

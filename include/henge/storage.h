@@ -20,10 +20,10 @@
  * The arguments of a callback stay valid until then. Callbacks run inside henge_shard_poll, so one
  * that blocks delays all requests of that shard.
  *
- * Concurrency. A storage has at most one write (merge, remove or save) and one sync in flight,
- * which may overlap each other and any number of reads (get and scan). A read must see every write
- * that had completed when it began, whether or not it is synced. For each key that is being
- * written, it may see the old or the new record, but never a mixture of the two.
+ * Concurrency. A storage has at most one write (merge, remove, discard or save) and one sync in
+ * flight, which may overlap each other and any number of reads (get and scan). A read must see
+ * every write that had completed when it began, whether or not it is synced. For each key that is
+ * being written, it may see the old or the new record, but never a mixture of the two.
  *
  * Durability. A successful sync promises that every write that had succeeded when the sync began
  * survives a power failure. Other writes may be lost in a crash, each record as a whole. The
@@ -33,7 +33,16 @@
  * Errors. Complete a call with HENGE_FULL if there is no space, and with HENGE_SYSTEM after any
  * other failure. After a failed write or sync, henge assumes that all unsynced writes may or may
  * not have been lost, and goes on using the storage. An engine that cannot make a later sync keep
- * its promise, as after a failed fsync on Linux, must fail all further writes and syncs. */
+ * its promise, as after a failed fsync on Linux, must fail all further writes and syncs.
+ * Its next process must not rely on the affected pages either: Linux keeps them in its cache,
+ * marked as clean, so rewrite them or read them from the disk.
+ *
+ * Damage. An engine that has checksums sets `discard`, and calls henge_storage_damaged when a get,
+ * scan, merge or remove finds data that is permanently corrupt or unreadable. henge records that
+ * the range is incomplete, calls `discard`, repeats the call, and restores the range from the other
+ * owners. The checksum must cover the key and the version as well as the value. Until `discard`,
+ * the engine must keep the evidence: it never yields a damaged record, compares a version with it,
+ * overwrites it or treats it as absent. */
 #ifndef HENGE_STORAGE_H
 #define HENGE_STORAGE_H
 
@@ -103,12 +112,28 @@ struct henge_storage {
                  const struct henge_storage_state *state);
     /* Makes the completed writes durable. */
     void (*sync)(void *context, struct henge_storage_call *call);
+
+    /* Optional. Erases the damaged data in a range that was passed to henge_storage_damaged, so
+     * that it can be read and written again. It may also erase intact records of that range, but
+     * none outside it, and must not uncover an earlier version of a key. The range may have been
+     * discarded already. */
+    void (*discard)(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last);
 };
 
 /* Passes a record of a get or a scan to henge, which copies it. Returns false if a scan should
  * stop. One thread at a time may use a call. [non-blocking] */
 HENGE_PUBLIC bool henge_storage_yield(struct henge_storage_call *call,
                                       const struct henge_record *record);
+
+/* Reports that records with first <= hash <= last are damaged, or may be missing. Keep the range
+ * as narrow as possible: pass one hash twice for a single record, or the hashes of the nearest
+ * intact records on both sides if the key is unreadable too. It need not be related to the call.
+ *
+ * Then stop working on the call, and complete it with HENGE_OK. What it has yielded is ignored, and
+ * a write may have been executed in part. Only a call's first report counts. Without `discard`, the
+ * call fails as with HENGE_SYSTEM. [non-blocking] */
+HENGE_PUBLIC void henge_storage_damaged(struct henge_storage_call *call, uint64_t first,
+                                        uint64_t last);
 
 /* Completes a call, after which it and its arguments are invalid. On the shard's thread, poll the
  * shard afterwards, unless this is called from within the poll. On any other thread, it makes the

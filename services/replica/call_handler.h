@@ -10,6 +10,7 @@
 struct call_handler {
     bool (*yield)(void *call, const struct henge_record *record);
     void (*done)(void *call, enum henge_status status);
+    void (*damaged)(void *call, uint64_t first, uint64_t last); /* NULL: it is ignored */
 };
 
 static inline const struct call_handler *call_handler_of(const void *call) {

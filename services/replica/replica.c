@@ -62,15 +62,18 @@ static enum henge_status shards_create(struct henge_replica *replica,
                                        const struct henge_storage *storages, char *reason) {
     enum henge_status status = HENGE_OK;
     for (uint32_t i = 0; status == HENGE_OK && i < replica->options.shards; i++) {
-        const struct henge_storage *storage =
-            (const void *)((const char *)storages + i * storages->size_bytes);
-        if (!caller_struct_has_size(storage, sizeof(*storage)) || storage->get == NULL ||
-            storage->scan == NULL || storage->merge == NULL || storage->remove == NULL ||
-            storage->save == NULL || storage->sync == NULL) {
+        const size_t first_bytes = CALLER_STRUCT_FIRST_BYTES(struct henge_storage, sync);
+        const void *given = (const char *)storages + i * storages->size_bytes;
+        struct henge_storage storage = {.size_bytes = sizeof(storage)};
+        if (caller_struct_has_size(given, first_bytes)) {
+            caller_struct_read(&storage, sizeof(storage), first_bytes, given);
+        }
+        if (storage.get == NULL || storage.scan == NULL || storage.merge == NULL ||
+            storage.remove == NULL || storage.save == NULL || storage.sync == NULL) {
             return fail(HENGE_INVALID, "every storage needs its size_bytes and all six callbacks",
                         reason);
         }
-        status = shard_create(replica, i, storage);
+        status = shard_create(replica, i, &storage);
         if (status == HENGE_OK) {
             messenger_watch_silence(replica->shards[i]->messenger);
         }

@@ -116,6 +116,15 @@ bool henge_storage_yield(struct henge_storage_call *call, const struct henge_rec
                                : HENGE_NO_MEMORY);
 }
 
+void henge_storage_damaged(struct henge_storage_call *call, uint64_t first, uint64_t last) {
+    const struct call_handler *handler = call_handler_of(call);
+    if (handler == NULL) {
+        call->status = HENGE_SYSTEM;
+    } else if (handler->damaged != NULL) {
+        handler->damaged(call, first, last);
+    }
+}
+
 void henge_storage_done(struct henge_storage_call *call, enum henge_status status) {
     if (call_handler_of(call) != NULL) {
         call_handler_of(call)->done(call, status);

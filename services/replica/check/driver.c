@@ -143,9 +143,10 @@ void driver_open(struct driver *driver) {
     driver->is_open = status == HENGE_OK;
     if (status != HENGE_OK) {
         driver_fail(driver, "the `open` hook failed: %s", henge_status_text(status));
-    } else if (!caller_struct_has_size(storage, sizeof(*storage)) || storage->get == NULL ||
-               storage->scan == NULL || storage->merge == NULL || storage->remove == NULL ||
-               storage->save == NULL || storage->sync == NULL) {
+    } else if (!caller_struct_has_size(storage,
+                                       CALLER_STRUCT_FIRST_BYTES(struct henge_storage, sync)) ||
+               storage->get == NULL || storage->scan == NULL || storage->merge == NULL ||
+               storage->remove == NULL || storage->save == NULL || storage->sync == NULL) {
         driver_fail(driver, "the `open` hook must set size_bytes and all six callbacks");
     }
 }
@@ -274,7 +275,7 @@ static void dispatch(const struct henge_storage *storage, struct henge_storage_c
 }
 
 struct driver_call *driver_begin(struct driver *driver, struct call_arguments arguments) {
-    static const struct call_handler handler = {call_yield, call_done};
+    static const struct call_handler handler = {.yield = call_yield, .done = call_done};
     pthread_mutex_lock(&driver->lock);
     struct driver_call *call = arena_alloc(&driver->arena, sizeof(*call));
     struct henge_record *records = arena_alloc(&driver->arena, arguments.count * sizeof(*records));
