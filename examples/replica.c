@@ -138,8 +138,13 @@ static void commit(void *context, struct henge_storage_call *call) {
 }
 
 static struct henge_storage storage_open(const char *directory) {
-    struct henge_storage storage = {sizeof(storage), NULL,  {0},  get,   scan,
-                                    merge,           erase, save, commit};
+    struct henge_storage storage = {.size_bytes = sizeof(storage),
+                                    .get = get,
+                                    .scan = scan,
+                                    .merge = merge,
+                                    .remove = erase,
+                                    .save = save,
+                                    .sync = commit};
     MDB_val state;
     check(mdb_env_create(&env));
     check(mdb_env_set_mapsize(env, (size_t)1 << 36));

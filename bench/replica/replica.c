@@ -185,8 +185,13 @@ static void *run_worker(void *context) {
 /* --- Members --- */
 
 static struct henge_replica *start_member(size_t member, const char *directory) {
-    const struct henge_storage storage = {sizeof(storage), NULL,    {0},  get,     scan,
-                                          discard,         discard, save, complete};
+    const struct henge_storage storage = {.size_bytes = sizeof(storage),
+                                          .get = get,
+                                          .scan = scan,
+                                          .merge = discard,
+                                          .remove = discard,
+                                          .save = save,
+                                          .sync = complete};
     const struct henge_storage storages[SHARDS_MAX] = {storage, storage};
     struct henge_topology_store store;
     struct henge_topology_options topology = {.size_bytes = sizeof(topology)};

@@ -251,15 +251,14 @@ struct replica_member *replicas_add(uint32_t index, uint32_t shards) {
     member->tables = calloc(shards, sizeof(struct table));
     replicas_require(member->tables != NULL && mkdir(config.data_dir, 0700) == 0, "a new disk");
     for (uint32_t i = 0; i < shards; i++) {
-        member->storages[i] = (struct henge_storage){sizeof(struct henge_storage),
-                                                     &member->tables[i],
-                                                     {0},
-                                                     get,
-                                                     scan,
-                                                     merge,
-                                                     erase,
-                                                     save,
-                                                     synchronize};
+        member->storages[i] = (struct henge_storage){.size_bytes = sizeof(struct henge_storage),
+                                                     .context = &member->tables[i],
+                                                     .get = get,
+                                                     .scan = scan,
+                                                     .merge = merge,
+                                                     .remove = erase,
+                                                     .save = save,
+                                                     .sync = synchronize};
     }
     member->node = nodes_start(replicas.runtime, &config, name, replicas.members[0].node);
     return member;

@@ -68,8 +68,15 @@ struct henge_storage disk_open(struct disk *disk) {
     driver_open(&disk->driver);
     forward_problem(disk);
     disk->state = disk->synced_state = disk->driver.storage.state;
-    return (struct henge_storage){
-        sizeof(struct henge_storage), disk, disk->state, get, scan, merge, erase, save, flush};
+    return (struct henge_storage){.size_bytes = sizeof(struct henge_storage),
+                                  .context = disk,
+                                  .state = disk->state,
+                                  .get = get,
+                                  .scan = scan,
+                                  .merge = merge,
+                                  .remove = erase,
+                                  .save = save,
+                                  .sync = flush};
 }
 
 static void undo_log_add(struct disk *disk, const struct henge_record *key) {

@@ -250,8 +250,15 @@ static enum henge_status open_engine(void *context, const char *directory,
     engine->is_cached = engine->has_written = engine->is_closing = false;
     ASSERT(completion != COMPLETES_ON_THREAD ||
            pthread_create(&engine->thread, NULL, work, engine) == 0);
-    *storage_out = (struct henge_storage){
-        sizeof(*storage_out), engine, state, get, scan, merge, erase, save, commit};
+    *storage_out = (struct henge_storage){.size_bytes = sizeof(*storage_out),
+                                          .context = engine,
+                                          .state = state,
+                                          .get = get,
+                                          .scan = scan,
+                                          .merge = merge,
+                                          .remove = erase,
+                                          .save = save,
+                                          .sync = commit};
     return HENGE_OK;
 }
 

@@ -57,15 +57,15 @@ static enum henge_status open_example(void *context, const char *directory,
     }
     enter(instance);
     const struct henge_storage_state state = storage_open(directory).state;
-    *storage_out = (struct henge_storage){sizeof(*storage_out),
-                                          instance,
-                                          state,
-                                          get_in,
-                                          scan_in,
-                                          merge_in,
-                                          erase_in,
-                                          save_in,
-                                          commit_in};
+    *storage_out = (struct henge_storage){.size_bytes = sizeof(*storage_out),
+                                          .context = instance,
+                                          .state = state,
+                                          .get = get_in,
+                                          .scan = scan_in,
+                                          .merge = merge_in,
+                                          .remove = erase_in,
+                                          .save = save_in,
+                                          .sync = commit_in};
     return HENGE_OK;
 }
 

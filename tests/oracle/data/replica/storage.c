@@ -407,16 +407,16 @@ void storage_open(const struct member *member, uint32_t shards,
     for (uint32_t i = 0; i < shards; i++) {
         struct engine *engine = &device->engines[i];
         *engine = (struct engine){member->index, i, shards, .cache = engine->cache};
-        storages_out[i] =
-            (struct henge_storage){sizeof(storages_out[i]),
-                                   engine,
-                                   engine->cache.has_state ? engine->cache.state : host->states[i],
-                                   get,
-                                   scan,
-                                   merge,
-                                   erase,
-                                   save,
-                                   synchronize};
+        storages_out[i] = (struct henge_storage){
+            .size_bytes = sizeof(storages_out[i]),
+            .context = engine,
+            .state = engine->cache.has_state ? engine->cache.state : host->states[i],
+            .get = get,
+            .scan = scan,
+            .merge = merge,
+            .remove = erase,
+            .save = save,
+            .sync = synchronize};
     }
 }
 
