@@ -30,8 +30,12 @@ enum fault_flag {
     FAULT_LAGGING = 1 << 12,     /* `peers` answer, but have fallen behind the reporter's writes */
     FAULT_NO_DATA_DIR = 1 << 13, /* the reporter owns keys in a durable cluster without one */
     FAULT_OPERATIONS = 1 << 14,  /* the operations of its replica keep failing, for any reason */
+    FAULT_DAMAGED = 1 << 15,     /* its storage has damaged ranges that are not restored yet */
+    FAULT_WAS_DAMAGED = 1 << 16, /* its storage has recently reported damage */
+    FAULT_UNRECOVERABLE = 1 << 17, /* no owner has an intact copy of some of those ranges */
 
     FAULTS_STORAGE = FAULT_STORAGE_FULL | FAULT_STORAGE_ERROR,
+    FAULTS_DAMAGE = FAULT_DAMAGED | FAULT_WAS_DAMAGED,
     FAULTS_HUNG = FAULT_STALLED | FAULT_DISK_HUNG,
     FAULTS_NOT_SERVING = FAULTS_HUNG | FAULT_VIEW_PINNED
 };

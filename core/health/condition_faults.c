@@ -116,10 +116,14 @@ void members_stalled_describe(const struct henge_node *node, struct henge_condit
 
 /* --- Storage errors --- */
 
+/* These flags are set in gossip mode too, where the other members' reports are not scanned. */
+static bool is_reported(const struct henge_node *node, uint32_t flags) {
+    return ((node->conditions.inputs.fault_flags | node->faults.report.flags) & flags) != 0;
+}
+
 bool storage_failing_holds(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
-    return ((node->conditions.inputs.fault_flags | node->faults.report.flags) & FAULTS_STORAGE) !=
-           0;
+    return is_reported(node, FAULTS_STORAGE);
 }
 
 void storage_failing_describe(const struct henge_node *node, struct henge_condition_state *out) {
@@ -144,10 +148,45 @@ void storage_failing_describe(const struct henge_node *node, struct henge_condit
               "failed, use an empty one, and keep the old one until the topology has settled");
 }
 
+bool storage_damaged_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return is_reported(node, FAULTS_DAMAGE);
+}
+
+void storage_damaged_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    const bool is_restored = !is_reported(node, FAULT_DAMAGED);
+    struct item_list list = {0};
+    list_reporters(node, is_restored ? FAULT_WAS_DAMAGED : FAULT_DAMAGED, &list);
+    CONDITION_CAUSE(out, "damaged records were found on %s, and %s",
+                    list.count > 0 ? list.text : "a member",
+                    is_restored ? "have been restored" : "have not been restored yet");
+    CONDITION_REMEDY(out,
+                     "%scheck the disk and the application's log, and replace a disk on which "
+                     "damage recurs",
+                     is_restored ? ""
+                                 : "keep all owners running and reachable, so that henge can "
+                                   "restore the records from them; then ");
+}
+
+bool keys_unrecoverable_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return is_reported(node, FAULT_UNRECOVERABLE);
+}
+
+void keys_unrecoverable_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    struct item_list list = {0};
+    list_reporters(node, FAULT_UNRECOVERABLE, &list);
+    CONDITION_CAUSE(out,
+                    "reads of some keys fail, because they are damaged on %s and no other "
+                    "owner has an intact copy",
+                    list.count > 0 ? list.text : "a member");
+    CONDITION_REMEDY(out, "keep the disks of those members, and see "
+                          "docs/replication.md#damaged-storage");
+}
+
 bool data_dir_missing_holds(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
-    return ((node->conditions.inputs.fault_flags | node->faults.report.flags) &
-            FAULT_NO_DATA_DIR) != 0;
+    return is_reported(node, FAULT_NO_DATA_DIR);
 }
 
 void data_dir_missing_describe(const struct henge_node *node, struct henge_condition_state *out) {

@@ -14,6 +14,10 @@ void members_stalled_describe(const struct henge_node *node, struct henge_condit
 
 bool storage_failing_holds(const struct henge_node *node, uint64_t now_ns);
 void storage_failing_describe(const struct henge_node *node, struct henge_condition_state *out);
+bool storage_damaged_holds(const struct henge_node *node, uint64_t now_ns);
+void storage_damaged_describe(const struct henge_node *node, struct henge_condition_state *out);
+bool keys_unrecoverable_holds(const struct henge_node *node, uint64_t now_ns);
+void keys_unrecoverable_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool data_dir_missing_holds(const struct henge_node *node, uint64_t now_ns);
 void data_dir_missing_describe(const struct henge_node *node, struct henge_condition_state *out);
 /* For operations_failing, if it is only other members that report it. */

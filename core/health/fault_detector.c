@@ -115,6 +115,9 @@ static uint32_t storage_faults(const struct henge_node *node) {
     const uint64_t problems = counter_get(&node->conditions.replica.problems);
     return ((problems & REPLICA_STORAGE_FULL) != 0 ? FAULT_STORAGE_FULL : 0u) |
            ((problems & REPLICA_STORAGE_ERROR) != 0 ? FAULT_STORAGE_ERROR : 0u) |
+           ((problems & REPLICA_DAMAGED) != 0 ? FAULT_DAMAGED : 0u) |
+           ((problems & REPLICA_WAS_DAMAGED) != 0 ? FAULT_WAS_DAMAGED : 0u) |
+           ((problems & REPLICA_UNRECOVERABLE) != 0 ? FAULT_UNRECOVERABLE : 0u) |
            (counter_get(&node->conditions.topology.lacks_data_dir) != 0 ? FAULT_NO_DATA_DIR : 0u);
 }
 

@@ -234,7 +234,16 @@
     X(GAUGE_NO_JSON, replica_memory_bytes, \
       counter_get(&replica->memory_bytes), "Memory held by the shards.") \
     X(COUNTER_NO_JSON, replica_leased_reads, \
-      counter_get(&replica->leased_reads), "Reads served under a lease, without a round.")
+      counter_get(&replica->leased_reads), "Reads served under a lease, without a round.") \
+    X(COUNTER_NO_JSON, replica_damage_reports, \
+      counter_get(&replica->damage_reports), "Ranges that a storage has reported as damaged.") \
+    X(GAUGE_NO_JSON, replica_ranges_damaged, \
+      counter_get(&replica->ranges_damaged), "Damaged ranges that have not been restored yet.") \
+    X(GAUGE_NO_JSON, replica_ranges_unrecoverable, \
+      counter_get(&replica->ranges_unrecoverable), \
+      "Damaged ranges of which no owner has an intact copy.") \
+    X(COUNTER_NO_JSON, replica_records_verified, \
+      counter_get(&replica->records_verified), "Records whose values a repair pass has read.")
 
 /* clang-format on */
 

@@ -14,6 +14,9 @@ enum replica_problem {
     REPLICA_FETCH_STALLED = 1 << 5,
     REPLICA_REPAIR_INCOMPLETE = 1 << 6,
     REPLICA_NEEDS_TOPOLOGY = 1 << 7, /* the application has no gossip mode to serve in meanwhile */
+    REPLICA_DAMAGED = 1 << 8,        /* this and the next two are as in ring/fault_report.h */
+    REPLICA_WAS_DAMAGED = 1 << 9,
+    REPLICA_UNRECOVERABLE = 1 << 10,
     REPLICA_OPERATIONS_FAIL = REPLICA_IN_DOUBT | REPLICA_NOT_EXECUTED | REPLICA_REJECTING
 };
 
@@ -27,14 +30,17 @@ enum replica_problem {
     X(write_rounds)                                                                                \
     X(read_rounds)                                                                                 \
     X(barrier_rounds)                                                                              \
-    X(rounds_failed) X(writes_missed) X(syncs) X(sync_ns) X(storage_errors) X(fetches_running)     \
-        X(records_fetched) X(stream_bytes_sent) X(stream_bytes_received) X(stream_bytes_per_s)     \
-            X(repair_passes) X(repair_failures) X(records_repaired) X(tombstones_collected)        \
-                X(memory_bytes) X(leased_reads)
+    X(rounds_failed)                                                                               \
+    X(writes_missed) X(syncs) X(sync_ns) X(storage_errors) X(fetches_running) X(records_fetched)   \
+        X(stream_bytes_sent) X(stream_bytes_received) X(stream_bytes_per_s) X(repair_passes)       \
+            X(repair_failures) X(records_repaired) X(tombstones_collected) X(memory_bytes)         \
+                X(leased_reads) X(damage_reports) X(ranges_damaged) X(ranges_unrecoverable)        \
+                    X(records_verified)
 
 struct replica_health {
-    counter shards;   /* 0: the node has no replica */
-    counter problems; /* enum replica_problem */
+    counter shards;          /* 0: the node has no replica */
+    counter problems;        /* enum replica_problem */
+    uint64_t was_damaged_ns; /* shard 0 only: until when REPLICA_WAS_DAMAGED applies */
 #define REPLICA_HEALTH_FIELD(name) counter name;
     REPLICA_HEALTH_STATS(REPLICA_HEALTH_FIELD)
 #undef REPLICA_HEALTH_FIELD

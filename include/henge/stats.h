@@ -142,6 +142,8 @@ struct henge_stats {
     uint64_t replica_stream_bytes_per_s, replica_repair_passes, replica_repair_failures;
     uint64_t replica_records_repaired, replica_tombstones_collected, replica_memory_bytes;
     uint64_t replica_leased_reads;
+    uint64_t replica_damage_reports, replica_ranges_damaged, replica_ranges_unrecoverable;
+    uint64_t replica_records_verified;
 };
 
 /* Fills in as many fields as fit in stats_out->size_bytes, and zeroes any that this library does

@@ -10,6 +10,8 @@
 #define RECENT_NS (5 * NS_PER_S)
 #define FAILING_NS (10 * NS_PER_S) /* after the last failure of a storage */
 #define FETCH_STALLED_NS (60 * NS_PER_S)
+/* Damage is often restored within a second, which no monitoring system would notice. */
+#define WAS_DAMAGED_NS (300 * NS_PER_S)
 
 void henge_replica_stats(const struct henge_replica *replica,
                          struct henge_replica_stats *stats_out) {
@@ -84,6 +86,16 @@ static uint64_t problems_of(struct henge_replica *replica, const struct henge_re
     return problems;
 }
 
+static uint64_t damage_of(struct replica_health *health, const struct henge_replica_stats *stats,
+                          uint64_t now_ns) {
+    if (stats->damage_reports > counter_get(&health->damage_reports)) {
+        health->was_damaged_ns = now_ns + WAS_DAMAGED_NS;
+    }
+    return (stats->ranges_damaged > 0 ? REPLICA_DAMAGED : 0u) |
+           (now_ns < health->was_damaged_ns ? REPLICA_WAS_DAMAGED : 0u) |
+           (stats->ranges_unrecoverable > 0 ? REPLICA_UNRECOVERABLE : 0u);
+}
+
 static void report_health(struct henge_replica *replica, bool is_failing) {
     struct monitor *monitor = &replica->member.monitor;
     struct control control = {.kind = CONTROL_SET_HEALTH,
@@ -105,7 +117,8 @@ void monitor_step(struct henge_shard *shard) {
     }
     monitor->sample_ns = shard->now_ns + SAMPLE_NS;
     henge_replica_stats(replica, &stats);
-    const uint64_t problems = problems_of(replica, &stats, shard->now_ns);
+    const uint64_t problems =
+        problems_of(replica, &stats, shard->now_ns) | damage_of(health, &stats, shard->now_ns);
     counter_set(&health->shards, replica->options.shards);
     counter_set(&health->problems, problems);
 #define PUBLISH(name) counter_set(&health->name, stats.name);

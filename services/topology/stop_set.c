@@ -108,7 +108,8 @@ static void roster_survey(struct stop_set *set, const struct henge_topology *top
                 presence.kind != HENGE_PRESENCE_GONE &&
                 (presence.is_failing || is_blamed ||
                  reports_owner_in_service(topology->record, &presence.faults) ||
-                 (presence.faults.flags & (FAULT_LOSSY_LINKS | FAULT_DISK_SLOW)) != 0);
+                 (presence.faults.flags & (FAULT_LOSSY_LINKS | FAULT_DISK_SLOW | FAULT_DAMAGED)) !=
+                     0);
             member->problem = problem_of(member, recorded, &presence);
         }
     }
