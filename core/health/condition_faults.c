@@ -176,9 +176,7 @@ bool keys_unrecoverable_holds(const struct henge_node *node, uint64_t now_ns) {
 void keys_unrecoverable_describe(const struct henge_node *node, struct henge_condition_state *out) {
     struct item_list list = {0};
     list_reporters(node, FAULT_UNRECOVERABLE, &list);
-    CONDITION_CAUSE(out,
-                    "reads of some keys fail, because they are damaged on %s and no other "
-                    "owner has an intact copy",
+    CONDITION_CAUSE(out, "some keys have no intact copy, and are damaged on %s",
                     list.count > 0 ? list.text : "a member");
     CONDITION_REMEDY(out, "keep the disks of those members, and see "
                           "docs/replication.md#damaged-storage");
