@@ -135,9 +135,9 @@ HENGE_PUBLIC bool henge_storage_yield(struct henge_storage_call *call,
 HENGE_PUBLIC void henge_storage_damaged(struct henge_storage_call *call, uint64_t first,
                                         uint64_t last);
 
-/* Completes a call, after which it and its arguments are invalid. On the shard's thread, poll the
- * shard afterwards, unless this is called from within the poll. On any other thread, it makes the
- * shard's descriptor readable; that needs a runtime with threads. [non-blocking] */
+/* Completes a call, after which it and its arguments are invalid. Outside the shard's poll, it
+ * makes the shard's descriptor readable. With `threads = 0`, call it only on the runtime's thread,
+ * and poll the shard afterwards. [non-blocking] */
 HENGE_PUBLIC void henge_storage_done(struct henge_storage_call *call, enum henge_status status);
 
 #ifdef __cplusplus

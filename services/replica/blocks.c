@@ -27,7 +27,6 @@ void blocks_init(struct blocks *blocks, const struct henge_allocator *allocator,
                  uint64_t bytes_max) {
     *blocks = (struct blocks){.bytes_max = bytes_max};
     memory_init(&blocks->memory, allocator);
-    blocks_adopt(blocks);
 }
 
 void blocks_deinit(struct blocks *blocks) {

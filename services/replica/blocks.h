@@ -1,8 +1,9 @@
 /* services/replica/blocks.h - a shard's memory pool, which has a size limit and recycles blocks so
  * that the request path does not call the allocator.
  *
- * Any thread may allocate and free, because storage calls can complete on any thread. Only the
- * thread that polls the shard uses the free lists. */
+ * Any thread may allocate and free, because storage calls can complete on any thread. Only a
+ * thread that is inside one of the shard's functions uses the free lists. Having been there earlier
+ * means nothing, since a thread pool may run the shard on another thread next. */
 #ifndef SERVICES_REPLICA_BLOCKS_H
 #define SERVICES_REPLICA_BLOCKS_H
 
@@ -14,7 +15,8 @@ enum { BLOCK_BYTES_MIN = 64, BLOCK_CLASSES = 8 }; /* powers of two, up to 8 KiB 
 struct blocks {
     struct memory memory;
     uint64_t bytes_max;
-    _Atomic(pthread_t) owner; /* relaxed: calls cross threads with synchronization */
+    /* 0: none. Relaxed: a thread can only see its own ID here if it has not left yet. */
+    _Atomic(pthread_t) owner;
     void *recycled[BLOCK_CLASSES];
     uint64_t recycled_bytes;
 };
@@ -34,9 +36,15 @@ static inline bool blocks_is_owner(const struct blocks *blocks) {
                          pthread_self());
 }
 
-/* Makes the calling thread the owner. */
-static inline void blocks_adopt(struct blocks *blocks) {
+/* Makes the calling thread the owner, until it passes the result to blocks_leave. Calls may nest. */
+static inline pthread_t blocks_enter(struct blocks *blocks) {
+    const pthread_t outer = atomic_load_explicit(&blocks->owner, memory_order_relaxed);
     atomic_store_explicit(&blocks->owner, pthread_self(), memory_order_relaxed);
+    return outer;
+}
+
+static inline void blocks_leave(struct blocks *blocks, pthread_t outer) {
+    atomic_store_explicit(&blocks->owner, outer, memory_order_relaxed);
 }
 
 static inline uint64_t blocks_held(const struct blocks *blocks) {

@@ -80,7 +80,6 @@ static void shard_close(struct henge_shard *shard, enum henge_status status) {
 
 void shard_destroy(struct henge_shard *shard) {
     struct henge_replica *replica = shard->replica;
-    blocks_adopt(&shard->blocks);
     if (!shard->is_closed) {
         shard_close(shard, HENGE_OK);
     }
@@ -284,11 +283,10 @@ static void work(struct henge_shard *shard) {
     shard_wake_at(shard, messenger_ns);
 }
 
-enum henge_status henge_shard_poll(struct henge_shard *shard, uint64_t now_ns,
-                                   uint64_t *next_ns_out) {
+static enum henge_status poll_shard(struct henge_shard *shard, uint64_t now_ns,
+                                    uint64_t *next_ns_out) {
     const enum henge_status status = replica_status(shard->replica);
     *next_ns_out = TIME_NEVER;
-    blocks_adopt(&shard->blocks);
     if (status != HENGE_OK) {
         if (!shard->is_closed) {
             shard_close(shard, HENGE_STOPPED);
@@ -309,6 +307,14 @@ enum henge_status henge_shard_poll(struct henge_shard *shard, uint64_t now_ns,
     shard->submitted_ns = 0;
     *next_ns_out = time_later(shard->next_ns, now_ns);
     return HENGE_OK;
+}
+
+enum henge_status henge_shard_poll(struct henge_shard *shard, uint64_t now_ns,
+                                   uint64_t *next_ns_out) {
+    const pthread_t outer = blocks_enter(&shard->blocks);
+    const enum henge_status status = poll_shard(shard, now_ns, next_ns_out);
+    blocks_leave(&shard->blocks, outer);
+    return status;
 }
 
 /* --- Submitting --- */
@@ -351,8 +357,10 @@ enum henge_status henge_shard_submit(struct henge_shard *shard,
     if (shard->queues.operations < OPERATIONS_MAX &&
         blocks_admit(&shard->blocks, SHARE_OPERATIONS,
                      operation.key_bytes + operation.value_bytes)) {
+        const pthread_t outer = blocks_enter(&shard->blocks);
         added = queue_add(shard, replica->options.hash(operation.key, operation.key_bytes),
                           &operation, deadline_ns - time_earlier(timeout_ns / 8, CUTOFF_MARGIN_NS));
+        blocks_leave(&shard->blocks, outer);
     }
     if (added == NULL) {
         COUNT(shard, operations_rejected, 1);

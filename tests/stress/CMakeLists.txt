@@ -29,3 +29,6 @@ henge_stress_test(stress_messages
 
 henge_stress_test(stress_transfers
     SOURCES stress_transfers.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c LINK transfers)
+
+henge_stress_test(stress_shard_pool
+    SOURCES stress_shard_pool.c ${PROJECT_SOURCE_DIR}/tests/support/nodes.c LINK replica)
