@@ -193,11 +193,12 @@ int main(void) {
     struct henge_node *node = nodes_start(runtime, &config, "only", NULL);
     struct henge_replica *replica;
     pthread_t workers[WORKERS];
+    char names[WORKERS]; /* only their addresses matter */
     require(henge_replica_create(node, &options, &replica, NULL, 0) == HENGE_OK, "a replica");
     shard = henge_replica_shard(replica, 0);
     end_ns = clock_monotonic_ns() + LIMIT_S * NS_PER_S;
     for (size_t i = 0; i < WORKERS; i++) {
-        require(pthread_create(&workers[i], NULL, work, &workers[i]) == 0, "a worker");
+        require(pthread_create(&workers[i], NULL, work, &names[i]) == 0, "a worker");
     }
     for (size_t i = 0; i < WORKERS; i++) {
         pthread_join(workers[i], NULL);
