@@ -17,7 +17,8 @@
  *
  * If a sync fails, the active memtable is rebuilt from the log. That discards exactly the writes on
  * which no reply has depended yet. If a checkpoint fails, it is retried, and nothing is
- * discarded. */
+ * discarded. One that
+ * meets a damaged record stops until disk_discard, because overwriting would hide the damage. */
 #include "examples/kv/disk.h"
 
 #include <errno.h>
@@ -30,18 +31,15 @@
 #include <unistd.h>
 
 enum {
-    SEGMENT_BYTES = 64 * 1024 * 1024,      /* from which a checkpoint of a small tree begins */
-    SEGMENT_BYTES_MAX = 224 * 1024 * 1024, /* ... and of a large one; the log's area has 256 MiB */
-    UNPACED_BYTES = 144 * 1024 * 1024, /* of a segment, before it has to follow the checkpoint */
-    SEGMENTS_PER_MAP = 8,              /* at least, so that a full map is noticed in time */
-    STEPS_PER_SEGMENT = 8,
     STEP_NS_MAX = 1000000000, /* writes do not wait for a step that takes longer */
-    CHECKPOINT_RETRY_NS = 1000000000
+    CHECKPOINT_RETRY_NS = 1000000000,
+    BUDGET_NS = 100000000 /* how often it follows the free space */
 };
 
 struct disk {
-    struct tree *tree;
-    struct log *log;
+    struct files files;
+    struct budget budget;
+    uint64_t budget_ns;
     struct table *active, *spare;
     struct table *frozen; /* NULL, or `spare` */
     enum {
@@ -53,11 +51,11 @@ struct disk {
     struct worker worker;
     struct checkpoint checkpoint;
     struct store_state base; /* at the start of the log's current segment */
-    size_t segment_bytes, segment_bytes_max;
-    size_t buckets_written; /* by the completed steps of the checkpoint */
+    size_t buckets_written;  /* by the completed steps of the checkpoint */
     uint64_t paced_until_ns;
     uint64_t read_only_until_ns; /* after a failed sync */
     uint64_t retry_ns;           /* of a checkpoint that has failed; otherwise 0 */
+    struct damage damage;        /* that has stopped the checkpoint until it is discarded */
     int logged_error;
     struct buffer scratch;
 };
@@ -72,12 +70,29 @@ struct table *disk_memtable(const struct disk *disk) {
     return disk->active;
 }
 
-const struct record *disk_find(struct disk *disk, uint64_t hash, struct slice key) {
+/* Returns whether there is no damage. */
+static bool pass_on(struct store *store, const struct damage *damage) {
+    if (damage->is_found && store->damage == NULL) {
+        files_reject("a record in kv.lmdb is damaged, which only a managed topology can repair");
+    } else if (damage->is_found) {
+        *store->damage = *damage;
+    }
+    return !damage->is_found;
+}
+
+static const struct record *find(struct disk *disk, uint64_t hash, struct slice key,
+                                 struct damage *damage) {
     const struct record *record = find_in_memtables(disk, hash, key);
     if (record == NULL) {
-        return tree_find(disk->tree, hash, key);
+        return tree_find(disk->files.tree, hash, key, damage);
     }
     return record_is_control(record, REMOVAL) ? NULL : record;
+}
+
+const struct record *disk_find(struct store *store, uint64_t hash, struct slice key) {
+    struct damage damage = {0};
+    const struct record *record = find(store->disk, hash, key, &damage);
+    return pass_on(store, &damage) ? record : NULL;
 }
 
 struct scan {
@@ -90,15 +105,19 @@ static enum visit skip_removals(void *context, uint64_t hash, const struct recor
     return record_is_control(record, REMOVAL) ? KEEP : scan->visit(scan->context, hash, record);
 }
 
-bool disk_scan(struct disk *disk, uint64_t first, uint64_t last, store_visitor visit,
-               void *context) {
+bool disk_scan(struct store *store, uint64_t first, uint64_t last, bool needs_values,
+               store_visitor visit, void *context) {
+    struct disk *disk = store->disk;
     struct scan scan = {visit, context};
-    uint64_t hash = first;
+    struct tree_scan at = {.hash = first, .last = last, .needs_values = needs_values};
+    struct damage damage = {0};
     bool has_rest = true; /* the memtables have yet to be scanned from `first` on */
-    for (const struct record *record = tree_seek(disk->tree, &hash);;
-         record = tree_next(disk->tree, &hash)) {
-        const bool is_past = record == NULL || hash > last;
-        const uint64_t until = is_past ? last : hash;
+    for (;;) {
+        const struct record *record = tree_step(disk->files.tree, &at, &damage);
+        const uint64_t until = record == NULL ? last : at.hash;
+        if (!pass_on(store, &damage)) {
+            return false;
+        }
         if (has_rest && first <= until) {
             if (!table_scan(disk->active, disk->frozen, first, until, skip_removals, &scan)) {
                 return false;
@@ -106,11 +125,11 @@ bool disk_scan(struct disk *disk, uint64_t first, uint64_t last, store_visitor v
             has_rest = until < last;
             first = until + 1;
         }
-        if (is_past) {
+        if (record == NULL) {
             return true;
         }
-        if (find_in_memtables(disk, hash, record_key(record)) == NULL &&
-            visit(context, hash, record) == STOP) {
+        if (find_in_memtables(disk, at.hash, record_key(record)) == NULL &&
+            visit(context, at.hash, record) == STOP) {
             return false;
         }
     }
@@ -130,7 +149,7 @@ bool disk_has_io_error(const struct disk *disk) {
 
 static int write_step(void *context) {
     struct disk *disk = context;
-    return tree_write(disk->tree, &disk->checkpoint);
+    return tree_write(disk->files.tree, &disk->checkpoint);
 }
 
 static int clear_spare(void *context) {
@@ -144,9 +163,8 @@ static void freeze(struct store *store) {
     disk->frozen = disk->active;
     disk->active = disk->spare;
     disk->spare = disk->frozen;
-    disk->checkpoint = (struct checkpoint){.table = disk->frozen,
-                                           .state = store->state,
-                                           .step_bytes = disk->segment_bytes / STEPS_PER_SEGMENT};
+    disk->checkpoint = (struct checkpoint){.table = disk->frozen, .state = store->state};
+    disk->buckets_written = 0;
     disk->paced_until_ns = 0;
     disk->phase = SEALING;
 }
@@ -158,39 +176,92 @@ static void begin_checkpoint(struct disk *disk, uint64_t seed) {
     disk->phase = WRITING;
 }
 
-/* Takes the result of the worker's job, and starts the next one. */
-static void advance_checkpoint(struct disk *disk, bool waits) {
+/* Adds the difference between two states to the totals. */
+static void correct_totals(struct store *store, const struct store_state *from,
+                           const struct store_state *to) {
+    const uint64_t keys = to->keys - from->keys, bytes = to->bytes - from->bytes;
+    struct store_state *states[] = {&store->state, &store->disk->base,
+                                    &store->disk->checkpoint.state};
+    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+        states[i]->keys = (int64_t)(states[i]->keys + keys) > 0 ? states[i]->keys + keys : 0;
+        states[i]->bytes = (int64_t)(states[i]->bytes + bytes) > 0 ? states[i]->bytes + bytes : 0;
+    }
+}
+
+/* Takes the result of the worker's job. Returns false if it is still running. */
+static bool finish_job(struct disk *disk, bool waits) {
     const bool was_busy = disk->worker.is_busy;
     const int error = worker_finish(&disk->worker, waits);
-    if (error == EINPROGRESS || disk->phase < WRITING) {
-        return;
+    if (error == EINPROGRESS || !was_busy) {
+        return !was_busy;
     }
-    if (error != 0) {
+    if (error != 0 && disk->checkpoint.damage.is_found) {
+        disk->damage = disk->checkpoint.damage;
+        disk->retry_ns = UINT64_MAX;
+    } else if (error != 0) {
         report(disk, error);
         disk->retry_ns = now_ns() + CHECKPOINT_RETRY_NS;
     } else if (disk->phase == CLEARING) {
         disk->phase = IDLE;
-    } else if (was_busy) {
-        tree_refresh(disk->tree);
+    } else {
+        tree_refresh(disk->files.tree);
         disk->buckets_written = disk->checkpoint.bucket;
         disk->paced_until_ns = now_ns() + STEP_NS_MAX;
         disk->retry_ns = 0;
     }
-    if (disk->phase == WRITING && disk->checkpoint.bucket == STORE_BUCKETS) {
+    disk->budget = space_budget(&disk->files);
+    return true;
+}
+
+static void advance_checkpoint(struct store *store, bool waits) {
+    struct disk *disk = store->disk;
+    if (!finish_job(disk, waits) || disk->phase != WRITING) {
+        return;
+    }
+    if (disk->checkpoint.bucket == STORE_BUCKETS) {
+        /* They differ only if a memtable has replaced a damaged record. */
+        correct_totals(store, &disk->checkpoint.state, &tree_space(disk->files.tree)->state);
         disk->frozen = NULL;
         disk->phase = CLEARING;
         worker_start(&disk->worker, clear_spare);
-    } else if (disk->phase == WRITING && (disk->retry_ns == 0 || now_ns() >= disk->retry_ns)) {
+    } else if (disk->retry_ns == 0 || now_ns() >= disk->retry_ns) {
+        disk->checkpoint.step_bytes = disk->budget.step_bytes;
         worker_start(&disk->worker, write_step);
     }
 }
 
 /* Returns false if it has failed. */
-static bool await_checkpoint(struct disk *disk) {
-    while (disk->phase >= WRITING && disk->retry_ns == 0) {
-        advance_checkpoint(disk, true);
+static bool await_checkpoint(struct store *store) {
+    while (store->disk->phase >= WRITING && store->disk->retry_ns == 0) {
+        advance_checkpoint(store, true);
     }
-    return disk->phase == IDLE;
+    return store->disk->phase == IDLE;
+}
+
+/* --- Damage and space --- */
+bool disk_is_intact(struct store *store) {
+    return pass_on(store, &store->disk->damage);
+}
+
+/* The memtables are at least as new as the tree, so this uncovers no earlier version. */
+bool disk_discard(struct store *store, uint64_t first, uint64_t last) {
+    struct disk *disk = store->disk;
+    finish_job(disk, true);
+    const struct store_state before = tree_space(disk->files.tree)->state;
+    const int error = tree_discard(disk->files.tree, first, last);
+    if (error != 0) {
+        report(disk, error);
+    } else if (disk->damage.is_found) { /* the checkpoint finds any damage that remains */
+        disk->damage.is_found = false;
+        disk->retry_ns = 0;
+    }
+    correct_totals(store, &before, &tree_space(disk->files.tree)->state);
+    advance_checkpoint(store, false);
+    return error == 0;
+}
+
+void disk_measure(const struct store *store, struct henge_space *space) {
+    space_measure(&store->disk->files, store->state.bytes, space);
 }
 
 /* --- Replaying the log --- */
@@ -212,7 +283,9 @@ static void apply(struct store *store, uint64_t hash, const struct record *old,
 static void apply_again(void *context, const struct record *record) {
     struct store *store = context;
     const uint64_t hash = store_hash(store, record_key(record));
-    const struct record *old = disk_find(store->disk, hash, record_key(record));
+    struct damage damage = {0};
+    const struct record *old = find(store->disk, hash, record_key(record), &damage);
+    /* The log has the latest version of its keys, and the checkpoint will report the damage. */
     if (record->time == 0 || old == NULL || record_is_newer(record, old)) {
         apply(store, hash, old, record);
     }
@@ -239,7 +312,7 @@ static void roll_back(struct store *store, int error) {
     }
     table_clear(disk->active);
     store->state = disk->base;
-    check_log(log_replay(disk->log, apply_again, store));
+    check_log(log_replay(disk->files.log, apply_again, store));
     store->is_dirty = false;
     store->open_batch++;
     store->rollbacks++;
@@ -250,39 +323,45 @@ static void roll_back(struct store *store, int error) {
 /* --- Syncs --- */
 bool disk_finish_sync(struct store *store, bool waits) {
     struct disk *disk = store->disk;
-    const int error = log_finish(disk->log, waits);
+    const int error = log_finish(disk->files.log, waits);
     if (error == EINPROGRESS) {
         return false;
     }
     if (error != 0) {
         roll_back(store, error);
     } else if (disk->phase == SEALING) {
-        begin_checkpoint(disk, log_seed(disk->log));
-        advance_checkpoint(disk, false);
+        begin_checkpoint(disk, log_seed(disk->files.log));
+        advance_checkpoint(store, false);
     }
     store->durable_batch = store->open_batch - 1;
     return true;
 }
 
+/* The space that deletions free is not available until a checkpoint, so it counts like the log. */
+static bool needs_checkpoint(const struct store *store) {
+    const struct disk *disk = store->disk;
+    const size_t logged = log_bytes(disk->files.log);
+    const uint64_t freed = disk->base.bytes - store->state.bytes;
+    const uint64_t bytes = (int64_t)freed > (int64_t)logged ? freed : logged;
+    return disk->phase == IDLE && bytes >= disk->budget.segment_bytes &&
+           (bytes >= store->state.bytes / 2 || bytes >= disk->budget.limit_bytes / 8 * 7);
+}
+
 void disk_start_sync(struct store *store) {
     struct disk *disk = store->disk;
-    const size_t bytes = log_bytes(disk->log);
-    const bool seals = disk->phase == IDLE && bytes >= disk->segment_bytes &&
-                       (bytes >= store->state.bytes / 2 || bytes >= disk->segment_bytes_max);
+    if (now_ns() >= disk->budget_ns) {
+        disk->budget = space_budget(&disk->files);
+        disk->budget_ns = now_ns() + BUDGET_NS;
+    }
+    const bool seals = needs_checkpoint(store);
     if (seals) {
         freeze(store);
     }
-    log_sync(disk->log, seals);
+    log_sync(disk->files.log, seals, disk->budget.limit_bytes);
     store->open_batch++;
     store->is_dirty = false;
 }
 
-void disk_poll(struct store *store) {
-    disk_finish_sync(store, false);
-    advance_checkpoint(store->disk, false);
-}
-
-/* --- Writing --- */
 static bool is_writable(struct disk *disk) {
     if (disk->read_only_until_ns != 0 && now_ns() >= disk->read_only_until_ns) {
         disk->read_only_until_ns = 0;
@@ -290,22 +369,39 @@ static bool is_writable(struct disk *disk) {
     return disk->read_only_until_ns == 0;
 }
 
-static bool is_log_full(struct store *store, size_t bytes) {
-    struct disk *disk = store->disk;
-    if (log_has_space(disk->log, bytes) || !is_writable(disk) || disk->retry_ns != 0) {
-        return false;
+void disk_poll(struct store *store) {
+    const bool is_synced = disk_finish_sync(store, false);
+    advance_checkpoint(store, false);
+    /* A full member receives no more writes that would start it. */
+    if (is_synced && needs_checkpoint(store) && is_writable(store->disk)) {
+        disk_start_sync(store);
     }
-    if (disk_finish_sync(store, false) && disk->phase == IDLE && !log_has_space(disk->log, bytes)) {
-        disk_start_sync(store); /* which seals the segment */
-    }
-    return !log_has_space(disk->log, bytes);
 }
 
+/* --- Writing --- */
+static bool has_space(const struct disk *disk, size_t bytes) {
+    return log_bytes(disk->files.log) < disk->budget.limit_bytes &&
+           log_has_space(disk->files.log, bytes);
+}
+
+static bool is_log_full(struct store *store, size_t bytes) {
+    struct disk *disk = store->disk;
+    if (has_space(disk, bytes) || !is_writable(disk) || disk->retry_ns != 0) {
+        return false;
+    }
+    if (disk_finish_sync(store, false) && disk->phase == IDLE && !has_space(disk, bytes)) {
+        disk_start_sync(store); /* which seals the segment */
+    }
+    return !has_space(disk, bytes);
+}
+
+/* A segment has 9/16 of its limit from the start, and earns 5/16 as the checkpoint advances. */
 bool disk_must_wait(struct store *store, size_t bytes) {
     const struct disk *disk = store->disk;
-    const uint64_t earned_bytes =
-        (uint64_t)(SEGMENT_BYTES_MAX - UNPACED_BYTES) * disk->buckets_written / STORE_BUCKETS;
-    return (disk->phase == WRITING && log_bytes(disk->log) > UNPACED_BYTES + earned_bytes &&
+    const uint64_t part = disk->budget.limit_bytes / 16;
+    return (disk->phase == WRITING &&
+            log_bytes(disk->files.log) >
+                9 * part + 5 * part * disk->buckets_written / STORE_BUCKETS &&
             now_ns() < disk->paced_until_ns) ||
            is_log_full(store, bytes);
 }
@@ -314,20 +410,26 @@ bool disk_write(struct store *store, uint64_t hash, const struct record *record)
     struct disk *disk = store->disk;
     const size_t size = record_size(record);
     const uint64_t rollbacks = store->rollbacks;
+    struct damage damage = {0};
     while (is_log_full(store, size)) {
         disk_finish_sync(store, true);
-        await_checkpoint(disk);
+        await_checkpoint(store);
     }
-    const struct record *old = disk_find(disk, hash, record_key(record));
+    const bool has_key = !record_is_control(record, IDENTITY);
+    const struct record *old = has_key ? find(disk, hash, record_key(record), &damage) : NULL;
+    if (has_key && !(pass_on(store, &damage) && disk_is_intact(store))) {
+        return false;
+    }
     if (record->time != 0 && old != NULL && !record_is_newer(record, old)) {
         return store->rollbacks == rollbacks;
     }
-    /* While a checkpoint fails, only control records are accepted. */
-    if (!is_writable(disk) || !log_has_space(disk->log, size) ||
-        (disk->retry_ns != 0 && record->time != 0)) {
+    /* While a checkpoint fails, the store must not grow, but reads and deletions have to work. */
+    const bool grows = record->value_size != NO_VALUE && (old == NULL || size > record_size(old));
+    if (!is_writable(disk) || !log_has_space(disk->files.log, size) ||
+        (disk->retry_ns != 0 && record->time != 0 && (grows || !has_space(disk, size)))) {
         return false;
     }
-    log_add(disk->log, record);
+    log_add(disk->files.log, record);
     apply(store, hash, old, record);
     store->is_dirty = true;
     store->changed_in[hash % STORE_STRIPES] = store->open_batch;
@@ -357,15 +459,16 @@ bool disk_save(struct store *store, const struct store_identity *identity) {
 static bool checkpoint_all(struct store *store, uint64_t seed) {
     freeze(store);
     begin_checkpoint(store->disk, seed);
-    return await_checkpoint(store->disk);
+    return await_checkpoint(store);
 }
 
 void disk_close(struct store *store) {
     struct disk *disk = store->disk;
     store_commit(store, true);
-    const uint64_t seed = log_seed(disk->log) + 1;
-    if (await_checkpoint(disk) && !log_is_basic(disk->log) && checkpoint_all(store, seed)) {
-        files_check(log_restart(disk->log, seed));
+    disk_finish_sync(store, true);
+    const uint64_t seed = log_seed(disk->files.log) + 1;
+    if (await_checkpoint(store) && !log_is_basic(disk->files.log) && checkpoint_all(store, seed)) {
+        files_check(log_restart(disk->files.log, seed));
     }
 }
 
@@ -373,12 +476,12 @@ void disk_close(struct store *store) {
 static void create(struct store *store, int directory_fd) {
     struct disk *disk = store->disk;
     uint64_t *seed = &store->state.log_seed;
-    if (!log_is_unused(disk->log)) {
+    if (!log_is_unused(disk->files.log)) {
         files_reject("kv.lmdb is empty or missing, although kv.log has been used");
     }
     store->state.identity.uses_slots = store->slot_hash != NULL;
     files_check(getentropy(seed, sizeof(*seed)) == 0 ? 0 : errno);
-    files_check(log_restart(disk->log, *seed));
+    files_check(log_restart(disk->files.log, *seed));
     files_check(fsync(directory_fd) == 0 ? 0 : errno);
     files_check(checkpoint_all(store, *seed) ? 0 : disk->logged_error);
 }
@@ -399,11 +502,11 @@ static void check_hash(const struct store *store, const char *directory) {
 static void recover(struct store *store) {
     struct disk *disk = store->disk;
     disk->base = store->state;
-    check_log(log_recover(disk->log, store->state.log_seed, apply_again, store));
-    if (log_seed(disk->log) != store->state.log_seed) { /* a checkpoint was interrupted */
+    check_log(log_recover(disk->files.log, store->state.log_seed, apply_again, store));
+    if (log_seed(disk->files.log) != store->state.log_seed) { /* a checkpoint was interrupted */
         freeze(store);
-        begin_checkpoint(disk, log_seed(disk->log));
-        check_log(log_replay(disk->log, apply_again, store));
+        begin_checkpoint(disk, log_seed(disk->files.log));
+        check_log(log_replay(disk->files.log, apply_again, store));
     }
 }
 
@@ -417,22 +520,29 @@ int disk_open(struct store *store, const char *directory, size_t map_bytes) {
                 errno == EWOULDBLOCK ? "another process is using it" : strerror(errno));
         _exit(1);
     }
-    const size_t share = map_bytes / SEGMENTS_PER_MAP;
-    disk->segment_bytes = share < SEGMENT_BYTES ? share : SEGMENT_BYTES;
-    disk->segment_bytes_max = share < SEGMENT_BYTES_MAX ? share : SEGMENT_BYTES_MAX;
+    files_open(directory);
+    disk->files = (struct files){.directory_fd = fd, .map_bytes = map_bytes};
     disk->active = &store->tables[0];
     disk->spare = &store->tables[1];
-    disk->tree = tree_open(directory, map_bytes, &store->state);
+    disk->files.tree = tree_open(directory, map_bytes, &store->state);
     const int wake_fd = eventfd(0, EFD_CLOEXEC);
     files_check(wake_fd >= 0 ? worker_open(&disk->worker, disk, wake_fd) : errno);
     snprintf(path, sizeof(path), "%s/kv.log", directory);
-    disk->log = log_open(path, wake_fd);
-    files_check(disk->log != NULL ? 0 : errno);
+    disk->files.log = log_open(path, wake_fd);
+    files_check(disk->files.log != NULL ? 0 : errno);
+    disk->budget = space_budget(&disk->files);
     if (store->state.log_seed == 0) {
         create(store, fd);
     }
     check_hash(store, directory);
     recover(store);
+    const int error = tree_migrate(disk->files.tree, store, &disk->budget);
+    if (error != 0) {
+        report(disk, error);
+        fprintf(
+            stderr,
+            "kv: warning: could not add checksums to the records of an earlier version, so damage to them would go unnoticed. The next start tries again\n");
+    }
     store->open_batch = 1;
     return wake_fd;
 }

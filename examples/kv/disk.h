@@ -15,6 +15,14 @@ static inline bool record_is_control(const struct record *record, enum control c
     return record->time == 0 && record->writer == control;
 }
 
+/* The sizes that the free disk space allows. */
+struct budget {
+    uint64_t page_bytes;  /* that the tree can still allocate */
+    size_t limit_bytes;   /* of a segment, at which writes wait for a checkpoint */
+    size_t segment_bytes; /* from which the checkpoint of a small tree begins */
+    size_t step_bytes;    /* of a checkpoint */
+};
+
 /* --- worker.c: a thread that runs one job at a time for the event loop --- */
 struct worker {
     int (*job)(void *context);
@@ -31,6 +39,8 @@ void worker_start(struct worker *worker, int (*job)(void *context));
 int worker_finish(struct worker *worker, bool waits);
 
 /* --- log.c: the write-ahead log --- */
+enum { LOG_AREA_BYTES = 256 * 1024 * 1024 }; /* bounds a memtable, and the time of a replay */
+
 typedef void (*log_visitor)(void *context, const struct record *record);
 
 struct log *log_open(const char *path, int wake_fd);     /* NULL: see errno */
@@ -38,9 +48,11 @@ bool log_has_space(const struct log *log, size_t bytes); /* for a record of this
 void log_add(struct log *log, const struct record *record);
 size_t log_bytes(const struct log *log);  /* of the current segment, including unsynced records */
 uint64_t log_seed(const struct log *log); /* identifies the current segment */
+uint64_t log_file_bytes(const struct log *log); /* that the file system has allocated */
 /* Starts to write the added records. One sync at a time. With `seals`, later records go to a new
- * segment, which overwrites the previous one. */
-void log_sync(struct log *log, bool seals);
+ * segment, which overwrites the previous one, and each area releases its unused blocks beyond
+ * kept_bytes. */
+void log_sync(struct log *log, bool seals, size_t kept_bytes);
 int log_finish(struct log *log, bool waits);     /* as worker_finish */
 int log_restart(struct log *log, uint64_t seed); /* empties the log */
 bool log_is_unused(const struct log *log);       /* the file has never held a record */
@@ -53,20 +65,39 @@ int log_recover(struct log *log, uint64_t seed, log_visitor visit, void *context
  * log_recover. */
 int log_replay(struct log *log, log_visitor visit, void *context);
 
-/* --- tree.c: the LMDB file. Its functions exit if the file is unusable. --- */
-struct tree *tree_open(const char *directory, size_t map_bytes, struct store_state *state_out);
-/* These exit with an explanation, after tree_open. */
+/* --- files.c: errors --- */
+void files_open(const char *directory); /* call it before the others */
+/* These exit with an explanation. */
 _Noreturn void files_reject(const char *problem);
 void files_check(int error);
 void files_report(int error); /* explains a failed write, without exiting */
 bool files_are_full(int error);
 
-/* The event loop reads a snapshot, which tree_refresh renews. Records are valid until then. */
-const struct record *tree_find(struct tree *tree, uint64_t hash, struct slice key);
-/* Returns the first record at or after *hash, or the next one, and sets *hash to its hash. */
-const struct record *tree_seek(struct tree *tree, uint64_t *hash);
-const struct record *tree_next(struct tree *tree, uint64_t *hash);
+/* --- tree.c: the LMDB file. Its functions exit if the file is unusable. --- */
+struct tree *tree_open(const char *directory, size_t map_bytes, struct store_state *state_out);
+/* Adds checksums to the records of earlier versions. After a failure, the tree is still usable. */
+int tree_migrate(struct tree *tree, const struct store *store, const struct budget *budget);
+
+struct tree_scan {
+    uint64_t hash, last; /* `hash` advances to that of each record */
+    bool needs_values;   /* otherwise they are not verified */
+    bool has_begun;
+};
+
+/* The event loop reads a snapshot, which tree_refresh renews. Records are valid until then. These
+ * return NULL if there is no record, or if they set *damage. */
+const struct record *tree_find(struct tree *tree, uint64_t hash, struct slice key,
+                               struct damage *damage);
+const struct record *tree_step(struct tree *tree, struct tree_scan *scan, struct damage *damage);
 void tree_refresh(struct tree *tree);
+
+struct tree_space {
+    struct store_state state;
+    uint64_t file_bytes, free_bytes; /* of all pages, and of the free ones */
+    uint64_t hole_bytes; /* an estimate of what deletions have vacated within the other pages */
+};
+
+const struct tree_space *tree_space(const struct tree *tree); /* of the snapshot */
 
 /* The progress of writing a memtable to the tree. */
 struct checkpoint {
@@ -74,9 +105,24 @@ struct checkpoint {
     struct store_state state; /* committed with the last step */
     size_t bucket;            /* the next one; STORE_BUCKETS once it is complete */
     size_t step_bytes;
+    struct damage damage; /* that has failed the last step */
 };
 
 /* Commits one step, on any thread. LMDB may reuse the pages of all but the latest snapshot, so call
  * tree_refresh after each step, and never during one. */
 int tree_write(struct tree *tree, struct checkpoint *checkpoint);
+/* Durably erases the damaged records of a range, and renews the snapshot. Not during a step. */
+int tree_discard(struct tree *tree, uint64_t first, uint64_t last);
+
+/* --- space.c: the disk space --- */
+struct files {
+    struct tree *tree;
+    struct log *log;
+    int directory_fd;
+    size_t map_bytes;
+};
+
+struct budget space_budget(const struct files *files);
+/* Implements henge's measure_space. record_bytes includes the memtables. */
+void space_measure(const struct files *files, uint64_t record_bytes, struct henge_space *space);
 #endif

@@ -199,7 +199,7 @@ void handoff_continue(struct cluster *cluster) {
         struct range range;
     } message = {.request.kind = COMPARE};
     const uint64_t step = STORE_BUCKETS / (1 + cluster->store.state.bytes / RANGE_BYTES) + 1;
-    if (!handoff->is_waiting || handoff->is_asking) {
+    if (!store_is_intact(&cluster->store) || !handoff->is_waiting || handoff->is_asking) {
         return;
     }
     henge_reader_begin(cluster->reader, &view);

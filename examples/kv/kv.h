@@ -94,11 +94,20 @@ struct table {
     struct entry *buckets[STORE_BUCKETS]; /* indexed by hash >> STORE_SHIFT */
 };
 
+/* The records with first <= hash <= last are corrupt, or may be missing. */
+struct damage {
+    bool is_found;
+    uint64_t first, last;
+};
+
 struct store {
     struct store_state state;
     /* slot_hash, or NULL for henge_ring_hash. Set it before disk_open. */
     uint64_t (*slot_hash)(const void *key, size_t key_bytes);
     struct disk *disk; /* NULL: the records are in tables[0] */
+    /* A call that finds damage sets this and stops, so its result is void. If it is NULL, the
+     * process exits instead: only a managed topology can restore a part of the store. */
+    struct damage *damage;
     /* On disk, changes become durable in numbered batches. In memory, these remain 0. */
     uint64_t open_batch, durable_batch;
     uint64_t changed_in[STORE_STRIPES]; /* by hash: the last batch that may have changed the key */
@@ -126,11 +135,16 @@ bool store_remove(struct store *store, uint64_t hash, struct slice key);
  * them. The visitor must not use the store. */
 void store_scan(struct store *store, uint64_t after, uint64_t until, store_visitor visit,
                 void *context);
+/* Like store_scan, but the visitor must not use the values, which are not verified. */
+void store_scan_keys(struct store *store, uint64_t after, uint64_t until, store_visitor visit,
+                     void *context);
 /* Erases the records in (after, until]. With `forget_ns`, only the tombstones up to that time. */
 void store_delete(struct store *store, uint64_t after, uint64_t until, const uint64_t *forget_ns);
 bool store_save(struct store *store, const struct store_identity *identity); /* false: it is full */
 /* Returns whether writing a record of this size would block until a checkpoint has made space. */
 bool store_must_wait(struct store *store, size_t bytes);
+/* Returns false if damage has stopped the checkpoint, and treats that like any other damage. */
+bool store_is_intact(struct store *store);
 void store_poll(struct store *store); /* continues the background work */
 /* Ends the sync of one batch and starts that of the next. With `waits`, all changes are durable
  * afterwards, unless store->rollbacks has increased. */
@@ -159,9 +173,12 @@ bool table_scan(struct table *table, struct table *older, uint64_t first, uint64
 int disk_open(struct store *store, const char *directory, size_t map_bytes);
 void disk_close(struct store *store); /* leaves files that every version of kv can open */
 struct table *disk_memtable(const struct disk *disk); /* the one that takes the writes */
-const struct record *disk_find(struct disk *disk, uint64_t hash, struct slice key);
-bool disk_scan(struct disk *disk, uint64_t first, uint64_t last, store_visitor visit,
-               void *context);
+const struct record *disk_find(struct store *store, uint64_t hash, struct slice key);
+bool disk_scan(struct store *store, uint64_t first, uint64_t last, bool needs_values,
+               store_visitor visit, void *context);
+bool disk_is_intact(struct store *store);
+bool disk_discard(struct store *store, uint64_t first, uint64_t last); /* the damage in a range */
+void disk_measure(const struct store *store, struct henge_space *space);
 bool disk_write(struct store *store, uint64_t hash, const struct record *record);
 bool disk_remove(struct store *store, uint64_t hash, struct slice key);
 bool disk_save(struct store *store, const struct store_identity *identity);
@@ -184,6 +201,7 @@ struct storage {
         uint64_t rollbacks; /* store->rollbacks when it began */
         bool removes;
     } write;
+    struct damage damage; /* that the current call has found */
     struct buffer scratch;
 };
 

@@ -29,10 +29,9 @@
 #include <unistd.h>
 
 enum {
-    HEADER_BYTES = 4096,            /* a page that the syncs of batches do not touch */
-    AREA_BYTES = 256 * 1024 * 1024, /* bounds a memtable, and the time of a replay */
+    HEADER_BYTES = 4096, /* a page that the syncs of batches do not touch */
     FIRST_AREA = HEADER_BYTES,
-    SECOND_AREA = FIRST_AREA + AREA_BYTES,
+    SECOND_AREA = FIRST_AREA + LOG_AREA_BYTES,
     BASIC_LOG_BYTES = 64 * 1024 * 1024 /* as far as the first versions of kv read */
 };
 
@@ -65,8 +64,9 @@ struct log {
     struct worker worker;
     /* The worker reads these, and `synced`, during a sync. */
     struct buffer syncing;
+    size_t kept_bytes;
     struct position next; /* once the sync has succeeded; equal to `synced` without one */
-    /* Only the worker uses these. */
+    /* Only the worker uses these during a sync. */
     int direct_fd;      /* -1: the file system has no direct I/O */
     char *blocks;       /* DIRECT_BYTES, aligned */
     size_t blocks_end;  /* `blocks` begins with the partial block that ends at this offset; or 0 */
@@ -117,8 +117,7 @@ struct log *log_open(const char *path, int wake_fd) {
         return NULL;
     }
     log->blocks = aligned_alloc(BLOCK_BYTES, DIRECT_BYTES);
-    log->direct_fd =
-        log->blocks != NULL ? open(path, O_WRONLY | O_DIRECT | O_DSYNC | O_CLOEXEC) : -1;
+    log->direct_fd = log->blocks != NULL ? open(path, O_RDWR | O_DIRECT | O_DSYNC | O_CLOEXEC) : -1;
     return log;
 }
 
@@ -131,9 +130,14 @@ uint64_t log_seed(const struct log *log) {
     return log->synced.seed;
 }
 
+uint64_t log_file_bytes(const struct log *log) {
+    struct stat info;
+    return fstat(log->fd, &info) == 0 ? (uint64_t)info.st_blocks * 512 : 0;
+}
+
 /* There is always space for an empty batch that seals the segment. */
 bool log_has_space(const struct log *log, size_t bytes) {
-    return log_bytes(log) + bytes + 2 * sizeof(struct batch) < AREA_BYTES;
+    return log_bytes(log) + bytes + 2 * sizeof(struct batch) < LOG_AREA_BYTES;
 }
 
 static void open_batch(struct log *log) {
@@ -164,7 +168,7 @@ static void prepare_space(struct log *log, size_t batch_bytes) {
     size_t *prepared = &log->prepared[at->start == SECOND_AREA];
     const size_t end = round_up(at->end + batch_bytes);
     const size_t size =
-        smaller(smaller(end - at->start, sizeof(zeros)), at->start + AREA_BYTES - end);
+        smaller(smaller(end - at->start, sizeof(zeros)), at->start + LOG_AREA_BYTES - end);
     if (end > *prepared && size >= 8 * batch_bytes) {
         (void)write_at(log->direct_fd, zeros, size, end);
         *prepared = end + size;
@@ -192,11 +196,27 @@ static int write_directly(struct log *log, const char *batch, size_t size) {
     return error;
 }
 
+/* Deallocates the end of an area, where the file system can. */
+static void release_space(struct log *log, size_t start, size_t used_end, size_t kept_bytes) {
+    size_t *prepared = &log->prepared[start == SECOND_AREA];
+    const size_t kept_end = start + kept_bytes;
+    const size_t end = round_up(used_end > kept_end ? used_end : kept_end);
+    if (end < start + LOG_AREA_BYTES) {
+        (void)fallocate(log->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)end,
+                        (off_t)(start + LOG_AREA_BYTES - end));
+        *prepared = smaller(*prepared, end);
+    }
+}
+
 static int write_batch(void *context) {
     struct log *log = context;
     const char *batch = buffer_bytes(&log->syncing);
     const size_t size = buffer_size(&log->syncing);
     const bool seals = log->next.start != log->synced.start;
+    if (seals) {
+        release_space(log, log->synced.start, log->synced.end + size, log->kept_bytes);
+        release_space(log, log->next.start, log->next.start, log->kept_bytes);
+    }
     int error = write_directly(log, batch, size);
     if (error == EINVAL) {
         error = write_at(log->fd, batch, size, log->synced.end);
@@ -204,7 +224,7 @@ static int write_batch(void *context) {
     return error != 0 ? error : write_header(seals ? log->fd : log->unsynced_fd, &log->next);
 }
 
-void log_sync(struct log *log, bool seals) {
+void log_sync(struct log *log, bool seals, size_t kept_bytes) {
     const struct buffer empty = log->syncing;
     open_batch(log);
     struct batch *batch = (struct batch *)buffer_bytes(&log->open);
@@ -216,6 +236,7 @@ void log_sync(struct log *log, bool seals) {
     log->next = seals ? segment_after(&log->next) : log->next;
     log->has_controls |= log->open_has_controls;
     log->open_has_controls = false;
+    log->kept_bytes = kept_bytes;
     log->syncing = log->open;
     log->open = empty;
     worker_start(&log->worker, write_batch);
@@ -253,7 +274,8 @@ bool log_is_basic(const struct log *log) {
 /* Returns the batch at log->synced, or NULL if it is torn, damaged or from an earlier segment. */
 static const struct batch *read_batch(struct log *log, FILE *file, struct buffer *buffer) {
     const struct position *at = &log->synced;
-    const size_t limit = log->limit < at->start + AREA_BYTES ? log->limit : at->start + AREA_BYTES;
+    const size_t limit =
+        log->limit < at->start + LOG_AREA_BYTES ? log->limit : at->start + LOG_AREA_BYTES;
     struct batch header;
     if (at->end >= limit || fread(&header, sizeof(header), 1, file) != 1 ||
         header.previous != at->previous || header.size < sizeof(header) ||
@@ -271,8 +293,31 @@ static const struct batch *read_batch(struct log *log, FILE *file, struct buffer
     return batch->checksum == checksum || batch->checksum == ~checksum ? batch : NULL;
 }
 
+/* After a failed sync, Linux keeps the batch in its cache, marked as clean, so that no later sync
+ * writes it. That can only be the batch that follows the end in the header. */
+static bool is_only_cached(struct log *log, const struct header *header,
+                           const struct batch *batch) {
+    const size_t start = log->synced.end;
+    if (header->seed != log->synced.seed || header->end != start || log->direct_fd < 0) {
+        return false;
+    }
+    log->blocks_end = 0;
+    for (size_t done = 0, size; done < batch->size; done += size) {
+        const size_t skipped = (start + done) % BLOCK_BYTES;
+        size = smaller(batch->size - done, DIRECT_BYTES - skipped);
+        const ssize_t got = pread(log->direct_fd, log->blocks, round_up(skipped + size),
+                                  (off_t)(start + done - skipped));
+        if (got < (ssize_t)(skipped + size) ||
+            memcmp(log->blocks + skipped, (const char *)batch + done, size) != 0) {
+            return got >= 0 || errno != EINVAL;
+        }
+    }
+    return false;
+}
+
 /* Visits the current segment from its start, and leaves log->synced at its end. */
-static int read_segment(struct log *log, log_visitor visit, void *context) {
+static int read_segment(struct log *log, const struct header *header, log_visitor visit,
+                        void *context) {
     struct position *at = &log->synced;
     struct buffer buffer = {0};
     const struct batch *batch;
@@ -282,7 +327,8 @@ static int read_segment(struct log *log, log_visitor visit, void *context) {
     }
     *at = segment_at(at->seed, at->start);
     const bool is_placed = fseeko(file, (off_t)at->start, SEEK_SET) == 0;
-    while (is_placed && (batch = read_batch(log, file, &buffer)) != NULL) {
+    while (is_placed && (batch = read_batch(log, file, &buffer)) != NULL &&
+           !is_only_cached(log, header, batch)) {
         const struct record *record;
         for (size_t offset = sizeof(*batch);
              (record = record_read((const char *)batch + offset, batch->size - offset)) != NULL;
@@ -314,7 +360,12 @@ static int check_end(struct log *log, const struct header *header, size_t least)
     if (at->end < least) {
         return EBADMSG;
     }
-    return header->seed == at->seed && header->end == at->end ? 0 : write_header(log->fd, at);
+    /* A failed sync can leave blocks that ext4 neither reads nor writes correctly. */
+    release_space(log, at->start, at->end, 0);
+    /* The header, too, may be only in the cache. A disk that cannot rewrite it still serves reads.
+     */
+    const int error = write_header(log->fd, at);
+    return header->seed == at->seed && header->end == at->end ? 0 : error;
 }
 
 int log_replay(struct log *log, log_visitor visit, void *context) {
@@ -322,7 +373,7 @@ int log_replay(struct log *log, log_visitor visit, void *context) {
     buffer_take(&log->open, buffer_size(&log->open));
     log->open_has_controls = false;
     int error = read_header(log, &header);
-    error = error != 0 ? error : read_segment(log, visit, context);
+    error = error != 0 ? error : read_segment(log, &header, visit, context);
     return error != 0 ? error
                       : check_end(log, &header, log->limit == SIZE_MAX ? header.end : log->limit);
 }
@@ -337,7 +388,7 @@ int log_recover(struct log *log, uint64_t seed, log_visitor visit, void *context
     log->synced = segment_at(seed, is_restarted          ? FIRST_AREA
                                    : header.seed == seed ? other_area(other)
                                                          : other);
-    if (error != 0 || (error = read_segment(log, visit, context)) != 0) {
+    if (error != 0 || (error = read_segment(log, &header, visit, context)) != 0) {
         return error;
     }
     if (header.seed == seed || is_restarted) {

@@ -11,6 +11,13 @@ static void take_message(void *cluster, const struct henge_message_event *event)
     messages_take(cluster, event);
 }
 
+static void measure_space(void *context, struct henge_space *space) {
+    const struct cluster *cluster = context;
+    if (cluster->store.disk != NULL) {
+        disk_measure(&cluster->store, space);
+    }
+}
+
 bool managed_open(struct cluster *cluster, const struct henge_config *config, char *reason) {
     const struct henge_storage storage = storage_open(&cluster->storage, &cluster->store);
     struct henge_topology_store store;
@@ -24,7 +31,8 @@ bool managed_open(struct cluster *cluster, const struct henge_config *config, ch
                                             .key_bytes_max = RESP_VALUE_MAX,
                                             .value_bytes_max = RESP_VALUE_MAX,
                                             .stream_bytes_per_s = cluster->stream_bytes_per_s,
-                                            .messenger = cluster->messenger};
+                                            .messenger = cluster->messenger,
+                                            .measure_space = measure_space};
     if (cluster->allows_gossip_mode && cluster->store.slot_hash == NULL) {
         options.message_event = take_message;
     }

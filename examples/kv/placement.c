@@ -34,9 +34,12 @@ bool placement_check(struct cluster *cluster, uint32_t replicas, char *reason) {
     struct sample sample = {.replicas = replicas};
     henge_reader_begin(cluster->reader, &sample.view);
     for (uint64_t i = 0; henge_view_epoch(sample.view) != 0 && i >> PARTS_BITS == 0; i++) {
+        struct damage damage = {0}; /* ends this part; the replica will find and repair it */
         sample.left = PART_RECORDS;
-        store_scan(&cluster->store, i << (64 - PARTS_BITS), (i + 1) << (64 - PARTS_BITS), examine,
-                   &sample);
+        cluster->store.damage = &damage;
+        store_scan_keys(&cluster->store, i << (64 - PARTS_BITS), (i + 1) << (64 - PARTS_BITS),
+                        examine, &sample);
+        cluster->store.damage = NULL;
     }
     henge_reader_end(cluster->reader);
     if (sample.misplaced < MISPLACED_MIN || sample.misplaced < sample.current / MISPLACED_SHARE) {

@@ -9,34 +9,56 @@ static struct slice key_of(const struct henge_record *record) {
     return (struct slice){record->key != NULL ? record->key : "", record->key_bytes};
 }
 
-static bool yield(struct henge_storage_call *call, uint64_t hash, const struct record *record) {
-    const struct slice value = record_value(record);
-    return henge_storage_yield(call,
-                               &(struct henge_record){.hash = hash,
-                                                      .version = {record->time, record->writer},
-                                                      .key = record->bytes,
-                                                      .key_bytes = record->key_size,
-                                                      .value = value.bytes,
-                                                      .value_bytes = value.size,
-                                                      .is_deleted = value.bytes == NULL});
+static struct henge_record header_of(uint64_t hash, const struct record *record) {
+    return (struct henge_record){.hash = hash,
+                                 .version = {record->time, record->writer},
+                                 .key = record->bytes,
+                                 .key_bytes = record->key_size,
+                                 .is_deleted = record->value_size == NO_VALUE};
 }
 
+/* --- Damage --- */
+/* Makes the store report damage instead of exiting. Returns false if a checkpoint has found any. */
+static bool begin_access(struct storage *storage) {
+    storage->damage.is_found = false;
+    storage->store->damage = &storage->damage;
+    return store_is_intact(storage->store);
+}
+
+/* Returns whether it has reported damage. */
+static bool end_access(struct storage *storage, struct henge_storage_call *call) {
+    storage->store->damage = NULL;
+    if (storage->damage.is_found) {
+        henge_storage_damaged(call, storage->damage.first, storage->damage.last);
+    }
+    return storage->damage.is_found;
+}
+
+/* --- Reads --- */
 static void get(void *context, struct henge_storage_call *call, const struct henge_record *key) {
-    const struct storage *storage = context;
-    const struct record *record = store_find(storage->store, key->hash, key_of(key));
-    if (record != NULL) {
-        yield(call, key->hash, record);
+    struct storage *storage = context;
+    const struct record *record =
+        begin_access(storage) ? store_find(storage->store, key->hash, key_of(key)) : NULL;
+    if (!end_access(storage, call) && record != NULL) {
+        struct henge_record found = header_of(key->hash, record);
+        found.value = record_value(record).bytes;
+        found.value_bytes = record_value(record).size;
+        henge_storage_yield(call, &found);
     }
     henge_storage_done(call, HENGE_OK);
 }
 
 static enum visit visit_record(void *call, uint64_t hash, const struct record *record) {
-    return yield(call, hash, record) ? KEEP : STOP;
+    const struct henge_record found = header_of(hash, record);
+    return henge_storage_yield(call, &found) ? KEEP : STOP;
 }
 
 static void scan(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last) {
-    const struct storage *storage = context;
-    store_scan(storage->store, first - 1, last, visit_record, call);
+    struct storage *storage = context;
+    if (begin_access(storage)) {
+        store_scan_keys(storage->store, first - 1, last, visit_record, call);
+    }
+    end_access(storage, call);
     henge_storage_done(call, HENGE_OK);
 }
 
@@ -92,14 +114,15 @@ static bool merge_record(struct storage *storage, const struct henge_record *rec
 static bool remove_record(struct storage *storage, const struct henge_record *record) {
     const struct record limit = {.time = record->version.high, .writer = record->version.low};
     const struct record *found = store_find(storage->store, record->hash, key_of(record));
-    return found == NULL || record_is_newer(found, &limit) ||
-           store_remove(storage->store, record->hash, key_of(record));
+    return found == NULL ? !storage->damage.is_found
+                         : record_is_newer(found, &limit) ||
+                               store_remove(storage->store, record->hash, key_of(record));
 }
 
 /* Leaves the call in flight if the log is full. henge then applies backpressure. */
 static void continue_write(struct storage *storage) {
     struct henge_storage_call *call = storage->write.call;
-    bool is_ok = true;
+    bool is_ok = begin_access(storage);
     for (; is_ok && storage->write.next < storage->write.end; storage->write.next++) {
         const struct henge_record *record = storage->write.next;
         if (storage->write.end - record > 2 * (ptrdiff_t)STORE_PREFETCHES) {
@@ -107,12 +130,14 @@ static void continue_write(struct storage *storage) {
         }
         if (store_must_wait(storage->store,
                             sizeof(struct record) + record->key_bytes + record->value_bytes + 7)) {
+            end_access(storage, call);
             return;
         }
         is_ok =
             storage->write.removes ? remove_record(storage, record) : merge_record(storage, record);
     }
     storage->write.call = NULL;
+    is_ok |= end_access(storage, call);
     write_end(storage, call, is_ok && storage->write.rollbacks == storage->store->rollbacks);
 }
 
@@ -142,6 +167,12 @@ static void save(void *context, struct henge_storage_call *call,
     identity.refill_epoch = state->refill_epoch;
     write_begin(storage);
     write_end(storage, call, store_save(storage->store, &identity));
+}
+
+static void discard(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last) {
+    struct storage *storage = context;
+    write_end(storage, call,
+              storage->store->disk == NULL || disk_discard(storage->store, first, last));
 }
 
 static void begin_sync(void *context, struct henge_storage_call *call) {
@@ -175,5 +206,6 @@ struct henge_storage storage_open(struct storage *storage, struct store *store) 
                                   .merge = merge,
                                   .remove = erase,
                                   .save = save,
-                                  .sync = begin_sync};
+                                  .sync = begin_sync,
+                                  .discard = discard};
 }

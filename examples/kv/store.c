@@ -42,8 +42,7 @@ void record_append(struct buffer *out, uint64_t time, uint64_t writer, struct sl
 }
 
 const struct record *store_find(struct store *store, uint64_t hash, struct slice key) {
-    return store->disk != NULL ? disk_find(store->disk, hash, key)
-                               : table_find(store->tables, hash, key);
+    return store->disk != NULL ? disk_find(store, hash, key) : table_find(store->tables, hash, key);
 }
 
 uint64_t store_hash(const struct store *store, struct slice key) {
@@ -96,20 +95,29 @@ bool store_save(struct store *store, const struct store_identity *identity) {
     return true;
 }
 
-static bool scan(struct store *store, uint64_t first, uint64_t last, store_visitor visit,
-                 void *context) {
-    return store->disk != NULL ? disk_scan(store->disk, first, last, visit, context)
+static bool scan(struct store *store, uint64_t first, uint64_t last, bool needs_values,
+                 store_visitor visit, void *context) {
+    return store->disk != NULL ? disk_scan(store, first, last, needs_values, visit, context)
                                : table_scan(store->tables, NULL, first, last, visit, context);
+}
+
+static void scan_ring(struct store *store, uint64_t first, uint64_t last, bool needs_values,
+                      store_visitor visit, void *context) {
+    if (first <= last) {
+        scan(store, first, last, needs_values, visit, context);
+    } else if (scan(store, first, UINT64_MAX, needs_values, visit, context)) {
+        scan(store, 0, last, needs_values, visit, context); /* the range wraps around */
+    }
 }
 
 void store_scan(struct store *store, uint64_t after, uint64_t until, store_visitor visit,
                 void *context) {
-    const uint64_t first = after + 1;
-    if (first <= until) {
-        scan(store, first, until, visit, context);
-    } else if (scan(store, first, UINT64_MAX, visit, context)) { /* the range wraps around */
-        scan(store, 0, until, visit, context);
-    }
+    scan_ring(store, after + 1, until, true, visit, context);
+}
+
+void store_scan_keys(struct store *store, uint64_t after, uint64_t until, store_visitor visit,
+                     void *context) {
+    scan_ring(store, after + 1, until, false, visit, context);
 }
 
 /* A scan must not modify the store, so it collects a page of keys, with their hashes as `time`. */
@@ -133,7 +141,7 @@ void store_delete(struct store *store, uint64_t after, uint64_t until, const uin
     struct deletion deletion = {.forget_ns = forget_ns};
     for (bool has_more = true; has_more; after = deletion.last_hash - 1) {
         const struct record *key;
-        store_scan(store, after, until, collect_key, &deletion);
+        store_scan_keys(store, after, until, collect_key, &deletion);
         has_more = buffer_size(&deletion.keys) >= DELETION_PAGE_BYTES;
         while ((key = record_in_buffer(&deletion.keys)) != NULL) {
             has_more &= store_remove(store, key->time, record_key(key));
@@ -145,6 +153,10 @@ void store_delete(struct store *store, uint64_t after, uint64_t until, const uin
 
 bool store_must_wait(struct store *store, size_t bytes) {
     return store->disk != NULL && disk_must_wait(store, bytes);
+}
+
+bool store_is_intact(struct store *store) {
+    return store->disk == NULL || disk_is_intact(store);
 }
 
 void store_poll(struct store *store) {

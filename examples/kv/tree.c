@@ -1,173 +1,175 @@
-/* tree.c - the LMDB file, which the event loop reads and checkpoints write. */
-#include "examples/kv/disk.h"
+/* tree.c - the LMDB file, which the event loop reads and checkpoints write.
+ *
+ * Besides the records (chain.c), each commit stores the store's state, twice: in the form that
+ * every version of kv reads, and in a summary with a checksum. The summary names its transaction,
+ * so it is void once an earlier version has written to the file. The records are then migrated
+ * again. */
+#include "examples/kv/tree.h"
 
-#include <endian.h>
 #include <errno.h>
-#include <lmdb.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
-enum { PAGE_BYTES = 4096 };
+enum { PAGE_BYTES = 4096, FORMAT = 1, NEARLY_FULL_BYTES = 4 * 1024 * 1024 };
+enum { MIGRATION_BYTES = 96 }; /* for each record: its trailer, page splits and a margin */
 
-/* LMDB limits keys to 511 bytes, and transfers need hash order. So the LMDB key is the hash, plus
- * an index that separates colliding keys, both big-endian. The LMDB value is the whole record. */
-struct __attribute__((packed)) position {
-    uint64_t hash;
-    uint32_t index;
+struct summary {
+    uint64_t checksum; /* of the other fields */
+    uint64_t format, transaction;
+    uint64_t hole_bytes; /* see struct tree_space */
+    struct store_state state;
+    struct chain_state chain;
 };
 
 struct tree {
     MDB_env *env;
     MDB_dbi database;
     MDB_txn *snapshot;
-    MDB_cursor *cursor;       /* of the snapshot */
-    struct store_state state; /* as last committed; only tree_write uses it */
+    struct chain reader; /* of the snapshot */
+    struct pages pages;  /* of the snapshot */
+    struct tree_space space;
+    struct summary summary; /* as last committed; the event loop does not use it during a step */
 };
 
-static MDB_val state_key = {1, ""}; /* sorts before every position */
+/* A write transaction. */
+struct change {
+    MDB_txn *transaction;
+    struct chain chain;
+    struct summary summary;
+};
 
-/* --- Errors --- */
-#define REJECTION                                                                                  \
-    "kv: cannot use the data in %s: %s. Move the contents of the directory aside and restart, "    \
-    "and this process refills from the others\n"
-#define TRUNCATED "kv.lmdb is truncated or unreadable"
+static MDB_val state_key = {1, ""}, summary_key = {2, "\0"}; /* they sort before every position */
 
-static char data_directory[HENGE_PATH_BYTES];
-static char bus_error_text[sizeof(REJECTION TRUNCATED) + HENGE_PATH_BYTES];
-
-void files_reject(const char *problem) {
-    fprintf(stderr, REJECTION, data_directory, problem);
-    _exit(1);
-}
-
-/* LMDB maps its file, so reading a missing or unreadable page raises SIGBUS. */
-static void on_bus_error(int signal_number) {
-    (void)signal_number;
-    const ssize_t written = write(STDERR_FILENO, bus_error_text, strlen(bus_error_text));
-    (void)written;
-    _exit(1);
-}
-
-void files_check(int error) {
-    if (error == MDB_CORRUPTED || error == MDB_INVALID || error == MDB_PAGE_NOTFOUND ||
-        error == MDB_INCOMPATIBLE) {
-        files_reject("kv.lmdb is damaged or in another format");
-    } else if (error != 0) {
-        fprintf(stderr, "kv: cannot use the data in %s: %s\n", data_directory, mdb_strerror(error));
-        _exit(1);
-    }
-}
-
-bool files_are_full(int error) {
-    return error == ENOSPC || error == EDQUOT || error == EFBIG || error == MDB_MAP_FULL;
-}
-
-void files_report(int error) {
-    fprintf(stderr, "kv: cannot write to %s: %s; %s\n", data_directory, mdb_strerror(error),
-            error == MDB_MAP_FULL   ? "restart with a higher KV_MAP_MB"
-            : files_are_full(error) ? "check the disk space"
-                                    : "check the disk");
-}
-
-static bool is_found(int error) {
-    files_check(error == MDB_NOTFOUND ? 0 : error);
-    return error == 0;
+static uint64_t checksum_of(const struct summary *summary) {
+    return henge_ring_hash(&summary->format, sizeof(*summary) - sizeof(summary->checksum));
 }
 
 /* --- Reading --- */
-/* Moves the cursor to *position or beyond (MDB_SET_RANGE), or to the next record (MDB_NEXT). */
-static const struct record *move(MDB_cursor *cursor, MDB_cursor_op how, struct position *position) {
-    MDB_val key = {sizeof(*position), position};
-    MDB_val value;
-    if (!is_found(mdb_cursor_get(cursor, &key, &value, how))) {
-        return NULL;
-    }
-    const struct record *record = record_read(value.mv_data, value.mv_size);
-    files_check(record != NULL && key.mv_size == sizeof(*position) ? 0 : MDB_CORRUPTED);
-    memmove(position, key.mv_data, sizeof(*position));
+const struct record *tree_find(struct tree *tree, uint64_t hash, struct slice key,
+                               struct damage *damage) {
+    files_are_in_use = true;
+    const struct record *record = chain_find(&tree->reader, hash, key, damage);
+    files_are_in_use = false;
     return record;
 }
 
-/* Returns the key's record or NULL, and the position at which it is or belongs. */
-static const struct record *find(MDB_cursor *cursor, uint64_t hash, struct slice key,
-                                 struct position *position_out) {
-    struct position at = {.hash = htobe64(hash)};
-    *position_out = at;
-    for (const struct record *record = move(cursor, MDB_SET_RANGE, &at);
-         record != NULL && at.hash == position_out->hash; record = move(cursor, MDB_NEXT, &at)) {
-        if (record_has_key(record, key)) {
-            *position_out = at;
-            return record;
-        }
-        position_out->index = htobe32(be32toh(at.index) + 1);
+const struct record *tree_step(struct tree *tree, struct tree_scan *scan, struct damage *damage) {
+    files_are_in_use = true;
+    const struct record *record =
+        chain_step(&tree->reader, !scan->has_begun, &scan->hash, scan->last, damage);
+    if (record != NULL && scan->needs_values && !chain_verify_value(&tree->reader, damage)) {
+        record = NULL;
     }
-    return NULL;
-}
-
-const struct record *tree_find(struct tree *tree, uint64_t hash, struct slice key) {
-    struct position position;
-    return find(tree->cursor, hash, key, &position);
-}
-
-static const struct record *move_by_hash(struct tree *tree, MDB_cursor_op how, uint64_t *hash) {
-    struct position at = {.hash = htobe64(*hash)};
-    const struct record *record = move(tree->cursor, how, &at);
-    *hash = be64toh(at.hash);
+    files_are_in_use = false;
+    scan->has_begun = true;
     return record;
-}
-
-const struct record *tree_seek(struct tree *tree, uint64_t *hash) {
-    return move_by_hash(tree, MDB_SET_RANGE, hash);
-}
-
-const struct record *tree_next(struct tree *tree, uint64_t *hash) {
-    return move_by_hash(tree, MDB_NEXT, hash);
 }
 
 void tree_refresh(struct tree *tree) {
+    files_are_in_use = true;
     mdb_txn_reset(tree->snapshot);
     files_check(mdb_txn_renew(tree->snapshot));
-    files_check(mdb_cursor_renew(tree->snapshot, tree->cursor));
+    files_check(mdb_cursor_renew(tree->snapshot, tree->reader.cursor));
+    pages_load(&tree->pages, tree->snapshot, tree->reader.cursor);
+    files_are_in_use = false;
+    tree->reader.state = tree->summary.chain;
+    tree->space =
+        (struct tree_space){.state = tree->summary.state,
+                            .file_bytes = (uint64_t)tree->pages.count << tree->pages.shift,
+                            .free_bytes = (uint64_t)tree->pages.free_count << tree->pages.shift,
+                            .hole_bytes = tree->summary.hole_bytes};
+}
+
+const struct tree_space *tree_space(const struct tree *tree) {
+    return &tree->space;
+}
+
+/* --- Transactions --- */
+static void begin(struct tree *tree, struct change *change) {
+    files_are_in_use = true;
+    change->summary = tree->summary;
+    change->chain = (struct chain){
+        .pages = &tree->pages, .state = tree->summary.chain, .totals = &change->summary.state};
+    files_check(mdb_txn_begin(tree->env, NULL, 0, &change->transaction));
+    files_check(mdb_cursor_open(change->transaction, tree->database, &change->chain.cursor));
+}
+
+/* Only half of what records vacate counts, because new ones do not fill the pages evenly. */
+static void count_holes(const struct tree *tree, struct change *change) {
+    MDB_stat before, now;
+    files_check(mdb_env_stat(tree->env, &before));
+    files_check(mdb_stat(change->transaction, tree->database, &now));
+    const int64_t merged = (int64_t)before.ms_leaf_pages - (int64_t)now.ms_leaf_pages;
+    const int64_t vacated =
+        -change->chain.leaf_bytes - (merged > 0 ? merged * now.ms_psize * 2 / 3 : 0);
+    const int64_t holes = (int64_t)change->summary.hole_bytes +
+                          (change->chain.leaf_bytes < 0 ? vacated / 2 : vacated);
+    change->summary.hole_bytes = holes > 0 ? (uint64_t)holes : 0;
+}
+
+/* LMDB returns EIO for a short write, which is how a disk usually becomes full. */
+static int explain_io_error(const struct tree *tree) {
+    static const char zeros[PAGE_BYTES];
+    struct statvfs volume;
+    struct stat file;
+    int fd;
+    if (mdb_env_get_fd(tree->env, &fd) != 0 || fstatvfs(fd, &volume) != 0 ||
+        fstat(fd, &file) != 0) {
+        return EIO;
+    }
+    /* One more page reveals a quota or a limit on the file's size. */
+    const ssize_t written = pwrite(fd, zeros, sizeof(zeros), file.st_size);
+    const int error = written < 0 ? errno : written < PAGE_BYTES ? ENOSPC : EIO;
+    if (ftruncate(fd, file.st_size - file.st_size % PAGE_BYTES) == 0 && files_are_full(error)) {
+        return error;
+    }
+    return (uint64_t)volume.f_bavail * volume.f_frsize < NEARLY_FULL_BYTES ? ENOSPC : EIO;
+}
+
+/* Commits the change unless there is an error. */
+static int end(struct tree *tree, struct change *change, int error) {
+    struct summary *summary = &change->summary;
+    MDB_val state = {sizeof(summary->state), &summary->state}, value = {sizeof(*summary), summary};
+    if (error == 0) {
+        count_holes(tree, change);
+        summary->format = FORMAT;
+        summary->transaction = mdb_txn_id(change->transaction);
+        summary->chain = change->chain.state;
+        summary->checksum = checksum_of(summary);
+    }
+    if (error != 0 || (error = mdb_cursor_put(change->chain.cursor, &state_key, &state, 0)) != 0 ||
+        (error = mdb_cursor_put(change->chain.cursor, &summary_key, &value, 0)) != 0) {
+        mdb_txn_abort(change->transaction);
+    } else if ((error = mdb_txn_commit(change->transaction)) == 0) {
+        tree->summary = *summary;
+    }
+    files_are_in_use = false;
+    files_check(error != CHAIN_DAMAGED && files_are_damaged(error) ? error : 0);
+    return error == EIO ? explain_io_error(tree) : error;
 }
 
 /* --- Writing --- */
-static int write_record(MDB_cursor *cursor, uint64_t hash, const struct record *record,
-                        struct store_state *state) {
-    struct position position;
-    MDB_val key = {sizeof(position), &position};
-    MDB_val value = {record_size(record), (void *)(uintptr_t)record};
-    const struct record *old = find(cursor, hash, record_key(record), &position);
-    const bool removes = record_is_control(record, REMOVAL);
-    store_count(state, old, -1);
-    store_count(state, removes ? NULL : record, 1);
-    if (removes) {
-        return old != NULL ? mdb_cursor_del(cursor, 0) : 0;
-    }
-    return mdb_cursor_put(cursor, &key, &value, 0);
-}
-
 /* Writes whole buckets until they have dirtied about step_bytes, and advances *bucket. */
-static int write_buckets(MDB_cursor *cursor, const struct checkpoint *checkpoint, size_t *bucket,
-                         struct store_state *state) {
+static int write_buckets(struct chain *chain, struct checkpoint *checkpoint, size_t *bucket) {
     /* A record dirties a page, unless it shares one with its predecessor. Pages are half full. */
-    const uint64_t tree_bytes = 2 * state->bytes;
+    const uint64_t tree_bytes = 2 * chain->totals->bytes;
     const size_t start = *bucket;
-    uint64_t bytes = 0, pages_bytes = 0;
+    uint64_t pages_bytes = 0;
     int error = 0;
     for (; error == 0 && *bucket < STORE_BUCKETS; ++*bucket) {
         const uint64_t range_bytes = tree_bytes / STORE_BUCKETS * (*bucket - start);
-        if (bytes + (pages_bytes < range_bytes ? pages_bytes : range_bytes) >=
+        if (chain->written_bytes + (pages_bytes < range_bytes ? pages_bytes : range_bytes) >=
             checkpoint->step_bytes) {
             break;
         }
         for (const struct entry *entry =
                  table_seek(checkpoint->table, (uint64_t)*bucket << STORE_SHIFT);
              entry != NULL && error == 0; entry = table_next(checkpoint->table, entry)) {
-            error = write_record(cursor, entry->hash, entry_record(entry), state);
-            bytes += record_size(entry_record(entry));
+            error = chain_write(chain, entry->hash, entry_record(entry), &checkpoint->damage);
             pages_bytes += PAGE_BYTES;
         }
     }
@@ -175,23 +177,55 @@ static int write_buckets(MDB_cursor *cursor, const struct checkpoint *checkpoint
 }
 
 int tree_write(struct tree *tree, struct checkpoint *checkpoint) {
-    struct store_state state = tree->state;
+    struct change change;
     size_t bucket = checkpoint->bucket;
-    MDB_txn *transaction;
-    MDB_cursor *cursor;
-    files_check(mdb_txn_begin(tree->env, NULL, 0, &transaction));
-    files_check(mdb_cursor_open(transaction, tree->database, &cursor));
-    int error = write_buckets(cursor, checkpoint, &bucket, &state);
+    checkpoint->damage = (struct damage){0};
+    begin(tree, &change);
+    int error = write_buckets(&change.chain, checkpoint, &bucket);
     if (bucket == STORE_BUCKETS) {
-        state.log_seed = checkpoint->state.log_seed;
-        state.identity = checkpoint->state.identity;
+        change.summary.state.log_seed = checkpoint->state.log_seed;
+        change.summary.state.identity = checkpoint->state.identity;
     }
-    if (error != 0 ||
-        (error = mdb_cursor_put(cursor, &state_key, &(MDB_val){sizeof(state), &state}, 0)) != 0) {
-        mdb_txn_abort(transaction);
-    } else if ((error = mdb_txn_commit(transaction)) == 0) {
-        tree->state = state;
+    if ((error = end(tree, &change, error)) == 0) {
         checkpoint->bucket = bucket;
+    }
+    return error;
+}
+
+int tree_discard(struct tree *tree, uint64_t first, uint64_t last) {
+    struct change change;
+    begin(tree, &change);
+    const int error = end(tree, &change, chain_discard(&change.chain, first, last));
+    if (error == 0) {
+        tree_refresh(tree);
+    }
+    return error;
+}
+
+/* Each step is a commit, and the next start skips the records that are done. */
+int tree_migrate(struct tree *tree, const struct store *store, const struct budget *budget) {
+    struct migration migration = {.store = store};
+    MDB_stat stat;
+    int error = 0;
+    files_check(mdb_env_stat(tree->env, &stat));
+    if (!tree->summary.chain.is_linked && stat.ms_entries > budget->page_bytes / MIGRATION_BYTES) {
+        return ENOSPC; /* rather than use up the space that writes need */
+    }
+    while (error == 0 && !tree->summary.chain.is_linked) {
+        struct change change;
+        MDB_val value;
+        begin(tree, &change);
+        files_check(mdb_stat(change.transaction, tree->database, &stat));
+        const size_t others =
+            1 + (size_t)is_found(mdb_get(change.transaction, tree->database, &summary_key, &value));
+        error = chain_migrate(&change.chain, &migration, budget->step_bytes);
+        /* Links must not vouch for the absence of a record that is only hidden. */
+        if (change.chain.state.is_linked && migration.records + others != stat.ms_entries) {
+            error = MDB_CORRUPTED;
+        }
+        if ((error = end(tree, &change, error)) == 0) {
+            tree_refresh(tree);
+        }
     }
     return error;
 }
@@ -200,48 +234,83 @@ int tree_write(struct tree *tree, struct checkpoint *checkpoint) {
 /* A valid file can end before its last page, because LMDB does not write pages that it has freed
  * again. So if the file is short, read the end of every record, which faults if one is missing. */
 static void check_length(const struct tree *tree, const char *path) {
-    MDB_envinfo info;
-    MDB_stat pages;
+    const size_t page_bytes = (size_t)1 << tree->pages.shift;
     struct stat file;
-    files_check(mdb_env_info(tree->env, &info));
-    files_check(mdb_env_stat(tree->env, &pages));
     files_check(stat(path, &file) == 0 ? 0 : errno);
-    if ((size_t)file.st_size / pages.ms_psize > info.me_last_pgno) {
+    if ((size_t)file.st_size / page_bytes >= tree->pages.count) {
         return;
     }
-    if ((size_t)file.st_size % pages.ms_psize != 0) {
+    if (tree->pages.count / 2 > (size_t)file.st_size / page_bytes + tree->pages.free_count ||
+        (size_t)file.st_size % page_bytes != 0) {
         files_reject(TRUNCATED);
     }
     MDB_val key, value;
-    for (MDB_cursor_op how = MDB_FIRST; is_found(mdb_cursor_get(tree->cursor, &key, &value, how));
-         how = MDB_NEXT) {
+    for (MDB_cursor_op how = MDB_FIRST;
+         is_found(mdb_cursor_get(tree->reader.cursor, &key, &value, how)); how = MDB_NEXT) {
         if (value.mv_size > 0) {
             (void)((const volatile char *)value.mv_data)[value.mv_size - 1];
         }
     }
 }
 
+static bool read_value(struct tree *tree, MDB_val key, void *value_out, size_t size) {
+    MDB_val value;
+    if (!is_found(mdb_cursor_get(tree->reader.cursor, &key, &value, MDB_SET_KEY))) {
+        return false;
+    }
+    pages_check(&tree->pages, &key, &value);
+    files_check(value.mv_size == size ? 0 : MDB_INCOMPATIBLE);
+    memcpy(value_out, value.mv_data, size);
+    return true;
+}
+
+static void read_summary(struct tree *tree) {
+    struct summary summary;
+    MDB_stat stat;
+    unsigned flags;
+    files_check(mdb_dbi_flags(tree->snapshot, tree->database, &flags));
+    files_check(mdb_stat(tree->snapshot, tree->database, &stat));
+    if (flags != 0 || (!read_value(tree, state_key, &tree->summary.state, sizeof(summary.state)) &&
+                       stat.ms_entries > 0)) {
+        files_check(MDB_CORRUPTED);
+    }
+    tree->summary.chain.is_linked = tree->summary.state.log_seed == 0; /* a new file */
+    if (read_value(tree, summary_key, &summary, sizeof(summary)) &&
+        summary.checksum == checksum_of(&summary) &&
+        summary.transaction == mdb_txn_id(tree->snapshot)) {
+        files_check(summary.format == FORMAT ? 0 : MDB_INCOMPATIBLE);
+        tree->summary = summary;
+    }
+}
+
+static void open_environment(struct tree *tree, const char *path, size_t map_bytes) {
+    files_check(mdb_env_create(&tree->env));
+    files_check(mdb_env_set_mapsize(tree->env, map_bytes));
+    const int error = mdb_env_open(tree->env, path, MDB_NOSUBDIR | MDB_NOLOCK, 0600);
+    /* If the configured size can be mapped, then the one in the file's header is absurd. */
+    files_check((error == ENOMEM || error == EINVAL) &&
+                        mmap(NULL, map_bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) !=
+                            MAP_FAILED
+                    ? MDB_CORRUPTED
+                    : error);
+    /* The previous process may have been killed before its last commit was synced. */
+    files_check(mdb_env_sync(tree->env, true));
+}
+
 struct tree *tree_open(const char *directory, size_t map_bytes, struct store_state *state_out) {
     struct tree *tree = allocate(sizeof(*tree));
     char path[HENGE_PATH_BYTES + 16];
-    MDB_val state;
-    snprintf(data_directory, sizeof(data_directory), "%s", directory);
     snprintf(path, sizeof(path), "%s/kv.lmdb", directory);
-    snprintf(bus_error_text, sizeof(bus_error_text), REJECTION, data_directory, TRUNCATED);
-    files_check(signal(SIGBUS, on_bus_error) != SIG_ERR ? 0 : errno);
-    files_check(mdb_env_create(&tree->env));
-    files_check(mdb_env_set_mapsize(tree->env, map_bytes));
-    files_check(mdb_env_open(tree->env, path, MDB_NOSUBDIR | MDB_NOLOCK, 0600));
-    /* The previous process may have been killed before its last commit was synced. */
-    files_check(mdb_env_sync(tree->env, true));
+    files_are_in_use = true;
+    open_environment(tree, path, map_bytes);
     files_check(mdb_txn_begin(tree->env, NULL, MDB_RDONLY, &tree->snapshot));
     files_check(mdb_dbi_open(tree->snapshot, NULL, 0, &tree->database));
-    files_check(mdb_cursor_open(tree->snapshot, tree->database, &tree->cursor));
-    if (is_found(mdb_get(tree->snapshot, tree->database, &state_key, &state))) {
-        files_check(state.mv_size == sizeof(tree->state) ? 0 : MDB_INCOMPATIBLE);
-        memcpy(&tree->state, state.mv_data, sizeof(tree->state));
-    }
+    files_check(mdb_cursor_open(tree->snapshot, tree->database, &tree->reader.cursor));
+    tree->reader.pages = &tree->pages;
+    pages_load(&tree->pages, tree->snapshot, tree->reader.cursor);
     check_length(tree, path);
-    *state_out = tree->state;
+    read_summary(tree);
+    tree_refresh(tree);
+    *state_out = tree->summary.state;
     return tree;
 }

@@ -55,7 +55,7 @@ foreach(scenario protocol ring clients)
     henge_waits(10 kv_routing_${scenario})
 endforeach()
 
-set(sources buffer.c disk.c log.c store.c table.c tree.c worker.c)
+set(sources buffer.c chain.c disk.c files.c log.c pages.c space.c store.c table.c tree.c worker.c)
 list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/examples/kv/)
 add_executable(kv_store_model store_model.c ${sources})
 target_include_directories(kv_store_model PRIVATE ${PROJECT_SOURCE_DIR})

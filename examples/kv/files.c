@@ -1,0 +1,81 @@
+/* files.c - explains why the data directory cannot be used or written. Any thread. */
+#include "examples/kv/tree.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define REJECTION                                                                                  \
+    "kv: cannot use the data in %s: %s. Move the contents of the directory aside and restart, "    \
+    "and this process refills from the others\n"
+#define DAMAGED "kv.lmdb is damaged or in another format"
+
+_Thread_local volatile sig_atomic_t files_are_in_use;
+
+static char data_directory[HENGE_PATH_BYTES];
+
+/* LMDB maps its file and trusts its contents, so a missing or unreadable page raises SIGBUS, and a
+ * damaged one can raise anything. */
+static struct fault {
+    int signal_number;
+    const char *problem;
+    char text[sizeof(REJECTION DAMAGED) + HENGE_PATH_BYTES];
+    struct sigaction previous;
+} faults[] = {{.signal_number = SIGBUS, .problem = TRUNCATED},
+              {.signal_number = SIGSEGV, .problem = DAMAGED},
+              {.signal_number = SIGFPE, .problem = DAMAGED},
+              {.signal_number = SIGABRT, .problem = DAMAGED}};
+
+static void on_fault(int signal_number) {
+    const struct fault *fault = faults;
+    while (fault->signal_number != signal_number) {
+        fault++;
+    }
+    if (signal_number == SIGBUS || files_are_in_use) {
+        const ssize_t written = write(STDERR_FILENO, fault->text, strlen(fault->text));
+        (void)written;
+        _exit(1);
+    }
+    sigaction(signal_number, &fault->previous, NULL);
+    raise(signal_number);
+}
+
+void files_open(const char *directory) {
+    const struct sigaction action = {.sa_handler = on_fault};
+    snprintf(data_directory, sizeof(data_directory), "%s", directory);
+    for (struct fault *fault = faults; fault < faults + sizeof(faults) / sizeof(*faults); fault++) {
+        snprintf(fault->text, sizeof(fault->text), REJECTION, directory, fault->problem);
+        files_check(sigaction(fault->signal_number, &action, &fault->previous) == 0 ? 0 : errno);
+    }
+}
+
+void files_reject(const char *problem) {
+    fprintf(stderr, REJECTION, data_directory, problem);
+    _exit(1);
+}
+
+bool files_are_damaged(int error) {
+    return error < 0 && error != MDB_MAP_FULL && error != MDB_TXN_FULL && error != MDB_PANIC;
+}
+
+void files_check(int error) {
+    if (files_are_damaged(error)) {
+        files_reject(DAMAGED);
+    } else if (error != 0) {
+        fprintf(stderr, "kv: cannot use the data in %s: %s\n", data_directory, mdb_strerror(error));
+        _exit(1);
+    }
+}
+
+bool files_are_full(int error) {
+    return error == ENOSPC || error == EDQUOT || error == EFBIG || error == MDB_MAP_FULL;
+}
+
+void files_report(int error) {
+    fprintf(stderr, "kv: cannot write to %s: %s; %s\n", data_directory, mdb_strerror(error),
+            error == MDB_MAP_FULL   ? "restart with a higher KV_MAP_MB"
+            : files_are_full(error) ? "check the disk space"
+                                    : "check the disk");
+}

@@ -1,0 +1,64 @@
+/* space.c - divides the disk space of disk.c between the log and the tree.
+ *
+ * The log, the growth of the tree in a checkpoint, and the pages that its steps copy are each
+ * limited to a share of the space that is left. So the log shrinks as the disk fills up, and a
+ * checkpoint fits until almost nothing is left. From 2 GiB on, the shares exceed the fixed limits.
+ */
+#include "examples/kv/disk.h"
+
+#include <sys/statvfs.h>
+
+enum {
+    SEGMENT_BYTES = 64 * 1024 * 1024, /* from which the checkpoint of a small tree begins */
+    LIMIT_BYTES_MIN = 64 * 1024,
+    LIMITS_PER_SPACE = 8, /* two areas of the log, and two memtables in half-empty pages */
+    STEP_BYTES = 8 * 1024 * 1024,
+    REUSE_FACTOR = 16
+};
+
+static uint64_t smaller(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+static uint64_t minus(uint64_t a, uint64_t b) {
+    return a > b ? a - b : 0;
+}
+
+/* Returns the size of the pages that a checkpoint can allocate. */
+static uint64_t page_bytes(const struct files *files, uint64_t volume_bytes) {
+    const struct tree_space *tree = tree_space(files->tree);
+    return smaller(volume_bytes, minus(files->map_bytes, tree->file_bytes)) + tree->free_bytes;
+}
+
+struct budget space_budget(const struct files *files) {
+    struct statvfs volume;
+    const uint64_t volume_bytes =
+        fstatvfs(files->directory_fd, &volume) == 0 && volume.f_blocks > 0
+            ? (uint64_t)volume.f_bavail * volume.f_frsize + log_file_bytes(files->log)
+            : UINT64_MAX;
+    /* The log cannot use the tree's free pages. */
+    const uint64_t share =
+        smaller(page_bytes(files, volume_bytes), volume_bytes) / LIMITS_PER_SPACE;
+    const size_t limit = share < LIMIT_BYTES_MIN ? LIMIT_BYTES_MIN : smaller(share, LOG_AREA_BYTES);
+    return (struct budget){.page_bytes = page_bytes(files, volume_bytes),
+                           .limit_bytes = limit,
+                           .segment_bytes = smaller(limit / 2, SEGMENT_BYTES),
+                           .step_bytes = smaller(limit / 2, STEP_BYTES)};
+}
+
+void space_measure(const struct files *files, uint64_t record_bytes, struct henge_space *space) {
+    const struct tree_space *tree = tree_space(files->tree);
+    const uint64_t volume_bytes =
+        space->capacity_bytes > 0 ? space->free_bytes + log_file_bytes(files->log) : UINT64_MAX;
+    const uint64_t pages = page_bytes(files, volume_bytes);
+    const uint64_t pending = minus(record_bytes, tree->state.bytes) * 3 / 2; /* in the memtables */
+    if (space->capacity_bytes == 0 || space->capacity_bytes > files->map_bytes) {
+        space->capacity_bytes = files->map_bytes;
+    }
+    /* Holes are of no use to large records, and free pages are of none to other files. So each kind
+     * of space counts only while some of the more general kind is left. */
+    const uint64_t general = smaller(pages, volume_bytes);
+    space->free_bytes = minus(smaller(pages + tree->hole_bytes, REUSE_FACTOR * general), pending);
+    space->free_bytes = smaller(space->free_bytes, space->capacity_bytes);
+    space->stored_bytes = minus(tree->file_bytes, tree->free_bytes + tree->hole_bytes) + pending;
+}

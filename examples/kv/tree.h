@@ -1,0 +1,89 @@
+/* tree.h - the parts of tree.c that detect damage. LMDB has no checksums, so nothing that it
+ * returns is used until it has been verified. */
+#ifndef EXAMPLES_KV_TREE_H
+#define EXAMPLES_KV_TREE_H
+
+#include "examples/kv/disk.h"
+
+#include <lmdb.h>
+#include <signal.h>
+
+#define TRUNCATED "kv.lmdb is truncated or unreadable"
+
+/* --- files.c --- */
+/* While this is set, a crash of the thread is attributed to kv.lmdb. */
+extern _Thread_local volatile sig_atomic_t files_are_in_use;
+
+bool files_are_damaged(int error);
+
+static inline bool is_found(int error) {
+    if (error != 0 && error != MDB_NOTFOUND) {
+        files_check(error);
+    }
+    return error == 0;
+}
+
+/* --- pages.c: the free pages of a snapshot --- */
+struct pages {
+    uintptr_t map;  /* the address of page 0, or 0 if it is unknown */
+    unsigned shift; /* log2 of the page size */
+    size_t count, free_count;
+    uint8_t *is_free; /* a bitmap */
+};
+
+void pages_load(struct pages *pages, MDB_txn *snapshot, MDB_cursor *cursor);
+/* Exits unless this key and value are in pages that are in use. */
+void pages_check(const struct pages *pages, const MDB_val *key, const MDB_val *value);
+
+/* --- chain.c: verified access to the records, through a cursor --- */
+/* LMDB limits keys to 511 bytes, and transfers need hash order. So the LMDB key is the hash, plus
+ * an index that separates colliding keys, both big-endian. */
+struct __attribute__((packed)) position {
+    uint64_t hash;
+    uint32_t index;
+};
+
+/* Committed with each change of the records. */
+struct __attribute__((packed)) chain_state {
+    struct position end; /* follows that of the last record */
+    uint32_t is_linked;  /* every record has a trailer, and its link is current */
+};
+
+struct chain {
+    MDB_cursor *cursor;
+    const struct pages *pages;
+    struct chain_state state;
+    struct position at; /* of the cursor */
+    MDB_val value;      /* at the cursor; mv_data is NULL beyond the last record */
+    /* What writes have changed: */
+    struct store_state *totals;
+    uint64_t written_bytes;
+    int64_t leaf_bytes; /* the growth of the values that are stored in leaf pages */
+};
+
+enum { CHAIN_DAMAGED = MDB_KEYEXIST - 1 }; /* an error number that LMDB does not use */
+
+/* These return NULL if there is no such record, or if they set *damage. */
+const struct record *chain_find(struct chain *chain, uint64_t hash, struct slice key,
+                                struct damage *damage);
+/* Returns the first record at or after *hash, or the next one, unless it is beyond `last`. Sets
+ * *hash to its hash, and does not verify its value. */
+const struct record *chain_step(struct chain *chain, bool seeks, uint64_t *hash, uint64_t last,
+                                struct damage *damage);
+bool chain_verify_value(const struct chain *chain, struct damage *damage); /* at the cursor */
+
+/* Stores a record or executes a REMOVAL. Returns CHAIN_DAMAGED rather than overwrite damage. */
+int chain_write(struct chain *chain, uint64_t hash, const struct record *record,
+                struct damage *damage);
+int chain_discard(struct chain *chain, uint64_t first, uint64_t last);
+
+/* The progress of adding trailers and links to a tree that an earlier version has written. */
+struct migration {
+    const struct store *store; /* for its hash function */
+    struct position next;
+    uint64_t records;
+};
+
+/* Continues until it has written about `bytes`, or has set state.is_linked. */
+int chain_migrate(struct chain *chain, struct migration *migration, size_t bytes);
+#endif
