@@ -16,9 +16,12 @@ struct reply {
     struct buffer text;
 };
 
+/* Redis sends NOREPLICAS and CLUSTERDOWN only before it runs a command, so clients resend after
+ * them. An outcome in doubt must not use either. No stock client resends after OOM or after a
+ * prefix that it does not know. */
 static const char *const errors[] = {
     [UNAVAILABLE] = "-NOREPLICAS too few owners answered; nothing was changed",
-    [IN_DOUBT] = "-NOREPLICAS too few owners answered; the change may have happened",
+    [IN_DOUBT] = "-INDOUBT too few owners answered; the change may have happened",
     [FULL] = "-OOM an owner of this key is full; nothing was changed",
     [FULL_IN_DOUBT] = "-OOM an owner of this key is full; the change may have happened",
     [NOT_AN_INTEGER] = "-ERR value is not an integer or out of range",

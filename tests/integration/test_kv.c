@@ -348,12 +348,14 @@ Test(kv, one_process_may_fail_and_one_alone_acknowledges_nothing) {
     cr_expect_str_eq(ask(link, "set key after"), "+OK");
     cr_expect_str_eq(ask(link, "get key"), "after");
     kill(pids[1], SIGKILL);
-    static const char error[] = "-NOREPLICAS too few owners answered; ";
     FILE *reader = dial(ports[0]);
     send_bytes(link, "set key later\r\n", 15); /* both at once: each takes 20 s to fail */
     send_bytes(reader, "get key\r\n", 9);
-    cr_expect_eq(strncmp(reply_of(link), error, strlen(error)), 0, "%s", text);
-    cr_expect_eq(strncmp(reply_of(reader), error, strlen(error)), 0, "%s", text);
+    static const char rejected[] = "-NOREPLICAS too few owners answered; nothing was changed";
+    static const char in_doubt[] = "-INDOUBT too few owners answered; the change may have happened";
+    const char *reply = reply_of(link);
+    cr_expect(strcmp(reply, rejected) == 0 || strcmp(reply, in_doubt) == 0, "%s", reply);
+    cr_expect_str_eq(reply_of(reader), rejected);
     cr_expect_str_eq(ask(link, "ping"), "+PONG");
     fclose(reader);
     fclose(link);
