@@ -15,6 +15,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def forward(self):
         relay = self.server
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if self.path == relay.forbidden_path:
+            self.respond(403, b'{"code": 7, "message": "etcdserver: permission denied"}')
+            return
         upstream = relay.connect()
         upstream.request(self.command, self.path, body, dict(self.headers))
         response = upstream.getresponse()
@@ -26,7 +29,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.close_connection = True
             return
         relay.response_bytes += len(content)
-        self.send_response(response.status)
+        self.respond(response.status, content)
+
+    def respond(self, status, content):
+        self.send_response(status)
         self.send_header("Content-Length", str(len(content)))
         self.end_headers()
         self.wfile.write(content)
@@ -38,12 +44,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class Relay(http.server.ThreadingHTTPServer):
-    """If after_next_write is set, it is called, and the response to that write is lost."""
+    """If after_next_write is set, it is called, and the response to that write is lost.
+    A request for forbidden_path is denied, as etcd denies a user without the root role."""
 
     def __init__(self, target, tls=None):
         super().__init__(("127.0.0.1", 0), Handler)
         self.target, self.tls, self.address = target, tls, f"127.0.0.1:{self.server_port}"
         self.connections, self.response_bytes, self.after_next_write = 0, 0, None
+        self.forbidden_path = None
         if tls:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(tls.cert, tls.key)

@@ -10,6 +10,7 @@ import tempfile
 
 from conformance import SECRET, Driver, expect, replace, write_file
 from etcd_cluster import Certificates, EtcdCluster, wait_until
+from relay import Relay
 
 BIN = os.environ["HENGE_BIN"]
 
@@ -64,6 +65,11 @@ def quota(driver, directory):
     with EtcdCluster(directory, size=1, options=["--quota-backend-bytes=1000000"]) as etcd:
         store = driver.open(etcd.url())
         revision = replace(store, b"first")
+        relay = Relay(etcd.url().split("/")[2])
+        relay.forbidden_path = "/v3/maintenance/status"  # as in etcd 3.5.28 and 3.6.0
+        restricted = f"etcd://{relay.address}/other"
+        expect(driver.open(restricted).read(), "NOT_FOUND")
+        assert not etcd.control("get", "other").stdout, "the trial write was applied"
 
         def fill():
             nonlocal revision
@@ -75,6 +81,8 @@ def quota(driver, directory):
         stored = etcd.control("get", "henge/topology", "--print-value-only").stdout
         assert revision[:32].encode() in stored, "a write that was reported as rejected was applied"
         expect(driver.open(etcd.url("other")).read(), "FULL", "space exceeded")
+        unprivileged = driver.open(restricted)
+        expect(unprivileged.read(), "FULL", "alarm disarm")
         with diagnosis(directory, etcd.url("other"), "is full", "alarm disarm") as henge:
             assert "space exceeded" in (output := henge("topology", "init")), output
 
@@ -83,6 +91,7 @@ def quota(driver, directory):
         etcd.start()
         expect(store.read(), "FULL", "alarm disarm")
         etcd.control("alarm", "disarm")
+        expect(unprivileged.read(), "NOT_FOUND")
         replace(store, b"after the alarm")
 
 

@@ -13,6 +13,7 @@
 /* Makes a member that has lost its leader fail immediately instead of waiting for one. */
 #define REQUIRE_LEADER "Grpc-Metadata-Hasleader: true"
 
+#define QUOTA_ERROR "database space exceeded"
 #define QUOTA_REMEDY "compact and defragment etcd, then run `etcdctl alarm disarm`"
 
 enum { GRPC_PERMISSION_DENIED = 7, GRPC_UNAVAILABLE = 14, GRPC_UNAUTHENTICATED = 16 };
@@ -20,6 +21,10 @@ enum { ALARM_CHECK_MS = 5000 };
 
 static bool mentions(const struct http_response *response, const char *words) {
     return strstr(response->message, words) != NULL;
+}
+
+static bool contains(const json_t *text, const char *words) {
+    return json_is_string(text) && strstr(json_string_value(text), words) != NULL;
 }
 
 static json_int_t code_of(const struct http_response *response) {
@@ -56,7 +61,7 @@ static enum attempt fail(const struct network_store *store, struct store_call *c
     } else if (mentions(response, "request is too large") ||
                mentions(response, "larger than max")) {
         http_fail(store, call, HENGE_FULL, response, "raise etcd's --max-request-bytes");
-    } else if (mentions(response, "database space exceeded")) {
+    } else if (mentions(response, QUOTA_ERROR)) {
         http_fail(store, call, HENGE_FULL, response, QUOTA_REMEDY);
     } else if (response->status == 404 && code_of(response) == 0) {
         http_fail(store, call, HENGE_UNSUPPORTED, response,
@@ -239,21 +244,43 @@ static bool settle_over_quota(struct network_store *store, struct store_call *ca
     return is_settled;
 }
 
-/* Reads succeed while etcd rejects all writes, which would go unnoticed until a failover is due. */
-static void check_alarms(struct network_store *store, struct store_call *call) {
+/* While the alarm is raised, etcd rejects any transaction that contains a write, even if its
+ * comparison fails, as this one always does. */
+static bool rejects_writes(struct network_store *store, struct store_call *call) {
+    json_t *key = base64_json(store->url.path, strlen(store->url.path));
+    json_t *response =
+        query(store, call, "/v3/kv/txn",
+              json_pack("{s[o]s[{s{sO}}]}", "compare", compare_mod_revision(key, "-1"), "success",
+                        "request_put", "key", key));
+    const bool is_rejected = contains(json_object_get(response, "message"), QUOTA_ERROR);
+    json_decref(response);
+    json_decref(key);
+    return is_rejected;
+}
+
+/* Some releases show the status only to root. The trial write needs no more than access to the key,
+ * but it goes through etcd's log, so it is only the fallback. */
+static bool has_space_alarm(struct network_store *store, struct store_call *call) {
     json_t *status = query(store, call, "/v3/maintenance/status", json_object());
     const json_t *errors = json_object_get(status, "errors");
-    store->alarm_check_ms = store_now_ms() + ALARM_CHECK_MS;
+    bool has_alarm =
+        status != NULL && json_object_get(status, "header") == NULL && rejects_writes(store, call);
     for (size_t i = 0; i < json_array_size(errors); i++) {
-        const char *error = json_string_value(json_array_get(errors, i));
-        if (error != NULL && strstr(error, "NOSPACE") != NULL) {
-            store_call_fail(call, HENGE_FULL,
-                            "etcd has raised its NOSPACE alarm (database space exceeded) and "
-                            "rejects all writes; " QUOTA_REMEDY);
-            store->alarm_check_ms = 0;
-        }
+        has_alarm |= contains(json_array_get(errors, i), "NOSPACE");
     }
     json_decref(status);
+    return has_alarm;
+}
+
+/* Reads succeed while etcd rejects all writes, which would go unnoticed until a failover is due. */
+static void check_alarms(struct network_store *store, struct store_call *call) {
+    if (has_space_alarm(store, call)) {
+        store_call_fail(call, HENGE_FULL,
+                        "etcd has raised its NOSPACE alarm (" QUOTA_ERROR ") and "
+                        "rejects all writes; " QUOTA_REMEDY);
+    } else {
+        store->alarm_check_ms = store_now_ms() + ALARM_CHECK_MS;
+    }
 }
 
 /* Clears is_authenticated if the token was rejected. */
@@ -285,7 +312,7 @@ static enum attempt transact(struct network_store *store, struct store_call *cal
         store_call_fail_stale(call);
     }
     bool is_settled = call->is_swap && outcome == ATTEMPT_DONE;
-    if (mentions(&response, "database space exceeded")) {
+    if (mentions(&response, QUOTA_ERROR)) {
         store->alarm_check_ms = 0;
         is_settled = is_settled && settle_over_quota(store, call);
     }
