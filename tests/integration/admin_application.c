@@ -2,12 +2,17 @@
  * and whose behavior depends on files in its working directory:
  *
  *     NAME.fail  the callback NAME fails     NAME.hang  it, or the event loop ("loop"), hangs
- *     NAME.slow  it takes 300 ms             stdin.closed  standard input is closed */
+ *     NAME.slow  it takes 300 ms             stdin.closed  standard input is closed
+ *     children.ignored  SIGCHLD is ignored   children.reaped  a signal handler reaps them all */
 #include <henge/admin.h>
 #include <henge/henge.h>
+#include <errno.h>
 #include <poll.h>
+#include <pthread.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -82,6 +87,25 @@ static bool run(struct henge_topology *topology) {
     return true;
 }
 
+static void reap(int number) {
+    const int error = errno;
+    (void)number;
+    while (waitpid(-1, NULL, WNOHANG) > 0) {
+    }
+    errno = error;
+}
+
+static void report_fork(void) {
+    fputs("the application was forked\n", stderr);
+}
+
+static void watch_children(void) {
+    (void)pthread_atfork(report_fork, NULL, NULL);
+    (void)signal(SIGCHLD, exists("children", "ignored")  ? SIG_IGN
+                          : exists("children", "reaped") ? reap
+                                                         : SIG_DFL);
+}
+
 int main(void) {
     const struct henge_log log = {
         .size_bytes = sizeof(log), .level = HENGE_LOG_INFO, .write = henge_log_to_stderr};
@@ -98,6 +122,7 @@ int main(void) {
     struct henge_admin *admin;
     char reason[HENGE_REASON_BYTES];
     const size_t bytes = sizeof(reason);
+    watch_children();
     henge_config_init(&config, HENGE_PRESET_LAN);
     if (henge_config_load_environment(&config, reason, bytes) != HENGE_OK ||
         henge_open(&config, NULL, 60000, &node, reason, bytes) != HENGE_OK) {

@@ -21,6 +21,10 @@ def process_state(pid):
         return None
 
 
+def pgrep(*arguments):
+    return subprocess.run(["pgrep", *arguments], capture_output=True, text=True).stdout.strip()
+
+
 class Handlers(ClusterTest):
     def tearDown(self):
         """A daemon that is killed would leave the children of its handler behind."""
@@ -99,8 +103,8 @@ class Handlers(ClusterTest):
         self.henge("n1", "set-weight", "2")
 
         def child():
-            found = subprocess.run(["pgrep", "-P", str(self.daemons["n1"].pid), "-x", "sleep"],
-                                   capture_output=True, text=True, check=False).stdout.strip()
+            supervisor = pgrep("-P", str(self.daemons["n1"].pid))
+            found = supervisor and pgrep("-P", supervisor, "-x", "sleep")
             return found and process_state(found) == "S" and found
 
         pid = self.until("the handler", child)

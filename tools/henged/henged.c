@@ -129,7 +129,7 @@ int main(int argc, char **argv) {
     own.admin.options = &options;
     own.admin.reload.source = settings_read;
     (void)signal(SIGPIPE, SIG_IGN); /* the log may be a pipe that is no longer read */
-    (void)signal(SIGCHLD, SIG_DFL); /* if it were ignored, handlers would have no exit status */
+    (void)signal(SIGCHLD, SIG_DFL); /* if it were ignored, child processes would have no status */
     /* Stopping waits for a resolver that does not answer: 2 s instead of half a minute. Seeds are
      * resolved again and again, so a failure does no harm. */
     (void)setenv("RES_OPTIONS", "timeout:2 attempts:1", 0);

@@ -1,4 +1,10 @@
-/* handler_process.c - see handler_process.h. */
+/* handler_process.c - see handler_process.h.
+ *
+ *     application --> supervisor --> handler
+ *
+ * An application that ignores SIGCHLD or reaps its own children would discard the handler's exit
+ * status, so the handler's parent is a supervisor process, which returns the result in memory.
+ * Neither is forked: that would copy the application's page tables and write-protect its memory. */
 #include "tools/admin/events/handler_process.h"
 #include "tools/common/clock.h"
 #include "tools/admin/settings/handler_options.h"
@@ -6,10 +12,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -17,115 +27,89 @@ enum {
     POLL_MAX_MS = 32,    /* between two checks of whether the process has exited */
     TERMINATE_MS = 1000, /* from SIGTERM to SIGKILL */
     ARGUMENTS_MAX = HANDLER_COMMAND_BYTES / 2,
-    ERROR_FD = 3,
-    CHILD_FDS = 4
+    OUTPUT_FD = 3,
+    HANDLER_STACK_BYTES = 32 * 1024,
+    SUPERVISOR_STACK_BYTES = 96 * 1024 /* includes the handler's */
 };
 
-struct child {
-    pid_t pid;
-    int output_fd; /* -1 after the end of its output */
-    struct handler_result *result;
+/* Shared by the calling thread, the supervisor and, until it executes the command, the handler. */
+struct run {
+    const struct handler_process *process;
+    char *arguments[ARGUMENTS_MAX + 1];
+    pid_t application, supervisor, handler;
+    bool adopts_orphans;
+    int exec_error;
+    struct handler_result result;
 };
 
-/* Runs in the forked child, so it is limited to async-signal-safe calls. `fds` become descriptors 0
- * to 3; the last one receives the errno if the command cannot be started. */
-static _Noreturn void child_exec(char *const *arguments, char *const *environment,
-                                 int fds[CHILD_FDS], pid_t parent) {
+/* glibc's clone under its other name. ThreadSanitizer would take `clone` for a fork. */
+int libc_clone(int (*function)(void *), void *stack, int flags, void *argument,
+               ...) __asm__("__clone");
+
+/* Runs `function` in a new process that shares this one's memory, as posix_spawn does. The caller
+ * is suspended until that process exits or executes a program, so the process may use the caller's
+ * stack and thread-local storage. */
+static pid_t run_in_process(int (*function)(void *), struct run *run, char *stack_end) {
+    return libc_clone(function, stack_end, CLONE_VM | CLONE_VFORK | SIGCHLD, run);
+}
+
+/* getppid detects a parent that died before the signal was armed. */
+static bool die_with(pid_t parent) {
+    return prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent;
+}
+
+/* --- The handler --- */
+
+/* It is not instrumented, because it would leave a sanitizer with a frame that never returns. */
+__attribute__((no_sanitize("address", "thread"))) static int handler_main(void *context) {
+    struct run *run = context;
     sigset_t none;
     sigemptyset(&none);
+    if (die_with(run->supervisor) && setsid() >= 0 && sigprocmask(SIG_SETMASK, &none, NULL) == 0) {
+        execve(run->arguments[0], run->arguments, run->process->environment);
+    }
+    run->exec_error = errno;
+    return EXIT_FAILURE;
+}
+
+/* --- The supervisor ---
+ *
+ * Its descriptors and signal dispositions are private, but a sanitizer's record of them is in the
+ * shared memory. So it changes them with raw system calls. */
+
+static void signals_reset(void) {
+    static const uint64_t default_action[8]; /* at least as large as the kernel's struct */
     for (int number = 1; number < NSIG; number++) {
-        (void)signal(number, SIG_DFL);
+        (void)syscall(SYS_rt_sigaction, number, default_action, NULL, NSIG / 8);
     }
-    /* The signal is sent when the forking thread exits, and that thread waits for the handler.
-     * getppid detects a daemon that died before the signal was armed. */
-    bool is_ready = prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent && setsid() >= 0;
-    /* If henged was started without standard streams, a source may also be a destination. */
-    for (int i = 0; is_ready && i < CHILD_FDS; i++) {
-        const int moved = fds[i] < CHILD_FDS ? fcntl(fds[i], F_DUPFD, CHILD_FDS) : fds[i];
-        is_ready = moved >= 0;
-        fds[i] = is_ready ? moved : fds[i];
-    }
-    for (int i = 0; is_ready && i < CHILD_FDS; i++) {
-        is_ready = dup3(fds[i], i, i == ERROR_FD ? O_CLOEXEC : 0) == i;
-    }
-    if (is_ready) {
-        fds[ERROR_FD] = ERROR_FD;
-        closefrom(CHILD_FDS);
-        (void)sigprocmask(SIG_SETMASK, &none, NULL);
-        execve(arguments[0], arguments, environment);
-    }
-    const int error = errno;
-    (void)!write(fds[ERROR_FD], &error, sizeof(error));
-    _exit(127);
 }
 
-/* Uses fork, because posix_spawn cannot set a parent-death signal. Returns an errno. */
-static int spawn(const struct handler_process *process, int input_fd, int output_fd,
-                 pid_t *pid_out) {
-    char words[HANDLER_COMMAND_BYTES];
-    char *arguments[ARGUMENTS_MAX + 1] = {words};
-    size_t count = 0;
-    snprintf(words, sizeof(words), "%s", process->command);
-    for (char *rest = words, *word; (word = strsep(&rest, " \t")) != NULL;) {
-        if (word[0] != '\0') {
-            arguments[count++] = word;
-        }
-    }
-    int errors[2];
-    if (pipe2(errors, O_CLOEXEC) != 0) {
-        return errno;
-    }
-    const pid_t parent = getpid();
-    *pid_out = fork();
-    if (*pid_out == 0) {
-        int fds[CHILD_FDS] = {input_fd, output_fd, output_fd, errors[1]};
-        child_exec(arguments, process->environment, fds, parent);
-    }
-    int error = *pid_out < 0 ? errno : 0;
-    close(errors[1]);
-    if (error == 0 && TEMP_FAILURE_RETRY(read(errors[0], &error, sizeof(error))) > 0) {
-        (void)waitpid(*pid_out, NULL, 0);
-    }
-    close(errors[0]);
-    return error;
-}
-
-/* The input is written before the process starts, so a handler need not read it. Returns an
- * errno. */
-static int child_start(const struct handler_process *process, struct child *child) {
-    int input[2];
-    int output[2];
-    const size_t bytes = strlen(process->input);
-    if (pipe2(input, O_CLOEXEC | O_NONBLOCK) != 0) {
-        return errno;
-    }
-    int error = write(input[1], process->input, bytes) == (ssize_t)bytes ? 0 : EMSGSIZE;
-    close(input[1]);
-    if (error == 0 && pipe2(output, O_CLOEXEC) != 0) {
-        error = errno;
-    } else if (error == 0) {
-        error = spawn(process, input[0], output[1], &child->pid);
-        child->output_fd = output[0];
-        close(output[1]);
-    }
-    close(input[0]);
-    return error;
+/* Replaces the application's descriptors with the handler's standard streams and OUTPUT_FD. The
+ * input is written in advance, so a handler need not read it. Sets errno on failure. */
+static bool streams_open(const char *input) {
+    int ends[2]; /* the lowest free descriptors: first 0 and 1, and then 1 and 2 */
+    const size_t bytes = strlen(input);
+    closefrom(0);
+    errno = EMSGSIZE;
+    return syscall(SYS_pipe2, ends, O_NONBLOCK) == 0 &&
+           syscall(SYS_write, ends[1], input, bytes) == (long)bytes &&
+           syscall(SYS_close, ends[1]) == 0 && syscall(SYS_pipe2, ends, 0) == 0 &&
+           syscall(SYS_dup3, ends[0], OUTPUT_FD, O_CLOEXEC) == OUTPUT_FD &&
+           syscall(SYS_dup3, ends[1], STDOUT_FILENO, 0) == STDOUT_FILENO;
 }
 
 /* Waits up to `wait_ms` for output and keeps its end. Returns whether there was any. */
-static bool output_read(struct child *child, int wait_ms) {
+static bool output_read(struct run *run, int wait_ms) {
     char chunk[4096];
-    char *kept = child->result->output;
-    struct pollfd output = {.fd = child->output_fd, .events = POLLIN};
+    char *kept = run->result.output;
+    struct pollfd output = {.fd = OUTPUT_FD, .events = POLLIN};
     if (poll(&output, 1, wait_ms) <= 0) {
         return false;
     }
     size_t used = strnlen(kept, HANDLER_OUTPUT_BYTES - 1);
     memcpy(chunk, kept, used);
-    const ssize_t got = read(child->output_fd, chunk + used, sizeof(chunk) - used);
+    const ssize_t got = syscall(SYS_read, OUTPUT_FD, chunk + used, sizeof(chunk) - used);
     if (got <= 0) {
-        close(child->output_fd);
-        child->output_fd = -1;
         return false;
     }
     used += (size_t)got;
@@ -136,32 +120,32 @@ static bool output_read(struct child *child, int wait_ms) {
 }
 
 /* Does not reap the process: as a zombie it keeps the ID of its process group from being reused. */
-static bool has_exited(const struct child *child) {
+static bool has_exited(struct run *run) {
     siginfo_t info = {0};
-    if (waitid(P_PID, (id_t)child->pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
+    if (waitid(P_PID, (id_t)run->handler, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
         info.si_pid == 0) {
         return false;
     }
-    child->result->outcome = info.si_code == CLD_EXITED ? HANDLER_EXITED : HANDLER_SIGNALED;
-    child->result->code = info.si_status;
+    run->result.outcome = info.si_code == CLD_EXITED ? HANDLER_EXITED : HANDLER_SIGNALED;
+    run->result.code = info.si_status;
     return true;
 }
 
 /* Returns false if the process is still running at `until_ms`, or `grace_ms` after cancellation. */
-static bool exit_await(struct child *child, uint64_t until_ms, const _Atomic uint64_t *cancel_ms,
+static bool exit_await(struct run *run, uint64_t until_ms, const _Atomic uint64_t *cancel_ms,
                        uint64_t grace_ms) {
-    for (int wait_ms = 1; !has_exited(child); wait_ms += wait_ms < POLL_MAX_MS) {
+    for (int wait_ms = 1; !has_exited(run); wait_ms += wait_ms < POLL_MAX_MS) {
         const uint64_t now_ms = clock_ms();
         const uint64_t canceled_ms = *cancel_ms;
         if (now_ms >= until_ms || (now_ms >= canceled_ms && now_ms - canceled_ms >= grace_ms)) {
             return false;
         }
-        (void)output_read(child, wait_ms);
+        (void)output_read(run, wait_ms);
     }
     return true;
 }
 
-/* Reaps the whole group, because as process 1 of a container henged inherits its orphans. A process
+/* Reaps the whole group, because the supervisor may inherit its orphans. A process
  * that cannot be killed delays later handlers, but not the daemon's shutdown. */
 static void group_reap(pid_t group, const _Atomic uint64_t *cancel_ms) {
     const uint64_t patience_ms = clock_ms() + TERMINATE_MS;
@@ -177,26 +161,91 @@ static void group_reap(pid_t group, const _Atomic uint64_t *cancel_ms) {
     }
 }
 
-void handler_process_run(const struct handler_process *process, struct handler_result *result_out) {
+static void supervise(struct run *run) {
     enum { FINAL_READS_MAX = 32 }; /* more than a full pipe */
-    struct child child = {.output_fd = -1, .result = result_out};
-    *result_out = (struct handler_result){.outcome = HANDLER_NOT_STARTED};
-    result_out->code = child_start(process, &child);
-    if (child.pid > 0 && result_out->code == 0) {
-        const uint64_t until_ms = clock_ms() + process->timeout_ms;
-        if (!exit_await(&child, until_ms, process->cancel_ms, 0)) {
-            const bool is_late = clock_ms() >= until_ms;
-            (void)kill(-child.pid, SIGTERM);
-            (void)exit_await(&child, clock_ms() + TERMINATE_MS, process->cancel_ms, TERMINATE_MS);
-            result_out->outcome = is_late                    ? HANDLER_TIMED_OUT
-                                  : *process->cancel_ms == 0 ? HANDLER_ABORTED
-                                                             : HANDLER_CANCELED;
-        }
-        group_reap(child.pid, process->cancel_ms);
-        for (int i = 0; i < FINAL_READS_MAX && output_read(&child, 0); i++) {
+    const struct handler_process *process = run->process;
+    const uint64_t until_ms = clock_ms() + process->timeout_ms;
+    if (!exit_await(run, until_ms, process->cancel_ms, 0)) {
+        const bool is_late = clock_ms() >= until_ms;
+        (void)kill(-run->handler, SIGTERM);
+        (void)exit_await(run, clock_ms() + TERMINATE_MS, process->cancel_ms, TERMINATE_MS);
+        run->result.outcome = is_late                    ? HANDLER_TIMED_OUT
+                              : *process->cancel_ms == 0 ? HANDLER_ABORTED
+                                                         : HANDLER_CANCELED;
+    }
+    group_reap(run->handler, process->cancel_ms);
+    for (int i = 0; i < FINAL_READS_MAX && output_read(run, 0); i++) {
+    }
+}
+
+static struct handler_result not_started(int error) {
+    return (struct handler_result){.outcome = HANDLER_NOT_STARTED, .code = error};
+}
+
+static int supervisor_main(void *context) {
+    struct run *run = context;
+    _Alignas(16) char stack[HANDLER_STACK_BYTES];
+    run->supervisor = getpid();
+    signals_reset();
+    (void)prctl(PR_SET_CHILD_SUBREAPER, (unsigned long)run->adopts_orphans);
+    if (!die_with(run->application) || !streams_open(run->process->input) ||
+        (run->handler = run_in_process(handler_main, run, stack + sizeof(stack))) < 0) {
+        run->result = not_started(errno);
+        return EXIT_FAILURE;
+    }
+    supervise(run);
+    if (run->exec_error != 0) {
+        run->result = not_started(run->exec_error);
+    }
+    return EXIT_SUCCESS;
+}
+
+/* --- The calling thread --- */
+
+/* If the application would inherit the handler's orphans, as process 1 of a container does, the
+ * supervisor takes its place. */
+static bool would_adopt_orphans(void) {
+    int is_subreaper = 0;
+    return getpid() == 1 || (prctl(PR_GET_CHILD_SUBREAPER, &is_subreaper) == 0 && is_subreaper);
+}
+
+static void words_split(char *words, char **arguments_out) {
+    arguments_out[0] = words;
+    for (char *word; (word = strsep(&words, " \t")) != NULL;) {
+        if (word[0] != '\0') {
+            *arguments_out++ = word;
         }
     }
-    if (child.output_fd >= 0) {
-        close(child.output_fd);
+}
+
+void handler_process_run(const struct handler_process *process, struct handler_result *result_out) {
+    _Alignas(16) char stack[SUPERVISOR_STACK_BYTES];
+    char words[HANDLER_COMMAND_BYTES];
+    /* A shared mapping, because Valgrind and qemu-user turn this kind of clone into a fork. */
+    struct run *run =
+        mmap(NULL, sizeof(*run), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (run == MAP_FAILED) {
+        *result_out = not_started(errno);
+        return;
     }
+    /* This result stands if the supervisor is killed, which kills the handler too. */
+    *run = (struct run){.process = process,
+                        .application = getpid(),
+                        .adopts_orphans = would_adopt_orphans(),
+                        .result = {.outcome = HANDLER_SIGNALED, .code = SIGKILL}};
+    snprintf(words, sizeof(words), "%s", process->command);
+    words_split(words, run->arguments);
+    /* The application's signal handlers must not run in the supervisor. */
+    sigset_t all, before;
+    sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+    const pid_t supervisor = run_in_process(supervisor_main, run, stack + sizeof(stack));
+    if (supervisor < 0) {
+        run->result = not_started(errno);
+    } else {
+        (void)waitpid(supervisor, NULL, 0); /* fails if the application has reaped it */
+    }
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    *result_out = run->result;
+    (void)munmap(run, sizeof(*run));
 }

@@ -3,7 +3,7 @@
  *
  * The command runs without a shell, in a new session, with default signal dispositions, exactly
  * the given environment, and no descriptors other than its three standard streams. When it exits or
- * times out, the rest of its process group is killed and reaped. If henged dies, the kernel
+ * times out, the rest of its process group is killed and reaped. If this process dies, the kernel
  * kills the command, but not its children. */
 #ifndef TOOLS_ADMIN_EVENTS_HANDLER_PROCESS_H
 #define TOOLS_ADMIN_EVENTS_HANDLER_PROCESS_H
