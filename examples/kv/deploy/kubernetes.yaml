@@ -41,7 +41,54 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget # any two members may hold two of a key's three replicas
 metadata: {name: kv}
-spec: {maxUnavailable: 1, selector: {matchLabels: {app: kv}}}
+spec:
+  maxUnavailable: 1
+  selector: {matchExpressions: [{key: app, operator: In, values: [kv, kv-guard]}]}
+---
+apiVersion: v1
+kind: Service # for kv-guard
+metadata: {name: kv-status}
+spec:
+  selector: {app: kv}
+  ports: [{name: http, port: 7980}]
+---
+# Without the topology store, an evicted member's keys get no new primary. This pod is then unready,
+# which uses up the disruption budget, while the members stay ready and keep serving clients.
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: kv-guard}
+spec:
+  replicas: 1
+  strategy: {type: Recreate} # a second ready pod would enlarge the budget
+  selector: {matchLabels: {app: kv-guard}}
+  template:
+    metadata: {labels: {app: kv-guard}}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 1
+      securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
+      containers:
+        - name: guard
+          image: kv
+          imagePullPolicy: IfNotPresent
+          command: [sleep, infinity]
+          readinessProbe:
+            exec: # httpGet runs on the node, which cannot resolve the name of a Service
+              command:
+                - bash
+                - -ec
+                - |
+                  exec 3<>/dev/tcp/kv-status/7980
+                  printf 'GET /readyz?include=store_unusable,store_unreachable HTTP/1.0\r\n\r\n' >&3
+                  read -r _ status _ <&3
+                  [ "$status" = 200 ]
+            periodSeconds: 2
+            timeoutSeconds: 3
+            failureThreshold: 1
+          resources: {requests: {cpu: 10m, memory: 16Mi}}
+          securityContext:
+            {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 ---
 apiVersion: apps/v1
 kind: StatefulSet

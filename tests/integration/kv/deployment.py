@@ -95,6 +95,7 @@ class Machine:
         self.ask = Client(self.port, self.host)
 
     def stop(self):
+        assert "etcd.service" in directive("After")[0].split(), "etcd would stop at the same time"
         assert not directive("ExecStop") and not directive("KillSignal")
         self.process.send_signal(signal.SIGTERM)
         assert self.process.wait(int(directive("TimeoutStopSec")[0])) == 0
