@@ -4,10 +4,9 @@
 #include <henge/henge.h>
 #include <signal.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
-enum { STOP_MS = 3000, STANDING_MS = 400 };
+enum { STOP_MS = 3000 };
 
 static enum henge_status refuse(const char *why, char *reason_out, size_t reason_bytes) {
     snprintf(reason_out, reason_bytes, "%s", why);
@@ -21,40 +20,6 @@ static enum henge_status check_serving(void *context, char *reason_out, size_t r
             ? "it does not accept clients until the cluster has formed; without data, it also waits for the topology store"
             : "it does not accept clients until the cluster has formed";
     return admin->is_serving ? HENGE_OK : refuse(why, reason_out, reason_bytes);
-}
-
-struct standing {
-    const char *name;
-    bool is_behind;
-};
-
-static void find_standing(void *context, struct henge_topology *topology) {
-    struct standing *standing = context;
-    struct henge_roster_member member = {.size_bytes = sizeof(member)};
-    for (size_t i = 0; henge_topology_member_at(topology, i, &member) == HENGE_OK; i++) {
-        if (strcmp(member.name, standing->name) == 0) {
-            /* After a restart, the saved epoch may still show the previous process as up. */
-            standing->is_behind =
-                member.status != HENGE_ROSTER_UP || member.presence != HENGE_PRESENCE_RECORDED;
-        }
-    }
-}
-
-/* A rolling update stops the next member once this one is ready, so it must have caught up. */
-static enum henge_status check_ready(void *context, char *reason_out, size_t reason_bytes) {
-    const struct server_admin *admin = context;
-    struct standing standing = {.name = henge_node_name(admin->node)};
-    const enum henge_status status = check_serving(context, reason_out, reason_bytes);
-    if (status != HENGE_OK || admin->replica == NULL) {
-        return status;
-    }
-    if (henge_topology_call(henge_replica_topology(admin->replica), find_standing, &standing,
-                            STANDING_MS) != HENGE_OK) {
-        return refuse("its event loop is not responding", reason_out, reason_bytes);
-    }
-    return standing.is_behind
-               ? refuse("it is marked down or has not caught up yet", reason_out, reason_bytes)
-               : HENGE_OK;
 }
 
 static enum henge_status add_metrics(void *context, struct henge_admin_metrics *out,
@@ -159,7 +124,7 @@ void admin_open(struct server_admin *admin, struct henge_node *node,
         .log = &log,
         .context = admin,
         .metrics = replica != NULL ? add_metrics : NULL,
-        .ready = check_ready,
+        .ready = check_serving,
         .leave = leave,
         .drain = drain,
         .activate = activate};

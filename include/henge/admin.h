@@ -54,7 +54,8 @@ struct henge_admin_options {
     enum henge_status (*metrics)(void *context, struct henge_admin_metrics *metrics,
                                  char *reason_out, size_t reason_bytes);
     /* Says within 500 ms whether the application can serve. If not, the node reports the condition
-     * application_not_ready, which fails /readyz. */
+     * application_not_ready, which fails /readyz. With a `topology`, it also does so until this
+     * member is up and has caught up, with or without this callback. */
     enum henge_status (*ready)(void *context, char *reason_out, size_t reason_bytes);
 
     /* These give `henge leave`, `drain`, `activate` and `reload` their meaning; without its

@@ -23,6 +23,8 @@ sys.path.append(os.path.join(sys.path[0], "kv"))
 from kv_cluster import PATIENCE_S, TOOLS, Cluster, until  # noqa: E402
 
 APPLICATION, KV = map(os.path.abspath, sys.argv[1:3])
+MANIFEST = (Path(__file__).parents[2] / "examples/kv/deploy/kubernetes.yaml").read_text()
+PROBE = re.search(r'readinessProbe:\s+httpGet: {path: "(.*?)"', MANIFEST)[1]
 
 
 def get(port, path):
@@ -70,11 +72,14 @@ class Application(Case):
         expect(r"open \[", self.log, name)
         return process
 
-    def start_managed(self):
+    def spawn_managed(self, **settings):
         self.process = self.start("a", control="a.sock", http=0, topology_replicas=1,
                                   topology_store=f"file://{self.directory}/topology",
-                                  topology_init_members=1)
+                                  topology_init_members=1, **settings)
         self.port = int(re.search(r"open \[http://127.0.0.1:(\d+)/", self.log())[1])
+
+    def start_managed(self, **settings):
+        self.spawn_managed(**settings)
         expect("^200 ready", get, self.port, "/readyz")
         expect("; settled", self.henge, "status")
 
@@ -149,6 +154,35 @@ class Application(Case):
         self.touch("stdin.closed")
         self.start_managed()
 
+    def test_handlers_do_not_depend_on_how_the_application_treats_children(self):
+        script = self.directory / "handler"
+        script.write_text('#!/bin/sh\n[ "$HENGE_MEMBER" = exits ] && exit 3\nkill -HUP $$\n')
+        script.chmod(0o755)
+        for treatment in ("children.ignored", "children.reaped"):
+            self.touch(treatment)
+            processes = [self.start("a", control="a.sock", on_join=script)]
+            address = json.loads(self.henge("info", "--json"))["address"]
+            processes += [self.start(name, join=address) for name in ("exits", "dies")]
+            expect("exited with status 3", self.log)
+            expect("was killed by signal 1", self.log)
+            self.assertNotIn("forked", self.log())
+            for process in processes:
+                process.kill()
+                process.wait()
+            self.remove(treatment)
+
+    def test_a_restarted_member_is_not_ready_until_the_topology_counts_it(self):
+        self.start_managed(data_dir=".")
+        self.process.kill()
+        self.process.wait()
+        (self.directory / "topology").rename(self.directory / "away")
+        self.spawn_managed(data_dir=".")
+        expect("^503 application_not_ready: .*has not caught up", get, self.port, "/readyz")
+        expect(r"henge_application_ready\S+ 0", get, self.port, "/metrics")
+        (self.directory / "away").rename(self.directory / "topology")
+        expect(r"henge_application_ready\S+ 1", get, self.port, "/metrics")
+        expect("^200 ready", get, self.port, "/readyz")
+
     def test_access_from_other_members(self):
         self.start_managed()
         joining = {"join": json.loads(self.henge("info", "--json"))["address"], "weight": 0}
@@ -212,15 +246,30 @@ class Kv(Case):
             cluster.members[1].ask.check({"a": "1", "kv-0": "2"})
 
     def test_the_manifests_probe_fails_only_in_a_minority(self):
-        manifest = Path(__file__).parents[2] / "examples/kv/deploy/kubernetes.yaml"
-        probe = re.search(r'readinessProbe:\s+httpGet: {path: "(.*?)"', manifest.read_text())[1]
         with Cluster(KV, str(self.directory), CONTROL=self.directory / "a.sock", HTTP=0, THREADS=1,
                      PRESET="local", TOPOLOGY_REPLICAS=1) as cluster:
             port = int(cluster.members[0].process.stdout.readline().split(":")[2].strip("/\n"))
             cluster.members[2].stop()
-            expect("^200 ready\nkeys_unavailable", get, port, probe)
+            expect("^200 ready\nkeys_unavailable", get, port, PROBE)
             cluster.members[1].stop()
-            expect("^503 no_majority", get, port, probe)
+            expect("^503 no_majority", get, port, PROBE)
+
+    def test_a_store_outage_blocks_evictions_but_not_clients(self):
+        script = re.search(r"(?s)- \|\n(.*?)\n +periodSeconds", MANIFEST)[1]
+        with Cluster(KV, str(self.directory), 1, HTTP=0, CONTROL=self.directory / "a.sock",
+                     THREADS=1, TOPOLOGY_REPLICAS=1) as cluster:
+            port = int(cluster.members[0].process.stdout.readline().split(":")[2].strip("/\n"))
+            command = ["bash", "-ec", script.replace("kv-status/7980", f"127.0.0.1/{port}")]
+
+            def guard():
+                return f"exit {subprocess.run(command).returncode}"
+
+            expect("exit 0", guard)
+            (self.directory / "topology").rename(self.directory / "away")
+            expect("exit 1", guard)
+            self.assertRegex(get(port, PROBE), "^200 ready\nstore_unusable")
+            (self.directory / "away").rename(self.directory / "topology")
+            expect("exit 0", guard)
 
     def test_drain(self):
         for mode in ({}, {"TOPOLOGY_STORE": "", "TOPOLOGY_INIT_MEMBERS": 0}):

@@ -153,21 +153,49 @@ void own_topology_learn_weights(struct own_topology *own) {
     }
 }
 
+/* A rolling update stops the next member once this one is ready, so this one must have its data
+ * and its vote by then. */
+static bool is_behind(const struct own_topology *own) {
+    struct henge_topology_status status = {.size_bytes = sizeof(status)};
+    struct henge_roster_member member = {.size_bytes = sizeof(member)};
+    henge_topology_status(own->topology, &status);
+    /* A member that has lost its disk has no epoch until a coordinator has read the store. */
+    if (status.epoch == 0) {
+        return status.coordinator[0] != '\0' && !status.is_unmanaged &&
+               (status.store == HENGE_STORE_UNKNOWN || status.store == HENGE_STORE_OK);
+    }
+    for (size_t i = 0; henge_topology_member_at(own->topology, i, &member) == HENGE_OK; i++) {
+        if (strcmp(member.name, henge_node_name(own->node)) == 0) {
+            /* After a restart, the saved epoch may still show the previous process as up. */
+            return (member.weight != 0 || member.next_weight != 0) &&
+                   (member.status != HENGE_ROSTER_UP || member.presence != HENGE_PRESENCE_RECORDED);
+        }
+    }
+    return false;
+}
+
 const char *own_topology_problem(const struct own_topology *own) {
-    return own->is_stalled
-               ? "it is not polling its topology; it has stalled, or its replica has stopped"
-               : NULL;
+    if (own->is_stalled) {
+        return "it is not polling its topology; it has stalled, or its replica has stopped";
+    }
+    return own->is_behind ? "it is marked down or has not caught up yet" : NULL;
+}
+
+static json_t *standing_read(struct own_topology *own, uint64_t client, const json_t *request) {
+    (void)client;
+    (void)request;
+    own->is_behind = own->is_borrowed && is_behind(own);
+    return NULL;
 }
 
 void own_topology_recheck(struct own_topology *own) {
-    if (own->is_stalled) {
-        json_decref(own_topology_run(own, replicas_read, CONTROL_NOBODY, NULL));
+    if (own->is_borrowed) {
+        json_decref(own_topology_run(own, standing_read, CONTROL_NOBODY, NULL));
     }
 }
 
 static json_t *summary_read(struct own_topology *own, uint64_t client, const json_t *request) {
-    (void)client;
-    (void)request;
+    (void)standing_read(own, client, request);
     json_t *summary = json_topology_summary(own->topology);
     json_put(summary, "self", json_topology_member(own->topology, henge_node_name(own->node)));
     return summary;

@@ -17,6 +17,7 @@ struct own_topology {
     uint64_t due_ms;                 /* of the next own_topology_turn */
     bool is_borrowed;
     bool is_stalled;  /* borrowed: the last call has timed out */
+    bool is_behind;   /* borrowed: at the last check, this member could not vote yet */
     uint64_t rest_ms; /* borrowed: no call before this time */
     bool has_observer_failed;
     uint32_t replicas; /* 0: not known yet */
@@ -49,9 +50,9 @@ json_t *own_topology_run(struct own_topology *own, topology_function *function, 
 
 /* The "topology" of the reply to `info`, or NULL if there is none. Outside any section. */
 json_t *own_topology_summary(struct own_topology *own, bool is_managed);
-/* Returns an explanation if the application did not run the last function, otherwise NULL. */
+/* Returns why the application is not ready, as of the last summary or recheck, or NULL. */
 const char *own_topology_problem(const struct own_topology *own);
-/* If there is such a problem, checks briefly whether it persists. Outside any section. */
+/* Refreshes that without a summary. Outside any section. */
 void own_topology_recheck(struct own_topology *own);
 /* Sets own->replicas, once the topology has an epoch. Outside any section. */
 void own_topology_learn_replicas(struct own_topology *own);

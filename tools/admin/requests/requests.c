@@ -283,6 +283,8 @@ static void info_amend(struct henge_admin *admin, const json_t *request, json_t 
     const bool has_epoch = is_managed(admin);
     if (has_epoch || admin->options->config.topology_store[0] != '\0') {
         json_put(reply, "topology", own_topology_summary(&admin->topology, has_epoch));
+    } else {
+        own_topology_recheck(&admin->topology); /* an application may supply its own store */
     }
     if (admin->application != NULL) {
         json_put_text(reply, "application", program_invocation_short_name);
