@@ -15,8 +15,8 @@
  *
  * A node with a data_dir persists its keyring there and acknowledges a change only after writing
  * it. With `threads = 0`, call henge_node_maintain after a HENGE_KEYS_CHANGED event. A node
- * without a data_dir reverts to its configured key when it restarts. All nodes of a runtime share
- * one keyring.
+ * that has no data_dir, or loses it, reverts to its configured key when it restarts, so configure
+ * the new key on every node before removing the old one. All nodes of a runtime share one keyring.
  *
  * With exchange_keys = no, keys are never sent over the network, and a call affects only the local
  * runtime. Complete each step on every node before starting the next.

@@ -33,6 +33,7 @@ done
 expect 2 'missing key file' henge keys use
 expect 1 nowhere henge keys install nowhere
 expect 1 'is in use' henge keys remove old
+expect 0 'key_file of every member' henge keys use old
 expect 0 'nothing has changed' henge keys remove 0123456789abcdef
 
 # n5 misses all steps, n4 all but the first. n3 cannot save the keys at first.

@@ -72,9 +72,9 @@ static const char *restart_hint(const struct henge_config *config, const json_t 
         return "the file's ring_salt differs from the cluster's; before using it as a key_file, "
                "copy the ring_salt line from the old file, as 'henge keygen --like OLD' does";
     }
-    return config->data_dir[0] == '\0' && strcmp(json_text(request, "verb", ""), "keys use") == 0
-               ? "this node has no data_dir, so it loses installed keys when it exits; make this "
-                 "key its key_file before removing the old one"
+    return strcmp(json_text(request, "verb", ""), "keys install") != 0
+               ? "make the key that is in use the key_file of every member, if it is not yet: one "
+                 "that has no data_dir, or loses it, cannot rejoin with a key that has been removed"
                : NULL;
 }
 

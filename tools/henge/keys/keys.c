@@ -136,8 +136,8 @@ const struct verb_table keys_verbs = {
     .introduction =
         "Usage: henge keys COMMAND [OPTIONS]\n\n"
         "Rotates the cluster key without downtime. Run the steps on any one member.\n\n",
-    .notes = "\nGenerate the new key with 'henge keygen --like OLD NEW'. A member that is\n"
-             "offline for the whole rotation needs NEW as its key_file.\n",
+    .notes = "\nGenerate the new key with 'henge keygen --like OLD NEW'. Before step 3, make\n"
+             "NEW the key_file of every member, or one that loses its data_dir cannot rejoin.\n",
     .verbs = verbs,
     .count = sizeof(verbs) / sizeof(verbs[0])};
 
