@@ -182,6 +182,11 @@ static bool is_forked(const struct henge_node *node) {
     return counter_get(&health_of(node)->is_forked) != 0;
 }
 
+static bool is_outside(const struct henge_node *node) {
+    return node->conditions.inputs.has_other_seeds &&
+           counter_get(&node->gossip->counters.is_joined) == 0;
+}
+
 static const char *consequence_of(const struct henge_node *node) {
     return health_of(node)->epoch != 0
                ? "so the topology is frozen and failed primaries are not replaced"
@@ -208,11 +213,13 @@ void store_unusable_describe(const struct henge_node *node, struct henge_conditi
         break;
     case HENGE_STORE_FOREIGN:
         cause = "holds the record of another cluster, or of one that this node has not joined";
-        remedy =
-            "if this node has not joined, check its key_file, label and seeds. Otherwise "
-            "correct topology.store: each cluster needs a dedicated key or file. If all members "
-            "of that cluster are gone for good, restore them from backups, or delete the "
-            "record to start an empty cluster";
+        /* A node that cannot join does not know whether that cluster is running. */
+        remedy = is_outside(node)
+                     ? "check this node's key_file, label and seeds; if they are right, correct "
+                       "topology.store: each cluster needs a dedicated key or file"
+                     : "correct topology.store: each cluster needs a dedicated key or file. If all "
+                       "members of that cluster are gone for good, restore them from backups, or "
+                       "delete the record to start an empty cluster";
         break;
     case HENGE_STORE_BEHIND:
         cause = is_forked(node)

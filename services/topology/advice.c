@@ -3,7 +3,7 @@
  * Each advise_* function handles one kind of trouble, and returns whether it applied. They are
  * tried in order, and each may assume that the earlier ones did not apply:
  *
- *     UDP --> store --> majority --> data --> change --> links --> down owners --> waiting
+ *     contact --> store --> majority --> data --> change --> links --> down owners --> waiting
  */
 #include "services/topology/advice.h"
 #include "services/topology/advice_writer.h"
@@ -96,6 +96,25 @@ static bool advise_udp(struct writer *writer) {
         "could not rejoin");
     say_names(writer, ". Also check whether", gone);
     say(writer, " %s stopped", by_number(writer, gone, "has", "have"));
+    return true;
+}
+
+/* To a member that cannot join, or has only just started, a healthy cluster looks like one that has
+ * failed. It has no evidence that would justify giving up anyone's data. */
+static bool advise_contact(struct writer *writer) {
+    const struct group unseen = {.all = MEMBER_UNSEEN};
+    if (writer->facts->contact == CONTACT_ESTABLISHED || count_of(writer, unseen) == 0) {
+        return false;
+    }
+    if (writer->facts->contact == CONTACT_RECENT) {
+        say_names(writer, "wait for", unseen);
+        say(writer, ", which may still be starting");
+        return true;
+    }
+    say_names(writer, "run 'henge status' on", unseen);
+    say(writer, ", which this member has not reached since it started. Start any that is stopped; "
+                "if they are running, check this member's key_file, label, seeds and network");
+    say_caveat(writer, ". If they have been destroyed, see Operations in docs/topology.md");
     return true;
 }
 
@@ -505,7 +524,7 @@ static void advise_leftovers(struct writer *writer) {
 
 static bool advise(struct writer *writer) {
     writer->text[0] = '\0';
-    if (advise_udp(writer)) {
+    if (advise_udp(writer) || advise_contact(writer)) {
         return true;
     }
     if (advise_import(writer) || advise_volumes(writer) || advise_store(writer) ||

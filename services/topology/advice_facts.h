@@ -26,7 +26,8 @@ enum member_mark {
     MEMBER_REMOVED = 1 << 14,     /* running, but drained or removed on request */
     MEMBER_ROLLED_BACK = 1 << 15, /* on a backup of its disk; not yet recorded */
     MEMBER_UNREACHED = 1 << 16,   /* at the other end of a failing link */
-    MEMBER_FAULTY = 1 << 17       /* impaired, and not merely marked down */
+    MEMBER_FAULTY = 1 << 17,      /* impaired, and not merely marked down */
+    MEMBER_UNSEEN = 1 << 18 /* gone, but neither gossip nor the record says that it has failed */
 };
 
 /* What declaring members lost would put at risk, as fractions of all keys. */
@@ -42,10 +43,14 @@ struct replacement {
     bool is_running;
 };
 
+/* For how long this process has been in touch with its cluster. */
+enum contact { CONTACT_ESTABLISHED = 0, CONTACT_RECENT, CONTACT_NONE };
+
 struct advice_facts {
     const struct topology_record *record;
     const uint32_t *marks; /* enum member_mark, by roster index */
     enum henge_store_health store;
+    enum contact contact;
     struct store_access access;
     const char *foreign;     /* a member that holds another cluster's record, or NULL */
     const char *last_copy;   /* a member whose old records would be used after a loss, or NULL */

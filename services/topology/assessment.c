@@ -5,6 +5,9 @@
 #include "services/topology/coordinator/restore.h"
 #include "services/topology/topology_internal.h"
 
+/* Members that start together find each other within this time. */
+#define GATHERING_NS (10 * NS_PER_S)
+
 enum { MISSING = MEMBER_GONE | MEMBER_LOST | MEMBER_EMPTY };
 
 /* --- Members --- */
@@ -25,6 +28,11 @@ static uint32_t marks_of_running(const struct topology_member *member,
            (member->status == TOPOLOGY_CATCHING_UP ? MEMBER_FETCHING : 0);
 }
 
+static bool is_listed(const struct henge_topology *topology, const struct topology_member *member) {
+    struct henge_member peer;
+    return henge_members_find(topology->view, member->name, &peer) == HENGE_OK;
+}
+
 static uint32_t marks_of(const struct henge_topology *topology, uint32_t index) {
     const struct topology_member *member = &topology->record->members[index];
     const struct presence presence = presence_of(topology, index);
@@ -41,7 +49,8 @@ static uint32_t marks_of(const struct henge_topology *topology, uint32_t index) 
         return marks | MEMBER_LOST;
     }
     if (is_gone) {
-        return marks | MEMBER_GONE | (member->run == 0 ? MEMBER_UNSTARTED : 0);
+        return marks | MEMBER_GONE | (member->run == 0 ? MEMBER_UNSTARTED : 0) |
+               (is_down || member->run == 0 || is_listed(topology, member) ? 0 : MEMBER_UNSEEN);
     }
     /* A large roster is surveyed only by the coordinators. */
     const struct survey *survey = &topology->survey;
@@ -263,6 +272,26 @@ static const char *find_last_copy(const struct henge_topology *topology, const u
     return name;
 }
 
+/* Members that have lost their disks may share an outdated key or seed, so a minority of them that
+ * have found each other are not the cluster. */
+static bool is_in_touch(const struct henge_topology *topology) {
+    const struct attendance attendance = availability_attendance(topology);
+    return 2 * attendance.running > attendance.electors ||
+           (attendance.witnesses > 0 && henge_members_count(topology->view) > 1);
+}
+
+bool assessment_track_contact(struct henge_topology *topology) {
+    const enum contact before = topology->advice.contact;
+    if (topology->advice.established_ns == 0 && is_in_touch(topology)) {
+        topology->advice.established_ns = topology->now_ns + GATHERING_NS;
+    }
+    topology->advice.contact = topology->advice.established_ns == 0 ? CONTACT_NONE
+                               : topology->now_ns < topology->advice.established_ns
+                                   ? CONTACT_RECENT
+                                   : CONTACT_ESTABLISHED;
+    return topology->advice.contact != before;
+}
+
 /* --- Ranges --- */
 
 struct tally {
@@ -371,6 +400,7 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
         .record = record,
         .marks = marks,
         .store = store,
+        .contact = topology->advice.contact,
         .access = coordinator_store_access(&cluster),
         .foreign = foreign,
         .last_copy = last_copy,

@@ -60,7 +60,8 @@ static void availability_sample(struct henge_topology *topology, uint64_t peers_
     char remedy[HENGE_CONDITION_TEXT_BYTES];
     const bool is_stalled = henge_condition_is_active(topology->node, "change_stalled");
     const bool is_blocked = henge_condition_is_active(topology->node, "udp_blocked");
-    if (is_stalled != topology->advice.is_change_stalled ||
+    if ((topology->record != NULL && assessment_track_contact(topology)) ||
+        is_stalled != topology->advice.is_change_stalled ||
         is_blocked != topology->advice.is_udp_blocked) {
         topology->advice.is_udp_blocked = is_blocked;
         topology->advice.is_change_stalled = is_stalled;

@@ -238,6 +238,8 @@ struct advice {
     uint64_t epoch;                         /* on which it is based */
     bool is_change_stalled, is_udp_blocked; /* likewise */
     bool is_forked;                         /* likewise */
+    enum contact contact;                   /* likewise */
+    uint64_t established_ns; /* when that becomes CONTACT_ESTABLISHED; 0: there was none */
     uint64_t logged_hash;
 };
 
@@ -506,6 +508,8 @@ void survey_refresh(struct henge_topology *topology);
 void survey_clear(struct survey *survey, struct memory *memory);
 
 /* assessment.c; these need a record. */
+/* Updates topology->advice.contact, and returns whether it has changed. */
+bool assessment_track_contact(struct henge_topology *topology);
 /* Updates topology->advice.text. `remedy_out` is the same, or "" if the step is optional. */
 bool assessment_advise(struct henge_topology *topology, enum henge_store_health store,
                        char remedy_out[HENGE_CONDITION_TEXT_BYTES]);

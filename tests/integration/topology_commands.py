@@ -236,7 +236,7 @@ class TopologyTest(ClusterTest):
         self.assertIn('henge_topology_members_unrecorded{node="n1"} 2\n',
                       self.request("n1", verb="metrics")["text"])
         self.assertIn("no epoch records", self.fails("n1", "wait", "--settled", "--timeout", "1"))
-        self.assertIn("recover --lost", self.fails("n1", "topology", "lost", "n2", "n3", "-n"))
+        self.assertIn("next step", self.fails("n1", "topology", "lost", "n2", "n3", "-n"))
         self.assertIn("n3", self.fails("n1", "topology", "recover", "--lost", "n2", "-n"))
         self.henge("n1", "topology", "recover", "--lost", "n2", "--lost", "n3", "-n")
 

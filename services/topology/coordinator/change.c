@@ -188,10 +188,8 @@ static enum decision check(struct coordinator *coordinator, const struct round *
                    : REFUSE;
     }
     if (round->awaited != NULL || !round->is_in_majority) {
-        explain(
-            change,
-            "this member reaches too few of the others to change the topology; use "
-            "another member or, if most are gone for good, `henge topology recover --lost NAME`");
+        explain(change, "this member reaches too few of the others to change the topology; use "
+                        "another member, or follow the next step in `henge status`");
         return WAIT;
     }
     return round->is_current ? PROCEED : WAIT;

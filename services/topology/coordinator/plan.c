@@ -22,10 +22,9 @@ static enum henge_status check_reach(const struct draft *draft, struct batch bat
     /* A member that may not propose already needs a majority, for its census. */
     return is_recovery || may_propose || election_may_propose(survey, draft->base, "")
                ? HENGE_OK
-               : draft_refuse(
-                     draft, HENGE_REFUSED,
-                     "too few members are reachable to change the topology; restart them "
-                     "or, if most are gone for good, run `henge topology recover --lost NAME`");
+               : draft_refuse(draft, HENGE_REFUSED,
+                              "too few members are reachable to change the topology; restart them, "
+                              "or follow the next step in `henge status`");
 }
 
 static enum henge_status plan_in(struct situation *situation, struct batch batch,

@@ -311,7 +311,7 @@ void store_session_validate(struct store_session *session, const struct survey *
     } else if (lacks_held_record) {
         distrust(
             session, HENGE_STORE_BEHIND,
-            "%s already holds a topology, which the store lacks; see `henge status` there before you run `henge topology recover` on it, or clear its data_dir if it belongs to another cluster",
+            "%s already holds a topology, which the store lacks; `henge status` there has the next step",
             holder);
     } else if (session->content == CONTENT_RECORD && !is_ours(session, survey)) {
         distrust(

@@ -45,18 +45,37 @@ Test(managed_outages, disks_that_return_are_served_again) {
     fleet_destroy(fleet);
 }
 
-Test(managed_outages, a_missing_volume_is_mentioned_before_a_majority_is_given_up) {
-    struct volume volume;
-    struct fleet *fleet = fleet_settled(3);
-    fleet_kill(fleet, 1);
-    fleet_kill(fleet, 2);
-    unmount(fleet, 0, &volume);
-    fleet_start_node(fleet, 0, false);
-    char reason[HENGE_REASON_BYTES];
-    cr_assert_eq(fleet_start_topology(fleet, 0, reason), HENGE_OK);
-    FLEET_AWAIT(fleet, strstr(fleet_status(fleet, 0).advice, "recover --lost m1 --lost m2"));
-    cr_expect(strstr(fleet_status(fleet, 0).advice, "first restart m0 with its original data_dir"),
-              "%s", fleet_status(fleet, 0).advice);
+/* As after a key rotation that its key_file has missed. */
+Test(managed_outages, a_member_that_cannot_join_does_not_give_up_the_others) {
+    for (int has_disk = 0; has_disk <= 1; has_disk++) {
+        struct fleet *fleet = fleet_settled(3);
+        char reason[HENGE_REASON_BYTES];
+        fleet_kill(fleet, 2);
+        if (!has_disk) {
+            fleet_wipe(fleet, 2);
+        }
+        fleet_kill(fleet, 1);
+        fleet_kill(fleet, 0);
+        fleet_start_node(fleet, 2, false);
+        cr_assert_eq(fleet_start_topology(fleet, 2, reason), HENGE_OK);
+        fleet_run(fleet, 30000);
+        const char *advice = fleet_status(fleet, 2).advice;
+        cr_expect(strstr(advice, "on m0, m1") && strstr(advice, "key_file"), "%s", advice);
+        cr_expect_null(strstr(fleet->log, "--lost m0"), "%s", fleet_log_tail(fleet));
+        fleet_destroy(fleet);
+    }
+}
+
+Test(managed_outages, members_that_have_just_started_wait_before_they_give_up_the_others) {
+    struct fleet *fleet = fleet_settled(5);
+    for (uint32_t i = 0; i < 5; i++) {
+        fleet_kill(fleet, i);
+    }
+    fleet_start(fleet, 0);
+    fleet_start(fleet, 1);
+    FLEET_AWAIT(fleet, strstr(fleet_status(fleet, 0).advice, "wait for m2, m3, m4"));
+    cr_expect_null(strstr(fleet->log, "--lost"), "%s", fleet_log_tail(fleet));
+    FLEET_AWAIT(fleet, strstr(fleet_status(fleet, 0).advice, "recover --lost m2 --lost m3"));
     fleet_destroy(fleet);
 }
 
