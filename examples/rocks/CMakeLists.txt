@@ -8,7 +8,8 @@ endif()
 set(front_end admin.c buffer.c client.c commands.c drain.c layout.c replicated.c replies.c
     resp.c routing.c server.c session.c slots.c)
 list(TRANSFORM front_end PREPEND ../kv/)
-add_executable(example_rocks engine.c helper.c rocks.c storage.c worker.c ${front_end})
+add_executable(example_rocks damage.c database.c engine.c helper.c logs.c rocks.c space.c storage.c
+    worker.c ${front_end})
 set_target_properties(example_rocks PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/..)
 target_include_directories(example_rocks PRIVATE ${PROJECT_SOURCE_DIR})

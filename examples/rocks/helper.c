@@ -4,11 +4,17 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+static void complete(const struct job *job, enum henge_status status) {
+    if (job->call != NULL) {
+        henge_storage_done(job->call, status);
+    }
+}
+
 static void *run_jobs(void *context) {
     const struct helper *helper = context;
     struct job job;
     while (TEMP_FAILURE_RETRY(read(helper->pipe[0], &job, sizeof(job))) == sizeof(job)) {
-        henge_storage_done(job.call, job.run(&job));
+        complete(&job, job.run(&job));
     }
     return NULL;
 }
@@ -29,7 +35,7 @@ bool helper_start(struct helper *helper, const char *name) {
 /* A job is smaller than PIPE_BUF, so it is written and read as a whole. */
 void helper_submit(struct helper *helper, struct job job) {
     if (TEMP_FAILURE_RETRY(write(helper->pipe[1], &job, sizeof(job))) != sizeof(job)) {
-        henge_storage_done(job.call, HENGE_SYSTEM);
+        complete(&job, HENGE_SYSTEM);
     }
 }
 

@@ -8,8 +8,10 @@
 struct job {
     enum henge_status (*run)(const struct job *job); /* returns the status of the call */
     void *context;
-    struct henge_storage_call *call;
-    uint64_t first, last; /* of a scan */
+    struct henge_storage_call *call; /* may be NULL */
+    uint64_t first, last;            /* the hashes that it is about */
+    uint64_t table;                  /* in which a read has failed */
+    char space;                      /* of that read: RECORD or INDEX */
 };
 
 struct helper {

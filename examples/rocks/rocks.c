@@ -75,7 +75,7 @@ static bool create_workers(struct member *member, struct henge_config *config, c
 
 static bool open_storages(struct member *member, const struct henge_config *config, char *reason) {
     char path[sizeof(config->data_dir) + 32];
-    (void)mkdir(config->data_dir, 0700); /* if this fails, RocksDB explains why */
+    (void)mkdir(config->data_dir, 0700); /* if this fails, storage_open explains why */
     for (uint32_t i = 0; i < member->shards; i++) {
         snprintf(path, sizeof(path), "%s/shard-%u", config->data_dir, i);
         if (!storage_open(path, member->shards, &member->storages[i])) {
@@ -84,6 +84,14 @@ static bool open_storages(struct member *member, const struct henge_config *conf
         }
     }
     return true;
+}
+
+static void measure_space(void *context, struct henge_space *space) {
+    const struct member *member = context;
+    space->stored_bytes = 0;
+    for (uint32_t i = 0; i < member->shards; i++) {
+        storage_measure(member->storages[i].context, space);
+    }
 }
 
 static bool open_replica(struct member *member, const struct henge_config *config, char *reason) {
@@ -97,7 +105,9 @@ static bool open_replica(struct member *member, const struct henge_config *confi
                                             .storages = member->storages,
                                             .shards = member->shards,
                                             .topology = &topology,
+                                            .context = member,
                                             .update = replicated_update,
+                                            .measure_space = measure_space,
                                             .key_bytes_max = RESP_VALUE_MAX,
                                             .value_bytes_max = RESP_VALUE_MAX,
                                             .stream_bytes_per_s = server_stream_rate()};

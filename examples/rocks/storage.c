@@ -1,130 +1,53 @@
-/* storage.c - the six storage callbacks, on RocksDB.
- *
- *     Key             Value
- *     'r' hash key    header, value    the record, for gets
- *     'i' hash key    header           an index, so that scans and merges read no values
- *     's'             struct henge_storage_state
- *     't'             struct storage_totals
- *
- * The hash is big-endian, so that keys sort by it. The structs are in the host's byte order. Each
- * write is one atomic batch, which keeps the index and the totals consistent with the records.
- *
- * RocksDB cannot tell that its newest WAL was deleted or truncated. So the file SYNCED holds the
- * sequence number of a recent sync. It is only a lower bound, and needs no sync itself. */
+/* storage.c - the storage callbacks, on RocksDB. format.h has the layout of the keys. */
 #include "examples/rocks/storage.h"
 
-#include "examples/kv/frontend.h"
-#include "examples/rocks/helper.h"
+#include "examples/rocks/damage.h"
+#include "examples/rocks/space.h"
 
-#include <endian.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
-#include <rocksdb/c.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
+#include <time.h>
 
-enum { RECORD = 'r', INDEX = 'i', PREFIX_BYTES = 1 + sizeof(uint64_t) };
-enum { CACHE_MB = 256, MEMTABLE_MB = 64, OPEN_FILES = 1024 }; /* for all shards together */
-enum { SHARD_MB_MIN = 8, SHARD_FILES_MIN = 20 };
-enum { UNCACHED_FILES = 16 }; /* the helpers' pipes, and the tables of compactions and scans */
-
-static const char state_key[] = "s", totals_key[] = "t";
-
-struct header {
-    struct henge_record_version version;
-    uint32_t value_bytes;
-    uint32_t is_deleted;
-};
+enum { UNCACHED_FILES = 18 }; /* the helpers' pipes, and the tables of compactions and scans */
+enum { EXTENTS_MAX = 1024 };  /* that one discard heals */
 
 struct storage {
-    rocksdb_t *db;
+    struct database database;
+    struct space space;
     rocksdb_readoptions_t *reads;
     rocksdb_writeoptions_t *writes, *writes_without_stall;
     struct helper syncer, scanner;
     atomic_bool is_syncing;
-    int synced_fd;
     struct buffer key;
-    /* The write in flight, and the totals once it has succeeded. */
+    /* The write in flight, and the totals and the state once it has succeeded. */
     rocksdb_writebatch_wi_t *batch;
+    bool is_saving;
     struct storage_totals totals;
+    struct henge_storage_state state;
+    bool needs_recount;           /* a discard could not count what it has erased */
     _Atomic uint64_t keys, bytes; /* a copy of the totals for other threads */
     /* The first error of a write or a sync. After a failed fsync, a later one may succeed without
-     * having written the data, so all further writes and syncs fail too. */
+     * having written the data, so all writes and syncs fail until the database is reopened. */
     _Atomic enum henge_status failure;
+    time_t reopened_s; /* when that was last tried */
 };
 
-/* --- Errors --- */
-#define FREE_SPACE "Free space on the disk or enlarge it, and restart; delete none of these files"
-#define REFILL                                                                                     \
-    "stop this member, move the contents of its data directory aside, and restart it; it then "    \
-    "refills from the others"
-
-/* The C API has no error codes, so errors are recognized by their text. The first match applies. */
-static const struct error_class {
-    const char *text;
-    enum henge_status status;
-    const char *remedy;
-} error_classes[] = {
-    {"No space left", HENGE_FULL, FREE_SPACE},
-    {"quota exceeded", HENGE_FULL, FREE_SPACE},
-    {"File too large", HENGE_FULL, "Raise `ulimit -f`, and restart"},
-    {"Read-only file system", HENGE_SYSTEM, "Check the disk, remount it read-write, and restart"},
-    {"Permission denied", HENGE_SYSTEM, "Give this user access to the files, and restart"},
-    {"Too many open files", HENGE_SYSTEM, "Raise `ulimit -n`, and restart"},
-    {"While lock file", HENGE_SYSTEM, "Stop the other process that is using this directory"},
-    {"While mkdir", HENGE_SYSTEM, "Check HENGE_DATA_DIR"},
-    {"Corruption", HENGE_SYSTEM, "The files are damaged: " REFILL},
-    {"", HENGE_SYSTEM, "Check the disk. If files are damaged or missing, " REFILL},
-};
-
-/* Logs and frees an error of RocksDB, which may be NULL. */
-static enum henge_status status_of(char *error) {
-    if (error == NULL) {
-        return HENGE_OK;
+static enum henge_status note_failure(struct storage *storage, enum henge_status status) {
+    if (status != HENGE_OK) {
+        storage->failure = status;
+        fprintf(stderr, "rocks: this shard accepts no more writes until %s\n",
+                status == HENGE_FULL ? "there is space" : "the member restarts");
     }
-    const struct error_class *class = error_classes;
-    while (strstr(error, class->text) == NULL) {
-        class ++;
-    }
-    fprintf(stderr, "rocks: %s. %s\n", error, class->remedy);
-    rocksdb_free(error);
-    return class->status;
-}
-
-static enum henge_status failure_of(struct storage *storage) {
-    return atomic_load_explicit(&storage->failure, memory_order_relaxed);
-}
-
-static enum henge_status note_failure(struct storage *storage, char *error) {
-    if (error != NULL) {
-        atomic_store_explicit(&storage->failure, status_of(error), memory_order_relaxed);
-        fprintf(stderr, "rocks: this shard accepts no more writes until the member restarts\n");
-    }
-    return failure_of(storage);
-}
-
-static enum henge_status malformed(void) {
-    fprintf(stderr, "rocks: the database has an entry that this program has not written\n");
-    return HENGE_SYSTEM;
+    return status;
 }
 
 /* --- Reads --- */
-static void write_prefix(char *out, char space, uint64_t hash) {
-    const uint64_t sortable = htobe64(hash);
-    out[0] = space;
-    memcpy(out + 1, &sortable, sizeof(sortable));
-}
-
 /* The result is valid until the next call. */
 static struct slice key_of(struct storage *storage, char space, const struct henge_record *record) {
     struct buffer *key = &storage->key;
+    const struct prefix prefix = prefix_of(space, record->hash);
     buffer_take(key, buffer_size(key));
-    write_prefix(buffer_reserve(key, PREFIX_BYTES), space, record->hash);
-    key->end += PREFIX_BYTES;
+    buffer_append(key, prefix.bytes, PREFIX_BYTES);
     buffer_append(key, record->key, record->key_bytes);
     return (struct slice){buffer_bytes(key), buffer_size(key)};
 }
@@ -132,13 +55,11 @@ static struct slice key_of(struct storage *storage, char space, const struct hen
 /* Decodes an entry of the records or the index. Returns false if it is malformed. */
 static bool decode(struct slice key, struct slice entry, struct henge_record *record_out) {
     struct header header;
-    uint64_t sortable;
     if (key.size < PREFIX_BYTES || entry.size < sizeof(header)) {
         return false;
     }
-    memcpy(&sortable, key.bytes + 1, sizeof(sortable));
     memcpy(&header, entry.bytes, sizeof(header));
-    *record_out = (struct henge_record){.hash = be64toh(sortable),
+    *record_out = (struct henge_record){.hash = hash_of(key),
                                         .version = header.version,
                                         .key = key.bytes + PREFIX_BYTES,
                                         .key_bytes = key.size - PREFIX_BYTES,
@@ -148,13 +69,56 @@ static bool decode(struct slice key, struct slice entry, struct henge_record *re
     return true;
 }
 
+/* Returns true if an error, which may be NULL, is a corrupt block, and then logs and frees it. */
+static bool take_damage(char *error, uint64_t *table_out) {
+    struct block block;
+    if (!damage_parse(error, &block)) {
+        return false;
+    }
+    fprintf(stderr, "rocks: %s. Check the disk\n", error);
+    rocksdb_free(error);
+    *table_out = block.table;
+    return true;
+}
+
+static enum henge_status run_report(const struct job *job) {
+    struct storage *storage = job->context;
+    struct range range;
+    if (!database_acquire(&storage->database)) {
+        return HENGE_SYSTEM;
+    }
+    const enum henge_status status = damage_locate(storage->database.db, job->table, job->space,
+                                                   (struct range){job->first, job->last}, &range);
+    database_release(&storage->database);
+    if (status == HENGE_OK) { /* if the block is gone by now, a report gets the call repeated */
+        range = is_empty(range) ? (struct range){job->first, job->first} : range;
+        henge_storage_damaged(job->call, range.first, range.last);
+    }
+    return status;
+}
+
+/* Completes a call whose lookup has failed. Locating damage takes many reads. */
+static void fail_lookup(struct storage *storage, struct henge_storage_call *call, char space,
+                        uint64_t hash, char *error) {
+    struct job job = {run_report, storage, call, hash, hash, .space = space};
+    if (take_damage(error, &job.table)) {
+        helper_submit(&storage->scanner, job);
+    } else {
+        henge_storage_done(call, status_of(error));
+    }
+}
+
 static void get(void *context, struct henge_storage_call *call, const struct henge_record *wanted) {
     struct storage *storage = context;
     const struct slice key = key_of(storage, RECORD, wanted);
     char *error = NULL;
+    if (!database_acquire(&storage->database)) {
+        henge_storage_done(call, HENGE_SYSTEM);
+        return;
+    }
     rocksdb_pinnableslice_t *found =
-        rocksdb_get_pinned(storage->db, storage->reads, key.bytes, key.size, &error);
-    enum henge_status status = status_of(error);
+        rocksdb_get_pinned(storage->database.db, storage->reads, key.bytes, key.size, &error);
+    enum henge_status status = HENGE_OK;
     if (found != NULL) {
         struct slice entry;
         struct henge_record record;
@@ -166,11 +130,16 @@ static void get(void *context, struct henge_storage_call *call, const struct hen
         }
         rocksdb_pinnableslice_destroy(found);
     }
-    henge_storage_done(call, status);
+    database_release(&storage->database);
+    if (error != NULL) {
+        fail_lookup(storage, call, RECORD, wanted->hash, error);
+    } else {
+        henge_storage_done(call, status);
+    }
 }
 
-static enum henge_status yield_all(rocksdb_iterator_t *iterator, struct henge_storage_call *call) {
-    char *error = NULL;
+/* Advances job->first as it goes. */
+static enum henge_status yield_all(rocksdb_iterator_t *iterator, struct job *job) {
     for (; rocksdb_iter_valid(iterator); rocksdb_iter_next(iterator)) {
         struct slice key, entry;
         struct henge_record record;
@@ -179,33 +148,58 @@ static enum henge_status yield_all(rocksdb_iterator_t *iterator, struct henge_st
         if (!decode(key, entry, &record)) {
             return malformed();
         }
-        if (!henge_storage_yield(call, &record)) {
+        job->first = record.hash;
+        if (!henge_storage_yield(job->call, &record)) {
             break;
         }
     }
-    rocksdb_iter_get_error(iterator, &error); /* an error looks like the end of the range */
-    return status_of(error);
+    return HENGE_OK;
 }
 
 static enum henge_status run_scan(const struct job *job) {
-    const struct storage *storage = job->context;
-    char first[PREFIX_BYTES], end[PREFIX_BYTES];
-    write_prefix(first, INDEX, job->first);
-    write_prefix(end, job->last == UINT64_MAX ? INDEX + 1 : INDEX, job->last + 1);
+    struct storage *storage = job->context;
+    struct job rest = *job;
+    struct prefix buffer;
+    const struct prefix first = prefix_of(INDEX, job->first);
+    const struct slice end = prefix_after(INDEX, job->last, &buffer);
+    if (!database_acquire(&storage->database)) {
+        return HENGE_SYSTEM;
+    }
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
     rocksdb_readoptions_set_fill_cache(options, false); /* keep the hot blocks in the cache */
-    rocksdb_readoptions_set_iterate_upper_bound(options, end, sizeof(end));
-    rocksdb_iterator_t *iterator = rocksdb_create_iterator(storage->db, options);
-    rocksdb_iter_seek(iterator, first, sizeof(first));
-    const enum henge_status status = yield_all(iterator, job->call);
+    rocksdb_readoptions_set_iterate_upper_bound(options, end.bytes, end.size);
+    rocksdb_iterator_t *iterator = rocksdb_create_iterator(storage->database.db, options);
+    rocksdb_iter_seek(iterator, first.bytes, PREFIX_BYTES);
+    const enum henge_status status = yield_all(iterator, &rest);
+    char *error = NULL;
+    rocksdb_iter_get_error(iterator, &error); /* an error looks like the end of the range */
     rocksdb_iter_destroy(iterator);
     rocksdb_readoptions_destroy(options);
-    return status;
+    database_release(&storage->database);
+    if (error == NULL) {
+        return status;
+    }
+    return take_damage(error, &rest.table) ? run_report(&rest) : status_of(error);
 }
 
 static void scan(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last) {
     struct storage *storage = context;
-    helper_submit(&storage->scanner, (struct job){run_scan, storage, call, first, last});
+    helper_submit(&storage->scanner,
+                  (struct job){run_scan, storage, call, first, last, .space = INDEX});
+}
+
+/* Leaves `out` unchanged if the key is absent. */
+static bool load(struct storage *storage, const char *key, void *out, size_t out_bytes) {
+    char *error = NULL;
+    size_t size = 0;
+    char *found = rocksdb_get(storage->database.db, storage->reads, key, 1, &size, &error);
+    const enum henge_status status =
+        found != NULL && size != out_bytes ? malformed() : status_of(error);
+    if (found != NULL && status == HENGE_OK) {
+        memcpy(out, found, size);
+    }
+    rocksdb_free(found);
+    return status == HENGE_OK;
 }
 
 /* --- Writes --- */
@@ -229,74 +223,109 @@ static enum henge_status end_write(struct storage *storage, enum henge_status st
     return status;
 }
 
+/* Fails a write or a sync, and reopens the database if the disk is no longer full. That may lose
+ * unsynced writes, so this call fails either way. */
+static enum henge_status run_recovery(const struct job *job) {
+    struct storage *storage = job->context;
+    const enum henge_status status = storage->failure;
+    if (status == HENGE_FULL && time(NULL) != storage->reopened_s &&
+        space_allows_reopen(&storage->database)) {
+        if (database_reopen(&storage->database) == HENGE_OK) {
+            database_resume(&storage->database);
+            storage->needs_recount |=
+                !load(storage, TOTALS_KEY, &storage->totals, sizeof(storage->totals));
+            publish_totals(storage);
+            fprintf(stderr, "rocks: %s accepts writes again\n", storage->database.directory);
+            storage->failure = HENGE_OK;
+        }
+        storage->reopened_s = time(NULL);
+    }
+    return status != HENGE_OK ? status : HENGE_FULL; /* a sync ahead of this call has recovered */
+}
+
+/* Returns false if the storage has failed, and then takes over the call. Otherwise the database
+ * stays open until the write is submitted: that takes a failure, and then another call. */
+static bool begin_write(struct storage *storage, struct henge_storage_call *call) {
+    if (storage->failure != HENGE_OK) {
+        helper_submit(&storage->syncer,
+                      (struct job){.run = run_recovery, .context = storage, .call = call});
+        return false;
+    }
+    return true;
+}
+
+/* A compaction that meets a corrupt block stops all writes until the database is reopened. */
+static enum henge_status reopen_after_compaction(struct storage *storage) {
+    const enum henge_status status = database_sync(&storage->database);
+    return status == HENGE_OK ? database_reopen(&storage->database) : status;
+}
+
 static enum henge_status run_write(const struct job *job) {
     struct storage *storage = job->context;
+    struct database *database = &storage->database;
     char *error = NULL;
-    if (failure_of(storage) == HENGE_OK) {
-        rocksdb_write_writebatch_wi(storage->db, storage->writes, storage->batch, &error);
+    uint64_t table;
+    if (storage->failure != HENGE_OK) {
+        return end_write(storage, storage->failure);
     }
-    return end_write(storage, note_failure(storage, error));
+    rocksdb_write_writebatch_wi(database->db, storage->writes, storage->batch, &error);
+    if (!take_damage(error, &table)) {
+        return end_write(storage, note_failure(storage, status_of(error)));
+    }
+    /* A save cannot report damage. It goes ahead, and the compaction then fails again. */
+    struct range range = NO_RANGE;
+    enum henge_status status =
+        storage->is_saving ? HENGE_OK : damage_locate(database->db, table, INDEX, range, &range);
+    if (status == HENGE_OK && !is_empty(range)) {
+        (void)end_write(storage, HENGE_SYSTEM);
+        henge_storage_damaged(job->call, range.first, range.last);
+        return HENGE_OK;
+    }
+    status = status == HENGE_OK ? reopen_after_compaction(storage) : status;
+    if (status == HENGE_OK) {
+        error = NULL;
+        rocksdb_write_writebatch_wi(database->db, storage->writes, storage->batch, &error);
+        status = status_of(error);
+        database_resume(database);
+    }
+    return end_write(storage, note_failure(storage, status));
 }
 
 /* Writes the batch on this thread, unless that could block. Returns false if it has not tried.
  *
  * A write never overlaps a sync: if one of the two failed, the other would trip an assertion in
- * RocksDB, which distributions leave enabled. */
+ * RocksDB, which distributions leave enabled. Nor can the database be reopened meanwhile. */
 static bool try_write(struct storage *storage) {
     char *error = NULL;
+    struct block block;
     /* Pairs with the release in run_sync. */
     if (atomic_load_explicit(&storage->is_syncing, memory_order_acquire)) {
         return false;
     }
-    if (failure_of(storage) == HENGE_OK) {
-        rocksdb_write_writebatch_wi(storage->db, storage->writes_without_stall, storage->batch,
-                                    &error);
+    if (storage->failure == HENGE_OK) {
+        rocksdb_write_writebatch_wi(storage->database.db, storage->writes_without_stall,
+                                    storage->batch, &error);
     }
-    if (error != NULL && strstr(error, "Write stall") != NULL) { /* compaction has fallen behind */
+    /* Compaction has fallen behind, or has failed. */
+    if (error != NULL && (strstr(error, "Write stall") != NULL || damage_parse(error, &block))) {
         rocksdb_free(error);
         return false;
     }
-    note_failure(storage, error);
+    note_failure(storage, status_of(error));
     return true;
 }
 
-/* Writes the batch, unless `status` is an error from building it, and completes the call. */
-static void commit(struct storage *storage, struct henge_storage_call *call,
-                   enum henge_status status) {
-    rocksdb_writebatch_wi_put(storage->batch, totals_key, 1, (const char *)&storage->totals,
+/* Writes the batch, and completes the call. */
+static void commit(struct storage *storage, struct henge_storage_call *call, bool is_saving) {
+    rocksdb_writebatch_wi_put(storage->batch, TOTALS_KEY, 1, (const char *)&storage->totals,
                               sizeof(storage->totals));
-    if (status != HENGE_OK) {
-        henge_storage_done(call, end_write(storage, status));
-    } else if (try_write(storage)) {
-        henge_storage_done(call, end_write(storage, failure_of(storage)));
+    storage->is_saving = is_saving;
+    if (try_write(storage)) {
+        henge_storage_done(call, end_write(storage, storage->failure));
     } else {
         helper_submit(&storage->syncer,
                       (struct job){.run = run_write, .context = storage, .call = call});
     }
-}
-
-/* Looks up a key in the index, as the batch will leave it. */
-static enum henge_status find_header(struct storage *storage, const struct henge_record *record,
-                                     struct header *header_out, bool *exists_out) {
-    const struct slice key = key_of(storage, INDEX, record);
-    char *error = NULL;
-    size_t size = 0;
-    char *found = rocksdb_writebatch_wi_get_from_batch_and_db(
-        storage->batch, storage->db, storage->reads, key.bytes, key.size, &size, &error);
-    const enum henge_status status =
-        found != NULL && size != sizeof(*header_out) ? malformed() : status_of(error);
-    *exists_out = found != NULL && status == HENGE_OK;
-    if (*exists_out) {
-        memcpy(header_out, found, size);
-    }
-    rocksdb_free(found);
-    return status;
-}
-
-static void count(struct storage *storage, const struct henge_record *record,
-                  const struct header *header, int sign) {
-    storage->totals.keys += header->is_deleted ? 0 : (uint64_t)sign;
-    storage->totals.bytes += (uint64_t)sign * (record->key_bytes + header->value_bytes);
 }
 
 static void put_record(struct storage *storage, const struct henge_record *record) {
@@ -311,71 +340,96 @@ static void put_record(struct storage *storage, const struct henge_record *recor
     key = key_of(storage, RECORD, record);
     rocksdb_writebatch_wi_putv(storage->batch, 1, &key.bytes, &key.size, sizes[1] > 0 ? 2 : 1,
                                parts, sizes);
-    count(storage, record, &header, 1);
+    count_record(&storage->totals, record->key_bytes, &header, 1);
 }
 
-/* henge has one write in flight per storage, so nothing intervenes between a lookup and the
- * write. */
-static void merge(void *context, struct henge_storage_call *call,
-                  const struct henge_record *records, size_t records_count) {
-    struct storage *storage = context;
-    enum henge_status status = HENGE_OK;
-    for (size_t i = 0; status == HENGE_OK && i < records_count; i++) {
-        struct header old;
-        bool exists;
-        status = find_header(storage, &records[i], &old, &exists);
-        if (exists && !henge_record_version_is_newer(records[i].version, old.version)) {
-            continue;
-        }
-        if (exists) {
-            count(storage, &records[i], &old, -1);
-        }
-        put_record(storage, &records[i]);
+static void retire(struct storage *storage, const struct henge_record *record,
+                   const struct header *old) {
+    count_record(&storage->totals, record->key_bytes, old, -1);
+    space_note_garbage(&storage->space, record->key_bytes + old->value_bytes);
+}
+
+/* `old` is the key's current header, or NULL. */
+static void merge_record(struct storage *storage, const struct henge_record *record,
+                         const struct header *old) {
+    if (old != NULL && !henge_record_version_is_newer(record->version, old->version)) {
+        return;
     }
-    commit(storage, call, status);
+    if (old != NULL) {
+        retire(storage, record, old);
+    }
+    put_record(storage, record);
+}
+
+static void erase_record(struct storage *storage, const struct henge_record *record,
+                         const struct header *old) {
+    if (old != NULL && !henge_record_version_is_newer(old->version, record->version)) {
+        struct slice key = key_of(storage, INDEX, record);
+        rocksdb_writebatch_wi_delete(storage->batch, key.bytes, key.size);
+        key = key_of(storage, RECORD, record);
+        rocksdb_writebatch_wi_delete(storage->batch, key.bytes, key.size);
+        retire(storage, record, old);
+    }
+}
+
+/* Looks up each key in the index, as the batch will leave it. henge has one write in flight per
+ * storage, so nothing intervenes between a lookup and the write. */
+static void write_records(struct storage *storage, struct henge_storage_call *call,
+                          const struct henge_record *records, size_t count,
+                          void (*apply)(struct storage *storage, const struct henge_record *record,
+                                        const struct header *old)) {
+    if (!begin_write(storage, call)) {
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct slice key = key_of(storage, INDEX, &records[i]);
+        char *error = NULL;
+        size_t size = 0;
+        struct header *old = (struct header *)(void *)rocksdb_writebatch_wi_get_from_batch_and_db(
+            storage->batch, storage->database.db, storage->reads, key.bytes, key.size, &size,
+            &error);
+        if (error != NULL) {
+            (void)end_write(storage, HENGE_SYSTEM);
+            fail_lookup(storage, call, INDEX, records[i].hash, error);
+            return;
+        }
+        if (old != NULL && size != sizeof(*old)) {
+            rocksdb_free(old);
+            henge_storage_done(call, end_write(storage, malformed()));
+            return;
+        }
+        apply(storage, &records[i], old);
+        rocksdb_free(old);
+    }
+    commit(storage, call, false);
+}
+
+static void merge(void *context, struct henge_storage_call *call,
+                  const struct henge_record *records, size_t count) {
+    write_records(context, call, records, count, merge_record);
 }
 
 static void erase(void *context, struct henge_storage_call *call,
-                  const struct henge_record *records, size_t records_count) {
-    struct storage *storage = context;
-    enum henge_status status = HENGE_OK;
-    for (size_t i = 0; status == HENGE_OK && i < records_count; i++) {
-        struct header old;
-        bool exists;
-        status = find_header(storage, &records[i], &old, &exists);
-        if (exists && !henge_record_version_is_newer(old.version, records[i].version)) {
-            struct slice key = key_of(storage, INDEX, &records[i]);
-            rocksdb_writebatch_wi_delete(storage->batch, key.bytes, key.size);
-            key = key_of(storage, RECORD, &records[i]);
-            rocksdb_writebatch_wi_delete(storage->batch, key.bytes, key.size);
-            count(storage, &records[i], &old, -1);
-        }
-    }
-    commit(storage, call, status);
+                  const struct henge_record *records, size_t count) {
+    write_records(context, call, records, count, erase_record);
 }
 
 static void save(void *context, struct henge_storage_call *call,
                  const struct henge_storage_state *state) {
     struct storage *storage = context;
-    rocksdb_writebatch_wi_put(storage->batch, state_key, 1, (const char *)state, sizeof(*state));
-    commit(storage, call, HENGE_OK);
-}
-
-static bool record_synced(const struct storage *storage) {
-    const uint64_t sequence = rocksdb_get_latest_sequence_number(storage->db);
-    return pwrite(storage->synced_fd, &sequence, sizeof(sequence), 0) == sizeof(sequence);
+    if (begin_write(storage, call)) {
+        storage->state = *state;
+        rocksdb_writebatch_wi_put(storage->batch, STATE_KEY, 1, (const char *)state,
+                                  sizeof(*state));
+        commit(storage, call, true);
+    }
 }
 
 static enum henge_status run_sync(const struct job *job) {
     struct storage *storage = job->context;
-    char *error = NULL;
-    if (failure_of(storage) == HENGE_OK) {
-        rocksdb_flush_wal(storage->db, true, &error);
-    }
-    const enum henge_status status = note_failure(storage, error);
-    if (status == HENGE_OK) {
-        (void)record_synced(storage); /* otherwise the earlier bound stays */
-    }
+    const enum henge_status status = storage->failure != HENGE_OK
+                                         ? run_recovery(job)
+                                         : note_failure(storage, database_sync(&storage->database));
     /* Pairs with the acquire in try_write. */
     atomic_store_explicit(&storage->is_syncing, false, memory_order_release);
     return status;
@@ -388,112 +442,93 @@ static void begin_sync(void *context, struct henge_storage_call *call) {
                   (struct job){.run = run_sync, .context = storage, .call = call});
 }
 
-/* --- Opening --- */
-static uint32_t share(uint32_t total, uint32_t shards, uint32_t least) {
-    return total / shards > least ? total / shards : least;
+/* --- Discarding --- */
+/* Adds the state and the totals to the batch, and writes and syncs it. */
+static enum henge_status write_synced(struct storage *storage, rocksdb_writebatch_t *batch) {
+    struct database *database = &storage->database;
+    struct block block;
+    char *error = NULL;
+    enum henge_status status = HENGE_OK;
+    rocksdb_writebatch_put(batch, STATE_KEY, 1, (const char *)&storage->state,
+                           sizeof(storage->state));
+    rocksdb_writebatch_put(batch, TOTALS_KEY, 1, (const char *)&storage->totals,
+                           sizeof(storage->totals));
+    rocksdb_write(database->db, storage->writes, batch, &error);
+    if (damage_parse(error, &block)) {
+        rocksdb_free(error);
+        error = NULL;
+        status = reopen_after_compaction(storage);
+        if (status == HENGE_OK) {
+            rocksdb_write(database->db, storage->writes, batch, &error);
+        }
+    }
+    status = status == HENGE_OK ? status_of(error) : status;
+    status = status == HENGE_OK ? database_sync(database) : status;
+    return end_write(storage, note_failure(storage, status));
 }
 
-/* The tables get at most a quarter of the process's descriptors. */
-static uint32_t open_files_max(uint32_t shards) {
-    const long quarter = sysconf(_SC_OPEN_MAX) / 4;
-    return share(quarter < OPEN_FILES ? (uint32_t)quarter : OPEN_FILES, shards, SHARD_FILES_MIN);
+static enum henge_status heal(struct storage *storage, struct extent extent) {
+    struct database *database = &storage->database;
+    struct storage_totals erased;
+    rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
+    enum henge_status status = damage_cover(database->db, extent, batch);
+    if (status == HENGE_OK) {
+        storage->needs_recount |= !damage_count(database->db, extent.records, &erased);
+        storage->totals.keys -= erased.keys;
+        storage->totals.bytes -= erased.bytes;
+        status = write_synced(storage, batch);
+    }
+    if (status == HENGE_OK) {
+        database_await_readers(database);
+        status = damage_blank(database, extent);
+    }
+    struct storage_totals all;
+    if (status == HENGE_OK && storage->needs_recount &&
+        damage_count(database->db, (struct range){0, UINT64_MAX}, &all)) {
+        storage->needs_recount = false;
+        storage->totals = all;
+        rocksdb_writebatch_clear(batch);
+        status = write_synced(storage, batch);
+    }
+    rocksdb_writebatch_destroy(batch);
+    return status;
+}
+
+static enum henge_status run_discard(const struct job *job) {
+    struct storage *storage = job->context;
+    enum henge_status status = storage->failure;
+    for (int i = 0; i < EXTENTS_MAX && status == HENGE_OK; i++) {
+        struct extent extent;
+        status = damage_find(storage->database.db, (struct range){job->first, job->last}, &extent);
+        if (status != HENGE_OK || (is_empty(extent.index) && is_empty(extent.records))) {
+            break;
+        }
+        status = heal(storage, extent);
+    }
+    database_resume(&storage->database);
+    return status;
+}
+
+static void discard(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last) {
+    struct storage *storage = context;
+    if (begin_write(storage, call)) {
+        helper_submit(&storage->syncer,
+                      (struct job){run_discard, storage, call, first, .last = last});
+    }
+}
+
+/* --- Opening --- */
+void storage_measure(void *context, struct henge_space *space) {
+    struct storage *storage = context;
+    space_measure(&storage->space, storage_totals(storage).bytes, space);
 }
 
 uint32_t storage_descriptors(uint32_t shards) {
-    return open_files_max(shards) + UNCACHED_FILES;
-}
-
-static rocksdb_t *open_database(const char *directory, uint32_t shards) {
-    char text[1024];
-    char *error = NULL;
-    snprintf(text, sizeof(text),
-             "create_if_missing=true; keep_log_file_num=4; allow_fallocate=false;"
-             /* RocksDB 7.8 aborts if it logs to a full disk. Errors still reach the callers. */
-             "info_log_level=HEADER_LEVEL;"
-             /* Buffer the WAL in memory, so that only the syncer makes system calls for it. */
-             "manual_wal_flush=true;"
-             /* The default mode would silently drop the synced writes after a damaged one. */
-             "wal_recovery_mode=kTolerateCorruptedTailRecords;"
-             "track_and_verify_wals_in_manifest=true;"
-             /* A sync covers only the new WAL, so recovery must sync what a killed process left. */
-             "avoid_flush_during_recovery=false;"
-             /* Each part of a sharded table cache would round its share of max_open_files up. */
-             "table_cache_numshardbits=0;"
-             /* Write back new tables gradually, so that a WAL sync does not queue behind one. */
-             "bytes_per_sync=1M; level_compaction_dynamic_level_bytes=true;"
-             "write_buffer_size=%uM; max_write_buffer_number=3; max_open_files=%u;"
-             "block_based_table_factory={block_cache=%uM; filter_policy=bloomfilter:10:false}",
-             share(MEMTABLE_MB, shards, SHARD_MB_MIN), open_files_max(shards),
-             share(CACHE_MB, shards, SHARD_MB_MIN));
-    rocksdb_options_t *defaults = rocksdb_options_create();
-    rocksdb_options_t *options = rocksdb_options_create();
-    rocksdb_get_options_from_string(defaults, text, options, &error);
-    /* All databases share the pool of compaction threads, which this enlarges. */
-    rocksdb_options_increase_parallelism(options, (int)shards + 1);
-    rocksdb_t *db = error == NULL ? rocksdb_open(options, directory, &error) : NULL;
-    rocksdb_options_destroy(options);
-    rocksdb_options_destroy(defaults);
-    return status_of(error) == HENGE_OK ? db : NULL;
-}
-
-/* RocksDB syncs the files in its directory, but not the entry of the directory itself. */
-static bool sync_parent(const char *directory) {
-    const int self = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const int parent = self < 0 ? -1 : openat(self, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const bool is_synced = parent >= 0 && fsync(parent) == 0;
-    if (!is_synced) {
-        fprintf(stderr, "rocks: cannot sync the parent of %s: %s\n", directory, strerror(errno));
-    }
-    if (parent >= 0) {
-        close(parent);
-    }
-    if (self >= 0) {
-        close(self);
-    }
-    return is_synced;
-}
-
-static bool has_synced_writes(struct storage *storage, const char *directory) {
-    char path[PATH_MAX];
-    uint64_t sequence = 0;
-    snprintf(path, sizeof(path), "%s/SYNCED", directory);
-    storage->synced_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
-    if (storage->synced_fd < 0 || pread(storage->synced_fd, &sequence, sizeof(sequence), 0) < 0) {
-        fprintf(stderr, "rocks: cannot read %s: %s\n", path, strerror(errno));
-        return false;
-    }
-    if (rocksdb_get_latest_sequence_number(storage->db) < sequence) {
-        fprintf(
-            stderr,
-            "rocks: %s lacks acknowledged writes, because a write-ahead log (*.log) was deleted or "
-            "truncated. Move the contents of the data directory aside, and restart\n",
-            directory);
-        return false;
-    }
-    return true;
-}
-
-/* Leaves `out` unchanged if the key is absent. */
-static bool load(struct storage *storage, const char *key, void *out, size_t out_bytes) {
-    char *error = NULL;
-    size_t size = 0;
-    char *found = rocksdb_get(storage->db, storage->reads, key, 1, &size, &error);
-    const enum henge_status status =
-        found != NULL && size != out_bytes ? malformed() : status_of(error);
-    if (found != NULL && status == HENGE_OK) {
-        memcpy(out, found, size);
-    }
-    rocksdb_free(found);
-    return status == HENGE_OK;
+    return database_open_files_max(shards) + UNCACHED_FILES;
 }
 
 static void release(struct storage *storage) {
-    if (storage->db != NULL) {
-        rocksdb_close(storage->db);
-    }
-    if (storage->synced_fd >= 0) {
-        close(storage->synced_fd);
-    }
+    database_close(&storage->database);
     rocksdb_writebatch_wi_destroy(storage->batch);
     rocksdb_writeoptions_destroy(storage->writes_without_stall);
     rocksdb_writeoptions_destroy(storage->writes);
@@ -505,7 +540,10 @@ static void release(struct storage *storage) {
 static bool start_helpers(struct storage *storage) {
     if (helper_start(&storage->syncer, "rocks-sync")) {
         if (helper_start(&storage->scanner, "rocks-scan")) {
-            return true;
+            if (space_start(&storage->space, &storage->database, storage->totals.bytes)) {
+                return true;
+            }
+            helper_stop(&storage->scanner);
         }
         helper_stop(&storage->syncer);
     }
@@ -515,13 +553,11 @@ static bool start_helpers(struct storage *storage) {
 
 bool storage_open(const char *directory, uint32_t shards, struct henge_storage *storage_out) {
     struct storage *storage = allocate(sizeof(*storage));
-    storage->synced_fd = -1;
     storage->reads = rocksdb_readoptions_create();
     storage->writes = rocksdb_writeoptions_create();
     storage->writes_without_stall = rocksdb_writeoptions_create();
     rocksdb_writeoptions_set_no_slowdown(storage->writes_without_stall, true);
     storage->batch = rocksdb_writebatch_wi_create(0, true);
-    storage->db = open_database(directory, shards);
     *storage_out = (struct henge_storage){.size_bytes = sizeof(*storage_out),
                                           .context = storage,
                                           .get = get,
@@ -529,14 +565,16 @@ bool storage_open(const char *directory, uint32_t shards, struct henge_storage *
                                           .merge = merge,
                                           .remove = erase,
                                           .save = save,
-                                          .sync = begin_sync};
-    if (storage->db == NULL || !sync_parent(directory) || !has_synced_writes(storage, directory) ||
-        !load(storage, state_key, &storage_out->state, sizeof(storage_out->state)) ||
-        !load(storage, totals_key, &storage->totals, sizeof(storage->totals)) ||
+                                          .sync = begin_sync,
+                                          .discard = discard};
+    if (!database_open(&storage->database, directory, shards) ||
+        !load(storage, STATE_KEY, &storage->state, sizeof(storage->state)) ||
+        !load(storage, TOTALS_KEY, &storage->totals, sizeof(storage->totals)) ||
         !start_helpers(storage)) {
         release(storage);
         return false;
     }
+    storage_out->state = storage->state;
     publish_totals(storage);
     return true;
 }
@@ -545,5 +583,6 @@ void storage_close(void *context) {
     struct storage *storage = context;
     helper_stop(&storage->scanner);
     helper_stop(&storage->syncer);
+    space_stop(&storage->space);
     release(storage);
 }

@@ -1,16 +1,13 @@
 /* storage.h - one shard's records in a RocksDB database, as a struct henge_storage.
  *
- * The shard's thread runs the callbacks. Syncs, scans and writes that would block complete on two
+ * The shard's thread runs the callbacks. Syncs, scans and writes that would block complete on
  * helper threads, which belong to this storage alone. */
 #ifndef EXAMPLES_ROCKS_STORAGE_H
 #define EXAMPLES_ROCKS_STORAGE_H
 
-#include <henge/storage.h>
+#include "examples/rocks/format.h"
 
-struct storage_totals {
-    uint64_t keys;  /* excluding tombstones */
-    uint64_t bytes; /* of all keys and values, before compression */
-};
+#include <henge/replica.h>
 
 /* Opens or creates the database, which gets 1/shards of the memory and descriptors. On failure,
  * prints the cause and the remedy, and returns false. The other functions take
@@ -19,4 +16,7 @@ bool storage_open(const char *directory, uint32_t shards, struct henge_storage *
 void storage_close(void *context);                   /* waits for the calls in flight */
 struct storage_totals storage_totals(void *context); /* any thread */
 uint32_t storage_descriptors(uint32_t shards);       /* how many each storage may need */
+/* Adds the storage to space->stored_bytes, and subtracts what it needs from space->free_bytes. It
+ * also reclaims the space of deleted keys, so call it regularly, from any one thread. */
+void storage_measure(void *context, struct henge_space *space);
 #endif

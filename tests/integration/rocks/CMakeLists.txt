@@ -1,9 +1,12 @@
 # examples/rocks. tests/nemesis runs it under faults, in one cluster with kv.
 set(rocks ${PROJECT_SOURCE_DIR}/examples/rocks)
 add_dependencies(integration_tests example_rocks)
-henge_integration_test(rocks_storage_check
-    SOURCES storage_check.c ${rocks}/storage.c ${rocks}/helper.c ${rocks}/../kv/buffer.c
-    LINK henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)
+set(storage damage.c database.c helper.c logs.c space.c storage.c ../kv/buffer.c)
+list(TRANSFORM storage PREPEND ${rocks}/)
+foreach(test storage_check damage)
+    henge_integration_test(rocks_${test} SOURCES ${test}.c ${storage}
+        LINK henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)
+endforeach()
 henge_integration_test(rocks_failures SCRIPT run.py ARGUMENTS $<TARGET_FILE:example_rocks>)
 henge_waits(20 rocks_failures)
 foreach(scenario shutdown descriptors)

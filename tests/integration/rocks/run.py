@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""run.py PROGRAM: what examples/rocks does with a wrong start, a full disk and a damaged log."""
+"""run.py PROGRAM: what examples/rocks does with a wrong start, a full disk and a missing log."""
 import glob
 import os
 import signal
@@ -48,13 +48,39 @@ def wrong_starts(cluster, member):
     until(lambda: member.info()["db0"] != f"keys={KEYS}" and "the member lacks keys")
 
 
+def fill(member):
+    subprocess.run(f"cat /dev/zero >>{member.name}/filler", shell=True, capture_output=True)
+
+
+def fail_writes(cluster, member, value):
+    errors = member.info()["storage_errors"]
+
+    def problem():  # a compaction may have freed some, and deletions get through on a full disk
+        fill(member)
+        connection = Connection(cluster.members[1].host, PATIENCE_S)
+        for number in range(KEYS):
+            connection.ask(f"DEL k{number}")
+        connection.close()
+        write_all(cluster.members[1], value)
+        return member.info()["storage_errors"] == errors and "no write has failed"
+
+    until(problem)
+    check_all(cluster.members[1], value)
+
+
 def full_disk(cluster, member):
-    """The others keep serving, and the member catches up after a restart."""
-    subprocess.run(f"cat /dev/zero >{member.name}/filler", shell=True, capture_output=True)
-    write_all(cluster.members[1], "b" * 1000)
-    until(lambda: member.info()["storage_errors"] == "0" and "the disk has not filled up")
-    check_all(cluster.members[1], "b" * 1000)
+    """The others keep serving, and the member catches up once there is space."""
+    fail_writes(cluster, member, "b" * 1000)
+    os.remove(f"{member.name}/filler")
+    until(lambda: open(member.name + ".log").read().count("accepts writes again") == 0
+          and "the storage has not recovered")
+    cluster.settle()
+    check_all(member, "b" * 1000)
+
+
+def start_on_full_disk(cluster, member):
     member.kill()
+    fill(member)
     refuses(member, "No space left on device. Free space")
     shell(f"mount -o remount,ro {member.name}")
     refuses(member, "remount it read-write")
@@ -64,15 +90,9 @@ def full_disk(cluster, member):
     check_all(member, "b" * 1000)
 
 
-def damaged_log(cluster, member):
-    write_all(member, "c" * 1000)
-    until(lambda: max(map(os.path.getsize, glob.glob(f"{member.name}/shard-0/*.log"))) < 40000
-          and "the writes have not reached the log")
+def missing_log(cluster, member):
+    write_all(member, "c")
     member.kill()
-    with open(max(glob.glob(f"{member.name}/shard-0/*.log"), key=os.path.getsize), "r+b") as log:
-        log.seek(5000)
-        log.write(b"damaged!")
-    refuses(member, "Corruption")
     for path in glob.glob(f"{member.name}/shard-0/*.log"):
         os.remove(path)
     for _ in range(2):  # the first attempt leaves a new log behind
@@ -91,7 +111,7 @@ def main():
     try:
         cluster.settle()
         write_all(member, "a")
-        for scenario in (wrong_starts, full_disk, damaged_log):
+        for scenario in (wrong_starts, full_disk, start_on_full_disk, missing_log):
             print(scenario.__name__, flush=True)
             scenario(cluster, member)
     finally:

@@ -1,0 +1,325 @@
+/* Damages the files of examples/rocks's storage, and plays henge's part: it discards each reported
+ * range and repeats the call. `rocks_damage FIRST COUNT` runs other seeds. */
+#include "examples/rocks/storage.h"
+#include "services/replica/call_handler.h"
+
+#include <fcntl.h>
+#include <glob.h>
+#include <limits.h>
+#include <semaphore.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define CHECK(condition) ((condition) ? (void)0 : fail(#condition, __LINE__))
+
+enum { KEYS = 1500, VALUE_BYTES = 100, BATCH = 50, ATTEMPTS = 3000, SEEDS = 24 };
+
+static char directory[PATH_MAX];
+static struct henge_storage storage;
+static uint64_t versions[KEYS]; /* the newest that was merged */
+static bool was_reported[KEYS], is_visible[KEYS];
+static unsigned seed, random_state, reports;
+
+static void fail(const char *condition, int line) {
+    printf("seed %u, line %d: %s; the files are in %s\n", seed, line, condition, directory);
+    (void)fflush(stdout);
+    _exit(1);
+}
+
+static unsigned random_below(size_t limit) {
+    return (unsigned)((size_t)rand_r(&random_state) % limit);
+}
+
+static uint64_t hash_at(size_t number) {
+    return UINT64_MAX / KEYS * number + 12345;
+}
+
+static void fill_value(char *value, uint32_t number, uint64_t version) {
+    unsigned state = number * 100 + (unsigned)version;
+    for (size_t i = 0; i < VALUE_BYTES; i++) {
+        value[i] = (char)rand_r(&state);
+    }
+}
+
+/* --- Calls --- */
+enum kind { CALL_GET, CALL_SCAN, CALL_MERGE, CALL_SAVE, CALL_SYNC, CALL_DISCARD };
+
+struct call {
+    const struct call_handler *handler;
+    enum kind kind;
+    sem_t done;
+    bool is_damaged;
+    uint64_t first, last;
+};
+
+static bool on_yield(void *opaque, const struct henge_record *record) {
+    const struct call *call = opaque;
+    char value[VALUE_BYTES];
+    uint32_t number;
+    CHECK(record->key_bytes == sizeof(number));
+    memcpy(&number, record->key, sizeof(number));
+    CHECK(number < KEYS && record->version.low == versions[number]);
+    fill_value(value, number, versions[number]);
+    CHECK(call->kind == CALL_SCAN ||
+          (record->value_bytes == VALUE_BYTES && memcmp(record->value, value, VALUE_BYTES) == 0));
+    is_visible[number] = true;
+    return true;
+}
+
+static void on_done(void *opaque, enum henge_status status) {
+    CHECK(status == HENGE_OK);
+    sem_post(&((struct call *)opaque)->done);
+}
+
+static void on_damaged(void *opaque, uint64_t first, uint64_t last) {
+    struct call *call = opaque;
+    CHECK(call->kind <= CALL_MERGE && first <= last);
+    call->is_damaged = true;
+    call->first = first;
+    call->last = last;
+}
+
+static void run_once(struct call *call, const struct henge_record *records, size_t count) {
+    static const struct call_handler handler = {on_yield, on_done, on_damaged};
+    call->handler = &handler;
+    call->is_damaged = false;
+    sem_init(&call->done, 0, 0);
+    if (call->kind == CALL_GET) {
+        storage.get(storage.context, (void *)call, records);
+    } else if (call->kind == CALL_SCAN) {
+        memset(is_visible, 0, sizeof(is_visible));
+        storage.scan(storage.context, (void *)call, 0, UINT64_MAX);
+    } else if (call->kind == CALL_MERGE) {
+        storage.merge(storage.context, (void *)call, records, count);
+    } else if (call->kind == CALL_SAVE) {
+        storage.save(storage.context, (void *)call, &(struct henge_storage_state){.disk_id = 7});
+    } else if (call->kind == CALL_SYNC) {
+        storage.sync(storage.context, (void *)call);
+    } else {
+        storage.discard(storage.context, (void *)call, call->first, call->last);
+    }
+    CHECK(sem_wait(&call->done) == 0);
+    sem_destroy(&call->done);
+}
+
+static void run(enum kind kind, const struct henge_record *records, size_t count) {
+    for (int attempt = 0; attempt < 8; attempt++) {
+        struct call call = {.kind = kind};
+        run_once(&call, records, count);
+        if (!call.is_damaged) {
+            return;
+        }
+        reports++;
+        for (size_t i = 0; i < KEYS; i++) {
+            was_reported[i] |= hash_at(i) >= call.first && hash_at(i) <= call.last;
+        }
+        call.kind = CALL_DISCARD;
+        run_once(&call, NULL, 0);
+        run_once(&call, NULL, 0); /* as after a restart */
+    }
+    fail("the damage is reported forever", __LINE__);
+}
+
+static void write_keys(uint32_t first, uint32_t count, uint64_t version) {
+    static char values[BATCH][VALUE_BYTES];
+    struct henge_record records[BATCH];
+    uint32_t numbers[BATCH];
+    for (uint32_t i = 0; i < count; i++) {
+        const uint32_t at = i % BATCH, number = numbers[at] = first + i;
+        fill_value(values[at], number, version);
+        records[at] = (struct henge_record){hash_at(number), {1, version}, &numbers[at], 4,
+                                            values[at],      VALUE_BYTES,  false};
+        versions[number] = version;
+        if (at == BATCH - 1 || i == count - 1) {
+            run(CALL_MERGE, records, at + 1);
+        }
+    }
+    run(CALL_SYNC, NULL, 0);
+}
+
+static void get_all(void) {
+    for (uint32_t i = 0; i < KEYS; i++) {
+        is_visible[i] = false;
+        run(CALL_GET, &(struct henge_record){.hash = hash_at(i), .key = &i, .key_bytes = 4}, 1);
+    }
+}
+
+/* Only reported keys are missing, and the records, the index and the totals agree. */
+static size_t check_contents(void) {
+    bool has_record[KEYS];
+    size_t count = 0;
+    run(CALL_SCAN, NULL, 0);
+    get_all();
+    get_all(); /* a discard may have erased keys that the first pass had read */
+    memcpy(has_record, is_visible, sizeof(has_record));
+    run(CALL_SCAN, NULL, 0);
+    for (size_t i = 0; i < KEYS; i++) {
+        CHECK(is_visible[i] == has_record[i] && (is_visible[i] || was_reported[i]));
+        count += is_visible[i];
+    }
+    CHECK(storage_totals(storage.context).keys == count);
+    return count;
+}
+
+/* --- Files --- */
+static void shell(const char *command) {
+    /* The commands are constants. NOLINTNEXTLINE(cert-env33-c) */
+    CHECK(setenv("SHARD", directory, 1) == 0 && system(command) == 0);
+}
+
+static void start(void) {
+    shell("rm -rf \"$SHARD\"");
+    random_state = seed;
+    reports = 0;
+    memset(was_reported, 0, sizeof(was_reported));
+    CHECK(storage_open(directory, 1, &storage));
+}
+
+static void reopen(void) { /* which writes a table */
+    storage_close(storage.context);
+    CHECK(storage_open(directory, 1, &storage));
+}
+
+/* Returns the size of the file at this position among those that match. -1 is the last. */
+static size_t find_file(const char *pattern, int position, char path_out[PATH_MAX]) {
+    glob_t found;
+    struct stat status;
+    CHECK(snprintf(path_out, PATH_MAX, "%s/%s", directory, pattern) < PATH_MAX);
+    CHECK(glob(path_out, 0, NULL, &found) == 0);
+    snprintf(path_out, PATH_MAX, "%s",
+             found.gl_pathv[position < 0 ? found.gl_pathc - 1 : (size_t)position]);
+    globfree(&found);
+    CHECK(stat(path_out, &status) == 0);
+    return (size_t)status.st_size;
+}
+
+static void flip(const char *path, size_t offset, unsigned bit) {
+    uint8_t byte = 0;
+    const int fd = open(path, O_RDWR | O_CLOEXEC);
+    CHECK(fd >= 0 && pread(fd, &byte, 1, (off_t)offset) == 1);
+    byte ^= (uint8_t)(1 << bit);
+    CHECK(pwrite(fd, &byte, 1, (off_t)offset) == 1 && close(fd) == 0);
+}
+
+static void zero(const char *path, size_t offset, size_t bytes) {
+    static const char zeros[16384];
+    const int fd = open(path, O_WRONLY | O_CLOEXEC);
+    CHECK(fd >= 0 && pwrite(fd, zeros, bytes, (off_t)offset) == (ssize_t)bytes && close(fd) == 0);
+}
+
+/* --- Tables --- */
+/* Requests compactions until the table is gone. Writes are what notices that one has failed. */
+static void compact_away(const char *table) {
+    for (int i = 0; i < ATTEMPTS && access(table, F_OK) == 0; i++) {
+        storage_measure(storage.context, &(struct henge_space){0});
+        run(seed % 2 == 0 && i < 20 ? CALL_SAVE : CALL_MERGE, NULL, 0);
+        usleep(10000);
+    }
+    CHECK(access(table, F_OK) != 0);
+}
+
+/* Three tables hold three versions of each key. The last 5% of each have the state and metadata. */
+static void heals_table(void) {
+    char path[PATH_MAX];
+    start();
+    run(CALL_SAVE, NULL, 0);
+    for (uint64_t version = 1; version <= 3; version++) {
+        write_keys(0, KEYS, version);
+        reopen();
+    }
+    storage_close(storage.context);
+    const bool is_single = seed % 4 != 3;
+    for (int i = 0; i < (is_single ? 1 : 3); i++) {
+        const size_t size = find_file("*.sst", seed % 3 == 0 ? (int)random_below(3) : -1, path);
+        flip(path, random_below(size * 95 / 100), random_below(8));
+        if (!is_single && i == 0) {
+            zero(path, size * 15 / 100, 16384); /* across the end of the index */
+        }
+    }
+    CHECK(storage_open(directory, 1, &storage));
+    if (seed % 12 == 0 || seed % 12 == 7) {
+        compact_away(path);
+    } else if (seed % 2 == 0) {
+        get_all();
+    }
+    (void)check_contents();
+    reopen();
+    compact_away(path);
+    CHECK(reports > 0 && storage.state.disk_id == 7);
+    size_t reported = 0;
+    for (size_t i = 0; i < KEYS; i++) {
+        reported += was_reported[i];
+    }
+    CHECK(!is_single || reported < KEYS / 10);
+    (void)check_contents();
+    write_keys(0, KEYS, 3); /* henge restores the same versions */
+    reopen();
+    CHECK(check_contents() == KEYS);
+    storage_close(storage.context);
+}
+
+/* --- Logs --- */
+/* Leaves a WAL that ends with an unsynced write. Returns where that begins. */
+static size_t write_log(char path_out[PATH_MAX]) {
+    start();
+    write_keys(0, KEYS, 1);
+    const size_t synced_bytes = find_file("*.log", -1, path_out);
+    shell("cp \"$SHARD/SYNCED\" \"$SHARD/earlier\"");
+    write_keys(0, BATCH, 2);
+    storage_close(storage.context);
+    shell("mv \"$SHARD/earlier\" \"$SHARD/SYNCED\"");
+    for (size_t i = 0; i < BATCH; i++) {
+        versions[i] = 1;
+    }
+    return synced_bytes;
+}
+
+static void drops_torn_tail(void) {
+    char path[PATH_MAX];
+    const size_t synced_bytes = write_log(path);
+    const size_t sector = (synced_bytes / 512 + 1 + random_below(8)) * 512;
+    zero(path, seed % 2 == 0 ? synced_bytes : sector, seed % 2 == 0 ? sector - synced_bytes : 512);
+    CHECK(storage_open(directory, 1, &storage) && check_contents() == KEYS);
+    storage_close(storage.context);
+}
+
+/* Each refusal leaves the log as it was, so the storage opens once the damage is undone. */
+static void refuses_damaged_log(void) {
+    char path[PATH_MAX];
+    const size_t synced_bytes = write_log(path), size = find_file("*.log", -1, path);
+    shell("cp -r \"$SHARD\" \"$SHARD.good\"");
+    zero(path, random_below(synced_bytes / 512 - 1) * (size_t)512 + 512, 512);
+    CHECK(!storage_open(directory, 1, &storage));
+    /* After a power failure, SYNCED may be out of date. */
+    shell("cp \"$SHARD.good\"/*.log \"$SHARD\" && : >\"$SHARD/SYNCED\" && rm -r \"$SHARD.good\"");
+    const size_t offsets[] = {random_below(synced_bytes), size / 32768 * 32768 + 5};
+    for (size_t i = 0; i < 2; i++) { /* the second makes a length point past the end of the file */
+        flip(path, offsets[i], 6);
+        CHECK(!storage_open(directory, 1, &storage));
+        flip(path, offsets[i], 6);
+    }
+    CHECK(truncate(path, (off_t)synced_bytes) == 0);
+    CHECK(storage_open(directory, 1, &storage) && check_contents() == KEYS);
+    storage_close(storage.context);
+    find_file("SYNCED", 0, path);
+    flip(path, random_below(16), random_below(8));
+    CHECK(storage_open(directory, 1, &storage));
+    storage_close(storage.context);
+}
+
+int main(int argc, char **argv) {
+    char parent[] = "/dev/shm/henge-rocks-XXXXXX";
+    const unsigned first = argc > 2 ? (unsigned)strtoul(argv[1], NULL, 10) : 0;
+    const unsigned count = argc > 2 ? (unsigned)strtoul(argv[2], NULL, 10) : SEEDS;
+    CHECK(mkdtemp(parent) != NULL);
+    snprintf(directory, sizeof(directory), "%s/shard", parent);
+    for (seed = first; seed < first + count; seed++) {
+        heals_table();
+        drops_torn_tail();
+        refuses_damaged_log();
+    }
+    shell("rm -r \"$(dirname \"$SHARD\")\"");
+    return 0;
+}
