@@ -24,6 +24,7 @@ static void options_take(struct henge_runtime *runtime,
                            options);
     }
     memory_init(&runtime->memory, own.allocator);
+    runtime->has_own_allocator = own.allocator != NULL;
     runtime->adapter = own.transport;
     if (own.log != NULL) {
         caller_struct_read(&runtime->log, sizeof(runtime->log),

@@ -34,6 +34,10 @@ void config_copy(struct henge_config *own, const struct henge_config *caller) {
     config_defaults(own, caller->preset);
     caller_struct_read(own, sizeof(*own), CONFIG_FIRST_BYTES, caller);
     own->size_bytes = caller->size_bytes < sizeof(*own) ? caller->size_bytes : sizeof(*own);
+    /* An application that predates this setting may pause for long, and could not raise it. */
+    if (own->size_bytes <= offsetof(struct henge_config, topology_stall_ms)) {
+        own->topology_stall_ms = 0;
+    }
 }
 
 bool config_read(struct henge_config *own, const struct henge_config *caller,

@@ -71,6 +71,7 @@ struct henge_runtime {
     struct henge_config config;
     struct henge_log log;
     struct henge_thread_hooks thread_hooks;
+    bool has_own_allocator;
     struct henge_clock clock;
     struct pool_sizes sizes;
     const struct henge_transport_adapter *adapter; /* read when the transport is created */

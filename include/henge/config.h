@@ -288,7 +288,8 @@ struct henge_config {
     uint32_t topology_reserved; /* 0 */
     /* topology.stall_ms: 0..600000 (3000). How long the application or its disk may make no
      * progress before the member reports a fault (henge/watchdog.h); at least 2000 applies. 0 turns
-     * the detection of gray failures off. */
+     * the detection of gray failures off, as it is for applications that were built without this
+     * field. */
     uint32_t topology_stall_ms;
     /* topology.lease_ms: 0..1000 (0). The duration of the read leases that this member's replica
      * (henge/replica.h) requests and grants. 0 turns them off. */

@@ -69,6 +69,16 @@ Test(program_versions, a_config_of_the_first_release) {
     use_config(config);
 }
 
+Test(program_versions, a_config_without_stall_ms_has_it_off) {
+    const size_t bytes = offsetof(struct henge_config, topology_stall_ms);
+    struct henge_config *config = struct_room(bytes);
+    char value[16];
+    henge_config_init_sized(config, bytes, HENGE_PRESET_LAN);
+    use_config(config);
+    cr_assert_eq(henge_config_get(config, "topology.stall_ms", value, sizeof(value)), HENGE_OK);
+    cr_expect_str_eq(value, "0");
+}
+
 Test(program_versions, a_config_of_a_later_release) {
     const size_t bytes = sizeof(struct henge_config) + LATER_BYTES;
     struct henge_config *config = struct_room(bytes);
@@ -180,6 +190,31 @@ Test(program_versions, options_and_stats_of_the_first_release) {
 
 Test(program_versions, options_and_stats_of_a_later_release) {
     use_options(sizeof(struct henge_stats) - STATS_BYTES + LATER_BYTES, true);
+}
+
+static void count_maintainer(void *context, const char *name) {
+    if (strcmp(name, "henge_maintain") == 0) {
+        (*(unsigned *)context)++;
+    }
+}
+
+Test(program_versions, the_maintenance_thread_runs_the_hooks_if_it_has_callbacks_to_call) {
+    const struct henge_allocator allocator = {sizeof(allocator), NULL, block_take, block_resize,
+                                              block_release};
+    const struct henge_config config = nodes_config("a", 1);
+    for (unsigned has_allocator = 0; has_allocator < 2; has_allocator++) {
+        unsigned calls = 0;
+        const struct henge_thread_hooks hooks = {sizeof(hooks), &calls, count_maintainer,
+                                                 count_maintainer};
+        const struct henge_runtime_options options = {.size_bytes = sizeof(options),
+                                                      .allocator =
+                                                          has_allocator ? &allocator : NULL,
+                                                      .thread_hooks = &hooks};
+        struct henge_node *node = NULL;
+        cr_assert_eq(henge_open(&config, &options, NODES_WAIT_MS, &node, NULL, 0), HENGE_OK);
+        henge_close(node, 0);
+        cr_expect_eq(calls, 2 * has_allocator);
+    }
 }
 
 /* HENGE_EVENTS_ALL of the first release. */
