@@ -16,8 +16,9 @@ static enum henge_status check_peers(const struct draft *draft) {
         if (!peer->gossip.has_feature) {
             problem = "runs a release without managed topologies; upgrade it first";
         } else if (peer->report.cluster_id != 0) {
-            problem = "already holds a topology, which the store lacks; run `henge topology "
-                      "recover`, or clear that member's data_dir if it belongs to another cluster";
+            /* Usually another coordinator has just initialized the cluster. */
+            problem = "already holds a topology; if this member does not receive it, `henge "
+                      "status` there has the next step";
         } else if (peer->report.is_moving) {
             problem = "is still moving data; try again when its transfers have finished";
         }
