@@ -16,7 +16,8 @@ struct key_hash {
     uint32_t id, partitions_max; /* as in struct henge_replica_options */
 };
 
-/* henge_topology_create, for a member that hashes its keys this way. */
+/* henge_topology_create, for a replica that hashes its keys this way. The member takes no part in a
+ * topology that has no ranges for it before topology_describe_records. */
 enum henge_status topology_create_with_hash(struct henge_node *node,
                                             const struct henge_topology_options *options,
                                             struct key_hash hash,
@@ -25,6 +26,23 @@ enum henge_status topology_create_with_hash(struct henge_node *node,
 /* Returns true, with an explanation, if the last poll found a record with another key hash. */
 bool topology_has_other_hash(const struct henge_topology *topology,
                              char reason_out[HENGE_REASON_BYTES]);
+
+/* The records that the storages had before they were replicated. See existing.c. */
+struct existing_records {
+    uint64_t ring; /* the fingerprint of the ring to which `balance` refers */
+    uint32_t replicas;
+    uint64_t contents; /* a digest of the keys and versions; 0: there are none */
+    uint64_t balance;  /* adds up to 0 over all members if each record is on exactly its owners */
+    bool is_in_use;    /* the application serves in gossip mode */
+};
+
+/* Returns true, and sets `ring` and `replicas`, if the topology is waiting for a description. */
+bool topology_asks_for_records(const struct henge_topology *topology,
+                               struct existing_records *question_out);
+void topology_describe_records(struct henge_topology *topology, struct existing_records records);
+/* Returns true, with an explanation, if the member must not join because it would lose them. */
+bool topology_rejects_records(const struct henge_topology *topology,
+                              char reason_out[HENGE_REASON_BYTES]);
 
 struct topology_disk {
     uint64_t disk_id, refill_epoch; /* as in the status */
