@@ -29,9 +29,10 @@ struct copy;
 struct copy_options {
     uint32_t source; /* a slot */
     uint64_t first, last;
-    uint64_t epoch;                   /* the epoch that the source must have adopted */
-    uint64_t missed_since;            /* as in the FETCH */
-    bool is_repair;                   /* it fails if the rings change */
+    uint64_t epoch;        /* the epoch that the source must have adopted */
+    uint64_t missed_since; /* as in the FETCH */
+    bool is_repair;        /* it fails if the rings change */
+    bool is_restore;       /* it also takes what is left of the source's damaged ranges */
     _Atomic uint64_t *received_bytes; /* incremented, unless NULL */
     void (*ended)(struct henge_shard *shard, void *owner, bool is_complete);
     void *owner;
@@ -43,6 +44,7 @@ struct copy *copy_create(struct henge_shard *shard, const struct copy_options *o
  * poll. When the copy is complete, the records that it has merged are durable, but those that it
  * has only compared may not be. */
 void copy_run(struct henge_shard *shard, struct copy *copy);
+bool copy_had_intact_source(const struct copy *copy);
 /* Merges that it has queued are still applied. NULL is ignored. */
 void copy_destroy(struct henge_shard *shard, struct copy *copy);
 
@@ -89,6 +91,15 @@ struct order {
 /* Takes new orders and cancellations, and begins the jobs that may run. */
 void jobs_step(struct henge_shard *shard);
 void jobs_free(struct henge_shard *shard);
+
+/* --- restore.c --- */
+
+void restore_step(struct henge_shard *shard);
+
+/* --- scrub.c --- */
+
+/* Begins a scrub if one has been requested, or if `is_periodic` and the last is long enough ago. */
+void scrub_step(struct henge_shard *shard, bool is_periodic);
 
 /* --- repair.c --- */
 

@@ -200,7 +200,6 @@ static void write_ended(struct henge_shard *shard, struct henge_storage_call *ca
 }
 
 static void apply(struct henge_shard *shard, struct batch *batch, struct henge_storage_call *call) {
-    const struct henge_storage *engine = &shard->storage.engine;
     struct henge_record *records = (void *)batch->records.bytes;
     const size_t count = batch->records.size / sizeof(*records);
     const uint8_t *at = batch->bytes.bytes;
@@ -209,25 +208,45 @@ static void apply(struct henge_shard *shard, struct batch *batch, struct henge_s
         records[i].value = at + records[i].key_bytes;
         at += records[i].key_bytes + records[i].value_bytes;
     }
-    if (batch->kind == BATCH_SAVE) {
-        engine->save(engine->context, call, (const void *)batch->bytes.bytes);
-    } else if (batch->kind == BATCH_MERGE) {
-        engine->merge(engine->context, call, records, count);
-    } else {
-        engine->remove(engine->context, call, records, count);
+    call->argument = batch->kind == BATCH_SAVE ? (const void *)batch->bytes.bytes : records;
+    call->count = count;
+    storage_issue(shard, call);
+}
+
+static void discard_ended(struct henge_shard *shard, struct henge_storage_call *call) {
+    shard->commit.is_dirty = true;
+    if (call->status != HENGE_OK) {
+        fail_unsynced(shard, call->status);
     }
 }
 
+/* A discard goes before all queued batches, and before the rest of one that it has interrupted. */
+static bool may_apply(const struct henge_shard *shard) {
+    return shard->commit.applying == NULL && !list_is_empty(&shard->commit.queued) &&
+           shard->storage.discard == DISCARD_NONE;
+}
+
 static void apply_next(struct henge_shard *shard) {
+    static const enum storage_kind kinds[] = {[BATCH_MERGE] = STORAGE_MERGE,
+                                              [BATCH_REMOVE] = STORAGE_REMOVE,
+                                              [BATCH_SAVE] = STORAGE_SAVE};
     struct commit *commit = &shard->commit;
-    while (commit->applying == NULL && !list_is_empty(&commit->queued)) {
+    struct henge_storage_call *discard =
+        storage_needs_discard(&shard->storage)
+            ? storage_begin(shard, STORAGE_DISCARD, discard_ended, shard)
+            : NULL;
+    if (discard != NULL) {
+        storage_issue(shard, discard);
+    }
+    while (may_apply(shard)) {
         struct batch *batch = LIST_ITEM(commit->queued.next, struct batch, link);
         if ((batch->kind == BATCH_SAVE ? batch->bytes.size : batch->records.size) == 0) {
             list_remove(&batch->link);
             applied(shard, batch);
             continue;
         }
-        struct henge_storage_call *call = storage_begin(shard, STORAGE_WRITE, write_ended, shard);
+        struct henge_storage_call *call =
+            storage_begin(shard, kinds[batch->kind], write_ended, shard);
         if (call == NULL) {
             return;
         }
@@ -273,13 +292,13 @@ static void sync_next(struct henge_shard *shard) {
         commit->is_syncing = true;
         commit->sync_began_ns = runtime_now_ns(shard->replica->node->runtime);
         henge_watchdog_sync_begin(shard->watchdog);
-        shard->storage.engine.sync(shard->storage.engine.context, call);
+        storage_issue(shard, call);
     }
 }
 
 bool commit_is_due(const struct henge_shard *shard) {
     const struct commit *commit = &shard->commit;
-    return (commit->applying == NULL && !list_is_empty(&commit->queued)) ||
+    return may_apply(shard) || storage_needs_discard(&shard->storage) ||
            (!commit->is_syncing && !list_is_empty(&commit->applied));
 }
 

@@ -1,6 +1,6 @@
 /* services/replica/copy.c - copies what this shard lacks in a range from one other owner.
  *
- * Fetches and repair both use it. For each of the source's shards that shares keys with this one,
+ * Fetches, repair and restore.c use it. For each of the source's shards that shares keys with this one,
  * it works through the range a page at a time:
  *
  *     scan      list the local keys and versions
@@ -27,6 +27,7 @@ struct copy {
     /* Progress, which survives a failure. */
     uint32_t source_shards, source_shard;
     uint64_t cursor;
+    bool has_damaged_source;
 
     /* The current page. */
     struct page page;
@@ -113,6 +114,7 @@ static void ask(struct henge_shard *shard, struct copy *copy, enum request_kind 
                 void (*ended)(struct henge_shard *, void *, const struct answer *)) {
     const struct request request = {.kind = kind,
                                     .token = time_later(copy->options.epoch, shard->epoch),
+                                    .flags = copy->options.is_restore ? REQUEST_RESTORES : 0,
                                     .body = body->bytes,
                                     .body_bytes = body->size,
                                     .timeout_ms = copy->timeout_ms};
@@ -128,9 +130,12 @@ static void ask(struct henge_shard *shard, struct copy *copy, enum request_kind 
     }
 }
 
-static void account(struct henge_shard *shard, struct copy *copy, const struct answer *answer) {
+/* Returns whether the answer has a page. */
+static bool account(struct henge_shard *shard, struct copy *copy, const struct answer *answer) {
     const uint64_t elapsed_ns = shard->now_ns - copy->sent_ns;
     const uint64_t bytes = WIRE_HEADER_BYTES + answer->body_bytes;
+    const bool is_incomplete = answer->status == ANSWER_INCOMPLETE && copy->options.is_restore;
+    copy->has_damaged_source |= is_incomplete;
     copy->call = NULL;
     pacer_settle(shard, &shard->receiving, copy->charged, bytes);
     copy->charged = 0;
@@ -149,6 +154,7 @@ static void account(struct henge_shard *shard, struct copy *copy, const struct a
         shard->page_bytes =
             (uint32_t)time_earlier((uint64_t)shard->page_bytes / 4 * 5, PAGE_BYTES_MAX);
     }
+    return answer->status == ANSWER_DONE || is_incomplete;
 }
 
 static bool is_in_page(const struct copy *copy, uint64_t hash) {
@@ -187,10 +193,10 @@ static void pulled(struct henge_shard *shard, void *owner, const struct answer *
     struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
     struct henge_record record;
     struct batch *batch = NULL;
-    account(shard, copy, answer);
+    const bool has_page = account(shard, copy, answer);
     list_remove(&copy->window.link);
-    if (answer->status == ANSWER_DONE && answer->next > 0 &&
-        answer->next <= copy->lacking.size - copy->pulled && !has_lost_range(shard, copy)) {
+    if (has_page && answer->next > 0 && answer->next <= copy->lacking.size - copy->pulled &&
+        !has_lost_range(shard, copy)) {
         batch = commit_open(shard, BATCH_MERGE, 0);
         copy->pulled += answer->next;
         copy->pull_keys_bytes = time_later(answer->next + answer->next / 4, PULL_KEYS_BYTES_MIN);
@@ -253,13 +259,12 @@ static void compared(struct henge_shard *shard, void *owner, const struct answer
     struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
     struct bytes_reader local = bytes_reader_of(copy->local.bytes, copy->local.size);
     struct henge_record record;
-    account(shard, copy, answer);
+    const bool has_page = account(shard, copy, answer);
     if (answer->status == ANSWER_DIFFERENT && copy->page.is_probe) {
         compare(shard, copy, false);
         return;
     }
-    bool is_ok = answer->status == ANSWER_DONE && answer->next >= copy->page.first &&
-                 answer->next <= copy->page.last;
+    bool is_ok = has_page && answer->next >= copy->page.first && answer->next <= copy->page.last;
     copy->page.last = answer->next;
     while (is_ok && wire_get_record(&reader, &record)) {
         record.hash = key_hash(shard, &record);
@@ -341,7 +346,7 @@ static void page_begin(struct henge_shard *shard, struct task *task) {
     copy->page = (struct page){.first = copy->cursor,
                                .lane = {own.first > other.first ? own.first : other.first,
                                         own.last < other.last ? own.last : other.last},
-                               .seed = hash64_pair(shard->wall_ns, shard->now_ns)};
+                               .seed = hash64_pair(shard->wall_offset_ns, shard->now_ns)};
     /* A source with fewer shards has to examine more records for the same page. */
     const struct scan scan = {copy->cursor, copy->options.last, copy->page.lane,
                               shards < own_shards ? PAGE_RECORDS * shards / own_shards
@@ -369,6 +374,10 @@ struct copy *copy_create(struct henge_shard *shard, const struct copy_options *o
 
 void copy_run(struct henge_shard *shard, struct copy *copy) {
     schedule(shard, copy, 0, page_begin);
+}
+
+bool copy_had_intact_source(const struct copy *copy) {
+    return !copy->has_damaged_source;
 }
 
 void copy_destroy(struct henge_shard *shard, struct copy *copy) {

@@ -122,7 +122,8 @@ static size_t put_header(uint8_t bytes[HEADER_BYTES_MAX], const struct request *
     const struct envelope *envelope = request->envelope;
     struct bytes_writer writer = bytes_writer_of(bytes, HEADER_BYTES_MAX);
     bytes_put_u64(&writer, request->token);
-    bytes_put_u64(&writer, envelope != NULL ? envelope->kind : request->kind);
+    bytes_put_u32(&writer, envelope != NULL ? envelope->kind : request->kind);
+    bytes_put_u32(&writer, request->flags);
     if (envelope == NULL) {
         return WIRE_HEADER_BYTES;
     }

@@ -127,6 +127,7 @@ struct request {
     uint64_t token;
     const void *body;
     size_t body_bytes;
+    uint32_t flags; /* enum request_flag */
     uint32_t timeout_ms;
     const struct envelope *envelope; /* NULL: it goes straight to its target */
 };
@@ -174,7 +175,15 @@ void peers_free(struct henge_shard *shard);
 
 /* --- storage.c --- */
 
-enum storage_kind { STORAGE_GET, STORAGE_SCAN, STORAGE_WRITE, STORAGE_SYNC };
+enum storage_kind {
+    STORAGE_GET,
+    STORAGE_SCAN,
+    STORAGE_SYNC,
+    STORAGE_MERGE, /* this and the rest are writes */
+    STORAGE_REMOVE,
+    STORAGE_SAVE,
+    STORAGE_DISCARD
+};
 
 typedef void storage_ended(struct henge_shard *shard, struct henge_storage_call *call);
 
@@ -200,8 +209,14 @@ struct henge_storage_call {
     /* For a get, the record, if one was found. For a scan, a listing (see listing_next). */
     struct byte_buffer output;
     uint32_t examined;
-    uint64_t covered; /* the scan has seen all hashes up to this one */
+    uint64_t covered;   /* the scan has seen all hashes up to this one */
+    bool is_incomplete; /* the read overlaps a damaged range, so it may lack records */
 
+    bool has_damage, is_repeated;
+    struct hash_range damaged;
+    uint64_t discard_steps; /* when the engine last received the call */
+    const void *argument;   /* of a write: the records, or the state */
+    size_t count;
     struct scan scan;
     bool is_stopped;
     struct henge_record key;
@@ -214,9 +229,14 @@ struct henge_storage_call *storage_get(struct henge_shard *shard, const struct h
                                        uint64_t epoch, storage_ended *ended, void *owner);
 struct henge_storage_call *storage_scan(struct henge_shard *shard, const struct scan *scan,
                                         uint64_t epoch, storage_ended *ended, void *owner);
-/* The caller passes the call to the engine. */
+/* Creates a write or a sync. The caller sets its argument, and passes it to storage_issue. A
+ * discard may be issued only if storage_needs_discard, and other writes only if none is pending. */
 struct henge_storage_call *storage_begin(struct henge_shard *shard, enum storage_kind kind,
                                          storage_ended *ended, void *owner);
+void storage_issue(struct henge_shard *shard, struct henge_storage_call *call);
+static inline bool storage_needs_discard(const struct storage *storage) {
+    return storage->discard == DISCARD_DUE && !storage->is_writing;
+}
 static inline void storage_abandon(struct henge_storage_call **call) {
     if (*call != NULL) {
         (*call)->owner = NULL;

@@ -263,7 +263,7 @@ static void write_version(struct henge_shard *shard, struct queue *queue, struct
         return;
     }
     /* The sequence doubles as the age of a tombstone. */
-    shard->sequence = time_later(shard->sequence + 1, shard->wall_ns);
+    shard->sequence = time_later(shard->sequence + 1, shard_steady_ns(shard));
     const struct henge_record record = {
         .version = {VERSION_MANAGED | (MUTANT(VERSION_OF_CLOCK) ? 1 : queue->quorum.epoch),
                     shard->sequence},
@@ -291,10 +291,11 @@ static bool is_base_current(const struct queue *queue) {
     return version_epoch(record_in(&queue->base).version) >= queue->quorum.since_epoch;
 }
 
-static bool may_be_undone(const struct henge_shard *shard, const struct queue *queue) {
-    const struct doubts *doubts = &shard->doubts[queue->hash % DOUBT_STRIPES];
-    const uint64_t sequence = record_in(&queue->base).version.low;
-    return doubts->fork_base < sequence && sequence < doubts->fork_last && !MUTANT(FORK_TRUSTED);
+bool version_is_final(const struct henge_shard *shard, uint64_t hash,
+                      struct henge_record_version version, uint64_t token) {
+    const struct doubts *doubts = &shard->doubts[hash % DOUBT_STRIPES];
+    const bool may_be_undone = doubts->fork_base < version.low && version.low < doubts->fork_last;
+    return version_epoch(version) >= token && (!may_be_undone || MUTANT(FORK_TRUSTED));
 }
 
 /* Such a version was written by a later primary that this one does not know about yet. */
@@ -331,25 +332,27 @@ static void all_read_ended(struct henge_shard *shard, void *owner, struct round_
     }
 }
 
-/* An owner whose disk is missing cannot tell what that disk has. One that is marked down may be
- * slow to answer, so it is asked only if there may be no space for a tombstone. */
+/* An owner whose disk is missing cannot tell what that disk has. */
 static bool may_ask_all(const struct henge_shard *shard, const struct henge_quorum *quorum) {
-    const bool was_full = counter_get(&shard->replica->storage_status) == HENGE_FULL;
     /* No owner knows of a write that is still at a relay. */
     bool may_ask =
         shard->relaying.write_epoch < quorum->since_epoch || MUTANT(RELAY_OUTLIVES_DELETE);
     for (uint32_t i = 0; i < quorum->count; i++) {
         const struct topology_member *owner = roster_at(shard->view, quorum->slots[i]);
-        may_ask &= owner != NULL && !owner->is_empty &&
-                   (owner->status != TOPOLOGY_DOWN || was_full) &&
-                   henge_view_is_up(shard->view, quorum->slots[i]);
+        may_ask &=
+            owner != NULL && !owner->is_empty &&
+            (owner->status == TOPOLOGY_DOWN || henge_view_is_up(shard->view, quorum->slots[i]));
     }
     return may_ask;
 }
 
 /* Deletes a key that a quorum lacks. Another owner may have a write that is in doubt, or whose
  * other copies were lost, and repair would then bring the key back. So the key gets a tombstone
- * unless every owner confirms that it has no record. */
+ * unless every owner that is not marked down confirms that it has no record.
+ *
+ * Linearizability does not need that, since a write in doubt may take effect at any time. So an
+ * owner that is marked down is left out: no tombstone is collected until it returns, and deletions
+ * of absent keys would fill the disks. */
 static void delete_unknown(struct henge_shard *shard, struct queue *queue) {
     if (!may_ask_all(shard, &queue->quorum)) {
         write_version(shard, queue, (struct value){0}, false);
@@ -376,8 +379,10 @@ static void read_ended(struct henge_shard *shard, void *owner, struct round_resu
     const enum effect effect = apply(shard, queue, &value);
     /* If a whole quorum lacks the key, it has never had a visible value. */
     const bool is_settled =
-        result->is_same &&
-        (queue->base.size == 0 || (is_base_current(queue) && !may_be_undone(shard, queue)));
+        result->is_same && (queue->base.size == 0 ||
+                            (result->is_own_same &&
+                             version_is_final(shard, queue->hash, record_in(&queue->base).version,
+                                              queue->quorum.since_epoch)));
     if (effect == EFFECT_NO_MEMORY || is_from_the_future(queue, &queue->base)) {
         queue_retry(shard, queue);
     } else if (effect == EFFECT_NONE && (is_settled || MUTANT(RECOVERY_NOT_WRITTEN))) {
@@ -444,6 +449,14 @@ static bool is_known_absent(struct henge_shard *shard, const struct queue *queue
            absence_is_proven(shard, queue->hash, queue->quorum.since_epoch, load_number);
 }
 
+/* In a damaged range, only a version that this shard has written since is sure to be the newest. */
+static bool may_have_lost_newer(const struct henge_shard *shard, const struct queue *queue,
+                                const struct henge_storage_call *load) {
+    return load->is_incomplete && !MUTANT(DAMAGED_COPY_TRUSTED) &&
+           !(is_base_current(queue) &&
+             record_in(&queue->base).version.low > shard->storage.damage_sequence);
+}
+
 static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
     struct queue *queue = call->owner;
     queue->load = NULL;
@@ -452,6 +465,8 @@ static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
         queue_fail_batch(shard, queue, HENGE_SYSTEM);
     } else if (call->status != HENGE_OK || is_from_the_future(queue, &queue->base)) {
         queue_retry(shard, queue);
+    } else if (may_have_lost_newer(shard, queue, call)) {
+        read_versions(shard, queue, &queue->base, (struct round_options){.ended = read_ended});
     } else if (is_base_current(queue) || is_known_absent(shard, queue, call->number) ||
                (queue->base.size > 0 && MUTANT(RECOVERY_SKIPPED)) ||
                (queue->base.size == 0 && MUTANT(ABSENCE_TRUSTED))) {

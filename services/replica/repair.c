@@ -73,7 +73,7 @@ static void pass_end(struct henge_shard *shard) {
         shard->now_ns + time_later(MISSED_PAUSE_NS, shard->now_ns - repair->began_ns);
     if (repair->is_full) {
         COUNT(shard, repair_passes, 1);
-        counter_set(&repair->served_request, repair->request);
+        repair->passed_request = repair->request;
         schedule_periodic(shard, interval_ns(shard));
     }
 }
@@ -85,16 +85,10 @@ static uint64_t range_last(const struct henge_shard *shard, uint64_t cursor) {
     const uint64_t regions = shard->repair.regions;
     const bool is_included = (regions & region_bit(cursor)) != 0;
     uint64_t last = cursor | UINT64_MAX >> (64 - REGION_SHIFT);
-    struct henge_ring_range range;
     while (last != UINT64_MAX && ((regions & region_bit(last + 1)) != 0) == is_included) {
         last += UINT64_C(1) << REGION_SHIFT;
     }
-    return is_included &&
-                   henge_ring_range_at(ring, henge_ring_range_of(ring, cursor), &range) ==
-                       HENGE_OK &&
-                   range.until >= cursor
-               ? time_earlier(range.until, last)
-               : last;
+    return is_included ? time_earlier(ring_range_last(ring, cursor), last) : last;
 }
 
 static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete) {
@@ -180,7 +174,14 @@ void repair_step(struct henge_shard *shard) {
     if (shard->peers.has_missed && !task_is_scheduled(&repair->report_task)) {
         task_schedule(shard, &repair->report_task, shard->now_ns + REPORT_NS);
     }
-    if (repair->regions != 0 || shard->epoch == 0) {
+    if (shard->epoch == 0) {
+        return;
+    }
+    scrub_step(shard, repair->regions == 0 && repair->periodic_ns != 0 &&
+                          shard->now_ns >= repair->periodic_ns);
+    counter_set(&repair->served_request,
+                time_earlier(repair->passed_request, shard->scrub.served_request));
+    if (repair->regions != 0) {
         return;
     }
     if (repair->periodic_ns == 0) { /* members that start together should not repair together */

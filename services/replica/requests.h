@@ -42,7 +42,7 @@ struct round_options {
     uint64_t hash;
     const struct byte_buffer *record; /* unless it is a BARRIER */
     uint32_t timeout_ms;
-    bool needs_all;    /* wait for every owner instead of a quorum */
+    bool needs_all;    /* wait for every owner; a READ leaves out those that are marked down */
     bool has_own_vote; /* the caller has just read the local copy */
     void (*ended)(struct henge_shard *shard, void *owner, struct round_result *result);
     void *owner;
@@ -184,6 +184,10 @@ uint32_t queue_remaining_ms(const struct henge_shard *shard, const struct queue 
 
 /* --- primary.c --- */
 
+/* Returns whether this shard, as the primary with this token, may expose a version once a quorum
+ * has it. Otherwise a failed write that is newer, but was not derived from it, could undo it. */
+bool version_is_final(const struct henge_shard *shard, uint64_t hash,
+                      struct henge_record_version version, uint64_t token);
 /* Starts an attempt at the batch. The caller has set queue->quorum. */
 void primary_begin(struct henge_shard *shard, struct queue *queue);
 

@@ -1,7 +1,8 @@
 /* services/replica/round.c - one fenced request from a key's primary to all of its owners.
  *
  * A round succeeds only with the primary's own vote. So the primary's copy is never older than a
- * version that it has acknowledged or returned.
+ * version that it has acknowledged or returned. The exception is a READ of a key whose local copy
+ * may have been lost to damage: the other owners decide it, and the primary rewrites the result.
  *
  * A barrier is a round that involves no storage, like Raft's ReadIndex (Ongaro's dissertation,
  * section 6.4). An owner votes for it by not having moved on to a later epoch than the primary's,
@@ -28,18 +29,24 @@ struct round {
     void *owner;
     struct round_result result;
     enum henge_status storage_status; /* of the last owner whose storage has failed */
+    uint64_t damage_reports;          /* when it started */
     uint64_t failed_ns;               /* when the first ballot failed; 0: none has */
-    bool is_decided, has_rejection, has_own_failure, needs_relay;
+    bool is_decided, has_rejection, has_own_failure, needs_own_vote, needs_relay;
     struct ballot ballots[];
 };
 
 /* --- Counting --- */
 
 static void decide(struct henge_shard *shard, struct round *round, bool is_ok) {
+    /* Damage may have destroyed the copy with which this shard has voted, and restore.c may have
+     * looked for it on the other owners too early. */
+    const bool is_void = round->damage_reports != counter_get(STAT(shard, damage_reports)) &&
+                         !MUTANT(DAMAGE_KEEPS_VOTE);
+    is_ok &= !is_void;
     /* A rejection is transient, so if there is one, another owner's storage failure need not be
      * final. */
-    const bool is_final =
-        round->storage_status != HENGE_OK && (round->has_own_failure || !round->has_rejection);
+    const bool is_final = !is_void && round->storage_status != HENGE_OK &&
+                          (round->has_own_failure || !round->has_rejection);
     round->result.status = is_ok ? HENGE_OK : is_final ? round->storage_status : HENGE_BUSY;
     round->is_decided = true;
     list_remove(&round->link);
@@ -90,7 +97,7 @@ static void count(struct henge_shard *shard, void *owner, const struct answer *a
     } else {
         if (answer->status == ANSWER_FULL || answer->status == ANSWER_STORAGE_ERROR) {
             round->storage_status = answer->status == ANSWER_FULL ? HENGE_FULL : HENGE_SYSTEM;
-            round->has_own_failure |= is_own;
+            round->has_own_failure |= is_own && round->needs_own_vote;
         }
         round->failed_ns = round->failed_ns != 0 ? round->failed_ns : shard->now_ns;
         round->has_rejection |= answer->status == ANSWER_REJECTED;
@@ -200,6 +207,19 @@ static void ask_other(struct henge_shard *shard, uint64_t hash, const struct req
     count_status(shard, ballot, ANSWER_NONE);
 }
 
+static bool is_required(const struct henge_shard *shard, const struct round_options *options,
+                        uint32_t slot) {
+    if (slot == shard->self) {
+        return (options->kind != REQUEST_READ ||
+                !damage_overlaps(&shard->storage.damage,
+                                 (struct hash_range){options->hash, options->hash})) &&
+               !MUTANT(OWN_VOTE_OPTIONAL);
+    }
+    const struct topology_member *owner = options->needs_all ? roster_at(shard->view, slot) : NULL;
+    return options->needs_all &&
+           (options->kind != REQUEST_READ || owner == NULL || owner->status != TOPOLOGY_DOWN);
+}
+
 static size_t round_bytes(uint32_t ballots) {
     return sizeof(struct round) + ballots * sizeof(struct ballot);
 }
@@ -216,6 +236,8 @@ struct round *round_start(struct henge_shard *shard, const struct round_options 
                             .hash = options->hash,
                             .ended = options->ended,
                             .owner = options->owner,
+                            .damage_reports = counter_get(STAT(shard, damage_reports)),
+                            .needs_own_vote = is_required(shard, options, shard->self),
                             .result.is_same = true};
     /* A round that needs every owner relies on arriving after the earlier direct writes. */
     round->needs_relay = !options->needs_all && relay_is_needed(shard, options->quorum);
@@ -224,7 +246,7 @@ struct round *round_start(struct henge_shard *shard, const struct round_options 
         const uint32_t slot = round->quorum.slots[i];
         round->ballots[i] = (struct ballot){.round = round, .slot = slot};
         list_init(&round->ballots[i].link);
-        if (options->needs_all || (slot == shard->self && !MUTANT(OWN_VOTE_OPTIONAL))) {
+        if (is_required(shard, options, slot)) {
             (void)henge_quorum_require(&round->quorum, slot);
         }
     }

@@ -41,7 +41,9 @@ static void read_free(struct henge_shard *shard, struct read *read) {
 
 static void read_ended(struct henge_shard *shard, struct henge_storage_call *call) {
     struct read *read = call->owner;
-    if (call->status == HENGE_OK) {
+    if (call->status == HENGE_OK && call->is_incomplete && !MUTANT(DAMAGED_COPY_VOTES)) {
+        respond_with(shard, read->respondent, ANSWER_STORAGE_ERROR);
+    } else if (call->status == HENGE_OK) {
         answer_read(shard, read, &call->output);
     } else {
         respond_with(shard, read->respondent, answer_of(call->status));

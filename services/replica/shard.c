@@ -22,7 +22,7 @@ static void lists_init(struct henge_shard *shard) {
         &shard->ended_rounds,   &shard->barrier_links,   &shard->handover.questions,
         &shard->origins,        &shard->servings,        &shard->pulls,
         &shard->jobs,           &shard->queues.all,      &shard->queues.scheduled,
-        &shard->queues.waiting};
+        &shard->queues.waiting, &shard->storage.parked};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         list_init(lists[i]);
     }
@@ -41,6 +41,7 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     shard->index = index;
     shard->fd = -1;
     shard->storage.engine = *storage;
+    damage_load(&shard->storage.damage, &replica->node->config, index);
     /* The storage may still have unsynced writes of an earlier process. */
     shard->commit.is_dirty = !MUTANT(RESTART_TRUSTS_CACHE);
     shard->page_bytes = PAGE_BYTES_MAX / 8;
@@ -85,6 +86,8 @@ void shard_destroy(struct henge_shard *shard) {
     }
     jobs_free(shard);
     copy_destroy(shard, shard->repair.copy);
+    copy_destroy(shard, shard->restore.copy);
+    byte_buffer_free(&shard->blocks, &shard->scrub.listing);
     sweep_free(shard);
     source_free(shard);
     forward_free(shard);
@@ -121,7 +124,8 @@ static void receive(struct henge_shard *shard, const struct henge_message_event 
     const struct respondent respondent = {.id = event->id};
     struct request request = {.timeout_ms = event->timeout_ms};
     request.token = bytes_get_u64(&reader);
-    const uint32_t kind = (uint32_t)bytes_get_u64(&reader);
+    const uint32_t kind = bytes_get_u32(&reader);
+    request.flags = bytes_get_u32(&reader);
     if (kind < REQUEST_READ || kind > REQUEST_RELAYED || shard->epoch == 0) {
         respond_with(shard, respondent, ANSWER_REJECTED);
         return;
@@ -279,6 +283,7 @@ static void work(struct henge_shard *shard) {
         member_step(shard, !had_events);
     }
     jobs_step(shard);
+    restore_step(shard);
     repair_step(shard);
     shard_wake_at(shard, messenger_ns);
 }
@@ -294,8 +299,10 @@ static enum henge_status poll_shard(struct henge_shard *shard, uint64_t now_ns,
         }
         return status;
     }
+    if (shard->now_ns == 0 || MUTANT(VERSION_OF_CLOCK)) {
+        shard->wall_offset_ns = runtime_wall_ms(shard->replica->node->runtime) * NS_PER_MS - now_ns;
+    }
     shard->now_ns = time_later(shard->now_ns, time_later(now_ns, 1));
-    shard->wall_ns = runtime_wall_ms(shard->replica->node->runtime) * NS_PER_MS;
     shard->next_ns = TIME_NEVER;
     shard->requested_ns = shard->submitted_ns != 0 ? shard->now_ns : shard->requested_ns;
     shard->submitted_ns = 0;

@@ -9,8 +9,9 @@ struct serving {
     struct task task; /* must be first */
     struct list_link link;
     uint64_t id, epoch;
-    bool wants_values;
-    uint32_t sender; /* its slot */
+    bool wants_values, is_restore;
+    bool is_incomplete; /* some of its reads were */
+    uint32_t sender;    /* its slot */
     uint32_t gets;
     struct page page;
     uint64_t missed_since; /* LIST: older versions are left out */
@@ -30,10 +31,14 @@ static void serving_free(struct henge_shard *shard, struct serving *serving) {
 
 static void finish(struct henge_shard *shard, struct serving *serving, enum answer_status status,
                    uint64_t next) {
-    const struct answer answer = {.status = status,
-                                  .next = next,
-                                  .body = serving->body.bytes,
-                                  .body_bytes = status == ANSWER_DONE ? serving->body.size : 0};
+    struct answer answer = {.status = status, .next = next, .body = serving->body.bytes};
+    /* Other copies take a page as proof that they now have all of this shard's writes. */
+    if (status == ANSWER_DONE && serving->is_incomplete && !MUTANT(DAMAGED_COPY_SERVED)) {
+        answer.status = serving->is_restore ? ANSWER_INCOMPLETE : ANSWER_REJECTED;
+    }
+    if (answer.status == ANSWER_DONE || answer.status == ANSWER_INCOMPLETE) {
+        answer.body_bytes = serving->body.size;
+    }
     respond(shard, (struct respondent){.id = serving->id}, &answer);
     pacer_settle(shard, &shard->sending, serving->charged, WIRE_HEADER_BYTES + answer.body_bytes);
     COUNT(shard, stream_bytes_sent, WIRE_HEADER_BYTES + answer.body_bytes);
@@ -92,6 +97,7 @@ static void scanned(struct henge_shard *shard, struct henge_storage_call *call) 
     struct bytes_reader listing = bytes_reader_of(call->output.bytes, call->output.size);
     enum answer_status status = answer_of(call->status);
     uint64_t covered = call->covered;
+    serving->is_incomplete = call->is_incomplete;
     for (bool is_last = false; status == ANSWER_DONE && !is_last;) {
         const struct bytes_reader start = listing;
         uint64_t last = bytes_get_u64(&segments);
@@ -113,6 +119,7 @@ static void get_next(struct henge_shard *shard, struct serving *serving);
 
 static void got(struct henge_shard *shard, struct henge_storage_call *call) {
     struct serving *serving = call->owner;
+    serving->is_incomplete |= call->is_incomplete;
     if (call->status != HENGE_OK) {
         finish(shard, serving, answer_of(call->status), 0);
     } else if (!byte_buffer_append(&shard->blocks, &serving->body, call->output.bytes,
@@ -178,6 +185,23 @@ static void run(struct henge_shard *shard, struct task *task) {
     }
 }
 
+static void flushed(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct serving *serving = owner;
+    if (answer->status == ANSWER_DONE) {
+        serving->task.run = run;
+        task_schedule(shard, &serving->task, 0);
+    } else {
+        finish(shard, serving, ANSWER_REJECTED, 0);
+    }
+}
+
+/* The sender may have acknowledged and lost a write that is still queued here. */
+static void flush_and_run(struct henge_shard *shard, struct task *task) {
+    if (commit_call(shard, commit_open(shard, BATCH_WAIT, 0), flushed, task) == NULL) {
+        finish(shard, (struct serving *)task, ANSWER_REJECTED, 0);
+    }
+}
+
 /* u64 after, u64 until, u64 listed, u64 missed_since. A LIST continues after `listed`. */
 static void get_legacy_page(struct bytes_reader *reader, struct serving *serving) {
     const uint64_t after = bytes_get_u64(reader);
@@ -204,9 +228,12 @@ void source_receive(struct henge_shard *shard, uint32_t sender, const struct req
     *serving = (struct serving){.id = id,
                                 .sender = sender,
                                 .epoch = request->token,
+                                .is_restore = (request->flags & REQUEST_RESTORES) != 0,
                                 .wants_values =
                                     request->kind == REQUEST_COPY || request->kind == REQUEST_PULL};
-    task_init(&serving->task, run);
+    const bool flushes =
+        serving->is_restore && !serving->wants_values && !MUTANT(RESTORE_OVERTAKES_WRITE);
+    task_init(&serving->task, flushes ? flush_and_run : run);
     list_insert_last(&shard->servings, &serving->link);
     if (is_legacy) {
         get_legacy_page(&reader, serving);

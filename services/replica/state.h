@@ -7,6 +7,7 @@
  *                 tasks.c       timers and budgets of background work
  *                 fence.c       pinned views, and admission
  *                 peers.c       other shards, and the requests and answers exchanged with them
+ *                 damage.c      the ranges in which records may have been lost
  *                 storage.c     calls to the engine
  *                 commit.c      the queue of writes, and the group commit
  *   Requests      serve.c       an owner's side of a round
@@ -23,6 +24,8 @@
  *                 copy.c        copies what this shard lacks in a range
  *                 purge.c       removes the old versions in a range
  *                 jobs.c        carries out this shard's part of an order
+ *                 restore.c     restores the damaged ranges
+ *                 scrub.c       has the engine verify its values
  *                 repair.c      anti-entropy
  *                 tombstones.c  collects tombstones
  *   The member    orders.c      work that shard 0 hands to all shards
@@ -52,6 +55,7 @@
 #include "henge/replica.h"
 #include "henge/watchdog.h"
 #include "services/messenger/extensions.h"
+#include "services/replica/damage.h"
 #include "services/replica/leases.h"
 #include "services/replica/wire.h"
 #include "services/topology/extensions.h"
@@ -108,6 +112,16 @@ struct storage {
     struct log_pace error_log;
     struct byte_buffer unreadable; /* the key of a failed get, which is retried until it succeeds */
     struct task probe;
+
+    /* Damage is discarded one range at a time, while the calls that have found some are parked. */
+    enum { DISCARD_NONE = 0, DISCARD_DUE, DISCARD_RUNNING } discard;
+    struct hash_range discarded; /* the last range */
+    uint64_t discard_steps;      /* advances when a discard becomes due, and when it ends */
+    struct list_link parked;
+    bool is_writing;                 /* the engine has a write in flight */
+    struct hash_range recent_damage; /* covers what was reported since restore.c reset it */
+    uint64_t damage_sequence;        /* shard->sequence at the last report */
+    struct damage damage;
 };
 
 struct commit {
@@ -156,7 +170,37 @@ struct repair {
     uint64_t began_ns, periodic_ns, missed_ns; /* the last two: when such a pass may begin */
     bool has_failures;                         /* in this pass */
     counter has_failed;                        /* in the last one */
-    counter served_request;                    /* `request` of the last completed pass */
+    uint64_t passed_request;                   /* `request` of the last completed pass */
+    counter served_request;                    /* the last that a scrub has served too */
+};
+
+/* A walk over the damaged ranges. */
+struct restore {
+    struct task task;   /* must be first */
+    uint64_t began_ns;  /* 0: none is running or scheduled */
+    uint64_t rested_ns; /* when the next one may begin */
+    uint64_t cursor;
+    uint32_t unrecoverable; /* pieces */
+    bool is_at_end, has_restored;
+
+    /* The current piece. */
+    struct hash_range piece;
+    struct henge_route route;
+    uint32_t owner; /* the one that is being copied */
+    uint64_t rings_epoch, failures;
+    bool are_all_intact, has_intact, has_current; /* of the other owners so far */
+    struct copy *copy;
+};
+
+struct scrub {
+    struct task task;                 /* must be first */
+    uint64_t began_ns;                /* 0: none is running */
+    uint64_t rested_ns;               /* when a periodic one may begin */
+    uint64_t request, served_request; /* as in struct repair */
+    uint64_t cursor;
+    bool is_at_end;
+    struct byte_buffer listing;
+    struct bytes_reader unread;
 };
 
 enum { MISSES_PER_PASS = 250 }; /* reads of absent keys in a region, after which it is repaired */
@@ -186,11 +230,12 @@ struct henge_shard {
     struct henge_watchdog *watchdog;
     struct blocks blocks;
 
-    uint64_t now_ns, next_ns, wall_ns; /* of the current poll */
-    const struct henge_view *view;     /* the latest as of that poll */
-    uint64_t epoch;                    /* of the view */
-    uint32_t self;                     /* this member's slot */
-    bool is_open;                      /* the storages have saved the disk's identity */
+    uint64_t now_ns, next_ns;      /* of the current poll */
+    uint64_t wall_offset_ns;       /* see shard_steady_ns */
+    const struct henge_view *view; /* the latest as of that poll */
+    uint64_t epoch;                /* of the view */
+    uint32_t self;                 /* this member's slot */
+    bool is_open;                  /* the storages have saved the disk's identity */
 
     struct list_link tasks; /* by due time */
     struct pacer receiving, sending;
@@ -222,6 +267,8 @@ struct henge_shard {
     uint64_t orders_seen, last_order; /* replica->orders_version, and the last order taken */
     bool has_job_changes;
     struct repair repair;
+    struct restore restore;
+    struct scrub scrub;
     struct absence absence;
     struct sweep sweep;
 
@@ -304,6 +351,12 @@ static inline void shard_wake_at(struct henge_shard *shard, uint64_t ns) {
     shard->next_ns = time_earlier(shard->next_ns, ns);
 }
 
+/* The wall clock as of the shard's first poll, plus the time that has elapsed since. Versions never
+ * go back, so they would follow a wall clock that is briefly ahead into the future for good. */
+static inline uint64_t shard_steady_ns(const struct henge_shard *shard) {
+    return shard->now_ns + shard->wall_offset_ns;
+}
+
 /* Any thread. */
 static inline void replica_wake_all(const struct henge_replica *replica) {
     for (uint32_t i = 0; i < replica->options.shards; i++) {
@@ -346,6 +399,15 @@ static inline const struct topology_member *roster_at(const struct henge_view *v
 static inline bool roster_is_up(const struct henge_view *view, uint32_t slot) {
     const struct topology_member *member = roster_at(view, slot);
     return member != NULL && member->status == TOPOLOGY_UP && henge_view_is_up(view, slot);
+}
+
+/* Returns the last hash from this one on that is sure to have the same owners in the ring. */
+static inline uint64_t ring_range_last(const struct henge_ring *ring, uint64_t hash) {
+    struct henge_ring_range range;
+    return henge_ring_range_at(ring, henge_ring_range_of(ring, hash), &range) == HENGE_OK &&
+                   range.until >= hash
+               ? range.until
+               : UINT64_MAX;
 }
 
 /* The owners in the current ring; none in gossip mode. */

@@ -1,10 +1,15 @@
 /* services/replica/storage.c - calls to the engine (henge/storage.h).
  *
  * A completion only queues the call. Its callback runs later in the poll, so the rest of the layer
- * behaves the same whether the engine completes a call immediately or from another thread. */
+ * behaves the same whether the engine completes a call immediately or from another thread.
+ *
+ * A call that finds damage is parked, and repeated once that range has been listed (damage.h) and
+ * discarded. So its caller sees no error, only that a read is incomplete. */
 #include "base/hash.h"
+#include "core/runtime/runtime_internal.h"
 #include "services/replica/call_handler.h"
 #include "services/replica/plumbing.h"
+#include <inttypes.h>
 
 enum { LISTING_BYTES_MAX = 1 << 20 }; /* exceeded only to finish the last hash */
 #define PROBE_NS (2 * NS_PER_S)
@@ -22,7 +27,7 @@ static struct henge_storage_call *create(struct henge_shard *shard, enum storage
         call->hold = 0;
         call->ended = ended;
         call->owner = owner;
-        call->status = HENGE_OK;
+        call->is_repeated = false;
         call->output = (struct byte_buffer){0};
         call->key = (struct henge_record){.key = call->key_bytes, .key_bytes = key_bytes};
         list_insert_last(&shard->storage.running, &call->link);
@@ -35,30 +40,69 @@ struct henge_storage_call *storage_begin(struct henge_shard *shard, enum storage
     return create(shard, kind, 0, ended, owner);
 }
 
+/* The hashes that a call reads. */
+static struct hash_range range_of(const struct henge_storage_call *call) {
+    return call->kind == STORAGE_GET    ? (struct hash_range){call->key.hash, call->key.hash}
+           : call->kind == STORAGE_SCAN ? (struct hash_range){call->scan.first, call->scan.last}
+                                        : NO_HASHES;
+}
+
+void storage_issue(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct storage *storage = &shard->storage;
+    const struct henge_storage *engine = &storage->engine;
+    call->status = HENGE_OK;
+    call->has_damage = false;
+    call->discard_steps = storage->discard_steps;
+    call->is_incomplete = damage_overlaps(&storage->damage, range_of(call));
+    storage->is_writing |= call->kind >= STORAGE_MERGE;
+    switch (call->kind) {
+    case STORAGE_GET:
+        engine->get(engine->context, call, &call->key);
+        break;
+    case STORAGE_SCAN:
+        call->examined = 0;
+        call->covered = call->scan.first;
+        call->is_stopped = false;
+        engine->scan(engine->context, call, call->scan.first, call->scan.last);
+        break;
+    case STORAGE_SYNC:
+        engine->sync(engine->context, call);
+        break;
+    case STORAGE_MERGE:
+        engine->merge(engine->context, call, call->argument, call->count);
+        break;
+    case STORAGE_REMOVE:
+        engine->remove(engine->context, call, call->argument, call->count);
+        break;
+    case STORAGE_SAVE:
+        engine->save(engine->context, call, call->argument);
+        break;
+    case STORAGE_DISCARD:
+        storage->discard = DISCARD_RUNNING;
+        engine->discard(engine->context, call, storage->discarded.first, storage->discarded.last);
+        break;
+    }
+}
+
 struct henge_storage_call *storage_get(struct henge_shard *shard, const struct henge_record *key,
                                        uint64_t epoch, storage_ended *ended, void *owner) {
-    const struct henge_storage *engine = &shard->storage.engine;
     struct henge_storage_call *call = create(shard, STORAGE_GET, key->key_bytes, ended, owner);
     if (call != NULL) {
         memcpy(call->key_bytes, key->key, key->key_bytes);
         call->key.hash = key->hash;
         call->hold = fence_hold(shard, epoch);
-        engine->get(engine->context, call, &call->key);
+        storage_issue(shard, call);
     }
     return call;
 }
 
 struct henge_storage_call *storage_scan(struct henge_shard *shard, const struct scan *scan,
                                         uint64_t epoch, storage_ended *ended, void *owner) {
-    const struct henge_storage *engine = &shard->storage.engine;
     struct henge_storage_call *call = create(shard, STORAGE_SCAN, 0, ended, owner);
     if (call != NULL) {
         call->scan = *scan;
-        call->examined = 0;
-        call->covered = scan->first;
-        call->is_stopped = false;
         call->hold = fence_hold(shard, epoch);
-        engine->scan(engine->context, call, scan->first, scan->last);
+        storage_issue(shard, call);
     }
     return call;
 }
@@ -101,7 +145,7 @@ bool henge_storage_yield(struct henge_storage_call *call, const struct henge_rec
     if (call_handler_of(call) != NULL) {
         return call_handler_of(call)->yield(call, record);
     }
-    if (call->status != HENGE_OK) {
+    if (call->status != HENGE_OK || call->has_damage) {
         return false;
     }
     if (call->kind == STORAGE_SCAN) {
@@ -118,10 +162,16 @@ bool henge_storage_yield(struct henge_storage_call *call, const struct henge_rec
 
 void henge_storage_damaged(struct henge_storage_call *call, uint64_t first, uint64_t last) {
     const struct call_handler *handler = call_handler_of(call);
-    if (handler == NULL) {
+    if (handler != NULL) {
+        if (handler->damaged != NULL) {
+            handler->damaged(call, first, last);
+        }
+    } else if (call->shard->storage.engine.discard == NULL || call->kind == STORAGE_DISCARD ||
+               first > last) {
         call->status = HENGE_SYSTEM;
-    } else if (handler->damaged != NULL) {
-        handler->damaged(call, first, last);
+    } else if (!call->has_damage) {
+        call->has_damage = true;
+        call->damaged = (struct hash_range){first, last};
     }
 }
 
@@ -164,7 +214,8 @@ static void collect(struct storage *storage) {
 }
 
 static void report_error(struct henge_shard *shard, const struct henge_storage_call *call) {
-    static const char *const names[] = {"get", "scan", "write", "sync"};
+    static const char *const names[] = {"get",   "scan",  "sync",   "write",
+                                        "write", "write", "discard"};
     const char *cause =
         call->status == HENGE_FULL ? "there is no space; free some"
         : call->status == HENGE_CORRUPT
@@ -213,26 +264,116 @@ static void call_free(struct henge_shard *shard, struct henge_storage_call *call
     blocks_release(&shard->blocks, call, sizeof(*call) + call->key.key_bytes);
 }
 
+static void finish(struct henge_shard *shard, struct henge_storage_call *call) {
+    if (call->status != HENGE_OK && call->status != HENGE_NO_MEMORY) {
+        report_error(shard, call);
+        if (call->kind == STORAGE_GET) {
+            probe_begin(shard, &call->key);
+        }
+    }
+    if (call->kind == STORAGE_SCAN && !call->is_stopped) {
+        call->covered = call->scan.last;
+    }
+    if (call->owner != NULL) {
+        call->ended(shard, call);
+    }
+    fence_release(shard, call->hold);
+    call_free(shard, call);
+}
+
+/* --- Damage --- */
+
+/* Lists the range, and makes its discard due unless that fails. */
+static enum henge_status list_damage(struct henge_shard *shard, struct hash_range range) {
+    struct storage *storage = &shard->storage;
+    const struct henge_replica *replica = shard->replica;
+    uint32_t withheld;
+    COUNT(shard, damage_reports, 1);
+    if (log_pace_is_due(&storage->error_log, "damage", shard->now_ns, &withheld)) {
+        log_write(replica->log, HENGE_LOG_ERROR,
+                  "%s: shard %u's storage is damaged between hashes %016" PRIx64 " and %016" PRIx64
+                  ". The range will be restored from the other owners; check the disk",
+                  henge_node_name(replica->node), shard->index, range.first, range.last);
+    }
+    damage_add(&storage->damage, range);
+    storage->damage_sequence = shard->sequence;
+    storage->recent_damage =
+        (struct hash_range){time_earlier(storage->recent_damage.first, range.first),
+                            time_later(storage->recent_damage.last, range.last)};
+    LIST_FOR_EACH(link, &storage->running) {
+        struct henge_storage_call *call = LIST_ITEM(link, struct henge_storage_call, link);
+        call->is_incomplete |= ranges_overlap(range_of(call), range);
+    }
+    const enum henge_status status =
+        MUTANT(DAMAGE_NOT_SAVED)
+            ? HENGE_OK
+            : damage_save(&storage->damage, &replica->node->config, shard->index);
+    if (status == HENGE_OK) {
+        storage->discard = DISCARD_DUE;
+        storage->discarded = range;
+        storage->discard_steps++;
+    }
+    return status;
+}
+
+static void repeat(struct henge_shard *shard, struct henge_storage_call *call) {
+    byte_buffer_free(&shard->blocks, &call->output);
+    call->is_repeated = true;
+    storage_issue(shard, call);
+}
+
+/* A call that has overlapped a discard may have found what that one erases, so its report is
+ * ignored. The engine repeats it if the damage is still there. */
+static void take_report(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct storage *storage = &shard->storage;
+    if (storage->discard == DISCARD_NONE && call->discard_steps != storage->discard_steps) {
+        repeat(shard, call);
+        return;
+    }
+    if (storage->discard == DISCARD_NONE) {
+        const bool has_survived = call->is_repeated &&
+                                  call->damaged.first == storage->discarded.first &&
+                                  call->damaged.last == storage->discarded.last;
+        call->status = has_survived ? HENGE_SYSTEM : list_damage(shard, call->damaged);
+    }
+    if (call->status == HENGE_OK) {
+        list_insert_last(&storage->parked, &call->completed);
+    } else {
+        finish(shard, call);
+    }
+}
+
+static void end_discard(struct henge_shard *shard, struct henge_storage_call *discard) {
+    struct storage *storage = &shard->storage;
+    const enum henge_status status = discard->status;
+    struct list_link parked;
+    storage->discard = DISCARD_NONE;
+    storage->discard_steps++;
+    list_take_all(&storage->parked, &parked);
+    finish(shard, discard);
+    LIST_FOR_EACH(link, &parked) {
+        struct henge_storage_call *call = LIST_ITEM(link, struct henge_storage_call, completed);
+        call->status = status;
+        (status == HENGE_OK ? repeat : finish)(shard, call);
+    }
+}
+
+/* --- Polling --- */
+
 bool storage_complete(struct henge_shard *shard) {
     struct list_link completed;
     collect(&shard->storage);
     list_take_all(&shard->storage.completed, &completed);
     LIST_FOR_EACH(link, &completed) {
         struct henge_storage_call *call = LIST_ITEM(link, struct henge_storage_call, completed);
-        if (call->status != HENGE_OK && call->status != HENGE_NO_MEMORY) {
-            report_error(shard, call);
-            if (call->kind == STORAGE_GET) {
-                probe_begin(shard, &call->key);
-            }
+        shard->storage.is_writing &= call->kind < STORAGE_MERGE;
+        if (call->kind == STORAGE_DISCARD) {
+            end_discard(shard, call);
+        } else if (call->has_damage && call->status == HENGE_OK) {
+            take_report(shard, call);
+        } else {
+            finish(shard, call);
         }
-        if (call->kind == STORAGE_SCAN && !call->is_stopped) {
-            call->covered = call->scan.last;
-        }
-        if (call->owner != NULL) {
-            call->ended(shard, call);
-        }
-        fence_release(shard, call->hold);
-        call_free(shard, call);
     }
     return !list_is_empty(&completed);
 }

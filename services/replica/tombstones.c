@@ -3,16 +3,23 @@
  * Age alone is not enough, because an owner that missed the deletion would bring the key back. So
  * the key's primary first writes the tombstone to every owner, and only then, under the same token,
  * asks them to purge it. An owner refuses while it is copying that key (serve.c). After any failure
- * the tombstone remains on some owner, and a later sweep tries again. */
+ * the tombstone remains on some owner, and a later sweep tries again.
+ *
+ * Removing a tombstone exposes its deletion, so that must be final. Suppose that a deletion fails
+ * on owner A, and a later increment of the old value fails on B. If A removed its tombstone, one
+ * read would find nothing and the next the old value plus one. So the primary first reads such a
+ * key, which rewrites it under a version that is newer than both. */
 #include "services/replica/background.h"
 
 enum { EXPIRY_MS = 5000, SWEEPS_PER_AGE = 6 };
 
 struct expiry {
     struct list_link link;
+    struct henge_shard *shard;
     struct henge_quorum quorum;
     uint64_t hash;
     struct byte_buffer record;
+    bool is_old; /* otherwise it is only rewritten, because its time is implausible */
 };
 
 static uint64_t age_ns(const struct henge_shard *shard) {
@@ -52,10 +59,14 @@ static bool send_round(struct henge_shard *shard, struct expiry *expiry, enum re
     return round_start(shard, &options) != NULL;
 }
 
+static void expiry_end(struct henge_shard *shard, struct expiry *expiry) {
+    expiry_free(shard, expiry);
+    schedule_next(shard);
+}
+
 static void forgotten(struct henge_shard *shard, void *owner, struct round_result *result) {
     COUNT(shard, tombstones_collected, result->status == HENGE_OK);
-    expiry_free(shard, owner);
-    schedule_next(shard);
+    expiry_end(shard, owner);
 }
 
 /* An operation in flight may have read an older version, which only the tombstone supersedes. */
@@ -63,12 +74,19 @@ static bool is_in_use(struct henge_shard *shard, uint64_t hash) {
     return queue_exists(shard, hash) && !MUTANT(FORGETS_DURING_READ);
 }
 
+static bool is_final(const struct henge_shard *shard, const struct henge_record *tombstone,
+                     uint64_t hash, const struct henge_quorum *quorum) {
+    return version_is_final(shard, hash, tombstone->version, quorum->since_epoch) ||
+           MUTANT(FORGETS_ORPHAN);
+}
+
 static void written(struct henge_shard *shard, void *owner, struct round_result *result) {
     const struct expiry *expiry = owner;
+    const struct henge_record tombstone = record_in(&expiry->record);
     if (result->status != HENGE_OK || is_in_use(shard, expiry->hash) ||
+        !is_final(shard, &tombstone, expiry->hash, &expiry->quorum) ||
         !send_round(shard, owner, REQUEST_FORGET, forgotten)) {
-        expiry_free(shard, owner);
-        schedule_next(shard);
+        expiry_end(shard, owner);
     }
 }
 
@@ -81,24 +99,73 @@ static bool are_all_up(const struct henge_shard *shard, const struct henge_quoru
     return are_up || MUTANT(FORGETS_ON_QUORUM);
 }
 
+static bool may_collect(const struct henge_shard *shard, const struct henge_record *tombstone,
+                        uint64_t hash, struct henge_quorum *quorum_out) {
+    return shard_has(shard, hash) &&
+           henge_quorum_begin(shard->view, hash, quorum_out) == HENGE_OK &&
+           version_epoch(tombstone->version) <= quorum_out->epoch && are_all_up(shard, quorum_out);
+}
+
+/* The rewritten tombstone is not left to age again, because the token may change once more. */
+static void reloaded(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct expiry *expiry = call->owner;
+    byte_buffer_move(&shard->blocks, &expiry->record, &call->output);
+    const struct henge_record record = record_in(&expiry->record);
+    if (call->status != HENGE_OK || expiry->record.size == 0 || !record.is_deleted ||
+        !may_collect(shard, &record, expiry->hash, &expiry->quorum) ||
+        !send_round(shard, expiry, REQUEST_WRITE, written)) {
+        expiry_end(shard, expiry);
+    }
+}
+
+static void rewritten(void *context, const struct henge_result *result) {
+    struct expiry *expiry = context;
+    struct henge_record key = record_in(&expiry->record);
+    key.hash = expiry->hash;
+    if (result->outcome != HENGE_DONE || result->existed || !expiry->is_old ||
+        storage_get(expiry->shard, &key, 0, reloaded, expiry) == NULL) {
+        expiry_end(expiry->shard, expiry);
+    }
+}
+
+static bool rewrite(struct henge_shard *shard, struct expiry *expiry) {
+    const struct henge_record key = record_in(&expiry->record);
+    const struct henge_operation read = {.kind = HENGE_OP_EXISTS,
+                                         .key = key.key,
+                                         .key_bytes = key.key_bytes,
+                                         .done = rewritten,
+                                         .context = expiry};
+    struct operation *operation =
+        queue_add(shard, expiry->hash, &read, shard->now_ns + EXPIRY_MS * NS_PER_MS);
+    if (operation != NULL) {
+        operation->is_forwarded = true; /* so it is neither counted nor sent to another primary */
+    }
+    return operation != NULL;
+}
+
 static void examine(struct henge_shard *shard, const struct henge_record *tombstone) {
     const struct henge_record_version version = tombstone->version;
     const uint64_t written_ns = version.high >= VERSION_MANAGED ? version.low : version.high;
+    const uint64_t now_ns = shard_steady_ns(shard);
+    const bool is_old = written_ns <= now_ns && now_ns - written_ns >= age_ns(shard);
     struct henge_quorum quorum;
-    if (written_ns > shard->wall_ns || shard->wall_ns - written_ns < age_ns(shard) ||
-        !shard_has(shard, tombstone->hash) ||
-        henge_quorum_begin(shard->view, tombstone->hash, &quorum) != HENGE_OK ||
-        version_epoch(version) > quorum.epoch || !are_all_up(shard, &quorum)) {
+    if ((!is_old && written_ns <= now_ns) ||
+        !may_collect(shard, tombstone, tombstone->hash, &quorum)) {
         return;
     }
-    struct expiry *expiry = blocks_alloc(&shard->blocks, sizeof(*expiry));
+    /* A time in the future is from another process's clock, so the rewrite starts its age. */
+    const bool needs_rewrite = !is_final(shard, tombstone, tombstone->hash, &quorum);
+    struct expiry *expiry =
+        is_old || needs_rewrite ? blocks_alloc(&shard->blocks, sizeof(*expiry)) : NULL;
     if (expiry == NULL) {
         return;
     }
-    *expiry = (struct expiry){.quorum = quorum, .hash = tombstone->hash};
+    *expiry = (struct expiry){
+        .shard = shard, .quorum = quorum, .hash = tombstone->hash, .is_old = is_old};
     list_insert_last(&shard->sweep.expiries, &expiry->link);
     if (!wire_put_record(&shard->blocks, &expiry->record, tombstone) ||
-        !send_round(shard, expiry, REQUEST_WRITE, written)) {
+        !(needs_rewrite ? rewrite(shard, expiry)
+                        : send_round(shard, expiry, REQUEST_WRITE, written))) {
         expiry_free(shard, expiry);
     }
 }

@@ -1,6 +1,6 @@
 /* services/replica/wire.h - the messages between shards. docs/protocol.md describes each kind.
  *
- *     request  u64 token, u32 kind, u32 unused, body
+ *     request  u64 token, u32 kind, u32 flags, body
  *     answer   u32 status, u32 unused, u64 next, body
  *     record   u64 version.high, u64 version.low, u32 key bytes, u32 value bytes (all ones for a
  *              tombstone), key, value, zeros up to a multiple of 8 bytes
@@ -35,6 +35,11 @@ enum request_kind {
     REQUEST_RELAYED   /* the same, but it names the original sender */
 };
 
+/* Releases up to 0.2.0 send none, and ignore them. */
+enum request_flag {
+    REQUEST_RESTORES = 1 << 0 /* COMPARE and COPY: see restore.c */
+};
+
 static inline bool request_serves_clients(uint32_t kind) {
     return kind == REQUEST_READ || kind == REQUEST_WRITE || kind == REQUEST_FORWARD ||
            kind == REQUEST_BARRIER;
@@ -45,8 +50,9 @@ enum answer_status {
     ANSWER_REJECTED = 2, /* try again later */
     ANSWER_FULL,
     ANSWER_STORAGE_ERROR,
-    ANSWER_DIFFERENT, /* COMPARE */
-    ANSWER_NONE = 255 /* the request has failed; only a relay sends this, if it is in doubt */
+    ANSWER_DIFFERENT,  /* COMPARE */
+    ANSWER_INCOMPLETE, /* REQUEST_RESTORES: like DONE, but the page overlaps a damaged range */
+    ANSWER_NONE = 255  /* the request has failed; only a relay sends this, if it is in doubt */
 };
 
 struct answer {

@@ -17,7 +17,7 @@ enum { WORKERS = 3, KEYS = 16, OPERATIONS = 20000, HANDOFFS = 200, LIMIT_S = 240
 
 static void require(bool holds, const char *what) {
     if (!holds) {
-        printf("FAILED: %s\n", what);
+        fprintf(stderr, "FAILED: %s\n", what);
         abort();
     }
 }
@@ -188,13 +188,16 @@ int main(void) {
                                           .sync = synchronize};
     const struct henge_replica_options options = {
         .size_bytes = sizeof(options), .storages = &storage, .topology = &topology};
-    const struct henge_config config = nodes_config("pool", 1);
+    struct henge_config config = nodes_config("pool", 1);
+    config.transport = HENGE_TRANSPORT_EPOLL; /* ThreadSanitizer cannot see into io_uring */
     struct henge_runtime *runtime = nodes_runtime(&config);
     struct henge_node *node = nodes_start(runtime, &config, "only", NULL);
     struct henge_replica *replica;
     pthread_t workers[WORKERS];
     char names[WORKERS]; /* only their addresses matter */
-    require(henge_replica_create(node, &options, &replica, NULL, 0) == HENGE_OK, "a replica");
+    char reason[HENGE_REASON_BYTES];
+    require(henge_replica_create(node, &options, &replica, reason, sizeof(reason)) == HENGE_OK,
+            reason);
     shard = henge_replica_shard(replica, 0);
     end_ns = clock_monotonic_ns() + LIMIT_S * NS_PER_S;
     for (size_t i = 0; i < WORKERS; i++) {

@@ -215,7 +215,7 @@ static bool store_take_result(void *member, struct henge_store_result *result_ou
 
 static uint64_t wall_ms(void *context) {
     (void)context;
-    return UINT64_C(1000000000000) + replicas.now_ms;
+    return UINT64_C(1000000000000) + replicas.now_ms + replicas.wall_ahead_ms;
 }
 
 void replicas_begin(void) {
@@ -374,4 +374,22 @@ struct henge_replica_stats replicas_stats(uint32_t index) {
     struct henge_replica_stats stats = {.size_bytes = sizeof(stats)};
     henge_replica_stats(replicas.members[index].replica, &stats);
     return stats;
+}
+
+uint32_t replicas_primary(const void *key, size_t key_bytes) {
+    const struct replica_member *observer = replicas.members;
+    struct henge_reader *reader;
+    const struct henge_view *view;
+    while (observer->replica == NULL) {
+        observer++;
+    }
+    replicas_require(henge_reader_create(observer->node, "test", &reader) == HENGE_OK, "a reader");
+    henge_reader_begin(reader, &view);
+    const uint32_t slot = henge_view_primary(view, henge_ring_hash(key, key_bytes), NULL);
+    replicas_require(slot != HENGE_NO_SLOT, "the key has a primary");
+    const char *name = henge_ring_name(henge_view_ring(view, HENGE_RING_CURRENT), slot);
+    const uint32_t index = (uint32_t)strtoul(name + 1, NULL, 10);
+    henge_reader_end(reader);
+    henge_reader_destroy(reader);
+    return index;
 }

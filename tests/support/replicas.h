@@ -39,7 +39,7 @@ struct replicas {
     struct henge_replica_options options; /* for the next start */
     uint32_t init_members, copies;
     struct henge_runtime *runtime;
-    uint64_t now_ms;
+    uint64_t now_ms, wall_ahead_ms;
     struct replica_member members[REPLICAS_MEMBERS];
 };
 
@@ -69,6 +69,8 @@ bool replicas_are_settled(void);
     }
 void replicas_require(bool is_true, const char *what);
 struct henge_replica_stats replicas_stats(uint32_t index);
+/* Returns the index of the key's primary, in the view of the first member that is running. */
+uint32_t replicas_primary(const void *key, size_t key_bytes);
 
 /* These access a member's storages behind its back. The record's hash is ignored. */
 void replicas_store(uint32_t index, struct henge_record record);

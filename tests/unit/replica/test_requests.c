@@ -351,15 +351,24 @@ Test(requests, a_deletion_supersedes_a_record_that_only_one_owner_has) {
     }
 }
 
-Test(requests, deleting_an_absent_key_leaves_a_tombstone_if_an_owner_cannot_be_asked) {
+Test(requests, deleting_an_absent_key_leaves_a_tombstone_if_an_owner_cannot_tell) {
+    const uint32_t key = KEYS;
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    const uint32_t primary = replicas_primary(&key, sizeof(key));
+    replicas.members[(primary + 1) % 3].tables[0].fails_gets = true;
+    cr_expect_eq(execute(primary, on(&key, HENGE_OP_DELETE, NULL, 0)).outcome, HENGE_DONE);
+    cr_expect(replicas_find(primary, &key, sizeof(key))->is_deleted);
+}
+
+Test(requests, deleting_an_absent_key_writes_nothing_while_an_owner_is_down) {
     replicas_form(3, (uint32_t[]){1, 1, 1});
     replicas_close(&replicas.members[2]);
     replicas_run(10000);
     delete_absent_keys();
-    cr_expect(replicas_count(0) == KEYS && replicas_count(1) == KEYS);
+    cr_expect_eq(replicas_count(0) + replicas_count(1), 0);
 }
 
-Test(requests, deleting_an_absent_key_needs_space_only_if_an_owner_cannot_be_asked) {
+Test(requests, deleting_an_absent_key_needs_no_space) {
     const uint32_t key = KEYS;
     replicas_form(3, (uint32_t[]){1, 1, 1});
     set_tables(true, false);
@@ -370,5 +379,5 @@ Test(requests, deleting_an_absent_key_needs_space_only_if_an_owner_cannot_be_ask
     delete_absent_keys();
     replicas_close(&replicas.members[2]);
     replicas_run(10000);
-    cr_expect_neq(execute(0, on(&(uint32_t){0}, HENGE_OP_DELETE, NULL, 0)).outcome, HENGE_DONE);
+    delete_absent_keys();
 }

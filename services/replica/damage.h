@@ -1,0 +1,56 @@
+/* services/replica/damage.h - the ranges in which a shard may have lost records to damage.
+ *
+ * What a storage cannot read is discarded, and then looks like a missed write or an absent key. So
+ * the range is listed here first, durably, and stays listed until restore.c has copied it from the
+ * other owners. Meanwhile the shard accepts writes in it, but its copies prove nothing: it has no
+ * vote in a READ, and is no source for a fetch.
+ *
+ * NAME.damage-SHARD in data_dir exists while there are such ranges. It has one line for each, and
+ * then a checksum of those lines, all in hexadecimal:
+ *
+ *     FIRST LAST
+ *     CHECKSUM
+ *
+ * The shard's thread only. */
+#ifndef SERVICES_REPLICA_DAMAGE_H
+#define SERVICES_REPLICA_DAMAGE_H
+
+#include "henge/config.h"
+#include "henge/status.h"
+
+/* Beyond this, the two closest ranges are joined, which only makes more keys suspect. */
+enum { DAMAGED_RANGES_MAX = 256 };
+
+struct hash_range {
+    uint64_t first, last; /* both are included */
+};
+
+#define NO_HASHES ((struct hash_range){UINT64_MAX, 0})
+
+static inline bool ranges_overlap(struct hash_range one, struct hash_range other) {
+    return one.first <= one.last && one.first <= other.last && other.first <= one.last;
+}
+
+struct damage {
+    uint32_t count;
+    struct hash_range ranges[DAMAGED_RANGES_MAX + 1]; /* disjoint, in ascending order */
+};
+
+void damage_add(struct damage *damage, struct hash_range range);
+void damage_remove(struct damage *damage, struct hash_range range);
+/* Returns the first range that ends at or after this hash, or NULL. */
+const struct hash_range *damage_next(const struct damage *damage, uint64_t hash);
+
+static inline bool damage_overlaps(const struct damage *damage, struct hash_range range) {
+    const struct hash_range *next = damage->count > 0 ? damage_next(damage, range.first) : NULL;
+    return next != NULL && next->first <= range.last;
+}
+
+/* These block, and do nothing without a data_dir. A file that cannot be read may have listed any
+ * range, so it stands for all of them. */
+void damage_load(struct damage *damage, const struct henge_config *config, uint32_t shard);
+/* Returns HENGE_FULL or HENGE_SYSTEM if the file is unchanged. */
+enum henge_status damage_save(const struct damage *damage, const struct henge_config *config,
+                              uint32_t shard);
+
+#endif
