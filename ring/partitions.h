@@ -22,6 +22,7 @@ enum {
 struct partition_member {
     const char *zone; /* NULL counts as empty */
     uint16_t weight;  /* 0: owns nothing */
+    bool only_fills;  /* it fills vacancies, but takes no partition from another member */
 };
 
 struct partition_layout {

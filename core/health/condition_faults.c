@@ -198,6 +198,47 @@ void data_dir_missing_describe(const struct henge_node *node, struct henge_condi
                           "directory. Keep any old one until the topology has settled");
 }
 
+/* --- Disk space --- */
+
+#define SPACE_REMEDY "enlarge the disks, delete keys or other files, or add members"
+
+bool disk_space_low_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return is_reported(node, FAULT_SPACE_LOW) ||
+           counter_get(&node->conditions.topology.lacks_space) != 0;
+}
+
+void disk_space_low_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    const bool blocks_change = counter_get(&node->conditions.topology.lacks_space) != 0;
+    struct item_list list = {0};
+    list_reporters(node, FAULT_SPACE_LOW, &list);
+    CONDITION_CAUSE(out, "%s%s%s",
+                    blocks_change ? "a topology change would not fit on the disks"
+                                  : "disk space is low",
+                    list.count == 0 ? ""
+                    : blocks_change ? ", and space is low on "
+                                    : " on ",
+                    list.text);
+    CONDITION_REMEDY(out, SPACE_REMEDY "%s",
+                     blocks_change ? "; the coordinator's log names the member that lacks space. "
+                                     "Restart or replace a member that is down"
+                                   : ", before puts are rejected");
+}
+
+bool disks_full_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return is_reported(node, FAULT_SPACE_FULL);
+}
+
+void disks_full_describe(const struct henge_node *node, struct henge_condition_state *out) {
+    struct item_list list = {0};
+    list_reporters(node, FAULT_SPACE_FULL, &list);
+    CONDITION_CAUSE(out,
+                    "the disk is full on %s, so puts may be rejected; reads and deletions work",
+                    list.count > 0 ? list.text : "a member");
+    CONDITION_REMEDY(out, SPACE_REMEDY "; puts then resume automatically");
+}
+
 /* --- Operations on other members --- */
 
 void remote_operations_describe(const struct henge_node *node, struct henge_condition_state *out) {

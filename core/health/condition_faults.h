@@ -18,6 +18,10 @@ bool storage_damaged_holds(const struct henge_node *node, uint64_t now_ns);
 void storage_damaged_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool keys_unrecoverable_holds(const struct henge_node *node, uint64_t now_ns);
 void keys_unrecoverable_describe(const struct henge_node *node, struct henge_condition_state *out);
+bool disk_space_low_holds(const struct henge_node *node, uint64_t now_ns);
+void disk_space_low_describe(const struct henge_node *node, struct henge_condition_state *out);
+bool disks_full_holds(const struct henge_node *node, uint64_t now_ns);
+void disks_full_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool data_dir_missing_holds(const struct henge_node *node, uint64_t now_ns);
 void data_dir_missing_describe(const struct henge_node *node, struct henge_condition_state *out);
 /* For operations_failing, if it is only other members that report it. */

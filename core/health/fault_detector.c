@@ -3,6 +3,7 @@
 #include "core/node/own_record.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "ring/space_report.h"
 #include <string.h>
 
 #define SAMPLE_NS (250 * NS_PER_MS) /* the interval while a fault is suspected */
@@ -118,6 +119,7 @@ static uint32_t storage_faults(const struct henge_node *node) {
            ((problems & REPLICA_DAMAGED) != 0 ? FAULT_DAMAGED : 0u) |
            ((problems & REPLICA_WAS_DAMAGED) != 0 ? FAULT_WAS_DAMAGED : 0u) |
            ((problems & REPLICA_UNRECOVERABLE) != 0 ? FAULT_UNRECOVERABLE : 0u) |
+           (uint32_t)counter_get(&node->conditions.replica.space_faults) |
            (counter_get(&node->conditions.topology.lacks_data_dir) != 0 ? FAULT_NO_DATA_DIR : 0u);
 }
 
@@ -466,21 +468,26 @@ static uint32_t operations_fault(struct henge_node *node, const struct fault_rep
 
 /* --- The report --- */
 
+static bool put_report(struct membership *membership, const char *text, bool drops_space,
+                       uint64_t now_ns) {
+    struct record_fields fields;
+    membership_own_fields(membership, &fields);
+    return (!drops_space || own_record_set_pair(&fields, SPACE_REPORT_KEY, NULL) == HENGE_OK) &&
+           own_record_set_pair(&fields, FAULT_REPORT_KEY, text[0] != '\0' ? text : NULL) ==
+               HENGE_OK &&
+           record_fields_check(&fields) == NULL &&
+           membership_set_payload(membership, &fields, now_ns) == HENGE_OK;
+}
+
 static bool advertise(struct henge_node *node, const struct fault_report *report, uint64_t now_ns) {
     struct membership *membership = node->gossip->membership;
     const char *current =
         record_metadata_get(membership_member(membership, 0)->record, FAULT_REPORT_KEY);
     char text[FAULT_REPORT_BYTES];
-    struct record_fields fields;
     fault_report_write(report, text);
-    if (strcmp(text, current != NULL ? current : "") == 0) {
-        return true;
-    }
-    membership_own_fields(membership, &fields);
-    return own_record_set_pair(&fields, FAULT_REPORT_KEY, text[0] != '\0' ? text : NULL) ==
-               HENGE_OK &&
-           record_fields_check(&fields) == NULL &&
-           membership_set_payload(membership, &fields, now_ns) == HENGE_OK;
+    return strcmp(text, current != NULL ? current : "") == 0 ||
+           put_report(membership, text, false, now_ns) ||
+           put_report(membership, text, true, now_ns);
 }
 
 void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
@@ -490,8 +497,11 @@ void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     const uint32_t storage = storage_faults(node);
     const bool has_report =
         (detector->report.flags | storage) != 0 || detector->report.peers_count > 0;
-    if ((!is_watching && !has_report && detector->due_ns == 0) ||
-        now_ns < time_earlier(node->conditions.tick_ns, fault_detector_deadline(node))) {
+    /* Until the primaries know that this disk is full, their puts use up its reserve. */
+    const bool is_urgent = (storage & ~detector->report.flags & FAULT_SPACE_FULL) != 0;
+    if (!is_urgent &&
+        ((!is_watching && !has_report && detector->due_ns == 0) ||
+         now_ns < time_earlier(node->conditions.tick_ns, fault_detector_deadline(node)))) {
         return;
     }
     if (now_ns > detector->sampled_ns + PAUSE_NS && (detector->report.flags & FAULTS_HUNG) == 0) {

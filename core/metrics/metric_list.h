@@ -243,7 +243,13 @@
       counter_get(&replica->ranges_unrecoverable), \
       "Damaged ranges of which no owner has an intact copy.") \
     X(COUNTER_NO_JSON, replica_records_verified, \
-      counter_get(&replica->records_verified), "Records whose values a repair pass has read.")
+      counter_get(&replica->records_verified), "Records whose values a repair pass has read.") \
+    X(GAUGE_NO_JSON, replica_disk_capacity_bytes, \
+      counter_get(&replica->capacity_bytes), "Size of the member's disk; 0 if unknown.") \
+    X(GAUGE_NO_JSON, replica_disk_free_bytes, \
+      counter_get(&replica->free_bytes), "Disk space that new records can use.") \
+    X(GAUGE_NO_JSON, replica_stored_bytes, \
+      counter_get(&replica->stored_bytes), "Disk space that the member's records occupy.")
 
 /* clang-format on */
 

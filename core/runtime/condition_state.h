@@ -31,6 +31,7 @@ enum condition_id {
     CONDITION_TOPOLOGY_CONFLICT,
     CONDITION_STORE_UNUSABLE,
     CONDITION_NOT_INITIALIZED,
+    CONDITION_DISKS_FULL,
     CONDITION_KEYS_UNAVAILABLE,
     CONDITION_KEYS_UNRECOVERABLE,
     CONDITION_RINGS_DIFFER,
@@ -39,6 +40,7 @@ enum condition_id {
     CONDITION_SETTINGS_DIFFER,
     CONDITION_NAME_CONTESTED,
     CONDITION_NODE_SLOW,
+    CONDITION_DISK_SPACE_LOW,
     CONDITION_STORAGE_FAILING,
     CONDITION_STORAGE_DAMAGED,
     CONDITION_DATA_DIR_MISSING,
@@ -131,6 +133,7 @@ struct topology_health {
     counter unsynced_epoch; /* the first epoch that is not on disk; 0: the node only observes */
     counter has_save_failed, is_foreign;
     counter lacks_data_dir;                 /* although it owns keys in a durable cluster */
+    counter lacks_space;                    /* an automatic change would not fit on the disks */
     counter has_other_salt, other_replicas; /* services/topology/placement.c */
     counter unavailable_ppm, outage_causes; /* keys without a usable primary or quorum, and why */
     counter unrecorded;                     /* members whose failure or restart is in no epoch */

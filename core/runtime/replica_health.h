@@ -21,26 +21,24 @@ enum replica_problem {
 };
 
 /* The fields of struct henge_replica_stats that are metrics. */
-#define REPLICA_HEALTH_STATS(X)                                                                    \
-    X(operations_done)                                                                             \
-    X(operations_not_executed)                                                                     \
-    X(operations_in_doubt)                                                                         \
-    X(operations_rejected)                                                                         \
-    X(operations_forwarded)                                                                        \
-    X(write_rounds)                                                                                \
-    X(read_rounds)                                                                                 \
-    X(barrier_rounds)                                                                              \
-    X(rounds_failed)                                                                               \
-    X(writes_missed) X(syncs) X(sync_ns) X(storage_errors) X(fetches_running) X(records_fetched)   \
-        X(stream_bytes_sent) X(stream_bytes_received) X(stream_bytes_per_s) X(repair_passes)       \
-            X(repair_failures) X(records_repaired) X(tombstones_collected) X(memory_bytes)         \
-                X(leased_reads) X(damage_reports) X(ranges_damaged) X(ranges_unrecoverable)        \
-                    X(records_verified)
+/* clang-format off */
+#define REPLICA_HEALTH_STATS(X) \
+    X(operations_done) X(operations_not_executed) X(operations_in_doubt) X(operations_rejected) \
+    X(operations_forwarded) X(write_rounds) X(read_rounds) X(barrier_rounds) X(rounds_failed) \
+    X(writes_missed) X(syncs) X(sync_ns) X(storage_errors) X(fetches_running) X(records_fetched) \
+    X(stream_bytes_sent) X(stream_bytes_received) X(stream_bytes_per_s) X(repair_passes) \
+    X(repair_failures) X(records_repaired) X(tombstones_collected) X(memory_bytes) \
+    X(leased_reads) X(damage_reports) X(ranges_damaged) X(ranges_unrecoverable) \
+    X(records_verified)
+/* clang-format on */
 
 struct replica_health {
     counter shards;          /* 0: the node has no replica */
     counter problems;        /* enum replica_problem */
     uint64_t was_damaged_ns; /* shard 0 only: until when REPLICA_WAS_DAMAGED applies */
+    /* These follow each measurement of the disk space. */
+    counter capacity_bytes, free_bytes, stored_bytes;
+    counter space_faults; /* enum fault_flag */
 #define REPLICA_HEALTH_FIELD(name) counter name;
     REPLICA_HEALTH_STATS(REPLICA_HEALTH_FIELD)
 #undef REPLICA_HEALTH_FIELD

@@ -166,6 +166,7 @@ static void consider(const struct search *search, struct group group, uint16_t m
     const uint16_t from = owner_of(assignment, group.cell);
     const struct owner *donor = from != PARTITION_NO_OWNER ? &assignment->owners[from] : NULL;
     if ((receiver->load >= receiver->bounds.highest && !search->may_overload) ||
+        (donor != NULL && assignment->shares->of[member].only_fills) ||
         !assignment_fits(assignment, group.cell, member)) {
         return;
     }

@@ -119,7 +119,8 @@ enum henge_status partition_shares_compute(struct memory *memory,
             shares.by_zone[shares.owners++] =
                 (struct member_share){.zone_name = member->zone != NULL ? member->zone : "",
                                       .member = (uint16_t)i,
-                                      .weight = member->weight};
+                                      .weight = member->weight,
+                                      .only_fills = member->only_fills};
             shares.weight += member->weight;
         }
     }

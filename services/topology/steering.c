@@ -6,6 +6,7 @@
 #include "core/runtime/node_hints.h"
 #include "core/runtime/subscriptions.h"
 #include "io/transport/descriptor_set.h"
+#include "ring/space_report.h"
 #include "services/topology/topology_internal.h"
 #include <errno.h>
 #include <stdio.h>
@@ -30,6 +31,7 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
         .role = member.role,
         .report = henge_member_metadata_get(&member, TOPOLOGY_REPORT_KEY),
         .faults = henge_member_metadata_get(&member, FAULT_REPORT_KEY),
+        .space = henge_member_metadata_get(&member, SPACE_REPORT_KEY),
         .hash = henge_member_metadata_get(&member, KEY_HASH_METADATA_KEY),
         .choices = member.choices,
         .choices_bytes = (uint8_t)member.choices_bytes,
@@ -185,6 +187,7 @@ static bool step(struct henge_topology *topology, uint64_t *next_ns_out) {
     steering->health = output.store;
     steering->may_propose = output.may_propose;
     topology->report.exceeded = output.exceeded;
+    topology->report.lacks_space = output.lacks_space;
     topology->report.fork_epoch = time_later(topology->report.fork_epoch, output.fork_epoch);
     (void)snprintf(steering->store_reason, sizeof(steering->store_reason), "%s",
                    output.store_reason);

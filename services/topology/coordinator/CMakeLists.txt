@@ -4,5 +4,5 @@ henge_room(coordinator
         census.c change.c checkpoints.c conversion.c coordinator.c draft.c
         election.c fences.c init.c limits.c liveness.c
         moves.c plan.c policy.c proposals.c quorums.c report.c requests.c restore.c ring_pair.c
-        seal.c stages.c store_session.c survey.c suspension.c watches.c
+        seal.c space.c stages.c store_session.c survey.c suspension.c watches.c
     LINK ring base)

@@ -2,6 +2,7 @@
 #include "services/topology/coordinator/assignment.h"
 #include "base/hash.h"
 #include "ring/partitions.h"
+#include "ring/space_report.h"
 #include <string.h>
 
 enum { IDS_COUNT = UINT16_MAX + 1 };
@@ -76,13 +77,36 @@ static enum henge_status fill(struct memory *memory, const struct topology_recor
     return status;
 }
 
+static bool has_joiner(const struct topology_record *record) {
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        if (record->members[i].weight == 0 && record->members[i].next_weight != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A join also rebalances the other members a little. It must not depend on one that may lack the
+ * space for that, because joins are how a full cluster grows. */
+static bool is_low_on_space(const struct draft *draft, const struct topology_member *member) {
+    const struct peer *peer = survey_find(draft->situation->survey, member->name);
+    struct space_report report;
+    return member->weight != 0 && member->next_weight <= member->weight && peer_is_live(peer) &&
+           space_report_read(peer->gossip.space, &report) &&
+           report.spare_bytes < report.stored_bytes / 2;
+}
+
 /* Fills in the layout, and returns a table of the right dimensions without its IDs. */
-static struct topology_table lay_out(const struct topology_record *record, struct workspace *work) {
+static struct topology_table lay_out(const struct draft *draft, struct workspace *work) {
+    const struct topology_record *record = &draft->record;
+    const bool is_join = has_joiner(record);
     struct topology_table next = {0};
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
         work->members[i] =
-            (struct partition_member){.zone = member->zone, .weight = member->next_weight};
+            (struct partition_member){.zone = member->zone,
+                                      .weight = member->next_weight,
+                                      .only_fills = is_join && is_low_on_space(draft, member)};
         next.width += member->next_weight != 0 && next.width < record->replicas;
     }
     work->layout =
@@ -107,7 +131,7 @@ static enum henge_status compute(const struct draft *draft, uint64_t digest,
     if (work.members == NULL) {
         return HENGE_NO_MEMORY;
     }
-    const struct topology_table next = lay_out(record, &work);
+    const struct topology_table next = lay_out(draft, &work);
     const size_t scratch_bytes =
         (IDS_COUNT + (size_t)next.partitions * record->replicas) * sizeof(uint16_t);
     struct planned_table *planned = planned_table_create(memory, digest, next);
@@ -144,7 +168,8 @@ static enum henge_status plan(const struct draft *draft, struct topology_table *
         if (member_is_in_a_ring(member)) {
             const struct ring_member current = topology_ring_member(member, HENGE_RING_CURRENT);
             digest = hash64_pair(hash64_pair(digest, ring_member_hash(&current)),
-                                 (uint64_t)member->table_id << 16 | member->next_weight);
+                                 (uint64_t)is_low_on_space(draft, member) << 32 |
+                                     (uint64_t)member->table_id << 16 | member->next_weight);
         }
     }
     for (const struct planned_table *planned = *draft->situation->planned; planned != NULL;

@@ -278,5 +278,6 @@ void coordinator_step(struct coordinator *coordinator, const struct coordinator_
     output->fork_epoch = coordinator->session.fork_epoch;
     output->exceeded =
         input->now_ns < coordinator->exceeded_ns ? coordinator->exceeded : LIMIT_NONE;
+    output->lacks_space = input->now_ns < coordinator->lacks_space_ns;
     describe_store(coordinator, output);
 }

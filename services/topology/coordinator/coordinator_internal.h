@@ -47,6 +47,7 @@ struct coordinator {
     uint64_t policy_ns;           /* after an impossible epoch, the policy pauses until then */
     enum topology_limit exceeded; /* the limit that blocked an automatic change */
     uint64_t exceeded_ns;         /* that limit is reported until then */
+    uint64_t lacks_space_ns;      /* likewise, for a lack of disk space */
     enum henge_store_health logged_health;
     uint64_t logged_hint, hint_ns; /* a hash of the last hint, and when the next may follow */
 };

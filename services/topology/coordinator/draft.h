@@ -22,6 +22,7 @@ struct situation {
     char reason[HENGE_REASON_BYTES]; /* why a change was refused, or has to wait */
     bool needs_operator;             /* waiting will not resolve that reason */
     enum topology_limit exceeded;    /* the limit, if any, that has refused a change */
+    bool lacks_space;                /* a member's disk space has refused one */
 };
 
 struct draft {

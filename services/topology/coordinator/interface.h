@@ -22,6 +22,7 @@ struct coordinator_peer {
     const char *name, *zone, *region, *role;
     const char *report; /* the value of TOPOLOGY_REPORT_KEY, or NULL */
     const char *faults; /* the value of FAULT_REPORT_KEY, or NULL */
+    const char *space;  /* the value of SPACE_REPORT_KEY, or NULL */
     const char *hash;   /* the value of KEY_HASH_METADATA_KEY, or NULL */
     const uint8_t *choices;
     uint8_t choices_bytes;
@@ -100,6 +101,7 @@ struct coordinator_output {
     /* Set by every step, for the report. */
     uint64_t fork_epoch;
     enum topology_limit exceeded; /* the limit that keeps blocking an automatic change */
+    bool lacks_space;             /* a member's disk space keeps blocking one */
 };
 
 struct coordinator_options {

@@ -9,13 +9,14 @@
 /* If members' requests cannot be granted together, this many are tried one by one. */
 enum { SINGLE_ATTEMPTS_MAX = 8 };
 
-/* Concludes a fork of the draft, and keeps its edits if all members can adopt them and no key loses
- * its quorum. Otherwise it records the reason in the situation, and a later evaluation tries
- * again. */
+/* Concludes a fork of the draft, and keeps its edits if all members can adopt them, no key loses
+ * its quorum, and the data fits. Otherwise it records the reason in the situation, and a later
+ * evaluation tries again. */
 static void keep_if_viable(struct draft *draft, struct draft *trial) {
     draft_conclude(draft, trial,
                    !trial->has_moved || (limits_check(trial) == HENGE_OK &&
-                                         quorums_check_starting(trial) == HENGE_OK));
+                                         quorums_check_starting(trial) == HENGE_OK &&
+                                         space_check_gainers(trial, SPACE_AUTOMATIC) == HENGE_OK));
 }
 
 /* --- Down members --- */

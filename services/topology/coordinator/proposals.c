@@ -133,6 +133,7 @@ void proposals_advance(struct coordinator *coordinator, struct round *round) {
     struct draft draft;
     round->situation.reason[0] = '\0';
     round->situation.exceeded = LIMIT_NONE;
+    round->situation.lacks_space = false;
     const bool is_changing = round->record != NULL && round->record->change_epoch != 0;
     /* After running out of memory, the next periodic read brings another attempt. */
     if (!draft_begin(&draft, &round->situation, round->record,
@@ -149,6 +150,9 @@ void proposals_advance(struct coordinator *coordinator, struct round *round) {
     if (round->situation.exceeded != LIMIT_NONE) {
         coordinator->exceeded = round->situation.exceeded;
         coordinator->exceeded_ns = round->situation.now_ns + 2 * RETRY_NS;
+    }
+    if (round->situation.lacks_space) {
+        coordinator->lacks_space_ns = round->situation.now_ns + 2 * RETRY_NS;
     }
     log_hint(coordinator, round);
     draft_release(&draft);

@@ -74,7 +74,7 @@ static uint32_t blocker_of_move(const struct henge_ring_move *move, const uint8_
 }
 
 static bool find_blocker(const struct draft *draft, const struct topology_record *record,
-                         const uint8_t *standings, uint32_t *blocker_out) {
+                         const void *standings, uint32_t *blocker_out) {
     struct ring_pair pair;
     struct henge_ring_move move;
     if (!ring_pair_of(&pair, draft->situation->survey, record)) {
@@ -124,7 +124,7 @@ static bool is_stranded(const uint32_t *counts, uint32_t owners) {
 }
 
 static bool find_stranded(const struct draft *draft, const struct topology_record *record,
-                          const uint8_t *standings, uint32_t *owner_out) {
+                          const void *standings, uint32_t *owner_out) {
     return find_range(draft, record, standings, is_stranded, owner_out);
 }
 
@@ -134,22 +134,19 @@ static bool is_unwitnessed(const uint32_t *counts, uint32_t owners) {
 }
 
 static bool find_unwitnessed(const struct draft *draft, const struct topology_record *record,
-                             const uint8_t *standings, uint32_t *owner_out) {
+                             const void *standings, uint32_t *owner_out) {
     return find_range(draft, record, standings, is_unwitnessed, owner_out);
 }
 
-/* Building rings is expensive, and every evaluation repeats the same query. */
-static bool find_cached(const struct draft *draft, const uint8_t *standings,
-                        bool (*find)(const struct draft *, const struct topology_record *,
-                                     const uint8_t *, uint32_t *),
-                        uint32_t *blocker_out) {
+bool ranges_find_cached(const struct draft *draft, const void *input, size_t input_bytes,
+                        ranges_finder *find, uint32_t *blocker_out) {
     struct watches *watches = draft->situation->watches;
     struct topology_record record;
     if (assignment_resolve(draft, &record) != HENGE_OK) {
         return false;
     }
     uint64_t digest =
-        hash64_pair(hash64(standings, record.members_count),
+        hash64_pair(hash64(input, input_bytes),
                     hash64_pair(topology_record_table_hash(&record, HENGE_RING_CURRENT),
                                 topology_record_table_hash(&record, HENGE_RING_NEXT)));
     for (uint32_t i = 0; i < draft->record.members_count; i++) {
@@ -163,7 +160,7 @@ static bool find_cached(const struct draft *draft, const uint8_t *standings,
             return true;
         }
     }
-    if (!find(draft, &record, standings, blocker_out)) {
+    if (!find(draft, &record, input, blocker_out)) {
         return false;
     }
     watches->blockers[watches->blockers_added++ % BLOCKERS_MAX] =
@@ -189,7 +186,7 @@ static enum henge_status check(const struct draft *draft, bool is_cautious) {
      * the ranges. */
     const bool has_memory =
         2 * unreliable < (owners < record->replicas ? owners : record->replicas) ||
-        find_cached(draft, standings, find_blocker, &blocker);
+        ranges_find_cached(draft, standings, record->members_count, find_blocker, &blocker);
     memory_release(memory, standings, record->members_count, HENGE_MEMORY_RING);
     if (!has_memory || blocker == HENGE_NO_SLOT) {
         return has_memory ? HENGE_OK : HENGE_NO_MEMORY;
@@ -225,7 +222,8 @@ bool quorums_strand_a_range(const struct draft *draft, const struct topology_mem
                        : other->status == TOPOLOGY_DOWN ? STANDING_ASIDE
                                                         : STANDING_RELIABLE;
     }
-    const bool has_memory = find_cached(draft, standings, find_stranded, &blocker);
+    const bool has_memory =
+        ranges_find_cached(draft, standings, record->members_count, find_stranded, &blocker);
     memory_release(memory, standings, record->members_count, HENGE_MEMORY_RING);
     return !has_memory || blocker != HENGE_NO_SLOT;
 }
@@ -245,7 +243,8 @@ bool quorums_lack_witnesses(const struct draft *draft) {
                        : has_data                                   ? STANDING_MISSING
                                                                     : STANDING_ABSENT;
     }
-    const bool has_memory = find_cached(draft, standings, find_unwitnessed, &owner);
+    const bool has_memory =
+        ranges_find_cached(draft, standings, record->members_count, find_unwitnessed, &owner);
     memory_release(memory, standings, record->members_count, HENGE_MEMORY_RING);
     return !has_memory || owner != HENGE_NO_SLOT;
 }

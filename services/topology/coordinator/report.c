@@ -7,7 +7,7 @@
 #include <string.h>
 
 enum { FLAG_HAS_STORE = 1, FLAG_MAY_PROPOSE = 2, FLAG_IS_MOVING = 4, FLAG_READS_FAULTS = 8 };
-enum { FLAG_HAS_NO_DATA = 1 << 8, FLAG_HAS_OLD_RECORDS = 1 << 9 };
+enum { FLAG_HAS_NO_DATA = 1 << 8, FLAG_HAS_OLD_RECORDS = 1 << 9, FLAG_LACKS_SPACE = 1 << 10 };
 enum { EXCEEDED_SHIFT = 5, EXCEEDED_MASK = 7 }; /* of the flags */
 enum { REPLICAS_SHIFT = 12, REPLICAS_MASK = 15 };
 enum { DIGITS_MAX = 16, PROGRESS_MAX = 100 };
@@ -58,6 +58,7 @@ void topology_report_write(const struct topology_report *report,
         (report->is_moving ? FLAG_IS_MOVING : 0u) | (unsigned)report->exceeded << EXCEEDED_SHIFT |
         (report->has_no_data ? FLAG_HAS_NO_DATA : 0u) |
         (report->has_old_records ? FLAG_HAS_OLD_RECORDS : 0u) |
+        (report->lacks_space ? FLAG_LACKS_SPACE : 0u) |
         (unsigned)report->replicas << REPLICAS_SHIFT;
     char fork[DIGITS_MAX + 2] = "";
     if (report->fork_epoch != 0) {
@@ -122,6 +123,7 @@ bool topology_report_read(const char *text, struct topology_report *report_out) 
     report.is_moving = (flags & FLAG_IS_MOVING) != 0;
     report.has_no_data = (flags & FLAG_HAS_NO_DATA) != 0;
     report.has_old_records = (flags & FLAG_HAS_OLD_RECORDS) != 0;
+    report.lacks_space = (flags & FLAG_LACKS_SPACE) != 0;
     report.has_store = (flags & FLAG_HAS_STORE) != 0;
     report.ignores_faults = report.has_store && (flags & FLAG_READS_FAULTS) == 0;
     report.may_propose = (flags & FLAG_MAY_PROPOSE) != 0;

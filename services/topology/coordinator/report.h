@@ -62,6 +62,7 @@ struct topology_report {
     bool may_propose;              /* from struct coordinator_output */
     enum henge_store_health store; /* likewise */
     enum topology_limit exceeded;  /* likewise */
+    bool lacks_space;              /* likewise */
     uint32_t limits[LIMIT_STORE];  /* by enum topology_limit; 0: the member has not lowered it */
 };
 

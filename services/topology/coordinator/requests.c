@@ -135,10 +135,13 @@ static struct batch queued_batch(const struct topology_record *record, uint32_t 
     return (struct batch){.all = record->queue + first, .count = end - first};
 }
 
-/* Returns HENGE_BUSY if the batch `starts_now` and would leave keys without a quorum. */
+/* Returns HENGE_BUSY if the batch `starts_now` and would not fit, or would leave keys without a
+ * quorum. */
 static enum henge_status apply_checked(struct draft *draft, struct batch batch, bool starts_now) {
     enum henge_status status = moves_apply(draft, batch);
     status = status == HENGE_OK ? limits_check(draft) : status;
+    status =
+        status == HENGE_OK && starts_now ? space_check_gainers(draft, SPACE_REQUESTED) : status;
     return status == HENGE_OK && starts_now ? quorums_check_starting(draft) : status;
 }
 
@@ -351,7 +354,12 @@ enum henge_status requests_apply(struct draft *draft, struct batch batch,
     }
     bool must_wait = draft->record.change_epoch != 0 ? !stages_is_preempted(draft, batch)
                                                      : draft->record.queue_count > 0;
+    draft->situation->lacks_space = false;
     enum henge_status status = dry_run(draft, batch, must_wait, plan_out);
+    /* Unlike a quorum, space does not return by itself, so the operator should know now. */
+    if (status == HENGE_BUSY && draft->situation->lacks_space) {
+        return HENGE_REFUSED;
+    }
     if (status == HENGE_BUSY) {
         must_wait = true;
         status = dry_run(draft, batch, must_wait, plan_out);

@@ -1,9 +1,10 @@
-/* services/topology/coordinator/suspension.c - undoes a change that leaves keys without a quorum.
+/* services/topology/coordinator/suspension.c - undoes a change that leaves keys without a quorum,
+ * or for which a receiver has run out of disk space.
  *
  * That is always safe, because every write of the change has reached a majority of the current
  * owners. Unlike an abort, it keeps the intent: members' requests are granted again, and those of
- * an operator return to the queue. They start once quorums_check_starting allows it. A hold does
- * not apply, because no current owner loses a range. */
+ * an operator return to the queue. They start once quorums_check_starting and space_check_gainers
+ * allow it. A hold does not apply, because no current owner loses a range. */
 #include "base/clock.h"
 #include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/transitions.h"
@@ -13,7 +14,7 @@
  * without triggering that. */
 #define GRACE_NS (2 * NS_PER_S)
 
-/* How much is undone. The first scope that restores all quorums is used. */
+/* How much is undone. The first scope that passes check_running is used. */
 enum scope {
     SCOPE_DOWN_JOINERS = 0,
     SCOPE_ALL_BUT_REPAIRS, /* members that are down are still taken out or replaced */
@@ -82,7 +83,12 @@ static void undo(struct draft *draft, struct topology_member *member,
     moves_set_weight(draft, member, member->weight);
 }
 
-/* Keeps the result only if it restores all quorums. Otherwise returns HENGE_BUSY or
+static enum henge_status check_running(const struct draft *draft) {
+    const enum henge_status status = quorums_check_running(draft);
+    return status == HENGE_OK ? space_check_gainers(draft, SPACE_RUNNING) : status;
+}
+
+/* Keeps the result only if it passes check_running. Otherwise returns HENGE_BUSY or
  * HENGE_REFUSED. */
 static enum henge_status try_scope(struct draft *draft, enum scope scope, bool has_capacity) {
     struct draft trial;
@@ -111,14 +117,14 @@ static enum henge_status try_scope(struct draft *draft, enum scope scope, bool h
     }
     enum henge_status status = has_capacity ? limits_check(&trial) : HENGE_OK;
     if (status == HENGE_OK) {
-        status = moves_spare_owners(&trial.record) < 0 ? HENGE_BUSY : quorums_check_running(&trial);
+        status = moves_spare_owners(&trial.record) < 0 ? HENGE_BUSY : check_running(&trial);
     }
     draft_conclude(draft, &trial, status == HENGE_OK);
     return status;
 }
 
 enum henge_status suspension_advance(struct policy *policy, struct draft *draft) {
-    enum henge_status status = quorums_check_running(draft);
+    enum henge_status status = check_running(draft);
     if (status != HENGE_BUSY) {
         policy->outage_ns = TIME_NEVER;
         return status;

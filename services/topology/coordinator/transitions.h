@@ -84,6 +84,26 @@ bool quorums_strand_a_range(const struct draft *draft, const struct topology_mem
  * disk. Also returns true if out of memory. */
 bool quorums_lack_witnesses(const struct draft *draft);
 
+/* Finds a member of the record, or HENGE_NO_SLOT. Returns false if out of memory. */
+typedef bool ranges_finder(const struct draft *draft, const struct topology_record *record,
+                           const void *input, uint32_t *member_out);
+/* Building rings is expensive, and every evaluation repeats the same query. So the result is cached
+ * by the rings and the input, which must differ between finders. */
+bool ranges_find_cached(const struct draft *draft, const void *input, size_t input_bytes,
+                        ranges_finder *find, uint32_t *blocker_out);
+
+/* --- space.c: whether the members have the disk space for the next ring --- */
+
+enum space_check {
+    SPACE_REQUESTED, /* an operator's change is about to start */
+    SPACE_AUTOMATIC, /* any other is, which must also leave a tenth of the space free */
+    SPACE_RUNNING    /* only a member that has stopped copying counts */
+};
+
+/* If not, returns HENGE_BUSY, and sets the situation's reason and lacks_space. May also return
+ * HENGE_NO_MEMORY. */
+enum henge_status space_check_gainers(const struct draft *draft, enum space_check check);
+
 /* --- stages.c: publish, then switch or abort. These need watches_find_gainers. --- */
 
 /* Starts a change, or restarts the one in progress, if the next ring has been edited. */
@@ -131,11 +151,11 @@ enum henge_status requests_check_base(const struct draft *draft, struct batch ba
 struct policy {
     uint32_t out_after_ms; /* UINT32_MAX: never */
     uint64_t asked_ns;     /* since when members' requests have been waiting, or TIME_NEVER */
-    uint64_t outage_ns;    /* since when the change in progress has cost a quorum, or TIME_NEVER */
+    uint64_t outage_ns;    /* since when the change in progress has been harmful, or TIME_NEVER */
 };
 
-/* suspension.c: undoes as much of the change in progress as it takes to restore all quorums. The
- * draft needs the capacity to queue a change for every member. */
+/* suspension.c: undoes as much of the change in progress as it takes to restore all quorums, and
+ * to fit on the disks. The draft needs the capacity to queue a change for every member. */
 enum henge_status suspension_advance(struct policy *policy, struct draft *draft);
 
 /* Takes the next step, if any, of the change in progress, the queue or the members' requests. */

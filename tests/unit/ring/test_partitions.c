@@ -77,7 +77,7 @@ static uint32_t plan(void) {
 
 static void resize(uint32_t count, uint32_t zones_count) {
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
-        members[i] = (struct partition_member){zones[i % zones_count], i < count};
+        members[i] = (struct partition_member){.zone = zones[i % zones_count], .weight = i < count};
     }
     layout.members_count = count > layout.members_count ? count : layout.members_count;
 }
