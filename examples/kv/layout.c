@@ -2,7 +2,9 @@
  *
  * Clients expect a node to have one role, whereas a member is the primary of some slots and a
  * replica of others. So every member appears as a primary without replicas. Every slot is always
- * assigned, because many clients reject a table that has gaps. */
+ * assigned, because many clients reject a table that has gaps: this member stands in for a primary
+ * that it cannot reach. In a minority it would attract commands that it cannot serve, and its epoch
+ * may be outdated, so it then gives no table, and the client asks another member. */
 #include "examples/kv/routing.h"
 
 #include <inttypes.h>
@@ -20,7 +22,7 @@ struct range {
 struct layout {
     const struct henge_view *view;
     struct endpoint self;
-    bool is_resp3, is_cluster_port;
+    bool is_resp3, is_cluster_port, is_in_minority;
     size_t count, members;
     struct range ranges[SLOTS]; /* sorted by member, and then by slot */
 };
@@ -37,6 +39,21 @@ static size_t member_end(const struct layout *layout, size_t index) {
         end++;
     }
     return end;
+}
+
+/* A primary that has been replaced no longer counts. */
+static bool reaches_most_primaries(const struct henge_view *view) {
+    uint8_t is_counted[HENGE_NO_SLOT / 8 + 1] = {0};
+    size_t primaries = 0, alive = 0;
+    for (uint32_t slot = 0; slot < SLOTS; slot++) {
+        const uint32_t member = henge_view_primary(view, (uint64_t)slot << (64 - SLOT_BITS), NULL);
+        if (member != HENGE_NO_SLOT && (is_counted[member / 8] & 1 << member % 8) == 0) {
+            is_counted[member / 8] |= (uint8_t)(1 << member % 8);
+            primaries++;
+            alive += henge_view_is_up(view, member);
+        }
+    }
+    return 2 * alive > primaries;
 }
 
 static void find_ranges(struct layout *layout) {
@@ -192,11 +209,12 @@ static void write_info(struct layout *layout, struct buffer *out) {
     const uint64_t epoch = henge_view_epoch(layout->view);
     struct buffer text = {0};
     print(&text,
-          "cluster_state:ok\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\n"
+          "cluster_state:%s\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\n"
           "cluster_slots_pfail:0\r\ncluster_slots_fail:0\r\ncluster_known_nodes:%zu\r\n"
           "cluster_size:%zu\r\ncluster_current_epoch:%" PRIu64 "\r\ncluster_my_epoch:%" PRIu64
           "\r\n",
-          SLOTS, SLOTS, layout->members + !lists_self(layout), layout->members, epoch, epoch);
+          layout->is_in_minority ? "fail" : "ok", SLOTS, SLOTS,
+          layout->members + !lists_self(layout), layout->members, epoch, epoch);
     write_and_free(out, &text);
 }
 
@@ -205,16 +223,25 @@ static void write_id(struct layout *layout, struct buffer *out) {
     resp_write_string(out, id_of(&layout->self, id));
 }
 
-static void answer(struct session *session, void (*write)(struct layout *, struct buffer *),
+struct subcommand {
+    const char *name;
+    void (*write)(struct layout *layout, struct buffer *out);
+    bool is_table;
+};
+
+static void answer(struct session *session, const struct subcommand *subcommand,
                    struct buffer *out) {
     struct henge_reader *reader = session->clients->routing->reader;
     struct layout *layout = allocate(sizeof(*layout));
     layout->is_resp3 = session->replies.is_resp3;
     layout->is_cluster_port = session->replies.is_cluster_port;
     henge_reader_begin(reader, &layout->view);
-    if (routing_endpoint(layout->view, henge_view_self(layout->view), &layout->self)) {
+    layout->is_in_minority = !reaches_most_primaries(layout->view);
+    if (layout->is_in_minority && subcommand->is_table) {
+        resp_write_text(out, "-CLUSTERDOWN this member reaches too few of the others; ask another");
+    } else if (routing_endpoint(layout->view, henge_view_self(layout->view), &layout->self)) {
         find_ranges(layout);
-        write(layout, out);
+        subcommand->write(layout, out);
     } else {
         resp_write_text(out,
                         "-CLUSTERDOWN the metadata of this member lacks its ports; restart it");
@@ -224,14 +251,11 @@ static void answer(struct session *session, void (*write)(struct layout *, struc
 }
 
 void layout_command(struct session *session, const struct command *command) {
-    static const struct {
-        const char *name;
-        void (*write)(struct layout *layout, struct buffer *out);
-    } subcommands[] = {{"slots", write_slots},
-                       {"shards", write_shards},
-                       {"nodes", write_nodes},
-                       {"info", write_info},
-                       {"myid", write_id}};
+    static const struct subcommand subcommands[] = {{"slots", write_slots, true},
+                                                    {"shards", write_shards, true},
+                                                    {"nodes", write_nodes, true},
+                                                    {"info", write_info, false},
+                                                    {"myid", write_id, false}};
     struct buffer *out = replies_now(&session->replies);
     if (session->clients->routing == NULL) {
         resp_write_text(out, ROUTING_DISABLED);
@@ -239,7 +263,7 @@ void layout_command(struct session *session, const struct command *command) {
     }
     for (size_t i = 0; i < sizeof(subcommands) / sizeof(subcommands[0]); i++) {
         if (command->count == 2 && resp_is_word(command->arguments[1], subcommands[i].name)) {
-            answer(session, subcommands[i].write, out);
+            answer(session, &subcommands[i], out);
             return;
         }
     }

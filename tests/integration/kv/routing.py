@@ -148,6 +148,11 @@ def protocol(program, directory):
         until(lambda: not (got := first.direct("get", "key0")).startswith("-CLUSTERDOWN") and got)
         assert first.ask("get", "key0").startswith("-NOREPLICAS")
 
+        # A member that reaches no other does not claim their slots.
+        until(lambda: "cluster_state:fail" not in first.ask("cluster", "info") and "still ok")
+        for table in ("slots", "shards", "nodes"):
+            assert first.direct("cluster", table).startswith("-CLUSTERDOWN"), table
+
 
 def ring(program, directory):
     """A cluster without a cluster port cannot be given one, and loses nothing in the attempt."""

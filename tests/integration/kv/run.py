@@ -335,7 +335,7 @@ def failover(program, directory):
                     assert least < reply <= most + 1, (least, reply, most)
                     least = most = reply
                 else:
-                    assert reply.endswith("the change may have happened"), reply
+                    assert reply.startswith("-INDOUBT ") and "may have happened" in reply, reply
                     most += 1
             if number == signal.SIGKILL:
                 primary.start()
