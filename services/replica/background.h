@@ -71,8 +71,9 @@ void purge_cancel(struct purge *purge);
 enum order_kind {
     ORDER_FETCH,
     ORDER_DELETE,
-    ORDER_SAVE,   /* save the state */
-    ORDER_INSPECT /* find out whether the storage has any record */
+    ORDER_SAVE,    /* save the state */
+    ORDER_INSPECT, /* find out whether the storage has any record */
+    ORDER_DIGEST   /* sum up the records from before the storage was replicated */
 };
 
 /* Work for every shard. In replica->orders, until shard 0 finds that all have finished. */
@@ -82,9 +83,10 @@ struct order {
     enum order_kind kind;
     struct henge_topology_event event;
     struct henge_storage_state state;
+    struct existing_records question; /* of a DIGEST, which fails if the ring has changed */
     /* Relaxed, and followed by a change of orders_version or of `unfinished`. */
     _Atomic bool is_cancelled, has_failed, has_records;
-    _Atomic uint64_t received_bytes;
+    _Atomic uint64_t received_bytes, contents, balance;
     _Atomic uint32_t unfinished; /* shards; release and acquire */
 };
 

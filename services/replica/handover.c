@@ -6,7 +6,11 @@
  * has recently served has seen the new epoch and has no such write in flight.
  *
  * This only delays the moment at which the member adopts the epoch, so safety does not depend on
- * it. An epoch that merely marks members down is not delayed. */
+ * it. An epoch that merely marks members down is not delayed.
+ *
+ * A member that is marked down may only be paused. When it resumes, it may read the waiting
+ * requests before gossip delivers the epoch, and the writes that it started would end in doubt. So
+ * it is sent the same question with a body of one byte, and starts none until it has the epoch. */
 #include "services/replica/requests.h"
 
 enum { HANDOVER_MS = 1000 };
@@ -15,6 +19,7 @@ enum { HANDOVER_MS = 1000 };
 struct question {
     struct list_link link;
     uint64_t epoch, id, deadline_ns;
+    bool is_marked_down;
 };
 
 /* --- The owner --- */
@@ -34,12 +39,33 @@ static void answered(struct henge_shard *shard, void *owner, const struct answer
     shard->handover.awaited--;
 }
 
+static void notify_down_members(struct henge_shard *shard, const struct henge_view *view) {
+    const struct request request = {.kind = REQUEST_HANDOVER,
+                                    .token = henge_view_epoch(view),
+                                    .body = "",
+                                    .body_bytes = 1,
+                                    .timeout_ms = HANDOVER_MS};
+    for (uint32_t i = 0; i < shard->peers.links_count; i++) {
+        struct peer_link *link = shard->peers.links[i];
+        const struct topology_member *member = roster_at(view, link->slot);
+        if (member != NULL && member->status == TOPOLOGY_DOWN &&
+            member->status_epoch > shard->epoch &&
+            (link->calls > 0 || shard->now_ns < link->served_ns + RECENT_NS)) {
+            (void)call_send(shard, link, &request, NULL, NULL);
+        }
+    }
+}
+
 void handover_begin(struct henge_shard *shard, const struct henge_view *view) {
     struct handover *handover = &shard->handover;
     const struct request request = {
         .kind = REQUEST_HANDOVER, .token = henge_view_epoch(view), .timeout_ms = HANDOVER_MS};
-    if (shard->epoch == 0 || view->topology == NULL || handover->hold != 0 ||
-        !may_move_live_primaries(&view->topology->record, shard->epoch) || MUTANT(NO_HANDOVER)) {
+    if (shard->epoch == 0 || view->topology == NULL) {
+        return;
+    }
+    notify_down_members(shard, view);
+    if (handover->hold != 0 || !may_move_live_primaries(&view->topology->record, shard->epoch) ||
+        MUTANT(NO_HANDOVER)) {
         return;
     }
     for (uint32_t i = 0; i < shard->peers.links_count; i++) {
@@ -59,15 +85,27 @@ void handover_begin(struct henge_shard *shard, const struct henge_view *view) {
 
 /* --- The primary --- */
 
-void handover_receive(struct henge_shard *shard, uint64_t epoch, uint64_t id) {
+void handover_receive(struct henge_shard *shard, const struct request *request, uint64_t id) {
     struct question *question = blocks_alloc(&shard->blocks, sizeof(*question));
     if (question == NULL) {
         respond_with(shard, (struct respondent){.id = id}, ANSWER_REJECTED);
         return;
     }
-    *question = (struct question){
-        .epoch = epoch, .id = id, .deadline_ns = shard->now_ns + HANDOVER_MS * NS_PER_MS};
+    *question = (struct question){.epoch = request->token,
+                                  .id = id,
+                                  .is_marked_down = request->body_bytes > 0,
+                                  .deadline_ns = shard->now_ns + HANDOVER_MS * NS_PER_MS};
     list_insert_last(&shard->handover.questions, &question->link);
+}
+
+bool handover_is_deposed(const struct henge_shard *shard) {
+    LIST_FOR_EACH(link, &shard->handover.questions) {
+        const struct question *question = LIST_ITEM(link, struct question, link);
+        if (question->is_marked_down && question->epoch > shard->epoch) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void question_free(struct henge_shard *shard, struct question *question) {

@@ -20,6 +20,7 @@ struct order *order_issue(struct henge_replica *replica, const struct order *ord
     copy->kind = order->kind;
     copy->event = order->event;
     copy->state = order->state;
+    copy->question = order->question;
     atomic_init(&copy->unfinished, replica->options.shards);
     pthread_mutex_lock(&replica->lock);
     list_insert_last(&replica->orders, &copy->link);

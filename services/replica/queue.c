@@ -89,8 +89,8 @@ struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
     return operation;
 }
 
-void operation_complete(struct henge_shard *shard, struct operation *operation,
-                        const struct henge_result *result) {
+static void report(struct henge_shard *shard, struct operation *operation,
+                   const struct henge_result *result) {
     if (operation->is_completed) {
         return;
     }
@@ -103,6 +103,20 @@ void operation_complete(struct henge_shard *shard, struct operation *operation,
                     1);
     }
     operation->done(operation->context, result);
+}
+
+void operation_complete(struct henge_shard *shard, struct operation *operation,
+                        const struct henge_result *result) {
+    const struct henge_result doubt = {HENGE_IN_DOUBT, .status = HENGE_GONE};
+    if (operation->is_superseded) {
+        report(shard, operation, &doubt);
+        return;
+    }
+    for (struct operation *earlier = operation->next; earlier != NULL && earlier->is_superseded;
+         earlier = earlier->next) {
+        report(shard, earlier, result->outcome == HENGE_DONE ? result : &doubt);
+    }
+    report(shard, operation, result);
 }
 
 void operation_fail(struct henge_shard *shard, const struct queue *queue,

@@ -75,7 +75,9 @@ void lag_step(struct henge_shard *shard);
 
 /* Call this before the shard switches to a view with another epoch. */
 void handover_begin(struct henge_shard *shard, const struct henge_view *view);
-void handover_receive(struct henge_shard *shard, uint64_t epoch, uint64_t id);
+void handover_receive(struct henge_shard *shard, const struct request *request, uint64_t id);
+/* Returns true if an epoch that this shard has yet to see is said to mark its member down. */
+bool handover_is_deposed(const struct henge_shard *shard);
 void handover_step(struct henge_shard *shard);
 void handover_free(struct henge_shard *shard);
 
@@ -99,6 +101,10 @@ struct operation {
     bool is_forwarded; /* by another shard, which retries it if the primary changes */
     bool is_completed; /* `done` has been called */
     bool changes;      /* it changes the value in the write that was last prepared */
+    /* A put that a former primary has not answered, and that now follows the put which overwrites
+     * it. Its kind is EXISTS, and it shares that put's fate. See forward_supersede. */
+    bool is_superseded;
+    uint64_t token; /* a forwarded write is executed only under this one; 0: under any */
     /* The operation fails at the cutoff, unless a FORWARD is in flight. In that case the primary
      * has until the deadline to report the exact outcome. */
     uint64_t cutoff_ns, deadline_ns;
@@ -131,6 +137,7 @@ struct queue {
 
     /* The attempt in progress. At most one of the three pointers is set. */
     uint32_t primary;
+    uint64_t token; /* of the key, when the attempt began */
     uint64_t began_ns;
     /* obsolete_ns is when a later epoch replaced the attempt's token, or 0. */
     uint64_t epoch, obsolete_ns;
@@ -197,6 +204,10 @@ void primary_begin(struct henge_shard *shard, struct queue *queue);
 void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary);
 /* Stops waiting for the answer. The batch is retried if it only reads, and fails otherwise. */
 void forward_abandon(struct henge_shard *shard, struct queue *queue);
+/* Returns whether the member executes a forwarded write only under the sender's token. */
+bool forward_is_fenced(const struct henge_shard *shard, uint32_t slot);
+/* Stops waiting for a batch of puts if a later put overwrites them. Returns false otherwise. */
+bool forward_supersede(struct henge_shard *shard, struct queue *queue);
 void forward_receive(struct henge_shard *shard, const struct request *request, uint64_t id);
 void forward_free(struct henge_shard *shard);
 

@@ -10,6 +10,8 @@ enum { ADVANCE_PASSES = 32 };
 enum { QUEUE_BYTES_MAX = 16 << 20, EARLY_FLUSH_BYTES = 16 << 10 };
 /* An operation is abandoned at most this long before its deadline. See struct operation. */
 #define CUTOFF_MARGIN_NS (250 * NS_PER_MS)
+/* No member is marked down for a shorter pause. */
+#define PAUSE_NS (250 * NS_PER_MS)
 
 /* --- Creation --- */
 
@@ -156,7 +158,7 @@ static void receive(struct henge_shard *shard, const struct henge_message_event 
         respond(shard, respondent, &(struct answer){.next = fence_ready_epoch(shard)});
         break;
     case REQUEST_HANDOVER:
-        handover_receive(shard, request.token, event->id);
+        handover_receive(shard, &request, event->id);
         break;
     case REQUEST_MISSED:
         repair_receive(shard, request.token, event->id);
@@ -258,9 +260,11 @@ static void plan_next_poll(struct henge_shard *shard) {
 
 /* The last exchange consumes the wake-ups of other threads, so what they signal is checked after
  * it. The storage comes after the network, because a sync may block. */
-static void work(struct henge_shard *shard) {
+static void work(struct henge_shard *shard, bool may_have_paused) {
     follow_view(shard);
-    advance(shard);
+    if (!may_have_paused) { /* otherwise a message may say that the member has been deposed */
+        advance(shard);
+    }
     uint64_t messenger_ns = exchange(shard);
     follow_view(shard);
     const bool had_events = take_events(shard);
@@ -302,12 +306,13 @@ static enum henge_status poll_shard(struct henge_shard *shard, uint64_t now_ns,
     if (shard->now_ns == 0 || MUTANT(VERSION_OF_CLOCK)) {
         shard->wall_offset_ns = runtime_wall_ms(shard->replica->node->runtime) * NS_PER_MS - now_ns;
     }
+    const bool may_have_paused = now_ns > shard->now_ns + PAUSE_NS;
     shard->now_ns = time_later(shard->now_ns, time_later(now_ns, 1));
     shard->next_ns = TIME_NEVER;
     shard->requested_ns = shard->submitted_ns != 0 ? shard->now_ns : shard->requested_ns;
     shard->submitted_ns = 0;
     henge_watchdog_progress(shard->watchdog);
-    work(shard);
+    work(shard, may_have_paused);
     storage_watch(shard);
     henge_watchdog_progress(shard->watchdog); /* the thread is not blocked in a sync */
     plan_next_poll(shard);
