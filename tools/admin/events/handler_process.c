@@ -187,7 +187,7 @@ static int supervisor_main(void *context) {
     _Alignas(16) char stack[HANDLER_STACK_BYTES];
     run->supervisor = getpid();
     signals_reset();
-    (void)prctl(PR_SET_CHILD_SUBREAPER, (unsigned long)run->adopts_orphans);
+    (void)prctl(PR_SET_CHILD_SUBREAPER, (unsigned long)run->adopts_orphans, 0UL, 0UL, 0UL);
     if (!die_with(run->application) || !streams_open(run->process->input) ||
         (run->handler = run_in_process(handler_main, run, stack + sizeof(stack))) < 0) {
         run->result = not_started(errno);
