@@ -9,6 +9,7 @@
  *     member_file.c  NAME.topology in data_dir
  *     holdings.c     owned ranges, and DELETE
  *     identity.c     the IDs of the disk and the run, and rollbacks
+ *     existing.c     records from before the member was given ranges
  *     placement.c    the ring salt, and the data of gossip mode
  *     readiness.c    syncing, the grace period, and when the node admits requests
  *     fetches.c      FETCH and CANCELLED, and arrivals
@@ -88,6 +89,13 @@ struct placement {
     uint32_t record_hash_id; /* if has_other_hash */
     uint32_t other_replicas; /* the number that the data has, if the record has another */
     struct log_pace log;
+};
+
+struct existing {
+    enum { EXISTING_ACCEPTED = 0, EXISTING_UNKNOWN, EXISTING_KNOWN, EXISTING_REJECTED } state;
+    struct existing_records records;
+    uint64_t ring;       /* the fingerprint of the ring of gossip mode */
+    bool was_replicated; /* transfers have shared the records with other members */
 };
 
 struct holdings {
@@ -279,6 +287,7 @@ struct henge_topology {
     uint64_t progress_ns;                    /* when the reported progress may change next */
     enum { DRAINED_NOT = 0, DRAINED_DUE, DRAINED_REPORTED } drained;
 
+    struct existing existing;
     struct placement placement;
     struct readiness readiness;
     struct holdings holdings;
@@ -387,6 +396,12 @@ void identity_vet(struct henge_topology *topology);
 bool identity_lacks_data_dir(const struct henge_topology *topology);
 /* Puts the synced epoch in the report. Needs a record, and holdings that follow it. */
 void identity_vouch(struct henge_topology *topology);
+
+/* existing.c */
+/* In gossip mode: describes the records in the report. */
+void existing_describe(struct henge_topology *topology);
+/* Returns false if this member must not use the record, or not yet. */
+bool existing_step(struct henge_topology *topology);
 
 /* placement.c */
 /* `saved` is the record in data_dir, or NULL. Fails as henge_topology_create does. */
