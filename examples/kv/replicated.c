@@ -207,6 +207,10 @@ void replicated_describe(const struct henge_replica *replica, struct buffer *tex
                   {"repairs_pending", stats.repairs_pending},
                   {"repair_failures", stats.repair_failures},
                   {"keys_repaired", stats.records_repaired},
+                  {"records_verified", stats.records_verified},
+                  {"damage_reports", stats.damage_reports},
+                  {"ranges_damaged", stats.ranges_damaged},
+                  {"ranges_unrecoverable", stats.ranges_unrecoverable},
                   {"tombstones_collected", stats.tombstones_collected},
                   {"replica_memory_bytes", stats.memory_bytes}};
     buffer_append(text, title, strlen(title));
