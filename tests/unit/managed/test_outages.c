@@ -79,6 +79,18 @@ Test(managed_outages, members_that_have_just_started_wait_before_they_give_up_th
     fleet_destroy(fleet);
 }
 
+Test(managed_outages, a_first_start_advises_nothing_destructive) {
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        struct fleet *fleet = fleet_create(seed, NULL);
+        fleet->options.init_members = 3;
+        start_all(fleet);
+        fleet_settle(fleet, 3);
+        cr_expect(!strstr(fleet->log, "recover") && !strstr(fleet->log, "data_dir"), "%s",
+                  fleet->log);
+        fleet_destroy(fleet);
+    }
+}
+
 Test(managed_outages, an_earlier_declaration_does_not_hide_that_all_disks_are_missing) {
     struct volume volumes[2];
     struct fleet *fleet = fleet_settled(3);
