@@ -132,6 +132,7 @@ void health_publish(struct henge_topology *topology) {
     counter_set(&health->store,
                 coordinator_find(&cluster, &report) != NULL ? report.store : HENGE_STORE_UNKNOWN);
     limit_publish(health, report.exceeded);
+    counter_set(&health->lacks_space, report.lacks_space);
     change_sample(topology);
     availability_sample(topology, cluster.peers_version);
 }
@@ -139,12 +140,12 @@ void health_publish(struct henge_topology *topology) {
 void health_withdraw(struct henge_topology *topology) {
     struct topology_health *health = health_of(topology);
     counter *const all[] = {
-        &health->is_polled,     &health->has_other_salt,   &health->other_replicas,
-        &health->store,         &health->watches_change,   &health->progress_percent,
-        &health->is_blocked,    &health->unsynced_epoch,   &health->has_save_failed,
-        &health->is_foreign,    &health->unavailable_ppm,  &health->unrecorded,
-        &health->misplaced,     &health->lacks_partitions, &health->zone_load_percent,
-        &health->lacks_data_dir};
+        &health->is_polled,      &health->has_other_salt,   &health->other_replicas,
+        &health->store,          &health->watches_change,   &health->progress_percent,
+        &health->is_blocked,     &health->unsynced_epoch,   &health->has_save_failed,
+        &health->is_foreign,     &health->unavailable_ppm,  &health->unrecorded,
+        &health->misplaced,      &health->lacks_partitions, &health->zone_load_percent,
+        &health->lacks_data_dir, &health->lacks_space};
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         counter_set(all[i], 0);
     }
