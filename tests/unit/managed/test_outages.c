@@ -79,16 +79,24 @@ Test(managed_outages, members_that_have_just_started_wait_before_they_give_up_th
     fleet_destroy(fleet);
 }
 
-Test(managed_outages, a_first_start_advises_nothing_destructive) {
-    for (uint64_t seed = 1; seed <= 5; seed++) {
-        struct fleet *fleet = fleet_create(seed, NULL);
-        fleet->options.init_members = 3;
-        start_all(fleet);
-        fleet_settle(fleet, 3);
-        cr_expect(!strstr(fleet->log, "recover") && !strstr(fleet->log, "data_dir"), "%s",
-                  fleet->log);
-        fleet_destroy(fleet);
+/* At a first start, this is what a coordinator sees when another has just initialized the store. */
+Test(managed_outages, a_coordinator_without_a_record_does_not_advise_wiping_its_holder) {
+    struct fleet *fleet = fleet_settled(3);
+    for (uint32_t i = 0; i < 3; i++) {
+        fleet_kill(fleet, i);
     }
+    fleet_wipe(fleet, 0);
+    fleet->record_bytes = 0;
+    fleet->options.init_members = 2;
+    fleet->members[1].has_no_store = true;
+    fleet_start(fleet, 0);
+    fleet_run(fleet, 2000);
+    fleet_start(fleet, 1);
+    FLEET_AWAIT(fleet, strstr(fleet->log, "not initialized yet: m1 already holds") &&
+                           strstr(fleet->log, "unusable: m1 already holds"));
+    cr_expect(!strstr(fleet->log, "topology recover") && !strstr(fleet->log, "clear "), "%s",
+              fleet_log_tail(fleet));
+    fleet_destroy(fleet);
 }
 
 Test(managed_outages, an_earlier_declaration_does_not_hide_that_all_disks_are_missing) {
