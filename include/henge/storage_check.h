@@ -52,8 +52,9 @@ struct henge_storage_check {
 };
 
 /* Checks each rule on a new storage, and returns the number of violated rules. A call that times
- * out ends the run. The rules about crashes are skipped without a `crash` hook. Any thread.
- * [may block] */
+ * out ends the run. The rules about power failures are skipped without a `crash` hook, and the one
+ * about `discard` without that callback. The checks damage nothing, so a report of damage is a
+ * violation. Any thread. [may block] */
 HENGE_PUBLIC unsigned henge_storage_check(const struct henge_storage_check *check);
 
 /* --- Simulation --- */

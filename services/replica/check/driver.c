@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include <errno.h>
 #include <ftw.h>
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +13,8 @@
 
 enum { LIMIT_BYTES_MIN = 16, FOUND_MAX = 1 << 18, OVERWRITTEN = 0xdd };
 
-static const char *const CALL_NAMES[] = {"get", "scan", "merge", "remove", "save", "sync"};
+static const char *const CALL_NAMES[] = {"get",  "scan", "merge",  "remove",
+                                         "save", "sync", "discard"};
 
 /* --- Memory --- */
 
@@ -149,6 +151,9 @@ void driver_open(struct driver *driver) {
                storage->remove == NULL || storage->save == NULL || storage->sync == NULL) {
         driver_fail(driver, "the `open` hook must set size_bytes and all six callbacks");
     }
+    if (storage->size_bytes < CALLER_STRUCT_FIRST_BYTES(struct henge_storage, discard)) {
+        storage->discard = NULL;
+    }
 }
 
 void driver_close(struct driver *driver, void (*hook)(void *engine)) {
@@ -248,6 +253,13 @@ static void call_done(void *opaque, enum henge_status status) {
     pthread_mutex_unlock(&driver->lock);
 }
 
+static void call_damaged(void *opaque, uint64_t first, uint64_t last) {
+    const struct driver_call *call = opaque;
+    driver_fail(call->driver,
+                "a %s reported damage in %" PRIx64 "..%" PRIx64 ", but nothing was damaged",
+                CALL_NAMES[call->arguments.kind], first, last);
+}
+
 /* --- Calling --- */
 
 static void dispatch(const struct henge_storage *storage, struct henge_storage_call *call,
@@ -271,11 +283,15 @@ static void dispatch(const struct henge_storage *storage, struct henge_storage_c
     case CALL_SYNC:
         storage->sync(storage->context, call);
         break;
+    case CALL_DISCARD:
+        storage->discard(storage->context, call, arguments->first, arguments->last);
+        break;
     }
 }
 
 struct driver_call *driver_begin(struct driver *driver, struct call_arguments arguments) {
-    static const struct call_handler handler = {.yield = call_yield, .done = call_done};
+    static const struct call_handler handler = {
+        .yield = call_yield, .done = call_done, .damaged = call_damaged};
     pthread_mutex_lock(&driver->lock);
     struct driver_call *call = arena_alloc(&driver->arena, sizeof(*call));
     struct henge_record *records = arena_alloc(&driver->arena, arguments.count * sizeof(*records));

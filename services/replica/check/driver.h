@@ -33,7 +33,7 @@ static inline bool has_same_key(const struct henge_record *one, const struct hen
     return bytes_equal(one->key, one->key_bytes, other->key, other->key_bytes);
 }
 
-enum call_kind { CALL_GET, CALL_SCAN, CALL_MERGE, CALL_REMOVE, CALL_SAVE, CALL_SYNC };
+enum call_kind { CALL_GET, CALL_SCAN, CALL_MERGE, CALL_REMOVE, CALL_SAVE, CALL_SYNC, CALL_DISCARD };
 
 struct call_arguments {
     enum call_kind kind;

@@ -62,6 +62,11 @@ struct henge_record record_deleted(struct henge_record record) {
     return record;
 }
 
+struct henge_record record_absent(struct henge_record record) {
+    record.version = (struct henge_record_version){0};
+    return record;
+}
+
 /* --- Comparing --- */
 
 static bool has_same_header(const struct henge_record *one, const struct henge_record *other) {
@@ -151,6 +156,29 @@ void expect_contents(struct driver *driver, const char *when, const struct henge
         expect_record(driver, when, &records[i]);
     }
     expect_scan(driver, when, 0, UINT64_MAX, records, count);
+}
+
+static const struct henge_record *unless_absent(const struct henge_record *record) {
+    return (record->version.high | record->version.low) != 0 ? record : NULL;
+}
+
+void expect_either(struct driver *driver, const char *when, const struct henge_record *one,
+                   const struct henge_record *other, size_t count) {
+    struct henge_record *present = driver_alloc(driver, count * sizeof(*present));
+    size_t present_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct henge_record *found = driver_get(driver, &one[i]);
+        const struct henge_record *first = unless_absent(&one[i]);
+        const struct henge_record *second = unless_absent(&other[i]);
+        if (record_matches(found, &one[i]) || record_matches(found, &other[i])) {
+            present[present_count++] = record_matches(found, &one[i]) ? one[i] : other[i];
+        } else if (found != NULL || (first != NULL && second != NULL)) {
+            driver_fail(driver, "%s, a get of key %s yielded %s; expected either %s, or %s", when,
+                        bytes_text(one[i].key, one[i].key_bytes).chars, record_text(found).chars,
+                        record_text(first).chars, record_text(second).chars);
+        }
+    }
+    expect_scan(driver, when, 0, UINT64_MAX, present, present_count);
 }
 
 void expect_state(struct driver *driver, const char *when,

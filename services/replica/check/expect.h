@@ -32,11 +32,17 @@ struct henge_record record_make(struct driver *driver, const char *name, unsigne
 struct henge_record record_with_value(struct driver *driver, struct henge_record record,
                                       size_t bytes);
 struct henge_record record_deleted(struct henge_record record);
+/* For expect_either. */
+struct henge_record record_absent(struct henge_record record);
 /* `found` is the result of a get, and may be NULL. */
 bool record_matches(const struct henge_record *found, const struct henge_record *expected);
 
 void expect_record(struct driver *driver, const char *when, const struct henge_record *expected);
 void expect_absent(struct driver *driver, const char *when, const struct henge_record *key);
+/* Each key must have its record in `one` or in `other`, where version zero means absent, and a scan
+ * must agree with the gets. The storage has no other keys. */
+void expect_either(struct driver *driver, const char *when, const struct henge_record *one,
+                   const struct henge_record *other, size_t count);
 /* The scan must yield exactly those of the records that are in its range. */
 void expect_scan(struct driver *driver, const char *when, uint64_t first, uint64_t last,
                  const struct henge_record *records, size_t count);

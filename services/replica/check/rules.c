@@ -429,15 +429,44 @@ static void survives_crash(struct driver *driver) {
         const struct henge_record *unsynced = merge_numbered(driver, 7, counter + 2);
         crash(driver);
         expect_state(driver, "after a sync and a crash", &state);
-        for (size_t i = 0; i < 7; i++) {
-            const struct henge_record *found = driver_get(driver, &synced[i]);
-            if (!record_matches(found, &synced[i]) && !record_matches(found, &unsynced[i])) {
-                driver_fail(driver,
-                            "after a crash, a get yielded %s; expected %s, or the unsynced %s",
-                            record_text(found).chars, record_text(&synced[i]).chars,
-                            record_text(&unsynced[i]).chars);
+        expect_either(driver, "after a crash", synced, unsynced, 7);
+    }
+}
+
+/* Repair compares versions, so it could never correct a new version with an old value. Each round
+ * gives every key another change: a value of the same or another size, a tombstone, or a remove. */
+static void keeps_records_whole(struct driver *driver) {
+    enum { CHANGES = 5, KEYS = 4 * CHANGES, LARGE_BYTES = 10000 };
+    static const char when[] = "after a close without a sync, and a reopen";
+    for (unsigned round = 0; round < CHANGES; round++) {
+        struct henge_record before[KEYS], after[KEYS];
+        for (unsigned i = 0; i < KEYS; i++) {
+            const unsigned change = (i + round) % CHANGES;
+            const size_t bytes = i % 2 == 0 ? 8 : LARGE_BYTES;
+            before[i] = record_with_value(driver, numbered(driver, i, 2 * round + 1), bytes);
+            after[i] = record_with_value(driver, numbered(driver, i, 2 * round + 2),
+                                         change == 0 ? bytes / 2 : bytes);
+            before[i] = change == 1 ? record_deleted(before[i]) : before[i];
+            after[i] = change == 2 ? record_deleted(after[i]) : after[i];
+        }
+        driver_write(driver, CALL_MERGE, before, KEYS);
+        const struct henge_storage_state synced = save(driver, round);
+        driver_sync(driver);
+        const unsigned removed = (CHANGES + 3 - round) % CHANGES;
+        erase(driver, before[removed]);
+        for (unsigned i = 0; i < KEYS; i++) {
+            if (i == removed) {
+                after[i] = record_absent(after[i]);
+            } else {
+                merge(driver, after[i]);
             }
         }
+        const struct henge_storage_state unsynced = save(driver, round + 100);
+        driver_close(driver, driver->check->close);
+        driver_open(driver);
+        expect_either(driver, when, before, after, KEYS);
+        expect_state(driver, when,
+                     driver->storage.state.disk_id == synced.disk_id ? &synced : &unsynced);
     }
 }
 
@@ -473,6 +502,33 @@ static void syncs_inherited_writes(struct driver *driver) {
     }
 }
 
+/* --- Damage --- */
+
+/* henge repeats a discard after a restart, when the range may be intact again. */
+static void discards(struct driver *driver) {
+    enum { FIRST = 3, LAST = 8 };
+    struct henge_record kept[EXTREMES_COUNT], erased[EXTREMES_COUNT];
+    const struct henge_storage_state state = save(driver, 0);
+    for (uint64_t counter = 1; counter <= 3; counter++) {
+        reopen(driver); /* so that the versions may be in different files */
+        for (unsigned i = 0; i < EXTREMES_COUNT; i++) {
+            kept[i] = record_make(driver, "key", i, EXTREMES[i], counter);
+            erased[i] = i >= FIRST && i <= LAST ? record_absent(kept[i]) : kept[i];
+        }
+        driver_write(driver, CALL_MERGE, kept, EXTREMES_COUNT);
+    }
+    for (int i = 0; i < 2; i++) {
+        driver_run(driver, (struct call_arguments){.kind = CALL_DISCARD,
+                                                   .first = EXTREMES[FIRST],
+                                                   .last = EXTREMES[LAST]});
+        expect_either(driver, "after a discard", kept, erased, EXTREMES_COUNT);
+        reopen(driver);
+        expect_either(driver, "after a discard and a reopen", kept, erased, EXTREMES_COUNT);
+        expect_state(driver, "after a discard and a reopen", &state);
+    }
+    expect_stored(driver, kept, EXTREMES_COUNT);
+}
+
 /* --- Running --- */
 
 static const struct rule {
@@ -502,6 +558,8 @@ static const struct rule {
     {"overlapping reads see whole records", merges_atomically},
     {"synced writes survive a crash", survives_crash},
     {"the first sync covers an earlier process's writes", syncs_inherited_writes},
+    {"a killed process leaves whole records", keeps_records_whole},
+    {"discard erases only its range", discards},
 };
 
 unsigned henge_storage_check(const struct henge_storage_check *given) {
@@ -521,10 +579,15 @@ unsigned henge_storage_check(const struct henge_storage_check *given) {
         }
         driver_init(&driver, &check);
         driver_open(&driver);
-        RULES[i].run(&driver);
+        const bool applies = RULES[i].run != discards || driver.storage.discard != NULL;
+        if (applies) {
+            RULES[i].run(&driver);
+        }
         driver_destroy(&driver);
-        violated += driver.has_failed;
-        check.report(check.context, RULES[i].name, driver.has_failed ? driver.problem : NULL);
+        if (applies) {
+            violated += driver.has_failed;
+            check.report(check.context, RULES[i].name, driver.has_failed ? driver.problem : NULL);
+        }
     }
     return violated;
 }

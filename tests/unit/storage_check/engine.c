@@ -125,6 +125,24 @@ static void run_remove(struct table *table, const struct henge_record *key) {
     }
 }
 
+static void run_discard(struct engine *engine, const struct job *job) {
+    struct table *table = &engine->memory;
+    const uint64_t last = job->last + (bug == BUG_DISCARD_EXCEEDS_RANGE);
+    for (size_t i = table->count; i-- > 0;) {
+        const struct henge_record record = table->records[i];
+        const struct henge_record *synced = find(&engine->disk, &record);
+        if (record.hash < job->first || record.hash > last) {
+            continue;
+        }
+        if (bug == BUG_DISCARD_UNCOVERS && synced != NULL) {
+            table->records[i] = *synced;
+        } else {
+            run_remove(table, &record);
+        }
+    }
+    engine->has_written = true;
+}
+
 static void run(struct engine *engine, const struct job *job) {
     for (size_t i = 0; i < job->count; i++) {
         (job->kind == CALL_MERGE) ? run_merge(engine, job, i)
@@ -137,6 +155,8 @@ static void run(struct engine *engine, const struct job *job) {
         (void)(found != NULL && henge_storage_yield(job->call, found));
     } else if (job->kind == CALL_SCAN) {
         run_scan(engine, job);
+    } else if (job->kind == CALL_DISCARD) {
+        run_discard(engine, job);
     } else if (job->kind == CALL_SAVE) {
         memcpy(&engine->memory.state, job->state,
                bug == BUG_STATE_TRUNCATED ? offsetof(struct henge_storage_state, unused)
@@ -148,6 +168,9 @@ static void run(struct engine *engine, const struct job *job) {
                (engine->has_merged || bug != BUG_REMOVE_NOT_DURABLE)) {
         table_copy(&engine->disk, &engine->memory);
         engine->has_merged = false;
+    }
+    if (job->kind == CALL_SCAN && bug == BUG_REPORTS_DAMAGE) {
+        henge_storage_damaged(job->call, 1, 2);
     }
     if (job->kind == CALL_REMOVE && bug == BUG_COMPLETES_TWICE) {
         henge_storage_done(job->call, HENGE_OK);
@@ -224,6 +247,10 @@ static void commit(void *engine, struct henge_storage_call *call) {
     submit(engine, (struct job){.kind = CALL_SYNC, .call = call});
 }
 
+static void discard(void *engine, struct henge_storage_call *call, uint64_t first, uint64_t last) {
+    submit(engine, (struct job){CALL_DISCARD, call, .first = first, .last = last});
+}
+
 /* --- Hooks --- */
 
 static enum henge_status open_engine(void *context, const char *directory,
@@ -258,7 +285,11 @@ static enum henge_status open_engine(void *context, const char *directory,
                                           .merge = merge,
                                           .remove = erase,
                                           .save = save,
-                                          .sync = commit};
+                                          .sync = commit,
+                                          .discard = discard};
+    if (bug == BUG_NONE_WITHOUT_DISCARD) {
+        storage_out->size_bytes = offsetof(struct henge_storage, discard);
+    }
     return HENGE_OK;
 }
 
@@ -276,6 +307,13 @@ static void crash_engine(void *context) {
 static void close_engine(void *context) {
     struct engine *engine = context;
     crash_engine(engine);
+    for (size_t i = 0; bug == BUG_CLOSE_TEARS && i < engine->memory.count; i++) {
+        struct henge_record *at = &engine->memory.records[i];
+        const struct henge_record *synced = find(&engine->disk, at);
+        if (synced != NULL && synced->value_bytes == at->value_bytes) {
+            at->value = synced->value;
+        }
+    }
     engine->is_cached = bug != BUG_REMOVE_NOT_DURABLE;
 }
 

@@ -36,7 +36,12 @@ enum bug {
     BUG_VERSION_BEFORE_VALUE, /* needs COMPLETES_IN_POLL */
     BUG_SYNC_DOES_NOTHING,
     BUG_SYNC_OMITS_RECORDS,
-    BUG_SYNCS_ONLY_OWN_WRITES
+    BUG_SYNCS_ONLY_OWN_WRITES,
+    BUG_CLOSE_TEARS,
+    BUG_DISCARD_EXCEEDS_RANGE,
+    BUG_DISCARD_UNCOVERS,
+    BUG_REPORTS_DAMAGE,
+    BUG_NONE_WITHOUT_DISCARD /* has the struct henge_storage of an earlier release */
 };
 
 /* Returns the hooks of an engine, including `crash`. It discards all earlier engines' disks. */

@@ -54,8 +54,13 @@ static const struct {
     {BUG_VERSION_BEFORE_VALUE, "overlapping reads see whole records", "during a merge"},
     {BUG_SYNC_DOES_NOTHING, "synced writes survive a crash", "yielded nothing"},
     {BUG_SYNCS_ONLY_OWN_WRITES, "the first sync covers an earlier process's", "yielded nothing"},
+    {BUG_CLOSE_TEARS, "a killed process leaves whole records", "expected either"},
+    {BUG_DISCARD_EXCEEDS_RANGE, "discard erases only its range", "\"key9\" yielded nothing"},
+    /* Further bugs for rules that are listed above. */
+    {BUG_DISCARD_UNCOVERS, "discard erases only its range", ":2 with the value"},
+    {BUG_REPORTS_DAMAGE, "a new storage is empty", "a scan reported damage in 1..2"},
 };
-enum { RULES = sizeof(CASES) / sizeof(CASES[0]) };
+enum { CASES_COUNT = sizeof(CASES) / sizeof(CASES[0]), RULES = CASES_COUNT - 2 };
 
 Test(rules, correct_engines_pass) {
     for (enum completion how = COMPLETES_INLINE; how <= COMPLETES_ON_THREAD; how++) {
@@ -64,8 +69,20 @@ Test(rules, correct_engines_pass) {
     }
 }
 
+Test(rules, discard_is_optional) {
+    cr_assert_eq(run(engine_hooks(COMPLETES_INLINE, BUG_NONE_WITHOUT_DISCARD)), 0, "%s",
+                 violations);
+    cr_assert_eq(reports, RULES - 1);
+}
+
+Test(rules, torn_records_are_found_without_a_crash_hook) {
+    struct henge_storage_check check = engine_hooks(COMPLETES_INLINE, BUG_CLOSE_TEARS);
+    check.crash = NULL;
+    cr_assert_eq(run(check), 1, "%s", violations);
+}
+
 Test(rules, each_rule_catches_its_bug) {
-    for (size_t i = 0; i < RULES; i++) {
+    for (size_t i = 0; i < CASES_COUNT; i++) {
         struct henge_storage_check check = engine_hooks(COMPLETES_IN_POLL, CASES[i].bug);
         check.value_bytes_max = CASES[i].bug == BUG_16_BIT_LENGTH ? 0 : 64;
         cr_expect_gt(run(check), 0);
@@ -87,7 +104,7 @@ Test(rules, a_call_that_never_completes_ends_the_run) {
 Test(rules, unusable_options_are_reported) {
     struct henge_storage_check check = engine_hooks(COMPLETES_INLINE, BUG_NONE);
     check.directory = "/dev/null";
-    cr_assert_eq(run(check), RULES);
+    cr_assert_eq(run(check), RULES - 1);
     cr_assert_not_null(strstr(violations, "cannot create a directory in /dev/null"));
     check.close = NULL;
     cr_assert_eq(run(check), 1);
