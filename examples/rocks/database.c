@@ -143,6 +143,14 @@ static bool record_synced(const struct database *database) {
 enum henge_status database_sync(struct database *database) {
     char *error = NULL;
     rocksdb_flush_wal(database->db, true, &error);
+    /* A flush has failed to write the WAL. Only a write, even an empty one, returns the cause. */
+    if (error != NULL && strstr(error, "Seen error") != NULL) {
+        rocksdb_writeoptions_t *options = rocksdb_writeoptions_create();
+        rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
+        rocksdb_write(database->db, options, batch, &error);
+        rocksdb_writebatch_destroy(batch);
+        rocksdb_writeoptions_destroy(options);
+    }
     if (error == NULL && record_synced(database)) { /* otherwise the earlier bound stays */
         (void)sync_file_range(database->synced_fd, 0, 0, SYNC_FILE_RANGE_WRITE);
     }

@@ -15,9 +15,9 @@
 enum { COMPACTION_TABLES = 12, MEMTABLES = 3 };
 
 struct database {
-    rocksdb_t *db;     /* may be NULL if is_read_only */
-    bool is_read_only; /* the last reopen has failed */
-    bool is_paused;    /* compactions are */
+    rocksdb_t *db;         /* may be NULL if is_read_only */
+    bool is_read_only;     /* the last reopen has failed */
+    atomic_bool is_paused; /* no compaction may start */
     pthread_rwlock_t lock;
     atomic_bool is_contended; /* a manual compaction is cancelled, so that it releases the lock */
     char *directory;

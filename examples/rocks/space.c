@@ -22,21 +22,36 @@ static uint64_t smaller(uint64_t one, uint64_t other) {
     return one < other ? one : other;
 }
 
+/* Returns whether it has succeeded. A manual compaction has no result, but a flush fails if an
+ * earlier error has stopped the database, and new errors are counted. */
+static bool compact(const struct database *database) {
+    rocksdb_t *db = database->db;
+    rocksdb_flushoptions_t *flush = rocksdb_flushoptions_create();
+    rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
+    rocksdb_compactoptions_set_exclusive_manual_compaction(options, false);
+    const uint64_t errors = property(db, "rocksdb.background-errors");
+    char *error = NULL;
+    rocksdb_flush(db, flush, &error);
+    if (error == NULL) {
+        rocksdb_compact_range_opt(db, options, NULL, 0, NULL, 0);
+    }
+    const bool is_done = error == NULL && !database->is_contended &&
+                         property(db, "rocksdb.background-errors") == errors;
+    rocksdb_free(error); /* the next write reports it */
+    rocksdb_compactoptions_destroy(options);
+    rocksdb_flushoptions_destroy(flush);
+    return is_done;
+}
+
 static enum henge_status run_compaction(const struct job *job) {
     struct space *space = job->context;
-    struct database *database = space->database;
-    if (database_acquire(database)) {
-        rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
-        rocksdb_compactoptions_set_exclusive_manual_compaction(options, false);
-        const uint64_t errors = property(database->db, "rocksdb.background-errors");
+    if (database_acquire(space->database)) {
         const uint64_t garbage_bytes = space->garbage_bytes;
-        rocksdb_compact_range_opt(database->db, options, NULL, 0, NULL, 0);
-        if (property(database->db, "rocksdb.background-errors") == errors &&
-            !database->is_read_only && !database->is_contended) {
+        if (!space->database->is_read_only && !space->database->is_paused &&
+            compact(space->database)) {
             space->garbage_bytes -= garbage_bytes;
         }
-        rocksdb_compactoptions_destroy(options);
-        database_release(database);
+        database_release(space->database);
     }
     space->is_compacting = false;
     return HENGE_OK;

@@ -8,7 +8,7 @@ foreach(test storage_check damage)
         LINK henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)
 endforeach()
 henge_integration_test(rocks_failures SCRIPT run.py ARGUMENTS $<TARGET_FILE:example_rocks>)
-henge_waits(20 rocks_failures)
+henge_waits(20 rocks_failures rocks_damage)
 foreach(scenario shutdown descriptors)
     henge_integration_test(rocks_${scenario} SCRIPT ${CMAKE_CURRENT_SOURCE_DIR}/../kv/process.py
         ARGUMENTS $<TARGET_FILE:example_rocks> ${scenario})

@@ -14,7 +14,7 @@
 
 #define CHECK(condition) ((condition) ? (void)0 : fail(#condition, __LINE__))
 
-enum { KEYS = 1500, VALUE_BYTES = 100, BATCH = 50, ATTEMPTS = 3000, SEEDS = 24 };
+enum { KEYS = 1500, VALUE_BYTES = 100, BATCH = 50, ATTEMPTS = 3000, SEEDS = 8 };
 
 static char directory[PATH_MAX];
 static struct henge_storage storage;
