@@ -113,6 +113,8 @@ void repair_step(struct henge_shard *shard);
 /* --- tombstones.c --- */
 
 void sweep_init(struct henge_shard *shard);
+/* Ends the pause between two sweeps. */
+void sweep_hurry(struct henge_shard *shard);
 void sweep_free(struct henge_shard *shard);
 
 /* --- orders.c; shard 0 only, like all that follows --- */

@@ -17,6 +17,7 @@ enum { SEGMENT_RECORDS = 16, PULL_KEYS_BYTES_MIN = 256 };
 enum { TIMEOUT_MS_MIN = 10000, TIMEOUT_MS_MAX = 320000 };
 /* Pages shrink when answers take longer than this, so that requests do not queue behind them. */
 #define SLOW_ANSWER_NS (600 * NS_PER_MS)
+#define SKIPPED_PAUSE_NS (2 * NS_PER_S)
 
 struct copy {
     struct task task; /* must be first */
@@ -28,6 +29,8 @@ struct copy {
     uint32_t source_shards, source_shard;
     uint64_t cursor;
     bool has_damaged_source;
+    /* A value did not fit on the disk. The rest of the run copies only tombstones, and fails. */
+    bool has_skipped;
 
     /* The current page. */
     struct page page;
@@ -79,7 +82,8 @@ static void next_page(struct henge_shard *shard, struct copy *copy) {
         copy->source_shard++;
         copy->cursor = copy->options.first;
     } else {
-        end(shard, copy, true);
+        copy->source_shards = 0; /* another run starts over */
+        end(shard, copy, !copy->has_skipped);
         return;
     }
     schedule(shard, copy, 0, page_begin);
@@ -163,6 +167,12 @@ static bool is_in_page(const struct copy *copy, uint64_t hash) {
 
 /* --- Pulling --- */
 
+static bool has_space(struct henge_shard *shard, struct copy *copy,
+                      const struct henge_record *record) {
+    copy->has_skipped = copy->has_skipped || !space_accept_copy(shard, record);
+    return record->is_deleted || !copy->has_skipped;
+}
+
 static void pull_or_advance(struct henge_shard *shard, struct copy *copy) {
     if (copy->pulled < copy->lacking.size) {
         schedule(shard, copy, page_bytes(shard), pull);
@@ -203,6 +213,9 @@ static void pulled(struct henge_shard *shard, void *owner, const struct answer *
     }
     while (batch != NULL && wire_get_record(&reader, &record)) {
         record.hash = key_hash(shard, &record);
+        if (!has_space(shard, copy, &record)) {
+            continue;
+        }
         if (is_in_page(copy, record.hash) && !commit_add(shard, batch, &record)) {
             batch = NULL;
         }
@@ -269,6 +282,7 @@ static void compared(struct henge_shard *shard, void *owner, const struct answer
     while (is_ok && wire_get_record(&reader, &record)) {
         record.hash = key_hash(shard, &record);
         if (is_in_page(copy, record.hash) && !has_version(&local, &record) &&
+            has_space(shard, copy, &record) &&
             !(record.is_deleted && MUTANT(TOMBSTONES_NOT_COPIED))) {
             is_ok = wire_put_record(&shard->blocks, &copy->lacking, &record);
         }
@@ -374,6 +388,11 @@ struct copy *copy_create(struct henge_shard *shard, const struct copy_options *o
 
 void copy_run(struct henge_shard *shard, struct copy *copy) {
     schedule(shard, copy, 0, page_begin);
+    if (copy->has_skipped && copy->source_shards == 0) {
+        copy->has_skipped = false;
+        task_schedule(shard, &copy->task,
+                      time_later(copy->task.due_ns, shard->now_ns + SKIPPED_PAUSE_NS));
+    }
 }
 
 bool copy_had_intact_source(const struct copy *copy) {

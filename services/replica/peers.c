@@ -34,6 +34,7 @@ static struct peer peer_look_up(const struct henge_shard *shard, uint32_t slot) 
     }
     const struct fault_report faults =
         fault_report_read(henge_member_metadata_get(&member, FAULT_REPORT_KEY));
+    peer.faults = faults.flags;
     peer.is_hung = (faults.flags & FAULTS_HUNG) != 0;
     peer.loses_replies =
         (faults.flags & FAULT_BLACK_HOLE) != 0 &&

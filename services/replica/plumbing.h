@@ -61,6 +61,7 @@ void fence_close(struct henge_shard *shard);
 /* A member, as of shard->view. */
 struct peer {
     uint64_t view_number;
+    uint32_t faults; /* enum fault_flag, from its own report */
     uint16_t shards; /* 0 if the member is gone, or runs no replica */
     uint16_t service;
     bool is_legacy;

@@ -103,6 +103,11 @@ static enum henge_status run_update(struct henge_shard *shard, const struct queu
     if (update.status != HENGE_OK) {
         return update.status;
     }
+    if (update.effect == UPDATE_SETS &&
+        (value->bytes == NULL || operation->value.size > value->size) &&
+        space_rejects_put(shard, &queue->quorum, queue->hash, operation->value.size)) {
+        return HENGE_FULL;
+    }
     operation->result.value = operation->reply.bytes;
     operation->result.value_bytes = operation->reply.size;
     operation->changes = update.effect == UPDATE_SETS ||
@@ -117,17 +122,25 @@ static enum henge_status run_update(struct henge_shard *shard, const struct queu
 
 /* --- Applying the batch --- */
 
-static bool exceeds_limits(const struct henge_shard *shard, const struct queue *queue,
-                           const struct operation *operation) {
+/* Returns why an operation is rejected whatever the key's value, or HENGE_OK. */
+static enum henge_status check_limits(struct henge_shard *shard, const struct queue *queue,
+                                      const struct operation *operation) {
     const struct henge_replica_options *options = &shard->replica->options;
-    return queue->key_bytes > options->key_bytes_max ||
-           operation->argument_bytes > options->value_bytes_max;
+    if (queue->key_bytes > options->key_bytes_max ||
+        operation->argument_bytes > options->value_bytes_max) {
+        return HENGE_INVALID;
+    }
+    return operation->kind == HENGE_OP_PUT &&
+                   space_rejects_put(shard, &queue->quorum, queue->hash, operation->argument_bytes)
+               ? HENGE_FULL
+               : HENGE_OK;
 }
 
 static enum henge_status apply_one(struct henge_shard *shard, const struct queue *queue,
                                    struct operation *operation, struct value *value) {
-    if (exceeds_limits(shard, queue, operation)) {
-        return HENGE_INVALID;
+    const enum henge_status status = check_limits(shard, queue, operation);
+    if (status != HENGE_OK) {
+        return status;
     }
     switch (operation->kind) {
     case HENGE_OP_GET:
@@ -276,6 +289,7 @@ static void write_version(struct henge_shard *shard, struct queue *queue, struct
     /* A write that is unlikely to succeed would only end in doubt, so it is not sent. */
     if (fence_admit(shard, queue->hash, shard->self, queue->quorum.since_epoch, false) == 0 ||
         (!queue->is_in_doubt && (shard->is_stopping || handover_is_deposed(shard) ||
+                                 (changes && space_delays_write(shard, &record)) ||
                                  !blocks_admit(&shard->blocks, SHARE_WRITES, value.size))) ||
         !wire_put_record(&shard->blocks, &write, &record)) {
         queue_retry(shard, queue);
@@ -507,7 +521,7 @@ void primary_begin(struct henge_shard *shard, struct queue *queue) {
                           (struct round_options){.ended = doubt_read_ended});
         }
     } else if (first->kind == HENGE_OP_PUT && !first->is_completed &&
-               !exceeds_limits(shard, queue, first)) {
+               check_limits(shard, queue, first) == HENGE_OK) {
         execute_on_own_copy(shard, queue);
     } else {
         queue->state = QUEUE_LOADING;

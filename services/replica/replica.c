@@ -119,6 +119,9 @@ static enum henge_status replica_open(struct henge_replica *replica,
     if (status == HENGE_OK) {
         status = lease_file_open(replica, reason);
     }
+    if (status == HENGE_OK) {
+        status = space_open(replica, reason);
+    }
     if (status != HENGE_OK) {
         return status;
     }
@@ -193,6 +196,7 @@ enum henge_status henge_replica_create(struct henge_node *node,
 
 void henge_replica_destroy(struct henge_replica *replica) {
     struct memory last;
+    space_close(replica);
     for (uint32_t i = 0; i < replica->options.shards && replica->shards[i] != NULL; i++) {
         if (replica->shards[i]->fd >= 0) {
             close(replica->shards[i]->fd);

@@ -3,6 +3,7 @@
 #define SERVICES_REPLICA_REQUESTS_H
 
 #include "services/replica/plumbing.h"
+#include "services/replica/space.h"
 
 /* --- serve.c --- */
 

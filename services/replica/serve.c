@@ -90,7 +90,8 @@ void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct reque
     hashed.hash = hash;
     if (epoch != 0 && request->kind == REQUEST_READ) {
         is_begun = begin_read(shard, request->token, &hashed, respondent);
-    } else if (epoch != 0 && (is_write || !is_being_pulled(shard, hash))) {
+    } else if (epoch != 0 && (is_write ? space_accept_write(shard, sender, &hashed)
+                                       : !is_being_pulled(shard, hash))) {
         if (!is_write &&
             henge_record_version_is_newer(record->version, shard->relaying.forgotten)) {
             shard->relaying.forgotten = record->version;

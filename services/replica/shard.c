@@ -286,6 +286,9 @@ static void work(struct henge_shard *shard, bool may_have_paused) {
     if (shard->index == 0) {
         member_step(shard, !had_events);
     }
+    if (space_step(shard)) {
+        sweep_hurry(shard);
+    }
     jobs_step(shard);
     restore_step(shard);
     repair_step(shard);

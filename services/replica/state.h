@@ -10,6 +10,7 @@
  *                 damage.c      the ranges in which records may have been lost
  *                 storage.c     calls to the engine
  *                 commit.c      the queue of writes, and the group commit
+ *                 space*.c      disk space
  *   Requests      serve.c       an owner's side of a round
  *                 round.c       one request to all owners of a key
  *                 lag.c         notices an owner that falls behind the rounds
@@ -57,6 +58,7 @@
 #include "services/messenger/extensions.h"
 #include "services/replica/damage.h"
 #include "services/replica/leases.h"
+#include "services/replica/space_state.h"
 #include "services/replica/wire.h"
 #include "services/topology/extensions.h"
 
@@ -246,6 +248,7 @@ struct henge_shard {
     struct relaying relaying;
     struct storage storage;
     struct commit commit;
+    struct shard_space space;
 
     struct list_link reads;                /* serve.c */
     struct list_link rounds, ended_rounds; /* round.c; oldest first */
@@ -329,6 +332,7 @@ struct henge_replica {
     counter storage_status; /* of a recent failure of a storage, or 0 */
     _Atomic bool has_finished_orders;
     char reason[HENGE_REASON_BYTES];
+    struct member_space space;
 
     pthread_mutex_t lock; /* of the list */
     struct list_link orders;

@@ -9,9 +9,10 @@
  * on owner A, and a later increment of the old value fails on B. If A removed its tombstone, one
  * read would find nothing and the next the old value plus one. So the primary first reads such a
  * key, which rewrites it under a version that is newer than both. */
+#include "ring/fault_report.h"
 #include "services/replica/background.h"
 
-enum { EXPIRY_MS = 5000, SWEEPS_PER_AGE = 6 };
+enum { EXPIRY_MS = 5000, SWEEPS_PER_AGE = 6, SCARCE_AGE_S = 3 };
 
 struct expiry {
     struct list_link link;
@@ -23,7 +24,8 @@ struct expiry {
 };
 
 static uint64_t age_ns(const struct henge_shard *shard) {
-    return shard->replica->options.tombstone_age_s * NS_PER_S;
+    const uint64_t age_s = shard->replica->options.tombstone_age_s;
+    return (shard->space.is_scarce ? time_earlier(age_s, SCARCE_AGE_S) : age_s) * NS_PER_S;
 }
 
 static void schedule_next(struct henge_shard *shard) {
@@ -90,16 +92,24 @@ static void written(struct henge_shard *shard, void *owner, struct round_result 
     }
 }
 
+/* A full member stays set aside, or catching up, until tombstones are gone. It votes meanwhile. */
+static bool is_full_voter(struct henge_shard *shard, uint32_t slot) {
+    const struct topology_member *member = roster_at(shard->view, slot);
+    return member != NULL && !member->is_empty && henge_view_is_up(shard->view, slot) &&
+           (peer_at(shard, slot)->faults & FAULT_SPACE_SHORT) != 0;
+}
+
 /* An owner that is not up may yet return with a disk that has an older version. */
-static bool are_all_up(const struct henge_shard *shard, const struct henge_quorum *quorum) {
+static bool are_all_up(struct henge_shard *shard, const struct henge_quorum *quorum) {
     bool are_up = true;
     for (uint32_t i = 0; i < quorum->count; i++) {
-        are_up &= roster_is_up(shard->view, quorum->slots[i]);
+        are_up &=
+            roster_is_up(shard->view, quorum->slots[i]) || is_full_voter(shard, quorum->slots[i]);
     }
     return are_up || MUTANT(FORGETS_ON_QUORUM);
 }
 
-static bool may_collect(const struct henge_shard *shard, const struct henge_record *tombstone,
+static bool may_collect(struct henge_shard *shard, const struct henge_record *tombstone,
                         uint64_t hash, struct henge_quorum *quorum_out) {
     return shard_has(shard, hash) &&
            henge_quorum_begin(shard->view, hash, quorum_out) == HENGE_OK &&
@@ -213,6 +223,12 @@ void sweep_init(struct henge_shard *shard) {
     shard->commit.may_have_tombstones = true;
     if (shard->replica->options.tombstone_age_s != UINT32_MAX) {
         task_schedule(shard, &shard->sweep.task, 0);
+    }
+}
+
+void sweep_hurry(struct henge_shard *shard) {
+    if (task_is_scheduled(&shard->sweep.task)) {
+        schedule_next(shard);
     }
 }
 
