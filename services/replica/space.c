@@ -3,7 +3,6 @@
 #include "ring/fault_report.h"
 
 #define SCARCE_CHECK_NS NS_PER_S
-#define GOSSIP_NS (2 * NS_PER_S) /* by when a fault report has reached the other members */
 
 /* --- The shard's copy of the measurement --- */
 
@@ -29,9 +28,6 @@ bool space_step(struct henge_shard *shard) {
         space->free_bytes = counter_get(&measured->free_bytes);
         space->reserve_bytes = counter_get(&measured->reserve_bytes);
         space->level = (enum space_level)counter_get(&measured->level);
-        space->known_full_ns = space->level != SPACE_FULL
-                                   ? TIME_NEVER
-                                   : time_earlier(space->known_full_ns, shard->now_ns + GOSSIP_NS);
     }
     if (shard->now_ns < space->scarce_ns) {
         return false;
@@ -64,14 +60,14 @@ static void charge(struct henge_shard *shard, const struct henge_record *record)
     want_measurement(shard);
 }
 
-/* A fast writer could fill the disk between two measurements, so it may take only what is above
- * the floor, or a trickle. Once the primaries know that the member is full, no puts remain to be
- * slowed down. */
-static bool has_outrun_measurement(struct henge_shard *shard, uint64_t floor_bytes) {
+/* Limits the writes between two measurements, in which a fast writer could fill the disk. The limit
+ * shrinks with the free space, down to a trickle. That also paces rewrites, whose old versions an
+ * engine may take a while to reclaim. */
+static bool has_outrun_measurement(struct henge_shard *shard, bool is_primary) {
     const struct shard_space *space = &shard->space;
-    if (shard->now_ns >= space->known_full_ns ||
-        pending_bytes(shard) <=
-            time_later(free_above(space, floor_bytes), space->reserve_bytes / 8)) {
+    const uint64_t basis = time_later(space->free_bytes, space->reserve_bytes / 16);
+    /* Several primaries write to an owner, and delaying a write there is better than missing it. */
+    if (pending_bytes(shard) <= (is_primary ? basis / 4 : basis)) {
         return false;
     }
     want_measurement(shard);
@@ -138,8 +134,7 @@ bool space_rejects_put(struct henge_shard *shard, const struct henge_quorum *quo
 }
 
 bool space_delays_write(struct henge_shard *shard, const struct henge_record *record) {
-    return !is_unlimited(shard, record) &&
-           has_outrun_measurement(shard, shard->space.reserve_bytes);
+    return !is_unlimited(shard, record) && has_outrun_measurement(shard, true);
 }
 
 bool space_accept_write(struct henge_shard *shard, uint32_t sender,
@@ -149,7 +144,7 @@ bool space_accept_write(struct henge_shard *shard, uint32_t sender,
         return true;
     }
     if (sender != shard->self &&
-        (has_outrun_measurement(shard, floor_bytes) ||
+        (has_outrun_measurement(shard, false) ||
          (shard->space.free_bytes < floor_bytes && !needs_full_owner(shard, record->hash)))) {
         return false;
     }

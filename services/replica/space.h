@@ -28,7 +28,7 @@ bool space_step(struct henge_shard *shard);
 /* Returns whether the primary of this quorum's key must reject a value that needs more space. */
 bool space_rejects_put(struct henge_shard *shard, const struct henge_quorum *quorum, uint64_t hash,
                        size_t value_bytes);
-/* Returns whether a primary must await the next measurement before it writes a new value. */
+/* Returns whether a primary must await the next measurement before it writes this record. */
 bool space_delays_write(struct henge_shard *shard, const struct henge_record *record);
 /* Returns whether an owner stores the record of a WRITE, and if so accounts for it. If not, the
  * primary either has a quorum without this owner, or tries again. */

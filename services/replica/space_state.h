@@ -24,7 +24,6 @@ struct member_space {
 struct shard_space {
     uint64_t number, free_bytes, reserve_bytes;
     enum space_level level;
-    uint64_t known_full_ns; /* by when the primaries know that it is full, or TIME_NEVER */
     /* The bytes of the values that this shard has accepted, and that the measurement may not show
      * yet. Each measurement halves it. */
     uint64_t pending_bytes;

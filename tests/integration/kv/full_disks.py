@@ -1,0 +1,114 @@
+#!/usr/bin/env python3
+"""full_disks.py PROGRAM [MEMBERS [MIB [VALUE_BYTES]]]: fills a cluster of kv or rocks.
+
+Each member has a small file system of its own. Once puts are rejected, reads and deletions must
+work, also while a member is down, and deleting half of the keys must let puts resume."""
+import base64
+import json
+import os
+import random
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from kv_cluster import TOOLS, Cluster, Member, until
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from namespaces import SKIPPED, isolated, shell  # noqa: E402
+
+BURST = 50
+
+
+class ControlledMember(Member):
+    def environment(self):
+        return super().environment() | {"HENGE_CONTROL": f"{self.directory}.sock"}
+
+    def conditions(self):
+        done = subprocess.run([f"{TOOLS}/henge", "-s", f"{self.directory}.sock", "status", "--json"],
+                              capture_output=True, text=True)
+        return {each["name"]: each["cause"] for each in json.loads(done.stdout)["conditions"]}
+
+
+class ControlledCluster(Cluster):
+    def add(self, name, zone):
+        self.members.append(ControlledMember(self, name, zone))
+
+
+class Writer:
+    """Writes incompressible values under new keys, and remembers those that were stored."""
+
+    def __init__(self, client, value_bytes):
+        self.client, self.value_bytes = client, value_bytes
+        self.random, self.count = random.Random(1), 0
+        self.values, self.rejected = {}, {}
+
+    def burst(self):
+        """Returns the number of puts that succeeded."""
+        values = {f"key{self.count + number}":
+                  base64.b64encode(self.random.randbytes(self.value_bytes * 3 // 4)).decode()
+                  for number in range(BURST)}
+        self.count += BURST
+        replies = self.client.pipeline([("set", key, value) for key, value in values.items()])
+        for (key, value), reply in zip(values.items(), replies):
+            if reply == "OK":
+                self.values[key] = value
+            else:
+                assert reply.startswith("-OOM") and reply.endswith("nothing was changed"), reply
+                self.rejected[key] = None
+        return replies.count("OK")
+
+    def delete(self, keys):
+        assert set(self.client.pipeline([("del", key) for key in keys])) == {1}
+        for key in keys:
+            del self.values[key]
+
+
+def run(cluster, disk_bytes, value_bytes):
+    gateway, victim = cluster.members[0], cluster.members[-1]
+    writer = Writer(gateway.ask, value_bytes)
+    while writer.burst() > 0:
+        assert len(writer.values) * value_bytes < disk_bytes * cluster.size, "it never became full"
+    share = len(writer.values) * value_bytes * 3 / (disk_bytes * cluster.size)
+    print(f"full with {len(writer.values)} keys, whose values take {share:.0%} of the disks")
+    assert share > 0.5
+    until(lambda: "disks_full" not in gateway.conditions() and writer.burst() >= 0
+          and "disks_full is not raised")
+    gateway.ask.check(writer.rejected)
+    keys = list(writer.values)
+    writer.delete(keys[:5])
+
+    victim.stop()
+    until(lambda: victim.name not in gateway.conditions().get("members_down", "")
+          and "the member is not down")
+    gateway.ask.check(writer.values)  # the first read after a failover rewrites its key
+    writer.delete(keys[5:len(keys) // 2])
+    victim.start()
+    cluster.settle()
+    until(lambda: "disks_full" in gateway.conditions() and "the space has not returned")
+    for _ in range(4):
+        assert writer.burst() == BURST
+    victim.ask.check(writer.values | dict.fromkeys(keys[:len(keys) // 2]))
+    assert [member.info()["storage_errors"] for member in cluster.members] == [0] * cluster.size
+
+
+def main(program, members=3, mib=32, value_bytes=10000):
+    with tempfile.TemporaryDirectory(prefix="henge-kv.", ignore_cleanup_errors=True) as scratch:
+        shell(f"ip link set lo up && mount -t tmpfs none {scratch}")
+        cluster = ControlledCluster(program, scratch, members)
+        for member in cluster.members:
+            shell(f"mount -t tmpfs -o size={mib}m none {member.directory}")
+        try:
+            with cluster:
+                run(cluster, mib << 20, value_bytes)
+        finally:
+            shell(f"umount -R {scratch}")
+
+
+if __name__ == "__main__":
+    if os.getpid() != 1:
+        os.environ["PATH"] += ":/usr/sbin"
+        if subprocess.run(isolated("true")).returncode != 0:
+            sys.exit(SKIPPED)
+        os.execvp("unshare", isolated(sys.executable, *sys.argv))
+    main(sys.argv[1], *map(int, sys.argv[2:]))
