@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""kv_upgrade.py BUILD: a durable kv cluster of 0.2.0 is upgraded member by member, under load.
+"""kv_upgrade.py BUILD COMMIT: a durable kv cluster of 0.2.0 is upgraded member by member, under
+load. Two commits were released as that version.
 
 While the cluster is mixed, a member of each version catches up from the other version, and one of
 each joins and drains. The clients' history must be linearizable, which rules out lost writes and
@@ -89,9 +90,9 @@ class Upgrade:
         self.cluster, self.load = cluster, Load(cluster)
         self.load.await_progress()
 
-    def start(self, member, program):
+    def start(self, member, program, **environment):
         self.cluster.program = program
-        member.start()
+        member.start(**environment)
         self.load.ports[member] = member.port
         self.cluster.await_down(0)
         self.cluster.settle()
@@ -102,11 +103,11 @@ class Upgrade:
         member.stop(number)
         del self.load.ports[member]
 
-    def restart(self, member, program, number=signal.SIGINT):
+    def restart(self, member, program, number=signal.SIGINT, **environment):
         self.stop(member, number)
         self.cluster.await_down(1)
         self.load.await_progress()
-        counts = self.start(member, program)
+        counts = self.start(member, program, **environment)
         assert counts["fetches_full"] == 0 and counts["keys_copied"] > 0, counts
 
     def join_and_drain(self, name, program):
@@ -115,6 +116,31 @@ class Upgrade:
         assert counts["fetches_full"] > 0 and counts["keys_copied"] > 0, counts
         self.stop(member, signal.SIGTERM)
         self.cluster.settle()
+
+
+def from_own_protocol(upgrade, first, second, third):
+    # With only one member of a version, all of its sources have the other.
+    upgrade.join_and_drain("kv-3", NEW)
+    upgrade.restart(third, NEW, signal.SIGKILL)
+    upgrade.restart(first, NEW)
+    upgrade.restart(second, OLD)
+    upgrade.restart(third, OLD)  # a clean stop leaves files that 0.2.0 can open
+    upgrade.restart(third, NEW)
+    upgrade.restart(second, NEW)
+    upgrade.join_and_drain("kv-4", OLD)
+
+
+def from_replica_layer(upgrade, first, second, third):
+    upgrade.restart(third, NEW, signal.SIGKILL)
+    # The released application runs with this library.
+    upgrade.restart(first, OLD, LD_LIBRARY_PATH=BUILD)
+    with open(f"/proc/{first.process.pid}/maps", encoding="utf-8") as maps:
+        assert f"{BUILD}/libhenge.so" in maps.read()
+    upgrade.restart(second, OLD)
+    upgrade.join_and_drain("kv-3", OLD)
+
+
+UPGRADES = {"e68fd72": from_own_protocol, "be3b84a": from_replica_layer}
 
 
 def main(directory):
@@ -127,15 +153,7 @@ def main(directory):
             assert first.ask("set", "large", str(number) * 2**23) == "OK"
         values["large"] = "8" * 2**23
         upgrade = Upgrade(cluster)
-        # With only one member of a version, all of its sources have the other.
-        upgrade.join_and_drain("kv-3", NEW)
-        upgrade.restart(third, NEW, signal.SIGKILL)
-        upgrade.restart(first, NEW)
-        upgrade.restart(second, OLD)
-        upgrade.restart(third, OLD)  # a clean stop leaves files that 0.2.0 can open
-        upgrade.restart(third, NEW)
-        upgrade.restart(second, NEW)
-        upgrade.join_and_drain("kv-4", OLD)
+        UPGRADES[COMMIT](upgrade, first, second, third)
         upgrade.load.finish()
         upgrade.load.read_everything()
         second.ask.check(values)
@@ -146,8 +164,8 @@ def main(directory):
 
 
 if __name__ == "__main__":
-    BUILD = os.path.realpath(sys.argv[1])
-    built = subprocess.run([f"{HERE}/released", BUILD, "e68fd72"],
+    BUILD, COMMIT = os.path.realpath(sys.argv[1]), sys.argv[2]
+    built = subprocess.run([f"{HERE}/released", BUILD, COMMIT],
                            stdout=subprocess.PIPE, text=True)
     if built.returncode != 0:
         sys.exit(built.returncode)

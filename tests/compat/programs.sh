@@ -18,6 +18,7 @@ released=$("$top/tests/compat/released" "$build")
 old=$released/source old_build=$released/build
 second=$("$top/tests/compat/released" "$build" fd04e62)
 third=$("$top/tests/compat/released" "$build" e68fd72)
+fourth=$("$top/tests/compat/released" "$build" be3b84a)
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 export LC_ALL=C
@@ -37,7 +38,8 @@ missing() {
 
 # --- library ---
 exported() { nm -D --defined-only "$1" | awk '{ print $NF }'; }
-for library in {"$released","$second","$third"}/build/libhenge.so "$third/build/libhenge-stores.so"; do
+for library in {"$released","$second","$third","$fourth"}/build/libhenge.so \
+    {"$third","$fourth"}/build/libhenge-stores.so "$fourth/build/libhenge-admin.so"; do
     missing "no longer exported" <(exported "$library") <(exported "$build/${library##*/}")
 done
 
@@ -78,7 +80,7 @@ types() {
         END { close_item(); close_type() }'
 }
 types "$top/include" >"$scratch/types.new"
-for release in "$released" "$second" "$third"; do
+for release in "$released" "$second" "$third" "$fourth"; do
     types "$release/source/include" >"$scratch/types.old"
     if ! grep -qx 'henge_address.port 16' "$scratch/types.old"; then
         fail "the debug information is not understood"
@@ -156,8 +158,8 @@ documented() {
         "$1/docs/reference/commands.md"
 }
 documented "$third/source" | grep -x 'topology recover --lost' >/dev/null || fail "the manual is not understood"
-missing "henge lacks" <(documented "$third/source") <(documented "$top")
-for release in "$released" "$second" "$third"; do
+missing "henge lacks" <(documented "$third/source"; documented "$fourth/source") <(documented "$top")
+for release in "$released" "$second" "$third" "$fourth"; do
     missing "henged lacks" <(flags "$release/build/tools/henged") <(flags "$build/tools/henged")
 done
 
@@ -179,7 +181,7 @@ chmod 600 "$scratch/key"
     fail "a config file of the released version is refused: $(cat "$scratch/new.conf")"
 grep -E '^[a-z_.]+ = ' "$scratch/old.conf" >"$scratch/old.values"
 missing "the value of a config file is lost" "$scratch/old.values" "$scratch/new.conf"
-for release in "$second" "$third"; do
+for release in "$second" "$third" "$fourth"; do
     "$release/build/tools/henged" --config "$scratch/old.conf" --print-config >"$scratch/later.conf" ||
         fail "henged of ${release##*/} prints no config"
     missing "a setting of ${release##*/} is lost" <(grep -E '^[a-z_.]+ = ' "$scratch/later.conf") \
