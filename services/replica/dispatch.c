@@ -8,6 +8,9 @@
 /* How long a write may still take after a new epoch has made its attempt obsolete. A live member
  * answers by then, which is better than abandoning the attempt and leaving its outcome in doubt. */
 #define OBSOLETE_NS (1500 * NS_PER_MS)
+/* A primary that has gone silent may only be paused, and then still reports the exact outcome. It
+ * is marked down after 0.4 s at the earliest, so this covers any pause of less than a second. */
+#define PAUSED_NS (750 * NS_PER_MS)
 /* Just after a failover, an owner may reject a round that it would admit a moment later, while the
  * failed member never answers. Such a round is repeated, after a wait that doubles so that an owner
  * which is merely slow still gets to vote. */
@@ -41,6 +44,16 @@ static void begin_as_primary(struct henge_shard *shard, struct queue *queue) {
     }
 }
 
+static bool is_misdirected(const struct henge_shard *shard, const struct queue *queue,
+                           const struct operation *operation, bool is_own) {
+    /* An older primary might execute the later put under a token that precedes this one's. */
+    if (operation->is_superseded) {
+        return queue->primary != HENGE_NO_SLOT && !forward_is_fenced(shard, queue->primary);
+    }
+    return operation->is_forwarded && (!is_own || shard->is_stopping ||
+                                       (operation->token != 0 && operation->token != queue->token));
+}
+
 /* Fails the operations that have expired, or that their senders should redirect to another
  * member. */
 static void fail_unwanted(struct henge_shard *shard, struct queue *queue, bool is_own) {
@@ -48,7 +61,7 @@ static void fail_unwanted(struct henge_shard *shard, struct queue *queue, bool i
     for (struct operation *operation = queue->first;; operation = operation->next) {
         if (shard->now_ns >= operation->cutoff_ns) {
             operation_fail(shard, queue, operation, false, HENGE_TIMEOUT);
-        } else if (operation->is_forwarded && (!is_own || shard->is_stopping)) {
+        } else if (is_misdirected(shard, queue, operation, is_own)) {
             operation_fail(shard, queue, operation, false, HENGE_GONE);
         }
         if (operation == last) {
@@ -58,7 +71,7 @@ static void fail_unwanted(struct henge_shard *shard, struct queue *queue, bool i
 }
 
 static void begin(struct henge_shard *shard, struct queue *queue) {
-    queue->primary = henge_view_primary(shard->view, queue->hash, NULL);
+    queue->primary = henge_view_primary(shard->view, queue->hash, &queue->token);
     queue->epoch = shard->epoch;
     queue->began_ns = shard->now_ns;
     queue->obsolete_ns = 0;
@@ -140,9 +153,14 @@ static void review(struct henge_shard *shard, struct queue *queue, struct silent
         return;
     }
     queue->obsolete_ns = queue->obsolete_ns == 0 ? shard->now_ns : queue->obsolete_ns;
-    if (shard->now_ns < queue->obsolete_ns + OBSOLETE_NS && may_write(queue) &&
+    const bool is_responsive =
         henge_view_is_up(shard->view, queue->primary) &&
-        !(is_forward && silent_members_has(silent, shard->view, queue->primary))) {
+        !(is_forward && silent_members_has(silent, shard->view, queue->primary));
+    if (is_forward && !is_responsive && forward_supersede(shard, queue)) {
+        return;
+    }
+    if (shard->now_ns < queue->obsolete_ns + (is_responsive ? OBSOLETE_NS : PAUSED_NS) &&
+        may_write(queue)) {
         return;
     }
     if (is_forward) {

@@ -1,11 +1,14 @@
 /* services/replica/forward.c - sends a batch of operations to the shard that is the key's primary,
  * and returns their results.
  *
- * A batch is sent again only if it is known not to have been executed, or consists of reads.
+ * A batch is sent again only if it is known not to have been executed, or consists of reads. A
+ * request with writes carries the key's token, and is executed under no other. It therefore cannot
+ * take effect after a write of a later primary. Releases before 0.3.0 ignore that token.
  *
  * Both messages have one record per operation. In the request, version.high is the kind, plus the
  * command of an update. In the answer, it is an enum wire_outcome, version.low has the flags, the
  * status and the code, and the key is empty. */
+#include "henge/versions.h"
 #include "services/replica/relay.h"
 #include "services/replica/requests.h"
 
@@ -110,15 +113,50 @@ static bool has_similar_cutoff(const struct henge_shard *shard, const struct ope
            operation->cutoff_ns <= first->cutoff_ns + margin_ns;
 }
 
+bool forward_is_fenced(const struct henge_shard *shard, uint32_t slot) {
+    struct henge_member member;
+    struct henge_version version;
+    return henge_members_by_slot(shard->view, slot, &member) == HENGE_OK &&
+           henge_member_version(&member, &version) == HENGE_OK &&
+           (version.major > 0 || version.minor >= 3);
+}
+
+/* Once the later put is done, each of the batch's has either taken effect before it or never will,
+ * and then counts as overwritten at once. So they are done too, without an answer. */
+bool forward_supersede(struct henge_shard *shard, struct queue *queue) {
+    struct operation *first = queue->first, *last = queue->batch_last, *put = last->next;
+    if (put == NULL || put->kind != HENGE_OP_PUT || put->is_completed || put->is_forwarded ||
+        !forward_is_fenced(shard, queue->primary)) {
+        return false;
+    }
+    BATCH_FOR_EACH(operation, queue) {
+        if (operation->kind != HENGE_OP_PUT && !operation->is_superseded) {
+            return false;
+        }
+    }
+    BATCH_FOR_EACH(operation, queue) {
+        operation->kind = HENGE_OP_EXISTS;
+        operation->is_superseded = true;
+    }
+    last->next = put->next;
+    put->next = first;
+    queue->first = put;
+    queue_abandon(shard, queue);
+    queue_advance(shard, queue);
+    return true;
+}
+
 void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary) {
     struct byte_buffer body = {0};
     uint32_t count = 0;
+    bool has_writes = false;
     queue->batch_last = NULL;
     for (struct operation *operation = queue->first;
          operation != NULL && body.size < BATCH_BYTES && count < BATCH_OPERATIONS &&
          has_similar_cutoff(shard, queue->first, operation);
          operation = operation->next) {
         const bool is_update = operation->kind == HENGE_OP_UPDATE;
+        has_writes |= !operation_is_read(operation);
         /* A legacy primary executes a delete by storing its argument, so that is a tombstone. */
         const struct henge_record record = {
             .version.high = (uint64_t)operation->kind + (is_update ? operation->command : 0),
@@ -134,6 +172,7 @@ void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_l
         count++;
     }
     const struct request request = {.kind = REQUEST_FORWARD,
+                                    .token = has_writes ? queue->token : 0,
                                     .body = body.bytes,
                                     .body_bytes = body.size,
                                     .timeout_ms =
@@ -256,6 +295,7 @@ static void enqueue(struct henge_shard *shard, const struct request *request, ui
             return;
         }
         operation->is_forwarded = true;
+        operation->token = request->token;
         origin->remaining++;
     }
 }
