@@ -5,8 +5,9 @@
  * that may be outstanding, in milliseconds, as a line of text. Without leases, there is no such
  * file.
  *
- * A member that has lost its data_dir need not wait. It has no vote until it has refilled, and its
- * sources include another member of the holder's quorum, which keeps its own promise. */
+ * A new member need not wait, nor one that has lost its data_dir. That one has no vote until it has
+ * refilled, and its sources include another member of the holder's quorum, which keeps its own
+ * promise. */
 #include "core/runtime/runtime_internal.h"
 #include "core/storage/data_file.h"
 #include "services/replica/state.h"
@@ -53,7 +54,9 @@ enum henge_status lease_file_open(struct henge_replica *replica, char reason[HEN
     const struct henge_config *config = &replica->node->config;
     struct member_state *member = &replica->member;
     member->saved_lease_ms = MUTANT(LEASE_RESTART_USES_SETTING) ? 0 : read_ms(config);
-    const uint64_t wait_ms = time_later(member->saved_lease_ms, config->topology_lease_ms);
+    const bool is_new = replica->shards[0]->storage.engine.state.disk_id == 0;
+    const uint64_t wait_ms =
+        time_later(member->saved_lease_ms, is_new ? 0 : config->topology_lease_ms);
     if (wait_ms != 0 && !MUTANT(LEASE_RESTART_NOT_AWAITED)) {
         member->lease_wait_ns = lease_clock_ns(replica) + wait_ms * NS_PER_MS;
     }
