@@ -214,7 +214,7 @@ static void zero(const char *path, size_t offset, size_t bytes) {
 static void compact_away(const char *table) {
     for (int i = 0; i < ATTEMPTS && access(table, F_OK) == 0; i++) {
         storage_measure(storage.context, &(struct henge_space){0});
-        run(seed % 2 == 0 && i < 20 ? CALL_SAVE : CALL_MERGE, NULL, 0);
+        run(seed % 2 == 0 && i < 4 ? CALL_SAVE : CALL_MERGE, NULL, 0);
         usleep(10000);
     }
     CHECK(access(table, F_OK) != 0);
