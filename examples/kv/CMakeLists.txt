@@ -8,7 +8,7 @@ endif()
 add_executable(example_kv admin.c
     buffer.c chain.c client.c cluster.c commands.c disk.c drain.c engine.c files.c handoff.c kv.c
     layout.c log.c managed.c messages.c pages.c placement.c quorum.c replicated.c replies.c resp.c
-    routing.c server.c session.c slots.c space.c storage.c store.c table.c tree.c worker.c)
+    routing.c salvage.c server.c session.c slots.c space.c storage.c store.c table.c tree.c worker.c)
 set_target_properties(example_kv PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/..)
 target_include_directories(example_kv PRIVATE ${PROJECT_SOURCE_DIR})
 # In sanitizer builds, the static library exposes internal symbols that clash with kv's.

@@ -11,10 +11,9 @@
  * versions of kv ignore what follows a record, and write records without a trailer.
  *
  * A damaged record can be discarded in place. If the chain is broken although no record is damaged,
- * or the size of an LMDB node is in doubt, the damage is in LMDB's structure, and kv exits. */
+ * or the size of an LMDB node is in doubt, the damage is in LMDB's structure, and the file is rebuilt. */
 #include "examples/kv/tree.h"
 
-#include <endian.h>
 #include <string.h>
 
 enum {
@@ -30,17 +29,8 @@ struct __attribute__((packed)) trailer {
 };
 
 /* --- The format --- */
-static struct position position_of(uint64_t hash) {
-    return (struct position){.hash = htobe64(hash)};
-}
-
 static struct position after(struct position position) {
     return (struct position){position.hash, htobe32(be32toh(position.index) + 1)};
-}
-
-static bool is_before(struct position a, struct position b) {
-    return a.hash != b.hash ? be64toh(a.hash) < be64toh(b.hash)
-                            : be32toh(a.index) < be32toh(b.index);
 }
 
 static uint32_t checksum(const void *bytes, size_t size) {
@@ -137,7 +127,7 @@ static bool report_unless(bool is_intact, const struct chain *chain, struct dama
     return is_intact;
 }
 
-bool chain_verify_value(const struct chain *chain, struct damage *damage) {
+static bool verify_value(const struct chain *chain, struct damage *damage) {
     return report_unless(has_intact_tail(chain), chain, damage);
 }
 
@@ -191,7 +181,8 @@ static struct damage explain(struct chain *chain, uint64_t hash) {
         fault.gap = after(chain->at);
         step(chain, MDB_NEXT);
     }
-    files_reject("the index of kv.lmdb is damaged");
+    files_check(MDB_CORRUPTED);
+    return fault.damage;
 }
 
 /* --- Reading --- */
@@ -216,7 +207,7 @@ static const struct record *find(struct chain *chain, struct position *to, struc
          how = MDB_NEXT) {
         if (record_has_key(chain->value.mv_data, key)) {
             *to = chain->at;
-            return chain_verify_value(chain, damage) ? chain->value.mv_data : NULL;
+            return verify_value(chain, damage) ? chain->value.mv_data : NULL;
         }
         *to = after(chain->at);
     }
@@ -229,15 +220,28 @@ const struct record *chain_find(struct chain *chain, uint64_t hash, struct slice
     return find(chain, &to, key, damage);
 }
 
-const struct record *chain_step(struct chain *chain, bool seeks, uint64_t *hash, uint64_t last,
+const struct record *chain_step(struct chain *chain, struct tree_scan *scan,
                                 struct damage *damage) {
-    if (!follow(chain, seeks ? MDB_SET_RANGE : MDB_NEXT,
-                seeks ? position_of(*hash) : after(chain->at), damage) ||
-        be64toh(chain->at.hash) > last || !report_unless(has_intact_head(chain), chain, damage)) {
+    const struct position to = {htobe64(scan->hash), htobe32(scan->index)};
+    if (!follow(chain, scan->has_cursor ? MDB_NEXT : MDB_SET_RANGE, to, damage) ||
+        be64toh(chain->at.hash) > scan->last ||
+        !report_unless(has_intact_head(chain), chain, damage) ||
+        (scan->needs_values && !verify_value(chain, damage))) {
         return NULL;
     }
-    *hash = be64toh(chain->at.hash);
+    scan->hash = be64toh(chain->at.hash);
+    scan->index = be32toh(chain->at.index) + 1;
+    scan->has_cursor = true;
     return chain->value.mv_data;
+}
+
+bool chain_probe(struct chain *chain, MDB_cursor_op how, struct position to) {
+    return move(chain, how, to) && is_placed(chain) && has_intact_head(chain) &&
+           has_intact_tail(chain);
+}
+
+bool chain_continues_from(const struct chain *chain, struct position gap) {
+    return !is_before(gap, gap_of(chain));
 }
 
 /* --- Writing --- */
@@ -307,6 +311,29 @@ int chain_write(struct chain *chain, uint64_t hash, const struct record *record,
     return error != 0 || removes ? error : put(chain, at, gap, record, 0);
 }
 
+static int append_node(struct chain *chain, struct position at, MDB_val value) {
+    count(chain, &value, 1);
+    chain->written_bytes += value.mv_size;
+    chain->state.end = after(at);
+    return mdb_cursor_put(chain->cursor, &(MDB_val){sizeof(at), &at}, &value, MDB_APPEND);
+}
+
+int chain_append(struct chain *chain, const struct chain *from) {
+    int error = 0;
+    if (is_before(chain->state.end, gap_of(from))) {
+        char bytes[sizeof(struct record) + sizeof(struct trailer)] = {0};
+        const MDB_val marker = {sizeof(bytes), bytes};
+        ((struct record *)bytes)->value_size = NO_VALUE;
+        trailer_of(&marker)->check = ~check_of(&marker, chain->state.end);
+        error = append_node(chain, chain->state.end, marker);
+    }
+    if (from->value.mv_data == NULL) {
+        chain->state.end = from->state.end;
+        return error;
+    }
+    return error != 0 ? error : append_node(chain, from->at, from->value);
+}
+
 /* --- Discarding --- */
 /* Finds the first fault that lies entirely within a range. */
 static bool find_fault(struct chain *chain, uint64_t first, uint64_t last, struct fault *fault) {
@@ -316,7 +343,7 @@ static bool find_fault(struct chain *chain, uint64_t first, uint64_t last, struc
         *fault = (struct fault){.gap = gap};
         if (!is_placed(chain)) {
             measure_fault(chain, fault);
-        } else if (has_intact_head(chain) ? chain_verify_value(chain, &fault->damage)
+        } else if (has_intact_head(chain) ? verify_value(chain, &fault->damage)
                                           : report_unless(false, chain, &fault->damage)) {
             gap = after(chain->at);
         } else {

@@ -80,18 +80,32 @@ static bool pass_on(struct store *store, const struct damage *damage) {
     return !damage->is_found;
 }
 
-static const struct record *find(struct disk *disk, uint64_t hash, struct slice key,
+static bool rebuild_if_broken(struct store *store);
+
+static void check_rebuilt(const struct disk *disk) {
+    if (tree_is_broken(disk->files.tree)) {
+        files_reject("kv.lmdb is damaged again after it was rebuilt");
+    }
+}
+
+static const struct record *find(struct store *store, uint64_t hash, struct slice key,
                                  struct damage *damage) {
+    struct disk *disk = store->disk;
     const struct record *record = find_in_memtables(disk, hash, key);
     if (record == NULL) {
-        return tree_find(disk->files.tree, hash, key, damage);
+        record = tree_find(disk->files.tree, hash, key, damage);
+        if (record == NULL && rebuild_if_broken(store)) {
+            record = tree_find(disk->files.tree, hash, key, damage);
+            check_rebuilt(disk);
+        }
+        return record;
     }
     return record_is_control(record, REMOVAL) ? NULL : record;
 }
 
 const struct record *disk_find(struct store *store, uint64_t hash, struct slice key) {
     struct damage damage = {0};
-    const struct record *record = find(store->disk, hash, key, &damage);
+    const struct record *record = find(store, hash, key, &damage);
     return pass_on(store, &damage) ? record : NULL;
 }
 
@@ -114,6 +128,11 @@ bool disk_scan(struct store *store, uint64_t first, uint64_t last, bool needs_va
     bool has_rest = true; /* the memtables have yet to be scanned from `first` on */
     for (;;) {
         const struct record *record = tree_step(disk->files.tree, &at, &damage);
+        if (record == NULL && rebuild_if_broken(store)) {
+            at.has_cursor = false;
+            record = tree_step(disk->files.tree, &at, &damage);
+            check_rebuilt(disk);
+        }
         const uint64_t until = record == NULL ? last : at.hash;
         if (!pass_on(store, &damage)) {
             return false;
@@ -239,6 +258,18 @@ static bool await_checkpoint(struct store *store) {
 }
 
 /* --- Damage and space --- */
+static bool rebuild_if_broken(struct store *store) {
+    struct disk *disk = store->disk;
+    if (!tree_is_broken(disk->files.tree)) {
+        return false;
+    }
+    finish_job(disk, true);
+    const struct store_state before = tree_space(disk->files.tree)->state;
+    tree_rebuild(disk->files.tree, disk->files.directory_fd, disk->budget.step_bytes);
+    correct_totals(store, &before, &tree_space(disk->files.tree)->state);
+    return true;
+}
+
 bool disk_is_intact(struct store *store) {
     return pass_on(store, &store->disk->damage);
 }
@@ -284,7 +315,7 @@ static void apply_again(void *context, const struct record *record) {
     struct store *store = context;
     const uint64_t hash = store_hash(store, record_key(record));
     struct damage damage = {0};
-    const struct record *old = find(store->disk, hash, record_key(record), &damage);
+    const struct record *old = find(store, hash, record_key(record), &damage);
     /* The log has the latest version of its keys, and the checkpoint will report the damage. */
     if (record->time == 0 || old == NULL || record_is_newer(record, old)) {
         apply(store, hash, old, record);
@@ -416,7 +447,7 @@ bool disk_write(struct store *store, uint64_t hash, const struct record *record)
         await_checkpoint(store);
     }
     const bool has_key = !record_is_control(record, IDENTITY);
-    const struct record *old = has_key ? find(disk, hash, record_key(record), &damage) : NULL;
+    const struct record *old = has_key ? find(store, hash, record_key(record), &damage) : NULL;
     if (has_key && !(pass_on(store, &damage) && disk_is_intact(store))) {
         return false;
     }

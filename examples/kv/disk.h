@@ -81,15 +81,20 @@ int tree_migrate(struct tree *tree, const struct store *store, const struct budg
 struct tree_scan {
     uint64_t hash, last; /* `hash` advances to that of each record */
     bool needs_values;   /* otherwise they are not verified */
-    bool has_begun;
+    bool has_cursor;
+    uint32_t index; /* of the next record among those with this hash */
 };
 
 /* The event loop reads a snapshot, which tree_refresh renews. Records are valid until then. These
- * return NULL if there is no record, or if they set *damage. */
+ * return NULL if there is no record, or if they set *damage or need tree_rebuild. */
 const struct record *tree_find(struct tree *tree, uint64_t hash, struct slice key,
                                struct damage *damage);
 const struct record *tree_step(struct tree *tree, struct tree_scan *scan, struct damage *damage);
 void tree_refresh(struct tree *tree);
+bool tree_is_broken(const struct tree *tree); /* a read has found damage in LMDB's structure */
+/* Replaces the file with a copy of its intact records. Reads then report the others as damaged. Not
+ * during a step. */
+void tree_rebuild(struct tree *tree, int directory_fd, size_t step_bytes);
 
 struct tree_space {
     struct store_state state;

@@ -13,6 +13,7 @@
 #define DAMAGED "kv.lmdb is damaged or in another format"
 
 _Thread_local volatile sig_atomic_t files_are_in_use;
+_Thread_local sigjmp_buf *volatile files_escape;
 
 static char data_directory[HENGE_PATH_BYTES];
 
@@ -25,11 +26,17 @@ static struct fault {
     struct sigaction previous;
 } faults[] = {{.signal_number = SIGBUS, .problem = TRUNCATED},
               {.signal_number = SIGSEGV, .problem = DAMAGED},
-              {.signal_number = SIGFPE, .problem = DAMAGED},
-              {.signal_number = SIGABRT, .problem = DAMAGED}};
+              {.signal_number = SIGFPE, .problem = DAMAGED}};
+
+static void escape(void) {
+    if (files_escape != NULL) {
+        siglongjmp(*files_escape, 1);
+    }
+}
 
 static void on_fault(int signal_number) {
     const struct fault *fault = faults;
+    escape();
     while (fault->signal_number != signal_number) {
         fault++;
     }
@@ -43,7 +50,7 @@ static void on_fault(int signal_number) {
 }
 
 void files_open(const char *directory) {
-    const struct sigaction action = {.sa_handler = on_fault};
+    const struct sigaction action = {.sa_handler = on_fault, .sa_flags = SA_NODEFER};
     snprintf(data_directory, sizeof(data_directory), "%s", directory);
     for (struct fault *fault = faults; fault < faults + sizeof(faults) / sizeof(*faults); fault++) {
         snprintf(fault->text, sizeof(fault->text), REJECTION, directory, fault->problem);
@@ -62,6 +69,7 @@ bool files_are_damaged(int error) {
 
 void files_check(int error) {
     if (files_are_damaged(error)) {
+        escape();
         files_reject(DAMAGED);
     } else if (error != 0) {
         fprintf(stderr, "kv: cannot use the data in %s: %s\n", data_directory, mdb_strerror(error));

@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -32,6 +33,9 @@ struct tree {
     struct chain reader; /* of the snapshot */
     struct pages pages;  /* of the snapshot */
     struct tree_space space;
+    bool is_broken;
+    size_t map_bytes;
+    char path[HENGE_PATH_BYTES + 16], copy_path[HENGE_PATH_BYTES + 16];
     struct summary summary; /* as last committed; the event loop does not use it during a step */
 };
 
@@ -49,24 +53,33 @@ static uint64_t checksum_of(const struct summary *summary) {
 }
 
 /* --- Reading --- */
-const struct record *tree_find(struct tree *tree, uint64_t hash, struct slice key,
-                               struct damage *damage) {
-    files_are_in_use = true;
-    const struct record *record = chain_find(&tree->reader, hash, key, damage);
-    files_are_in_use = false;
+/* Finds a key, or without one, continues a scan. */
+static const struct record *read_guarded(struct tree *tree, uint64_t hash, const struct slice *key,
+                                         struct tree_scan *scan, struct damage *damage) {
+    sigjmp_buf escape;
+    if (sigsetjmp(escape, false) != 0) {
+        files_escape = NULL;
+        tree->is_broken = true;
+        return NULL;
+    }
+    files_escape = &escape;
+    const struct record *record = key != NULL ? chain_find(&tree->reader, hash, *key, damage)
+                                              : chain_step(&tree->reader, scan, damage);
+    files_escape = NULL;
     return record;
 }
 
+const struct record *tree_find(struct tree *tree, uint64_t hash, struct slice key,
+                               struct damage *damage) {
+    return read_guarded(tree, hash, &key, NULL, damage);
+}
+
 const struct record *tree_step(struct tree *tree, struct tree_scan *scan, struct damage *damage) {
-    files_are_in_use = true;
-    const struct record *record =
-        chain_step(&tree->reader, !scan->has_begun, &scan->hash, scan->last, damage);
-    if (record != NULL && scan->needs_values && !chain_verify_value(&tree->reader, damage)) {
-        record = NULL;
-    }
-    files_are_in_use = false;
-    scan->has_begun = true;
-    return record;
+    return read_guarded(tree, 0, NULL, scan, damage);
+}
+
+bool tree_is_broken(const struct tree *tree) {
+    return tree->is_broken;
 }
 
 void tree_refresh(struct tree *tree) {
@@ -283,24 +296,27 @@ static void read_summary(struct tree *tree) {
     }
 }
 
+static void on_assertion(MDB_env *env, const char *text) {
+    (void)env;
+    (void)text;
+    files_check(MDB_CORRUPTED);
+}
+
 static void open_environment(struct tree *tree, const char *path, size_t map_bytes) {
     files_check(mdb_env_create(&tree->env));
+    files_check(mdb_env_set_assert(tree->env, on_assertion));
     files_check(mdb_env_set_mapsize(tree->env, map_bytes));
     const int error = mdb_env_open(tree->env, path, MDB_NOSUBDIR | MDB_NOLOCK, 0600);
     /* If the configured size can be mapped, then the one in the file's header is absurd. */
-    files_check((error == ENOMEM || error == EINVAL) &&
-                        mmap(NULL, map_bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) !=
-                            MAP_FAILED
+    files_check(error == ENOMEM && mmap(NULL, map_bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1,
+                                        0) != MAP_FAILED
                     ? MDB_CORRUPTED
                     : error);
     /* The previous process may have been killed before its last commit was synced. */
     files_check(mdb_env_sync(tree->env, true));
 }
 
-struct tree *tree_open(const char *directory, size_t map_bytes, struct store_state *state_out) {
-    struct tree *tree = allocate(sizeof(*tree));
-    char path[HENGE_PATH_BYTES + 16];
-    snprintf(path, sizeof(path), "%s/kv.lmdb", directory);
+static void open_file(struct tree *tree, const char *path, size_t map_bytes) {
     files_are_in_use = true;
     open_environment(tree, path, map_bytes);
     files_check(mdb_txn_begin(tree->env, NULL, MDB_RDONLY, &tree->snapshot));
@@ -311,6 +327,60 @@ struct tree *tree_open(const char *directory, size_t map_bytes, struct store_sta
     check_length(tree, path);
     read_summary(tree);
     tree_refresh(tree);
+}
+
+static void close_file(struct tree *tree) {
+    mdb_cursor_close(tree->reader.cursor);
+    mdb_txn_abort(tree->snapshot);
+    mdb_env_close(tree->env);
+    free(tree->pages.is_free);
+}
+
+struct tree *tree_open(const char *directory, size_t map_bytes, struct store_state *state_out) {
+    struct tree *tree = allocate(sizeof(*tree));
+    tree->map_bytes = map_bytes;
+    snprintf(tree->path, sizeof(tree->path), "%s/kv.lmdb", directory);
+    snprintf(tree->copy_path, sizeof(tree->copy_path), "%s/kv.lmdb.new", directory);
+    (void)unlink(tree->copy_path); /* of an interrupted rebuild */
+    open_file(tree, tree->path, map_bytes);
     *state_out = tree->summary.state;
     return tree;
+}
+
+/* --- Rebuilding --- */
+static int copy_records(struct tree *copy, struct chain *from, size_t step_bytes) {
+    int error = 0;
+    for (bool has_more = true; has_more && error == 0;) {
+        struct change change;
+        begin(copy, &change);
+        for (bool continues = false;
+             has_more && error == 0 && change.chain.written_bytes < step_bytes; continues = true) {
+            has_more = salvage_next(from, change.chain.state.end, continues);
+            error = chain_append(&change.chain, from);
+        }
+        error = end(copy, &change, error);
+    }
+    return error;
+}
+
+void tree_rebuild(struct tree *tree, int directory_fd, size_t step_bytes) {
+    struct tree copy = {0};
+    /* Without links, nothing would show which records are missing. */
+    files_check(tree->summary.chain.is_linked ? 0 : MDB_CORRUPTED);
+    fprintf(stderr, "kv: the structure of %s is damaged; rebuilding the file\n", tree->path);
+    open_file(&copy, tree->copy_path, tree->map_bytes);
+    copy.summary.state.log_seed = tree->summary.state.log_seed;
+    copy.summary.state.identity = tree->summary.state.identity;
+    const int error = copy_records(&copy, &tree->reader, step_bytes);
+    close_file(&copy);
+    if (error != 0) {
+        (void)unlink(tree->copy_path);
+        files_report(error);
+        files_check(MDB_CORRUPTED);
+    }
+    close_file(tree);
+    files_check(rename(tree->copy_path, tree->path) == 0 && fsync(directory_fd) == 0 ? 0 : errno);
+    tree->pages = (struct pages){0};
+    tree->is_broken = false;
+    open_file(tree, tree->path, tree->map_bytes);
 }

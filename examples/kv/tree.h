@@ -5,7 +5,9 @@
 
 #include "examples/kv/disk.h"
 
+#include <endian.h>
 #include <lmdb.h>
+#include <setjmp.h>
 #include <signal.h>
 
 #define TRUNCATED "kv.lmdb is truncated or unreadable"
@@ -13,6 +15,9 @@
 /* --- files.c --- */
 /* While this is set, a crash of the thread is attributed to kv.lmdb. */
 extern _Thread_local volatile sig_atomic_t files_are_in_use;
+/* While this is set, damage jumps there instead of ending the process. That is safe only in a read,
+ * in which LMDB changes no memory but its cursor. */
+extern _Thread_local sigjmp_buf *volatile files_escape;
 
 bool files_are_damaged(int error);
 
@@ -43,6 +48,15 @@ struct __attribute__((packed)) position {
     uint32_t index;
 };
 
+static inline struct position position_of(uint64_t hash) {
+    return (struct position){.hash = htobe64(hash)};
+}
+
+static inline bool is_before(struct position a, struct position b) {
+    return a.hash != b.hash ? be64toh(a.hash) < be64toh(b.hash)
+                            : be32toh(a.index) < be32toh(b.index);
+}
+
 /* Committed with each change of the records. */
 struct __attribute__((packed)) chain_state {
     struct position end; /* follows that of the last record */
@@ -66,16 +80,19 @@ enum { CHAIN_DAMAGED = MDB_KEYEXIST - 1 }; /* an error number that LMDB does not
 /* These return NULL if there is no such record, or if they set *damage. */
 const struct record *chain_find(struct chain *chain, uint64_t hash, struct slice key,
                                 struct damage *damage);
-/* Returns the first record at or after *hash, or the next one, unless it is beyond `last`. Sets
- * *hash to its hash, and does not verify its value. */
-const struct record *chain_step(struct chain *chain, bool seeks, uint64_t *hash, uint64_t last,
-                                struct damage *damage);
-bool chain_verify_value(const struct chain *chain, struct damage *damage); /* at the cursor */
+const struct record *chain_step(struct chain *chain, struct tree_scan *scan, struct damage *damage);
 
 /* Stores a record or executes a REMOVAL. Returns CHAIN_DAMAGED rather than overwrite damage. */
 int chain_write(struct chain *chain, uint64_t hash, const struct record *record,
                 struct damage *damage);
 int chain_discard(struct chain *chain, uint64_t first, uint64_t last);
+
+/* Moves the cursor, and returns whether it is at a record that is intact by itself. */
+bool chain_probe(struct chain *chain, MDB_cursor_op how, struct position to);
+bool chain_continues_from(const struct chain *chain, struct position gap); /* at the cursor */
+/* Appends the record at the cursor of `from`, or without one, ends the chain as `from` ends. Where
+ * records are missing, it leaves a damaged one, so that their range is reported. */
+int chain_append(struct chain *chain, const struct chain *from);
 
 /* The progress of adding trailers and links to a tree that an earlier version has written. */
 struct migration {
@@ -86,4 +103,9 @@ struct migration {
 
 /* Continues until it has written about `bytes`, or has set state.is_linked. */
 int chain_migrate(struct chain *chain, struct migration *migration, size_t bytes);
+
+/* --- salvage.c: finds the intact records in a tree whose structure is damaged --- */
+/* Moves to the next one that it can reach at or after `first`. `continues`: the cursor is at the
+ * previous one. Returns false at the end. */
+bool salvage_next(struct chain *chain, struct position first, bool continues);
 #endif

@@ -19,7 +19,7 @@
 
 #define REQUIRE(condition) ((condition) ? (void)0 : give_up(__LINE__))
 
-enum { KEYS = 600, MAP_BYTES = 4 << 20, REPORTS_MAX = 200, MARKED = 10, MARKED_BYTES = 90 };
+enum { KEYS = 600, MAP_BYTES = 4 << 20, REPORTS_MAX = 200, MARKED = 11, MARKED_BYTES = 90 };
 enum ending { HARMLESS = 0, REFUSED, REPAIRED, KILLED, WRONG, ENDINGS };
 
 static struct store store;
@@ -176,7 +176,8 @@ static char *find_marked(struct file file, uint64_t version) {
     return memmem(file.bytes, file.size, record, record_size(record));
 }
 
-/* Most of a file is values, so prefer the headers of the pages, and the meta pages. */
+/* Most of a file is values, so prefer the headers of the pages, and the meta pages. Sometimes the
+ * whole page is lost. */
 static void flip_bit(void) {
     const struct file file = map_file("kv.lmdb");
     const size_t page_bytes = (size_t)getpagesize();
@@ -184,6 +185,9 @@ static void flip_bit(void) {
     const size_t span = page < 2 ? 152 : lrand48() % 4 == 0 ? 32 : page_bytes;
     const size_t at = page * page_bytes + (size_t)lrand48() % span;
     file.bytes[at] = (char)(file.bytes[at] ^ 1 << lrand48() % 8);
+    if (lrand48() % 10 == 0) {
+        memset(file.bytes + page * page_bytes, 0, page_bytes);
+    }
 }
 
 /* --- Runs --- */
@@ -244,6 +248,22 @@ static void run_with_damage_before_checkpoint(void) {
     damage_marked();
     checkpoint();
     REQUIRE(store_find(&store, hash_of(MARKED), record_key(make(MARKED, 1)))->time == 3);
+}
+
+/* The rebuilt file lacks only the records of that page. */
+static void run_with_lost_page(void) {
+    const struct file file = map_file("kv.lmdb");
+    const long page_bytes = getpagesize();
+    uint32_t lost = 0;
+    memset(file.bytes + (find_marked(file, 2) - file.bytes) / page_bytes * page_bytes, 0,
+           (size_t)page_bytes);
+    open_files();
+    verify_scan();
+    verify_lookups();
+    for (uint32_t key = 0; key < KEYS; key++) {
+        lost += is_reported[key];
+    }
+    REQUIRE(reports == 1 && is_reported[MARKED] && lost < page_bytes / 60);
 }
 
 static void run_without_topology(void) {
@@ -359,8 +379,9 @@ int main(int argc, char **argv) {
     REQUIRE(rename("kv.lmdb", "good.lmdb") == 0 && rename("kv.log", "good.log") == 0);
     REQUIRE(run_afresh(run_with_damaged_value) == REPAIRED);
     REQUIRE(run_afresh(run_with_damage_before_checkpoint) == REPAIRED);
+    REQUIRE(run_afresh(run_with_lost_page) == REPAIRED);
     REQUIRE(run_afresh(run_without_topology) == REFUSED);
-    REQUIRE(run_afresh(run_with_stale_page) == REFUSED);
+    REQUIRE(run_afresh(run_with_stale_page) == REPAIRED);
     for (run_seed = 0; run_seed < 2; run_seed++) {
         check_migration();
     }
