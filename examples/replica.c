@@ -137,6 +137,17 @@ static void commit(void *context, struct henge_storage_call *call) {
     henge_storage_done(call, HENGE_OK);
 }
 
+/* LMDB's file never shrinks, so the space of deleted keys is inside it. */
+static void measure_space(void *context, struct henge_space *space) {
+    MDB_envinfo file;
+    MDB_stat tree;
+    check(mdb_env_info(env, &file));
+    check(mdb_stat(txn, db, &tree));
+    const uint64_t used = tree.ms_branch_pages + tree.ms_leaf_pages + tree.ms_overflow_pages;
+    space->stored_bytes = used * tree.ms_psize;
+    space->free_bytes += file.me_last_pgno > used ? (file.me_last_pgno - used) * tree.ms_psize : 0;
+}
+
 static struct henge_storage storage_open(const char *directory) {
     struct henge_storage storage = {.size_bytes = sizeof(storage),
                                     .get = get,
@@ -231,7 +242,8 @@ int main(void) {
                                                   .topology = &topology,
                                                   .update = append,
                                                   .key_bytes_max = KEY_MAX,
-                                                  .value_bytes_max = VALUE_MAX};
+                                                  .value_bytes_max = VALUE_MAX,
+                                                  .measure_space = measure_space};
     char reason[HENGE_REASON_BYTES] = "set HENGE_DATA_DIR and HENGE_TOPOLOGY_STORE";
     setvbuf(stdin, NULL, _IONBF, 0); /* poll cannot see buffered input */
     setvbuf(stdout, NULL, _IOLBF, 0);

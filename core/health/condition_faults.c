@@ -160,12 +160,13 @@ void storage_damaged_describe(const struct henge_node *node, struct henge_condit
     CONDITION_CAUSE(out, "damaged records were found on %s, and %s",
                     list.count > 0 ? list.text : "a member",
                     is_restored ? "have been restored" : "have not been restored yet");
-    CONDITION_REMEDY(out,
-                     "%scheck the disk and the application's log, and replace a disk on which "
-                     "damage recurs",
-                     is_restored ? ""
-                                 : "keep all owners running and reachable, so that henge can "
-                                   "restore the records from them; then ");
+    CONDITION_REMEDY(
+        out,
+        "%scheck the disk and the application's log, and replace a disk on which "
+        "damage recurs",
+        is_restored
+            ? ""
+            : "keep all other owners running and reachable, because henge needs them to restore the records; if one is gone for good, stop it and run 'henge topology lost NAME'. Then ");
 }
 
 bool keys_unrecoverable_holds(const struct henge_node *node, uint64_t now_ns) {

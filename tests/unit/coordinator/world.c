@@ -38,6 +38,7 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
                                           .zone = peer->zone,
                                           .report = peer->report_text,
                                           .faults = peer->faults,
+                                          .space = peer->space,
                                           .vnodes = VNODES,
                                           .weight = peer->weight,
                                           .status = !is_seen     ? HENGE_DEAD
@@ -245,7 +246,7 @@ static void update_version(void) {
             node->is_unaware, node->is_suspect,           node->is_confirmed, node->is_listed,
             node->is_running, (uint16_t)node->sees_dead};
         hash = hash64_seeded(fields, sizeof(fields), hash ^ hash64_text(node->report_text));
-        hash = hash64_pair(hash, hash64_text(node->faults));
+        hash = hash64_pair(hash, hash64_text(node->faults) ^ hash64_text(node->space));
     }
     world.peers_version += hash != world.peers_hash;
     world.peers_hash = hash;

@@ -7,6 +7,7 @@
 
 #include "base/random.h"
 #include "ring/fault_report.h"
+#include "ring/space_report.h"
 #include "services/topology/coordinator/interface.h"
 #include <criterion/criterion.h>
 
@@ -39,6 +40,7 @@ struct node {
     bool is_behind;  /* does not finish catching up */
     bool is_suspect, is_confirmed;
     char faults[FAULT_REPORT_BYTES];
+    char space[SPACE_REPORT_BYTES]; /* "": none */
     char sees_dead; /* a member that it considers dead, even if it is reachable; or 0 */
     enum henge_status store_error; /* the result of its every store operation, unless HENGE_OK */
 

@@ -306,3 +306,25 @@ Test(partitions, limits_state_the_unavoidable_imbalance) {
     cr_assert_eq(partitions_limits(&memory, &layout, &limits), HENGE_OK);
     cr_assert_eq(limits.rounding_permille, 1750);
 }
+
+/* Adds members one at a time. Returns the number of replicas that moved to other members. */
+static uint32_t moves_beside_joins(bool only_fill) {
+    uint32_t others = 0;
+    form(4, 1, 3);
+    for (uint32_t count = 5; count <= 40; count++) {
+        resize(count, 1);
+        for (uint32_t i = 0; i + 1 < count; i++) {
+            members[i].only_fills = only_fill;
+        }
+        const uint32_t moved = plan();
+        const uint32_t load = assess().loads[count - 1];
+        cr_assert_gt(load * count, layout.partitions * 3 / 2, "the joiner has half its share");
+        others += moved - load;
+    }
+    return others;
+}
+
+Test(partitions, a_join_can_spare_the_other_members) {
+    cr_expect_gt(moves_beside_joins(false), 0);
+    cr_expect_eq(moves_beside_joins(true), 0);
+}
