@@ -73,6 +73,8 @@ void topology_report_write(const struct topology_report *report,
     part_append('+', report->synced_epoch, text_out);
     part_append('#', report->digest, text_out);
     limits_append(report->limits, text_out);
+    part_append('&', report->contents, text_out);
+    part_append('@', report->balance, text_out);
     part_append('*', report->gained_bytes, text_out);
     part_append('~', report->recovered_bytes, text_out);
 }
@@ -113,6 +115,8 @@ bool topology_report_read(const char *text, struct topology_report *report_out) 
     (void)field_read(&text, &report.fork_epoch); /* optional */
     report.synced_epoch = part_read('+', text);
     report.digest = (uint32_t)part_read('#', text);
+    report.contents = part_read('&', text);
+    report.balance = part_read('@', text);
     report.gained_bytes = part_read('*', text);
     report.recovered_bytes = part_read('~', text);
     report.replicas = (uint8_t)(flags >> REPLICAS_SHIFT & REPLICAS_MASK);

@@ -2,7 +2,8 @@
  *
  *     henge.topology = CLUSTER DISK RUN PREVIOUS_RUN ARRIVED CAUGHT_UP PROGRESS FLAGS STORE [FORK]
  *
- * Optional parts follow if they fit: " +SYNCED" or, in gossip mode, " #DIGEST". A member that has
+ * Optional parts follow if they fit: " +SYNCED" or, in gossip mode, " #DIGEST". A replica with
+ * existing records adds " &CONTENTS" and, in gossip mode, " @BALANCE". A member that has
  * lowered a memory limit appends " =BYTES,POINTS,MEMBERS". The byte counts " *GAINED" and
  * " ~RECOVERED" come last, because they are only displayed.
  *
@@ -51,10 +52,12 @@ struct topology_report {
     uint64_t synced_epoch;    /* an epoch that this run has synced to a complete disk, or 0 */
     uint64_t gained_bytes;    /* fetched for the change in progress; 0 if it does not count them */
     uint64_t recovered_bytes; /* the same, for catching up and refilling */
-    uint32_t digest;          /* in gossip mode: of the ring that transfers have saved */
-    uint8_t replicas;         /* in gossip mode: the application's option, or 0 */
-    uint8_t progress;         /* of its fetches, 0..100 */
-    bool is_moving;           /* in gossip mode: its struct henge_transfers still moves data */
+    /* See struct existing_records. `balance` includes the fingerprint of the member's ring. */
+    uint64_t contents, balance;
+    uint32_t digest;  /* in gossip mode: of the ring that transfers have saved */
+    uint8_t replicas; /* in gossip mode: the application's option, or 0 */
+    uint8_t progress; /* of its fetches, 0..100 */
+    bool is_moving;   /* in gossip mode: it still moves or examines its data */
     bool has_store;
     bool has_no_data;              /* as in its options */
     bool has_old_records;          /* its disk is new to the topology, but may not be blank */
