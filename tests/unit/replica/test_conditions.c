@@ -136,3 +136,66 @@ Test(conditions, a_storage_error_does_not_restore_a_withdrawn_health_report) {
 Test(conditions, a_storage_error_does_not_erase_a_later_health_report) {
     report_during_a_storage_error(HENGE_HEALTHY, HENGE_FAILING);
 }
+
+static const uint32_t damaged_key = 0;
+static bool is_damaged[3];
+static struct henge_storage intact;
+
+static uint32_t member_of(const void *table) {
+    return table == replicas.members[0].tables ? 0 : table == replicas.members[1].tables ? 1 : 2;
+}
+
+static void scan_damaged(void *table, struct henge_storage_call *call, uint64_t first,
+                         uint64_t last) {
+    const uint64_t hash = henge_ring_hash(&damaged_key, sizeof(damaged_key));
+    if (is_damaged[member_of(table)] && first <= hash && hash <= last) {
+        henge_storage_damaged(call, hash, hash);
+        henge_storage_done(call, HENGE_OK);
+    } else {
+        intact.scan(table, call, first, last);
+    }
+}
+
+static void discard(void *table, struct henge_storage_call *call, uint64_t first, uint64_t last) {
+    (void)first, (void)last;
+    is_damaged[member_of(table)] = false;
+    replicas_lose_all(member_of(table));
+    henge_storage_done(call, HENGE_OK);
+}
+
+/* Writes one key, and damages it on the members from `first` on. */
+static void damage_key(uint32_t first) {
+    replicas.init_members = 3;
+    for (uint32_t i = 0; i < 3; i++) {
+        struct replica_member *member = replicas_add(i, 1);
+        intact = member->storages[0];
+        member->storages[0].scan = scan_damaged;
+        member->storages[0].discard = discard;
+        cr_assert_eq(replicas_open(member, 1), HENGE_OK);
+    }
+    REPLICAS_AWAIT(replicas_are_settled());
+    write_for(1);
+    for (uint32_t key = 1; key < 4; key++) {
+        for (uint32_t i = 0; i < 3; i++) {
+            replicas_lose(i, &key, sizeof(key));
+        }
+    }
+    for (uint32_t i = first; i < 3; i++) {
+        is_damaged[i] = true;
+        henge_replica_repair(replicas.members[i].replica);
+    }
+}
+
+Test(conditions, damage_is_reported_for_a_while_after_it_was_restored) {
+    damage_key(2);
+    REPLICAS_AWAIT(has(0, "storage_damaged", "m2, and have been restored"));
+    cr_expect(replicas_count(2) == 1 && replicas_are_settled());
+    replicas_run(240000);
+    cr_expect(has(0, "storage_damaged", "m2") && !has(0, "keys_unrecoverable", ""));
+    REPLICAS_AWAIT(!has(0, "storage_damaged", ""));
+}
+
+Test(conditions, damage_on_every_owner_is_critical) {
+    damage_key(0);
+    REPLICAS_AWAIT(has(0, "keys_unrecoverable", "m2") && has(0, "storage_damaged", "not been"));
+}
