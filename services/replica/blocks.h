@@ -36,7 +36,7 @@ static inline bool blocks_is_owner(const struct blocks *blocks) {
                          pthread_self());
 }
 
-/* Makes the calling thread the owner, until it passes the result to blocks_leave. Calls may nest. */
+/* Makes this thread the owner, until it passes the result to blocks_leave. Calls may nest. */
 static inline pthread_t blocks_enter(struct blocks *blocks) {
     const pthread_t outer = atomic_load_explicit(&blocks->owner, memory_order_relaxed);
     atomic_store_explicit(&blocks->owner, pthread_self(), memory_order_relaxed);

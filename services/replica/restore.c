@@ -15,8 +15,7 @@
 #include "services/replica/background.h"
 #include <inttypes.h>
 
-/* Between two walks over the ranges. If a walk took longer, the pause is as long as the walk. */
-#define PAUSE_NS NS_PER_S
+#define PAUSE_NS NS_PER_S /* after a walk over the ranges that has restored none */
 
 static void walk(struct henge_shard *shard, struct task *task);
 
@@ -184,8 +183,7 @@ static void walk_end(struct henge_shard *shard) {
                   henge_node_name(replica->node), shard->index);
     }
     counter_set(STAT(shard, ranges_unrecoverable), damage->count > 0 ? restore->unrecoverable : 0);
-    const uint64_t pause_ns = time_later(PAUSE_NS, shard->now_ns - restore->began_ns);
-    *restore = (struct restore){.rested_ns = restore->has_restored ? 0 : shard->now_ns + pause_ns};
+    *restore = (struct restore){.rested_ns = restore->has_restored ? 0 : shard->now_ns + PAUSE_NS};
 }
 
 /* Records that were copied before a refill has begun would be mistaken for old ones. */
@@ -209,10 +207,10 @@ static void walk(struct henge_shard *shard, struct task *task) {
 void restore_step(struct henge_shard *shard) {
     struct restore *restore = &shard->restore;
     counter_set(STAT(shard, ranges_damaged), shard->storage.damage.count);
-    if (shard->storage.damage.count == 0 || restore->began_ns != 0) {
+    if (shard->storage.damage.count == 0 || restore->is_running) {
         return;
     }
-    restore->began_ns = time_later(shard->now_ns, restore->rested_ns);
+    restore->is_running = true;
     task_init(&restore->task, walk);
-    task_schedule(shard, &restore->task, restore->began_ns);
+    task_schedule(shard, &restore->task, restore->rested_ns);
 }

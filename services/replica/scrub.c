@@ -5,19 +5,20 @@
  * A scrub runs alongside the repair passes, so that missed writes do not wait for it. */
 #include "services/replica/background.h"
 
-/* A periodic scrub waits this many times as long as the last one took. */
-enum { REST_FACTOR = 9 };
+/* Periodic scrubs use at most one part in this many of stream_bytes_per_s. */
+enum { BUDGET_PARTS = 10 };
 
 static void step(struct henge_shard *shard, struct task *task);
 
 static void scrub_end(struct henge_shard *shard) {
     struct scrub *scrub = &shard->scrub;
-    scrub->rested_ns = shard->now_ns + REST_FACTOR * (shard->now_ns - scrub->began_ns);
+    scrub->rested_ns = scrub->began_ns + BUDGET_PARTS * scrub->bytes / pacer_rate(shard) * NS_PER_S;
     scrub->served_request = scrub->request;
     scrub->began_ns = 0;
 }
 
 static void schedule(struct henge_shard *shard, uint64_t bytes) {
+    shard->scrub.bytes += bytes;
     task_schedule(shard, &shard->scrub.task, pacer_charge(shard, &shard->receiving, bytes));
 }
 

@@ -179,11 +179,10 @@ struct repair {
 /* A walk over the damaged ranges. */
 struct restore {
     struct task task;   /* must be first */
-    uint64_t began_ns;  /* 0: none is running or scheduled */
     uint64_t rested_ns; /* when the next one may begin */
     uint64_t cursor;
     uint32_t unrecoverable; /* pieces */
-    bool is_at_end, has_restored;
+    bool is_running, is_at_end, has_restored;
 
     /* The current piece. */
     struct hash_range piece;
@@ -200,6 +199,7 @@ struct scrub {
     uint64_t rested_ns;               /* when a periodic one may begin */
     uint64_t request, served_request; /* as in struct repair */
     uint64_t cursor;
+    uint64_t bytes; /* that it has charged to the budget */
     bool is_at_end;
     struct byte_buffer listing;
     struct bytes_reader unread;

@@ -6,8 +6,8 @@ foreach(name application disks epochs faults fetches gray gray_check history joi
         messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
-foreach(name application clients directed faults history leases refills relays repairs scenario
-        silence stage storage)
+foreach(name application clients damage directed faults history leases orphans refills relays
+        repairs scenario silence stage storage)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 
@@ -81,6 +81,8 @@ endforeach()
 henge_seeds(seeds 10)
 add_test(NAME data_oracle_leases COMMAND data_oracle --leases --seeds ${seeds})
 henge_register_test(data_oracle_leases sim 600)
+add_test(NAME data_oracle_damage COMMAND data_oracle --damage --seeds ${seeds})
+henge_register_test(data_oracle_damage sim 600)
 # Without a mutant, every directed scenario must pass.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS replica/directed.c replica/leases.c)
 file(READ replica/directed.c scenarios)
@@ -206,6 +208,14 @@ if(TARGET mutant_protocol)
         # A tombstone is copied, and is collected only when no older version can surface.
         TOMBSTONES_NOT_COPIED:refilled_tombstone FORGETS_ON_QUORUM:missed_delete
         FORGETS_DURING_COPY:slow_copy FORGETS_DURING_READ:slow_load
+        # The tombstone of a failed deletion is rewritten first.
+        FORGETS_ORPHAN:orphan_tombstone
+        # A damaged range proves nothing until it is restored, even after a restart.
+        DAMAGED_COPY_TRUSTED:damaged_primary DAMAGED_COPY_VOTES:damaged_voter
+        DAMAGED_COPY_SERVED:damaged_source DAMAGE_NOT_SAVED:damage_before_restart
+        # It is restored from all owners, including the writes in flight, and repair finds it.
+        RESTORES_FROM_ONE:damaged_primary RESTORE_OVERTAKES_WRITE:damaged_acknowledgment
+        DAMAGE_KEEPS_VOTE:damaged_own_vote VALUES_NOT_VERIFIED:unread_damage
         # A deletion also covers a record that its quorum lacks.
         UNKNOWN_KEY_SURVIVES:unknown_copy
         # A relay bridges failing links, and a write that it delays does not undo a deletion.

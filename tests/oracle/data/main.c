@@ -32,6 +32,7 @@ static const char usage[] =
     "                 instead of random faults\n"
     "  --partitions   with either: initialize with partitions, or convert to them under faults\n"
     "  --leases       like --replica, with read leases and drifting clocks; may follow --directed\n"
+    "  --damage       like --replica, with damaged copies in every seed; may follow --leases\n"
     "  --only NAME    inject only this fault, such as wipe_disk, or run only this check of\n"
     "                 only.c; may be repeated\n"
     "  --seed N       the first seed (1); without --seeds, run only this one, in this process\n"
@@ -87,14 +88,21 @@ static bool enable_mutant(const char *text) {
 #endif
 
 static bool parse_options(int argc, char **argv, struct options *options) {
-    static const struct option known[] = {
-        {"seed", required_argument, NULL, 's'},   {"seeds", required_argument, NULL, 'n'},
-        {"stop", no_argument, NULL, 'x'},         {"verbose", no_argument, NULL, 'v'},
-        {"key", required_argument, NULL, 'k'},    {"debug", no_argument, NULL, 'd'},
-        {"mutant", required_argument, NULL, 'm'}, {"managed", no_argument, NULL, 't'},
-        {"replica", no_argument, NULL, 'r'},      {"directed", required_argument, NULL, 'e'},
-        {"only", required_argument, NULL, 'o'},   {"partitions", no_argument, NULL, 'p'},
-        {"leases", no_argument, NULL, 'l'},       {NULL, 0, NULL, 0}};
+    static const struct option known[] = {{"seed", required_argument, NULL, 's'},
+                                          {"seeds", required_argument, NULL, 'n'},
+                                          {"stop", no_argument, NULL, 'x'},
+                                          {"verbose", no_argument, NULL, 'v'},
+                                          {"key", required_argument, NULL, 'k'},
+                                          {"debug", no_argument, NULL, 'd'},
+                                          {"mutant", required_argument, NULL, 'm'},
+                                          {"managed", no_argument, NULL, 't'},
+                                          {"replica", no_argument, NULL, 'r'},
+                                          {"directed", required_argument, NULL, 'e'},
+                                          {"only", required_argument, NULL, 'o'},
+                                          {"partitions", no_argument, NULL, 'p'},
+                                          {"leases", no_argument, NULL, 'l'},
+                                          {"damage", no_argument, NULL, 'g'},
+                                          {NULL, 0, NULL, 0}};
     bool is_valid = true, has_seed = false;
     uint64_t key = KEYS;
     for (int option; is_valid && (option = getopt_long(argc, argv, "", known, NULL)) != -1;) {
@@ -111,10 +119,10 @@ static bool parse_options(int argc, char **argv, struct options *options) {
         } else if (option == 'p') {
             model.wants_partitions = true;
             text_append(&options->mode, " --partitions");
-        } else if (option == 'l') {
+        } else if (option == 'l' || option == 'g') {
             options->run = replica_scenario_run;
-            text_append(&options->mode, " --leases");
-            replica_scenario_use_leases();
+            text_append(&options->mode, option == 'l' ? " --leases" : " --damage");
+            (option == 'l' ? replica_scenario_use_leases : replica_scenario_use_damage)();
         } else if (option == 'o') {
             text_append(&options->mode, " --only %s", optarg);
             is_valid = only_add(optarg);

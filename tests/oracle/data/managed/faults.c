@@ -111,7 +111,7 @@ static bool share_a_range(const struct henge_view *view, uint32_t one, uint32_t 
     return false;
 }
 
-bool managed_faults_may_lose_data(const struct member *member) {
+bool managed_faults_may_lose_copy(const struct member *member) {
     const struct member *informant = operator_informant();
     const struct henge_view *view;
     bool is_safe = true;
@@ -125,6 +125,14 @@ bool managed_faults_may_lose_data(const struct member *member) {
                    !share_a_range(view, model_slot_of(view, member), model_slot_of(view, other));
     }
     henge_reader_end(informant->reader);
+    return is_safe;
+}
+
+bool managed_faults_may_lose_data(const struct member *member) {
+    bool is_safe = managed_faults_may_lose_copy(member);
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        is_safe &= i == member->index || model.hosts[i].hurt_keys == 0;
+    }
     return is_safe;
 }
 

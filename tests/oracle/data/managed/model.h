@@ -25,10 +25,19 @@ enum application_mutant {
     APPLICATION_MUTANTS
 };
 
+/* See replica/damage.h. A scan does not notice a damaged value. */
+enum copy_damage { DAMAGE_NONE = 0, DAMAGE_VALUE, DAMAGE_VERSION, DAMAGE_RANGE };
+
+struct copy_flaw {
+    enum copy_damage kind;
+    uint8_t first, last; /* the keys whose hashes the engine reports */
+};
+
 /* A key on a disk. `value` is an index into the history, and 0 is the initial value. */
 struct copy {
     uint64_t epoch, counter;
     uint32_t value;
+    struct copy_flaw damage;
 };
 
 static inline bool copy_is_newer(struct copy one, struct copy other) {
@@ -45,6 +54,7 @@ struct host {
     struct copy disk[MANAGED_KEYS];
     struct henge_storage_state states[SHARDS_MAX]; /* on that disk, with --replica */
     uint32_t disk_changes;                         /* counts the wipes and swaps */
+    uint32_t hurt_keys; /* a bit for each that was damaged, until all have been restored */
     uint64_t gained[MANAGED_KEYS];  /* the token of the last GAINED; 0 after a LOST */
     uint64_t fetched[MANAGED_KEYS]; /* the epoch of the last full fetch that has arrived */
     uint64_t dropped[MANAGED_KEYS]; /* this process's last drop_before */

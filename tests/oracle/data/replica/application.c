@@ -8,6 +8,7 @@
 #include "tests/oracle/data/managed/store.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/damage.h"
 #include "tests/oracle/data/replica/faults.h"
 #include "tests/oracle/data/replica/leases.h"
 #include "tests/oracle/data/replica/storage.h"
@@ -95,7 +96,8 @@ static bool open_replica(struct member *member) {
         .repair_interval_s = replica_settings.repair_interval_s,
         .tombstone_age_s = replica_settings.tombstone_age_s,
         .topology_event = on_event,
-        .lease_clock_ns = leases_clock_ns};
+        .lease_clock_ns = leases_clock_ns,
+        .measure_space = storage_measure};
     char reason[HENGE_REASON_BYTES] = "";
     *process = (struct process){.restart_delay_ms = NEVER};
     storage_open(member, options.shards, storages);
@@ -222,6 +224,7 @@ static void tick(void) {
     store_tick();
     clients_tick();
     leases_tick();
+    damage_tick();
     gray_tick(); /* a thread that it releases runs before the deadlines are checked again */
     epochs_audit((uint32_t)(world.now_ms / TICK_MS % MANAGED_KEYS));
 }

@@ -18,6 +18,8 @@ static struct client_operation *in_flight[IN_FLIGHT_MAX];
 static uint32_t in_flight_count;
 static uint64_t succeeded_ms[STORES_MAX][MANAGED_KEYS][2];
 
+static uint64_t reads_from_ms[MANAGED_KEYS], writes_from_ms[MANAGED_KEYS];
+
 static uint32_t roll(uint32_t limit) {
     return draw(DICE_WRITES, limit);
 }
@@ -246,6 +248,11 @@ void clients_submit_anywhere(uint32_t key, bool is_write) {
     }
 }
 
+void clients_reserve(uint32_t key, uint64_t reads_ms, uint64_t writes_ms) {
+    reads_from_ms[key] = reads_ms;
+    writes_from_ms[key] = writes_ms;
+}
+
 void clients_tick(void) {
     static const uint32_t timeouts_ms[] = {0, 0, 1500, 300};
     for (uint32_t i = 0; i < in_flight_count; i++) {
@@ -260,6 +267,8 @@ void clients_tick(void) {
         /* Keys that are mostly read keep their old versions and their tombstones. */
         const uint32_t key = roll(roll(2) == 0 ? HOT_KEYS : MANAGED_KEYS);
         const uint32_t count = roll(4) == 0 ? 3 : 1, timeout_ms = timeouts_ms[roll(4)];
-        submit_some(any_member(), key, key < HOT_KEYS || key % 2 == 0 ? 55 : 20, count, timeout_ms);
+        const uint32_t write_percent = key < HOT_KEYS || key % 2 == 0 ? 55 : 20;
+        submit_some(any_member(), key, world.now_ms < writes_from_ms[key] ? 0 : write_percent,
+                    world.now_ms < reads_from_ms[key] ? 0 : count, timeout_ms);
     }
 }

@@ -14,6 +14,8 @@ const struct client_operation *clients_submit(struct member *member, uint32_t sh
 void clients_read_as_primary(struct member *member, uint32_t key);
 /* Checks the deadlines and, while world.takes_writes, submits random operations. */
 void clients_tick(void);
+/* Keeps the random operations from reading and from writing the key before these times. */
+void clients_reserve(uint32_t key, uint64_t reads_ms, uint64_t writes_ms);
 uint32_t clients_in_flight(void);
 /* The member's process has exited, which leaves its operations in doubt. */
 void clients_abandon(const struct member *member);

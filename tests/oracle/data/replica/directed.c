@@ -9,6 +9,8 @@
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/damage.h"
+#include "tests/oracle/data/replica/orphans.h"
 #include "tests/oracle/data/replica/refills.h"
 #include "tests/oracle/data/replica/relays.h"
 #include "tests/oracle/data/replica/repairs.h"
@@ -507,5 +509,13 @@ const struct directed directed_scenarios[] = {
     SCENARIO(late_relay, 4, 1),
     SCENARIO(late_relay_after_restart, 4, 1),
     SCENARIO(late_relay_of_unknown_key, 4, 1),
+    SCENARIO(orphan_tombstone, 3, 6),
+    SCENARIO(damaged_primary, 3, 1),
+    SCENARIO(damaged_voter, 3, 1),
+    SCENARIO(damaged_source, 4, 1),
+    SCENARIO(damage_before_restart, 3, 1),
+    SCENARIO(damaged_acknowledgment, 3, 1),
+    SCENARIO(damaged_own_vote, 4, 1),
+    SCENARIO(unread_damage, 3, 1),
     {NULL, 0, 0, NULL, 0},
 };

@@ -3,6 +3,7 @@
 #include "tests/oracle/data/managed/faults.h"
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/application.h"
+#include "tests/oracle/data/replica/orphans.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
 #include <string.h>
@@ -45,6 +46,22 @@ static void fill_disk(struct member *member) {
     storage_faults[member->index].full_until_ms = begin(member, "full disk");
 }
 
+/* Leaves up to a fifth of the disk free, which spans all of henge's thresholds. */
+static void limit_space(struct member *member) {
+    storage_faults[member->index].limited_until_ms = begin(member, "nearly full disk");
+    storage_faults[member->index].usable_bytes =
+        storage_stored_bytes(member) + roll(roll(2) == 0 ? DISK_BYTES / 5 : DISK_BYTES / 20);
+}
+
+static void limit_all_space(struct member *member) {
+    limit_space(member);
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        storage_faults[i].limited_until_ms = storage_faults[member->index].limited_until_ms;
+        storage_faults[i].usable_bytes =
+            storage_stored_bytes(&world.members[i]) + roll(DISK_BYTES / 15);
+    }
+}
+
 static void stall_shard(struct member *member) {
     const uint32_t shard = roll(process_shards(member));
     process_of(member)->stalled_until_ms[shard] = begin(member, "stalled shard");
@@ -72,10 +89,13 @@ static void repair(struct member *member) {
 }
 
 const struct fault replica_faults[] = {
-    FAULT(hang_disk, 3, 2, 50),         FAULT(hang_syncs, 3, 2, 50), FAULT(fail_disk, 4, 2, 60),
-    FAULT(fail_all_disks, 3, 1, 40),    FAULT(fill_disk, 2, 3, 35),  FAULT(stall_shard, 2, 2, 40),
-    FAULT(firewall, 3, 1, 40),          FAULT(stop, 2, 2, 40),       FAULT(repair, 2, 3, 40),
-    FAULT(reset_connections, 3, 2, 50), {NULL, NULL, 0, 0, 0},
+    FAULT(hang_disk, 3, 2, 50),     FAULT(hang_syncs, 3, 2, 50),
+    FAULT(fail_disk, 4, 2, 60),     FAULT(fail_all_disks, 3, 1, 40),
+    FAULT(fill_disk, 2, 3, 35),     FAULT(stall_shard, 2, 2, 40),
+    FAULT(firewall, 3, 1, 40),      FAULT(stop, 2, 2, 40),
+    FAULT(repair, 2, 3, 40),        FAULT(reset_connections, 3, 2, 50),
+    FAULT(limit_space, 2, 3, 35),   FAULT(limit_all_space, 2, 1, 25),
+    FAULT(orphan_writes, 3, 1, 35), {NULL, NULL, 0, 0, 0},
 };
 
 void replica_faults_hang(struct member *member, bool is_disk, uint64_t until_ms) {

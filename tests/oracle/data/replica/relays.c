@@ -3,6 +3,7 @@
 #include "tests/oracle/data/managed/store.h"
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/damage.h"
 #include "tests/oracle/data/replica/stage.h"
 
 /* The primary reaches only the outsider. The store is down, so it stays the primary. */
@@ -60,4 +61,21 @@ void late_relay_of_unknown_key(void) {
     stage_plant(stage.first, (struct copy){0});
     stage_execute(stage.first, ACTION_DELETE, 0);
     deliver_write();
+}
+
+/* The primary loses its copy of a write and restores the key, while the write is at a relay. Then
+ * one other owner stores it. */
+void damaged_own_vote(void) {
+    force_relays();
+    stage_hold_streams(stage.first, stage.outsider);
+    stage_begin(stage.first, ACTION_PUT, 30000);
+    STAGE_AWAIT(copy_is_newer(host_of(stage.first)->disk[STAGE_KEY], stage.original));
+    world.severed[stage.first->index] = 0;
+    network_changed();
+    damage_key(stage.first, DAMAGE_VERSION);
+    stage_repair(stage.first);
+    STAGE_AWAIT(damage_is_restored());
+    stage_pause_effects(stage.third, CALL_MERGE);
+    stage_release_streams();
+    world_run(2 * AUDIT_MS);
 }

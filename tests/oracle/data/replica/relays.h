@@ -6,5 +6,6 @@
 void late_relay(void);
 void late_relay_after_restart(void);
 void late_relay_of_unknown_key(void);
+void damaged_own_vote(void);
 
 #endif

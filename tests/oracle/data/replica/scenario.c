@@ -12,6 +12,7 @@
 #include "tests/oracle/data/only.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/damage.h"
 #include "tests/oracle/data/replica/directed.h"
 #include "tests/oracle/data/replica/faults.h"
 #include "tests/oracle/data/replica/leases.h"
@@ -24,7 +25,7 @@
 enum { PATIENCE_MS = 60000, CHECK_MS = 250, REPAIRS_MAX = 3, SKEW_MS_MAX = 8000 };
 
 static const struct directed *directed;
-static bool has_leases;
+static bool has_leases, has_damage;
 
 static uint32_t roll(uint32_t limit) {
     return draw(DICE_SCHEDULE, limit);
@@ -49,12 +50,22 @@ void replica_scenario_use_leases(void) {
     has_leases = true;
 }
 
+void replica_scenario_use_damage(void) {
+    has_damage = true;
+}
+
 static void choose_settings(void) {
     struct replica_settings *chosen = &replica_settings;
     managed_choose_parameters();
     chosen->shards_max = roll(3) == 0 ? SHARDS_MAX : 2;
     chosen->tombstone_age_s = 1 + roll(5);
-    chosen->repair_interval_s = roll(4) == 0 ? 5 + roll(20) : UINT32_MAX;
+    /* Only a periodic pass finds the damage that no client reads. */
+    has_damage |= directed == NULL && !only_is_set() && roll(3) == 0;
+    if (has_damage && world.parameters.replicas == 1) {
+        trace(NULL, "3 replicas instead, because some will be damaged");
+        world.parameters.replicas = 3;
+    }
+    chosen->repair_interval_s = has_damage || roll(8) == 0 ? 5 + roll(20) : UINT32_MAX;
     chosen->stream_bytes_per_s = roll(5) == 0 ? 50000 : 0;
     if (directed != NULL) {
         world.parameters.stores = model.init_members = directed->members;
@@ -111,6 +122,13 @@ static bool converges(void) {
     return managed_converge();
 }
 
+static bool heals(void) {
+    if (!await(damage_is_restored, 3 * PATIENCE_MS) && failures == 0) {
+        fail(FAILURE_STUCK, "a damaged copy is never restored");
+    }
+    return failures == 0;
+}
+
 static bool survives_faults(void) {
     static const uint32_t longest_gap_ms[] = {300, 1500, 4000, 8000};
     const uint32_t kinds[] = {faults_choose_kinds(managed_faults),
@@ -118,16 +136,23 @@ static bool survives_faults(void) {
     if ((kinds[0] | kinds[1]) == 0) {
         return true;
     }
+    if (has_damage) {
+        damage_inject();
+    }
     storage_slow_percent = roll(3) == 0 ? 0 : 1 + roll(15);
     world.slow_streams_percent = roll(3) == 0 ? 0 : 1 + roll(10);
     for (uint32_t count = 1 + roll(12); count > 0 && failures == 0; count--) {
         const bool is_own = (roll(5) < 2 || kinds[0] == 0) && kinds[1] != 0;
         faults_inject(is_own ? replica_faults : managed_faults, kinds[is_own]);
+        for (uint32_t i = has_damage ? roll(4) : 0; i > 0; i--) {
+            damage_inject();
+            world_run(roll(300));
+        }
         world_run(roll(longest_gap_ms[roll(4)]));
     }
     world_run(roll(6000));
     replica_faults_end();
-    return converges();
+    return converges() && heals();
 }
 
 /* --- Planned work in a healthy cluster --- */
@@ -279,7 +304,7 @@ static bool survives_directed_schedule(void) {
     (void)await(is_idle, PATIENCE_MS);
     stage_play(directed->run);
     replica_faults_end();
-    return converges();
+    return converges() && heals();
 }
 
 void replica_scenario_run(void) {

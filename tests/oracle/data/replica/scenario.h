@@ -13,6 +13,8 @@
 bool replica_scenario_direct(const char *name);
 /* Turns on read leases, which the scenarios of leases.h always have. */
 void replica_scenario_use_leases(void);
+/* Makes every seed damage some copies (damage.h), instead of a third of them. */
+void replica_scenario_use_damage(void);
 /* Records what fails in `failures` (trace.h). */
 void replica_scenario_run(void);
 

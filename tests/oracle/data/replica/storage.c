@@ -141,9 +141,70 @@ static void sync_cache(struct engine *engine) {
     }
 }
 
+/* --- Space --- */
+
+static uint64_t bytes_of(struct copy copy) {
+    return copy.counter == 0 ? 0 : copy.value == 0 ? 50 : 400 + copy.value % 400;
+}
+
+uint64_t storage_stored_bytes(const struct member *member) {
+    const struct engine *engines = devices[member->index].engines;
+    uint64_t bytes = 0;
+    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
+        bytes +=
+            bytes_of(look_up(&engines[henge_shard_of(world.keys[key].hash, engines->shards)], key));
+    }
+    return bytes;
+}
+
+void storage_measure(void *context, struct henge_space *space) {
+    const struct member *member = context;
+    const struct storage_faults *faults = &storage_faults[member->index];
+    const uint64_t usable =
+        faults->limited_until_ms > world.now_ms ? faults->usable_bytes : DISK_BYTES;
+    const uint64_t stored = storage_stored_bytes(member);
+    *space = (struct henge_space){DISK_BYTES, usable > stored ? usable - stored : 0, stored};
+}
+
+static bool is_full(uint32_t member) {
+    const struct storage_faults *faults = &storage_faults[member];
+    return faults->full_until_ms > world.now_ms ||
+           (faults->limited_until_ms > world.now_ms &&
+            storage_stored_bytes(&world.members[member]) > faults->usable_bytes);
+}
+
 /* --- The effects of the calls --- */
 
+/* Returns false if the call cannot see any damage in this key's copy. */
+static bool report_damage(const struct pending *pending, uint32_t key) {
+    const struct copy_flaw damage = look_up(pending->engine, key).damage;
+    if (damage.kind == DAMAGE_NONE || (damage.kind == DAMAGE_VALUE && pending->kind == CALL_SCAN)) {
+        return false;
+    }
+    henge_storage_damaged(pending->call, world.keys[damage.first].hash,
+                          world.keys[damage.last].hash);
+    return true;
+}
+
+static void discard_keys(const struct pending *pending) {
+    struct engine *engine = pending->engine;
+    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
+        const uint64_t hash = world.keys[key].hash;
+        if (hash >= pending->first && hash <= pending->last &&
+            henge_shard_of(hash, engine->shards) == engine->shard &&
+            (pending->status == HENGE_OK || chance(50)) &&
+            (look_up(engine, key).damage.kind != DAMAGE_NONE || chance(50))) {
+            trace_copy(engine, key, "discards", look_up(engine, key));
+            engine->cache.copies[key] = (struct copy){0};
+            engine->cache.keys |= set_of(key);
+        }
+    }
+}
+
 static bool yield(const struct pending *pending, uint32_t key) {
+    if (report_damage(pending, key)) {
+        return false;
+    }
     const struct copy copy = look_up(pending->engine, key);
     const struct key_bytes bytes = {world.seed, key};
     struct value_bytes value;
@@ -182,7 +243,7 @@ static void scan_keys(const struct pending *pending) {
 static void write_record(struct engine *engine, const struct henge_record *record, bool is_merge) {
     const uint32_t key = key_of(engine, record);
     const struct copy stored = look_up(engine, key);
-    struct copy copy = {record->version.high, record->version.low, 0};
+    struct copy copy = {.epoch = record->version.high, .counter = record->version.low};
     for (uint32_t i = 0; is_merge && i < engine->shards; i++) {
         if (model.hosts[engine->member].states[i].disk_id == 0) {
             fail(FAILURE_API, "m%u stores a record before its disk's identity", engine->member);
@@ -226,9 +287,18 @@ static void take_effect(struct pending *pending) {
     } else if (pending->kind == CALL_SAVE) {
         engine->cache.state = *(const struct henge_storage_state *)pending->argument;
         engine->cache.has_state = true;
+    } else if (pending->kind == CALL_DISCARD) {
+        discard_keys(pending);
     } else {
         for (size_t i = 0; i < pending->count && (is_ok || chance(60)); i++) {
-            write_record(engine, &records[i], pending->kind == CALL_MERGE);
+            const uint32_t key = key_of(engine, &records[i]);
+            if (set_has(storage_faults[engine->member].unwritable_keys, key)) {
+                pending->status = HENGE_SYSTEM;
+            } else if (report_damage(pending, key)) {
+                return;
+            } else {
+                write_record(engine, &records[i], pending->kind == CALL_MERGE);
+            }
         }
     }
 }
@@ -282,7 +352,7 @@ static void begin(struct pending pending) {
     }
     if (faults->failing_until_ms > world.now_ms && chance(faults->failing_percent)) {
         pending.status = HENGE_SYSTEM;
-    } else if (faults->full_until_ms > world.now_ms && pending.kind == CALL_MERGE) {
+    } else if (pending.kind == CALL_MERGE && is_full(engine->member)) {
         pending.status = HENGE_FULL;
     }
     pending.has_effect = true;
@@ -383,6 +453,10 @@ static void erase(void *engine, struct henge_storage_call *call, const struct he
     begin((struct pending){call, engine, CALL_REMOVE, .argument = records, .count = count});
 }
 
+static void discard(void *engine, struct henge_storage_call *call, uint64_t first, uint64_t last) {
+    begin((struct pending){call, engine, CALL_DISCARD, .first = first, .last = last});
+}
+
 static void save(void *engine, struct henge_storage_call *call,
                  const struct henge_storage_state *state) {
     begin((struct pending){call, engine, CALL_SAVE, .argument = state});
@@ -416,7 +490,8 @@ void storage_open(const struct member *member, uint32_t shards,
             .merge = merge,
             .remove = erase,
             .save = save,
-            .sync = synchronize};
+            .sync = synchronize,
+            .discard = discard};
     }
 }
 
@@ -438,7 +513,10 @@ void storage_expose(uint32_t key, uint32_t value) {
 void storage_audit(uint32_t key, member_set owners, member_set voters) {
     member_set lacking = 0;
     for (uint32_t i = 0; i < world.stores_used; i++) {
-        lacking |= copy_is_newer(exposed[key], model.hosts[i].disk[key]) ? set_of(i) : 0;
+        const struct host *host = &model.hosts[i];
+        lacking |= copy_is_newer(exposed[key], host->disk[key]) && !set_has(host->hurt_keys, key)
+                       ? set_of(i)
+                       : 0;
     }
     lacking &= owners & voters;
     if (2 * set_count(lacking) > set_count(owners) && copy_is_newer(exposed[key], collected[key])) {

@@ -9,15 +9,18 @@
 
 #include "tests/oracle/data/replica/history.h"
 
-enum { VALUE_BYTES_MAX = 3000 };
+enum { VALUE_BYTES_MAX = 3000, DISK_BYTES = 100000 };
 
-enum call_kind { CALL_GET, CALL_SCAN, CALL_MERGE, CALL_REMOVE, CALL_SAVE, CALL_SYNC };
+enum call_kind { CALL_GET, CALL_SCAN, CALL_MERGE, CALL_REMOVE, CALL_DISCARD, CALL_SAVE, CALL_SYNC };
 
 struct storage_faults {
     uint64_t hung_until_ms, syncs_hung_until_ms;
     uint64_t failing_until_ms;
     uint32_t failing_percent;
-    uint64_t full_until_ms;                      /* merges fail */
+    uint64_t full_until_ms;   /* merges fail */
+    uint32_t unwritable_keys; /* a bit for each whose merges fail */
+    /* Until then, other files leave only this much of the disk for records. */
+    uint64_t limited_until_ms, usable_bytes;
     uint32_t paused_effects, paused_completions; /* a bit for each enum call_kind */
     uint32_t unpaused_shards;                    /* a bit for each shard that is exempt */
 };
@@ -48,6 +51,10 @@ void storage_close(const struct member *member, bool keeps_cache);
 bool storage_run(const struct member *member);
 /* When storage_run has work next, on the model's clock. */
 uint64_t storage_due_ms(const struct member *member);
+
+uint64_t storage_stored_bytes(const struct member *member);
+/* As in struct henge_replica_options. The context is the member. */
+void storage_measure(void *context, struct henge_space *space);
 
 /* Delays the next step of each call of this kind that is in flight. Returns their number. */
 uint32_t storage_postpone(const struct member *member, enum call_kind kind, uint64_t ms);
