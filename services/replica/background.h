@@ -90,6 +90,10 @@ struct order {
     _Atomic uint32_t unfinished; /* shards; release and acquire */
 };
 
+/* digest.c: adds a listing to the sums of a DIGEST. Returns false if the ring has changed. */
+bool digest_add_page(const struct henge_shard *shard, struct order *order,
+                     const struct byte_buffer *page);
+
 /* Takes new orders and cancellations, and begins the jobs that may run. */
 void jobs_step(struct henge_shard *shard);
 void jobs_free(struct henge_shard *shard);

@@ -218,6 +218,7 @@ static void discard_ended(struct henge_shard *shard, struct henge_storage_call *
     if (call->status != HENGE_OK) {
         fail_unsynced(shard, call->status);
     }
+    (void)commit_open(shard, BATCH_WAIT, 0); /* which causes a sync */
 }
 
 /* A discard goes before all queued batches, and before the rest of one that it has interrupted. */

@@ -1,7 +1,7 @@
 /* services/replica/copy.c - copies what this shard lacks in a range from one other owner.
  *
- * Fetches, repair and restore.c use it. For each of the source's shards that shares keys with this one,
- * it works through the range a page at a time:
+ * Fetches, repair and restore.c use it. For each of the source's shards that shares keys with this
+ * one, it works through the range a page at a time:
  *
  *     scan      list the local keys and versions
  *     probe     send one digest of them; if the source has the same, the page is done

@@ -288,9 +288,9 @@ static void write_version(struct henge_shard *shard, struct queue *queue, struct
     struct byte_buffer write = {0};
     /* A write that is unlikely to succeed would only end in doubt, so it is not sent. */
     if (fence_admit(shard, queue->hash, shard->self, queue->quorum.since_epoch, false) == 0 ||
-        (!queue->is_in_doubt && (shard->is_stopping || handover_is_deposed(shard) ||
-                                 (changes && space_delays_write(shard, &record)) ||
-                                 !blocks_admit(&shard->blocks, SHARE_WRITES, value.size))) ||
+        (!queue->is_in_doubt &&
+         (shard->is_stopping || handover_is_deposed(shard) || space_delays_write(shard, &record) ||
+          !blocks_admit(&shard->blocks, SHARE_WRITES, value.size))) ||
         !wire_put_record(&shard->blocks, &write, &record)) {
         queue_retry(shard, queue);
         return;

@@ -24,6 +24,7 @@
  *   Background    source.c      serves pages of a range
  *                 copy.c        copies what this shard lacks in a range
  *                 purge.c       removes the old versions in a range
+ *                 digest.c      sums up the records from before replication
  *                 jobs.c        carries out this shard's part of an order
  *                 restore.c     restores the damaged ranges
  *                 scrub.c       has the engine verify its values
@@ -111,7 +112,7 @@ struct storage {
     _Atomic(struct henge_storage_call *) completed_elsewhere; /* a stack */
     uint64_t calls_begun, watched_call;
     struct henge_watchdog *watchdog; /* times the oldest call other than a sync */
-    struct log_pace error_log;
+    struct log_pace error_log, damage_log;
     struct byte_buffer unreadable; /* the key of a failed get, which is retried until it succeeds */
     struct task probe;
 

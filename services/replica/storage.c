@@ -289,7 +289,7 @@ static enum henge_status list_damage(struct henge_shard *shard, struct hash_rang
     const struct henge_replica *replica = shard->replica;
     uint32_t withheld;
     COUNT(shard, damage_reports, 1);
-    if (log_pace_is_due(&storage->error_log, "damage", shard->now_ns, &withheld)) {
+    if (log_pace_is_due(&storage->damage_log, "damage", shard->now_ns, &withheld)) {
         log_write(replica->log, HENGE_LOG_ERROR,
                   "%s: shard %u's storage is damaged between hashes %016" PRIx64 " and %016" PRIx64
                   ". The range will be restored from the other owners; check the disk",

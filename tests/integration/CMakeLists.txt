@@ -151,6 +151,17 @@ if(TARGET example_replica)
     henge_waits(5 replica_example)
 endif()
 
+foreach(engine kv rocks)
+    if(TARGET example_${engine})
+        henge_integration_test(${engine}_power_cut SCRIPT power_cut.py
+            ARGUMENTS $<TARGET_FILE:example_${engine}>:2)
+        henge_waits(10 ${engine}_power_cut)
+        henge_integration_test(${engine}_full_disks SCRIPT kv/full_disks.py
+            ARGUMENTS $<TARGET_FILE:example_${engine}>)
+        henge_waits(15 ${engine}_full_disks)
+    endif()
+endforeach()
+
 if(TARGET example_rocks)
     add_subdirectory(rocks)
 endif()

@@ -66,6 +66,7 @@ static void merge_one(struct table *table, const struct henge_record *record) {
     replicas_require(row != NULL, "memory");
     row->next = *link;
     row->record = *record;
+    row->is_damaged = false;
     row->record.key = memcpy(row->bytes, record->key, record->key_bytes);
     row->record.value = memcpy(row->bytes + record->key_bytes, record->value, record->value_bytes);
     *link = row;
@@ -74,6 +75,16 @@ static void merge_one(struct table *table, const struct henge_record *record) {
 
 static uint64_t now_ns(void) {
     return replicas.now_ms * NS_PER_MS;
+}
+
+static bool report_damage(struct table *table, struct henge_storage_call *call,
+                          const struct henge_record *key) {
+    const struct row *row = *place_of(table, key);
+    const bool is_damaged = has_key(row, key) && row->is_damaged;
+    if (is_damaged) {
+        henge_storage_damaged(call, key->hash, key->hash);
+    }
+    return is_damaged;
 }
 
 static void get(void *context, struct henge_storage_call *call, const struct henge_record *key) {
@@ -85,7 +96,7 @@ static void get(void *context, struct henge_storage_call *call, const struct hen
         replicas_require(henge_runtime_poll(replicas.runtime, now_ns(), &due_ns) == HENGE_OK,
                          "time passes");
     }
-    if (has_key(row, key)) {
+    if (has_key(row, key) && !report_damage(table, call, key)) {
         (void)henge_storage_yield(call, &row->record);
     }
     henge_storage_done(call, table->fails_gets ? HENGE_SYSTEM : HENGE_OK);
@@ -107,7 +118,8 @@ static void scan(void *context, struct henge_storage_call *call, uint64_t first,
 static void merge(void *context, struct henge_storage_call *call,
                   const struct henge_record *records, size_t count) {
     struct table *table = context;
-    for (size_t i = 0; i < count && !table->is_full; i++) {
+    for (size_t i = 0; i < count && !table->is_full && !report_damage(table, call, &records[i]);
+         i++) {
         merge_one(table, &records[i]);
     }
     henge_storage_done(call, table->is_full ? HENGE_FULL : HENGE_OK);
@@ -115,11 +127,25 @@ static void merge(void *context, struct henge_storage_call *call,
 
 static void erase(void *table, struct henge_storage_call *call, const struct henge_record *records,
                   size_t count) {
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && !report_damage(table, call, &records[i]); i++) {
         struct row **link = place_of(table, &records[i]);
         if (has_key(*link, &records[i]) &&
             !henge_record_version_is_newer((*link)->record.version, records[i].version)) {
             unlink_row(table, link);
+        }
+    }
+    henge_storage_done(call, HENGE_OK);
+}
+
+static void discard(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last) {
+    struct table *table = context;
+    for (size_t i = bucket_of(first); i <= bucket_of(last) && !table->ignores_discards; i++) {
+        for (struct row **link = &table->buckets[i]; *link != NULL;) {
+            if ((*link)->record.hash >= first && (*link)->record.hash <= last) {
+                unlink_row(table, link);
+            } else {
+                link = &(*link)->next;
+            }
         }
     }
     henge_storage_done(call, HENGE_OK);
@@ -163,6 +189,28 @@ void replicas_lose(uint32_t index, const void *key, size_t key_bytes) {
     struct row **link = place_of(table, &wanted);
     replicas_require(has_key(*link, &wanted), "the key to lose is stored");
     unlink_row(table, link);
+}
+
+void replicas_damage(uint32_t index, const void *key, size_t key_bytes) {
+    struct henge_record wanted = {.key = key, .key_bytes = key_bytes};
+    struct table *table = table_of(index, &wanted);
+    struct row *row = *place_of(table, &wanted);
+    replicas_require(has_key(row, &wanted), "the key to damage is stored");
+    row->is_damaged = true;
+}
+
+uint64_t replicas_count_damaged(uint32_t index) {
+    const struct replica_member *member = &replicas.members[index];
+    uint64_t count = 0;
+    for (const struct table *table = member->tables; table < member->tables + member->shards;
+         table++) {
+        for (size_t i = 0; i < 1 << TABLE_BUCKET_BITS; i++) {
+            for (const struct row *row = table->buckets[i]; row != NULL; row = row->next) {
+                count += row->is_damaged;
+            }
+        }
+    }
+    return count;
 }
 
 void replicas_lose_all(uint32_t index) {
@@ -251,14 +299,16 @@ struct replica_member *replicas_add(uint32_t index, uint32_t shards) {
     member->tables = calloc(shards, sizeof(struct table));
     replicas_require(member->tables != NULL && mkdir(config.data_dir, 0700) == 0, "a new disk");
     for (uint32_t i = 0; i < shards; i++) {
-        member->storages[i] = (struct henge_storage){.size_bytes = sizeof(struct henge_storage),
-                                                     .context = &member->tables[i],
-                                                     .get = get,
-                                                     .scan = scan,
-                                                     .merge = merge,
-                                                     .remove = erase,
-                                                     .save = save,
-                                                     .sync = synchronize};
+        member->storages[i] =
+            (struct henge_storage){.size_bytes = sizeof(struct henge_storage),
+                                   .context = &member->tables[i],
+                                   .get = get,
+                                   .scan = scan,
+                                   .merge = merge,
+                                   .remove = erase,
+                                   .save = save,
+                                   .sync = synchronize,
+                                   .discard = replicas.has_checksums ? discard : NULL};
     }
     member->node = nodes_start(replicas.runtime, &config, name, replicas.members[0].node);
     return member;

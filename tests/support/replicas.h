@@ -11,13 +11,14 @@ enum { REPLICAS_MEMBERS = 6, TABLE_BUCKET_BITS = 12 };
 struct row {
     struct row *next; /* in order of hash */
     struct henge_record record;
+    bool is_damaged; /* in its value, so a scan does not notice */
     uint8_t bytes[];
 };
 
 /* One shard's storage. It completes every call immediately, except for a sync that it holds. */
 struct table {
     struct henge_storage_state state;
-    bool is_full, holds_syncs, fails_scans, fails_gets;
+    bool is_full, holds_syncs, fails_scans, fails_gets, ignores_discards;
     struct henge_storage_call *held_sync;
     uint32_t get_ms; /* for which a get blocks the thread */
     uint64_t count;
@@ -38,6 +39,7 @@ struct replicas {
     struct henge_config config;
     struct henge_replica_options options; /* for the next start */
     uint32_t init_members, copies;
+    bool has_checksums; /* the storages that are added can report damage */
     struct henge_runtime *runtime;
     uint64_t now_ms, wall_ahead_ms;
     struct replica_member members[REPLICAS_MEMBERS];
@@ -77,6 +79,8 @@ void replicas_store(uint32_t index, struct henge_record record);
 const struct henge_record *replicas_find(uint32_t index, const void *key, size_t key_bytes);
 void replicas_lose(uint32_t index, const void *key, size_t key_bytes);
 void replicas_lose_all(uint32_t index);
+void replicas_damage(uint32_t index, const void *key, size_t key_bytes);
 uint64_t replicas_count(uint32_t index);
+uint64_t replicas_count_damaged(uint32_t index);
 
 #endif

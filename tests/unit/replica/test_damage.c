@@ -1,0 +1,223 @@
+/* Damaged records, including the cases with more than one lost copy that the oracle leaves out. */
+#include "services/replica/damage.h"
+#include "tests/support/replicas.h"
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+TestSuite(damage, .init = replicas_begin, .fini = replicas_end);
+
+enum { KEYS = 300 };
+
+static struct henge_result last;
+static uint32_t last_value, in_flight;
+
+static void done(void *context, const struct henge_result *result) {
+    (void)context;
+    last = *result;
+    last_value = UINT32_MAX;
+    if (result->value_bytes == sizeof(last_value)) {
+        memcpy(&last_value, result->value, sizeof(last_value));
+    }
+    in_flight--;
+}
+
+static void submit(enum henge_operation_kind kind, uint32_t key, uint32_t value) {
+    const struct henge_operation operation = {.size_bytes = sizeof(operation),
+                                              .kind = kind,
+                                              .key = &key,
+                                              .key_bytes = sizeof(key),
+                                              .value = &value,
+                                              .value_bytes = sizeof(value),
+                                              .done = done};
+    cr_assert_eq(
+        henge_shard_submit(henge_replica_shard(replicas.members[0].replica, 0), &operation),
+        HENGE_OK);
+    in_flight++;
+}
+
+static struct henge_result execute(enum henge_operation_kind kind, uint32_t key, uint32_t value) {
+    submit(kind, key, value);
+    REPLICAS_AWAIT(in_flight == 0);
+    return last;
+}
+
+/* Each key's value is the key. */
+static void form(uint32_t count, const uint32_t *shards) {
+    replicas.has_checksums = true;
+    replicas_form(count, shards);
+    for (uint32_t key = 0; key < KEYS; key++) {
+        submit(HENGE_OP_PUT, key, key);
+    }
+    REPLICAS_AWAIT(in_flight == 0);
+    replicas_run(100);
+}
+
+static void expect_all_keys(void) {
+    for (uint32_t key = 0; key < KEYS; key++) {
+        cr_assert_eq(execute(HENGE_OP_GET, key, 0).outcome, HENGE_DONE, "key %u", key);
+        cr_assert_eq(last_value, key);
+    }
+}
+
+static bool is_intact(uint32_t member) {
+    return replicas_count(member) == KEYS && replicas_count_damaged(member) == 0 &&
+           replicas_stats(member).ranges_damaged == 0;
+}
+
+static const char *list_path(uint32_t member) {
+    static char path[512];
+    snprintf(path, sizeof(path), "%s/m%u/m%u.damage-0", replicas_directory(), member, member);
+    return path;
+}
+
+static void restart(uint32_t index) {
+    struct replica_member *member = &replicas.members[index];
+    replicas_close(member);
+    cr_assert_eq(replicas_open(member, member->shards), HENGE_OK, "%s", member->reason);
+}
+
+Test(damage, reads_succeed_while_every_member_has_damaged_keys) {
+    form(3, (uint32_t[]){1, 2, 3});
+    for (uint32_t key = 0; key < KEYS; key++) {
+        replicas_damage(key % 3, &key, sizeof(key));
+    }
+    expect_all_keys();
+}
+
+Test(damage, periodic_repair_restores_what_no_client_reads) {
+    replicas.options.repair_interval_s = 20;
+    form(3, (uint32_t[]){1, 2, 3});
+    for (uint32_t key = 0; key < KEYS; key++) {
+        replicas_damage(1, &key, sizeof(key));
+    }
+    REPLICAS_AWAIT(is_intact(1));
+    cr_expect_eq(replicas_stats(1).damage_reports, KEYS);
+    cr_expect_geq(replicas_stats(0).records_verified + replicas_stats(1).records_verified, KEYS);
+    cr_expect_eq(replicas_stats(1).storage_errors, 0);
+    cr_expect(replicas_are_settled());
+}
+
+Test(damage, a_refill_gets_past_damage_on_both_sources) {
+    form(3, (uint32_t[]){1, 1, 1});
+    for (uint32_t key = 0; key < KEYS; key += 5) {
+        replicas_damage(key % 2, &key, sizeof(key));
+    }
+    replicas_close(&replicas.members[2]);
+    replicas_lose_all(2);
+    replicas.members[2].tables[0].state = (struct henge_storage_state){0};
+    restart(2);
+    REPLICAS_AWAIT(is_intact(2) && replicas_are_settled());
+    cr_expect_gt(replicas_stats(0).damage_reports + replicas_stats(1).damage_reports, 0);
+    expect_all_keys();
+}
+
+Test(damage, a_restore_waits_for_an_owner_that_is_down_until_it_is_declared_lost) {
+    const uint32_t key = 7;
+    const struct henge_change lost = {
+        .size_bytes = sizeof(lost), .kind = HENGE_CHANGE_LOST, .name = "m2"};
+    form(3, (uint32_t[]){1, 1, 1});
+    replicas_close(&replicas.members[2]);
+    replicas_run(10000);
+    replicas_damage(0, &key, sizeof(key));
+    henge_replica_repair(replicas.members[0].replica);
+    replicas_run(20000);
+    cr_expect_eq(replicas_stats(0).ranges_damaged, 1);
+    cr_expect_eq(replicas_stats(0).ranges_unrecoverable, 0);
+    cr_expect_eq(execute(HENGE_OP_GET, key, 0).outcome, HENGE_NOT_EXECUTED);
+    cr_assert_eq(henge_topology_change(henge_replica_topology(replicas.members[0].replica), 0,
+                                       &lost, 1, 0, &(uint64_t){0}, NULL, 0),
+                 HENGE_OK);
+    REPLICAS_AWAIT(is_intact(0));
+    expect_all_keys();
+}
+
+Test(damage, a_key_without_an_intact_copy_fails_until_the_operator_gives_it_up) {
+    const uint32_t key = 7;
+    form(3, (uint32_t[]){1, 1, 1});
+    for (uint32_t i = 0; i < 3; i++) {
+        replicas_damage(i, &key, sizeof(key));
+    }
+    cr_expect_eq(execute(HENGE_OP_GET, key, 0).status, HENGE_SYSTEM);
+    REPLICAS_AWAIT(replicas_stats(0).ranges_unrecoverable == 1);
+    restart(0);
+    REPLICAS_AWAIT(replicas_stats(0).ranges_unrecoverable == 1);
+    cr_expect_eq(execute(HENGE_OP_GET, key, 0).outcome, HENGE_NOT_EXECUTED);
+    cr_expect_eq(execute(HENGE_OP_GET, key + 1, 0).outcome, HENGE_DONE);
+
+    for (uint32_t i = 0; i < 3; i++) {
+        replicas_close(&replicas.members[i]);
+        cr_assert_eq(unlink(list_path(i)), 0);
+        restart(i);
+    }
+    REPLICAS_AWAIT(replicas_are_settled() && replicas_stats(2).ranges_damaged == 0);
+    cr_expect(execute(HENGE_OP_GET, key, 0).outcome == HENGE_DONE && !last.existed);
+}
+
+Test(damage, a_single_copy_is_readable_again_once_it_is_overwritten) {
+    const uint32_t key = 7;
+    replicas.copies = 1;
+    form(1, (uint32_t[]){1});
+    replicas_damage(0, &key, sizeof(key));
+    cr_expect_eq(execute(HENGE_OP_GET, key, 0).status, HENGE_SYSTEM);
+    cr_expect_eq(execute(HENGE_OP_PUT, key, key).outcome, HENGE_DONE);
+    expect_all_keys();
+}
+
+Test(damage, an_unreadable_list_stands_for_all_ranges) {
+    form(3, (uint32_t[]){1, 1, 1});
+    FILE *file = fopen(list_path(0), "w");
+    cr_assert(file != NULL && fputs("0000000000000001 0000000000000002\n0\n", file) >= 0);
+    cr_assert_eq(fclose(file), 0);
+    replicas_close(&replicas.members[0]);
+    replicas_lose(0, &(uint32_t){7}, sizeof(uint32_t));
+    restart(0);
+    replicas_run(10);
+    cr_expect_eq(replicas_stats(0).ranges_damaged, 1);
+    REPLICAS_AWAIT(is_intact(0));
+    REPLICAS_AWAIT(access(list_path(0), F_OK) != 0);
+}
+
+Test(damage, damage_that_survives_its_discard_is_a_storage_error) {
+    const uint32_t key = 7;
+    form(3, (uint32_t[]){1, 1, 1});
+    const uint32_t primary = replicas_primary(&key, sizeof(key));
+    replicas.members[primary].tables[0].ignores_discards = true;
+    replicas_damage(primary, &key, sizeof(key));
+    cr_expect_eq(execute(HENGE_OP_GET, key, 0).status, HENGE_SYSTEM);
+    REPLICAS_AWAIT(replicas_primary(&key, sizeof(key)) != primary);
+    replicas_run(100);
+    cr_expect(execute(HENGE_OP_GET, key, 0).outcome == HENGE_DONE && last_value == key);
+}
+
+/* --- The set of ranges --- */
+
+enum { SPACE = 4096 };
+
+static uint32_t roll(uint64_t *seed, uint32_t limit) {
+    *seed = *seed * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+    return (uint32_t)(*seed >> 33) % limit;
+}
+
+Test(damaged_ranges, cover_what_was_added_and_only_that_below_the_limit) {
+    static struct damage damage;
+    static bool is_damaged[SPACE];
+    bool was_full = false;
+    uint64_t seed = 1;
+    for (uint32_t step = 0; step < 1500; step++) {
+        const uint32_t first = roll(&seed, SPACE - 4), end = first + 1 + roll(&seed, 4);
+        const bool adds = roll(&seed, 3) != 0;
+        (adds ? damage_add : damage_remove)(&damage, (struct hash_range){first, end - 1});
+        memset(is_damaged + first, adds, end - first);
+        was_full |= damage.count == DAMAGED_RANGES_MAX;
+        cr_assert_leq(damage.count, DAMAGED_RANGES_MAX);
+        for (uint64_t hash = step % 7; hash < SPACE; hash += 7) {
+            const bool is_listed = damage_overlaps(&damage, (struct hash_range){hash, hash});
+            if (is_listed != is_damaged[hash]) {
+                cr_assert(is_listed && was_full, "step %u, hash %u", step, (uint32_t)hash);
+            }
+        }
+    }
+    cr_expect(was_full);
+}

@@ -1,0 +1,84 @@
+/* The age of tombstones, when wall clocks are wrong. */
+#include "tests/support/replicas.h"
+#include <criterion/criterion.h>
+
+TestSuite(tombstones, .init = replicas_begin, .fini = replicas_end);
+
+enum { KEYS = 12, AGE_S = 30 };
+#define YEAR_MS (UINT64_C(365) * 86400000)
+
+static uint32_t in_flight;
+
+static void done(void *context, const struct henge_result *result) {
+    (void)context;
+    cr_assert_eq(result->outcome, HENGE_DONE);
+    in_flight--;
+}
+
+static void write_and_delete(void) {
+    for (uint32_t i = 0; i < 2 * KEYS; i++) {
+        const uint32_t key = i % KEYS;
+        const struct henge_operation operation = {.size_bytes = sizeof(operation),
+                                                  .kind = i < KEYS ? HENGE_OP_PUT : HENGE_OP_DELETE,
+                                                  .key = &key,
+                                                  .key_bytes = sizeof(key),
+                                                  .done = done};
+        cr_assert_eq(
+            henge_shard_submit(henge_replica_shard(replicas.members[0].replica, 0), &operation),
+            HENGE_OK);
+        in_flight++;
+        REPLICAS_AWAIT(in_flight == 0);
+    }
+}
+
+static uint64_t records(void) {
+    return replicas_count(0) + replicas_count(1) + replicas_count(2);
+}
+
+static void form(void) {
+    replicas.options.tombstone_age_s = AGE_S;
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+}
+
+static void restart_all(void) {
+    for (uint32_t i = 0; i < 3; i++) {
+        replicas_close(&replicas.members[i]);
+        cr_assert_eq(replicas_open(&replicas.members[i], 1), HENGE_OK);
+    }
+    REPLICAS_AWAIT(replicas_are_settled());
+}
+
+static void expect_collection_at_their_age(void) {
+    replicas_run(AGE_S * 1000 / 2);
+    cr_expect_eq(records(), UINT64_C(3) * KEYS);
+    REPLICAS_AWAIT(records() == 0);
+}
+
+Test(tombstones, are_collected_after_the_clock_was_briefly_ahead) {
+    form();
+    replicas.wall_ahead_ms = YEAR_MS;
+    write_and_delete();
+    replicas.wall_ahead_ms = 0;
+    write_and_delete();
+    expect_collection_at_their_age();
+}
+
+Test(tombstones, of_a_process_that_started_with_a_wrong_clock_are_collected) {
+    form();
+    replicas.wall_ahead_ms = YEAR_MS;
+    restart_all();
+    write_and_delete();
+    replicas.wall_ahead_ms = 0;
+    restart_all();
+    expect_collection_at_their_age();
+}
+
+Test(tombstones, are_collected_although_the_primaries_keep_changing) {
+    form();
+    write_and_delete();
+    for (uint32_t i = 0; i < 6; i++) {
+        restart_all();
+        replicas_run(AGE_S * 1000 / 2);
+    }
+    cr_expect_eq(records(), 0);
+}
