@@ -23,6 +23,8 @@
  *                    With read leases (topology.lease_ms), a frozen clock can cause a stale read,
  *                    but never a lost write. The writes that HENGE_CHANGE_LOST puts at risk are
  *                    in doubt from then on: they may be gone, or reappear until overwritten.
+ *   Damage           A record that a storage reports as damaged is never served or copied, and is
+ *                    restored from the other owners. No write is lost unless two of its copies are.
  *   Exact outcomes   An operation completes exactly once, within its timeout, as done, not executed
  *                    or in doubt. It is applied at most once.
  *   Order            Operations on one key that are submitted to one shard take effect in that
@@ -119,7 +121,8 @@ struct henge_replica_options {
      * (32 MiB, and at least 1 KiB per shard). Raise it to rebalance faster, at the cost of the
      * requests' latency. */
     uint64_t stream_bytes_per_s;
-    /* The pause between two repair passes, each of which reads all of this member's keys (3600).
+    /* The pause between two repair passes, each of which reads all of this member's keys (3600),
+     * and also its values if the storage can report damage.
      * Writes that it is known to have missed are repaired sooner. UINT32_MAX: only on request. */
     uint32_t repair_interval_s;
     /* The minimum age of a tombstone that is collected (3600). Any value is safe. A key is slower
@@ -258,7 +261,7 @@ struct henge_result {
      *   HENGE_GONE         The primary failed or was replaced while the operation was in flight.
      *   HENGE_FULL         The primary or too many other owners have no disk space left, or the
      *                      primary has no memory for the result.
-     *   HENGE_SYSTEM       Their storage has failed.
+     *   HENGE_SYSTEM       Their storage has failed, or their copies of the key are damaged.
      *   HENGE_INVALID      A key, value or reply exceeds the primary's limits.
      *   HENGE_UNSUPPORTED  The primary has no update function.
      *   HENGE_STOPPED      This replica has stopped. */
