@@ -253,6 +253,13 @@ static void count(struct chain *chain, const MDB_val *value, int64_t sign) {
     }
 }
 
+static void note_write(struct chain *chain, const MDB_val *value) {
+    chain->written_bytes += value->mv_size;
+    if (value->mv_size > chain->largest_bytes) {
+        chain->largest_bytes = value->mv_size;
+    }
+}
+
 /* Changes where the gap before the cursor begins. */
 static int relink(struct chain *chain, struct position gap) {
     MDB_val key = {sizeof(chain->at), &chain->at}, value = chain->value;
@@ -268,7 +275,7 @@ static int relink(struct chain *chain, struct position gap) {
     if (error == 0) {
         memmove(value.mv_data, chain->value.mv_data, value.mv_size);
         set_gap(&value, chain->at, gap);
-        chain->written_bytes += value.mv_size;
+        note_write(chain, &value);
     }
     return error;
 }
@@ -283,7 +290,7 @@ static int put(struct chain *chain, struct position at, struct position gap,
         trailer_of(&value)->tail = tail_of(&value);
         set_gap(&value, at, gap);
         count(chain, &value, 1);
-        chain->written_bytes += value.mv_size;
+        note_write(chain, &value);
     }
     return error;
 }
@@ -313,7 +320,7 @@ int chain_write(struct chain *chain, uint64_t hash, const struct record *record,
 
 static int append_node(struct chain *chain, struct position at, MDB_val value) {
     count(chain, &value, 1);
-    chain->written_bytes += value.mv_size;
+    note_write(chain, &value);
     chain->state.end = after(at);
     return mdb_cursor_put(chain->cursor, &(MDB_val){sizeof(at), &at}, &value, MDB_APPEND);
 }

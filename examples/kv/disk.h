@@ -99,7 +99,8 @@ void tree_rebuild(struct tree *tree, int directory_fd, size_t step_bytes);
 struct tree_space {
     struct store_state state;
     uint64_t file_bytes, free_bytes; /* of all pages, and of the free ones */
-    uint64_t hole_bytes; /* an estimate of what deletions have vacated within the other pages */
+    uint64_t usable_bytes; /* of the free pages in runs as long as recent records have needed */
+    uint64_t hole_bytes;   /* an estimate of what deletions have vacated within the other pages */
 };
 
 const struct tree_space *tree_space(const struct tree *tree); /* of the snapshot */

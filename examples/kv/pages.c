@@ -77,6 +77,20 @@ void pages_load(struct pages *pages, MDB_txn *snapshot, MDB_cursor *cursor) {
     }
 }
 
+size_t pages_count_runs(const struct pages *pages, size_t length) {
+    size_t runs = 0, run = 0;
+    if (length == 1) {
+        return pages->free_count;
+    }
+    for (size_t page = 0; page < pages->count; page++) {
+        run = is_free(pages, page) ? run + 1 : 0;
+        runs += run == length;
+        run = run == length ? 0 : run;
+        page |= pages->is_free[page / 8] == 0 ? 7 : 0;
+    }
+    return runs;
+}
+
 void pages_check(const struct pages *pages, const MDB_val *key, const MDB_val *value) {
     const size_t leaf = ((uintptr_t)key->mv_data - pages->map) >> pages->shift;
     const size_t data = ((uintptr_t)value->mv_data - pages->map) >> pages->shift;

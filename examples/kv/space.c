@@ -13,6 +13,8 @@ enum {
     LIMIT_BYTES_MIN = 64 * 1024,
     LIMITS_PER_SPACE = 8, /* two areas of the log, and two memtables in half-empty pages */
     STEP_BYTES = 8 * 1024 * 1024,
+    HEADROOM_SHARE = 40, /* of the capacity, for the pages that rewrites fragment */
+    HEADROOM_BYTES_MAX = 256 * 1024 * 1024,
     REUSE_FACTOR = 16
 };
 
@@ -27,7 +29,7 @@ static uint64_t minus(uint64_t a, uint64_t b) {
 /* Returns the size of the pages that a checkpoint can allocate. */
 static uint64_t page_bytes(const struct files *files, uint64_t volume_bytes) {
     const struct tree_space *tree = tree_space(files->tree);
-    return smaller(volume_bytes, minus(files->map_bytes, tree->file_bytes)) + tree->free_bytes;
+    return smaller(volume_bytes, minus(files->map_bytes, tree->file_bytes)) + tree->usable_bytes;
 }
 
 struct budget space_budget(const struct files *files) {
@@ -50,11 +52,12 @@ void space_measure(const struct files *files, uint64_t record_bytes, struct heng
     const struct tree_space *tree = tree_space(files->tree);
     const uint64_t volume_bytes =
         space->capacity_bytes > 0 ? space->free_bytes + log_file_bytes(files->log) : UINT64_MAX;
-    const uint64_t pages = page_bytes(files, volume_bytes);
-    const uint64_t pending = minus(record_bytes, tree->state.bytes) * 3 / 2; /* in the memtables */
+    const uint64_t pending = minus(record_bytes, tree->state.bytes) * 2; /* in the memtables */
     if (space->capacity_bytes == 0 || space->capacity_bytes > files->map_bytes) {
         space->capacity_bytes = files->map_bytes;
     }
+    const uint64_t headroom = smaller(space->capacity_bytes / HEADROOM_SHARE, HEADROOM_BYTES_MAX);
+    const uint64_t pages = minus(page_bytes(files, volume_bytes), headroom);
     /* Holes are of no use to large records, and free pages are of none to other files. So each kind
      * of space counts only while some of the more general kind is left. */
     const uint64_t general = smaller(pages, volume_bytes);

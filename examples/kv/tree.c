@@ -15,7 +15,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-enum { PAGE_BYTES = 4096, FORMAT = 1, NEARLY_FULL_BYTES = 4 * 1024 * 1024 };
+enum { PAGE_BYTES = 4096, PAGE_HEADER_BYTES = 16, FORMAT = 1, NEARLY_FULL_BYTES = 4 * 1024 * 1024 };
 enum { MIGRATION_BYTES = 96 }; /* for each record: its trailer, page splits and a margin */
 
 struct summary {
@@ -33,6 +33,7 @@ struct tree {
     struct chain reader; /* of the snapshot */
     struct pages pages;  /* of the snapshot */
     struct tree_space space;
+    uint64_t largest_bytes; /* of the recently written values */
     bool is_broken;
     size_t map_bytes;
     char path[HENGE_PATH_BYTES + 16], copy_path[HENGE_PATH_BYTES + 16];
@@ -89,12 +90,14 @@ void tree_refresh(struct tree *tree) {
     files_check(mdb_cursor_renew(tree->snapshot, tree->reader.cursor));
     pages_load(&tree->pages, tree->snapshot, tree->reader.cursor);
     files_are_in_use = false;
+    const size_t run = 1 + (size_t)((tree->largest_bytes + PAGE_HEADER_BYTES) >> tree->pages.shift);
     tree->reader.state = tree->summary.chain;
-    tree->space =
-        (struct tree_space){.state = tree->summary.state,
-                            .file_bytes = (uint64_t)tree->pages.count << tree->pages.shift,
-                            .free_bytes = (uint64_t)tree->pages.free_count << tree->pages.shift,
-                            .hole_bytes = tree->summary.hole_bytes};
+    tree->space = (struct tree_space){
+        .state = tree->summary.state,
+        .file_bytes = (uint64_t)tree->pages.count << tree->pages.shift,
+        .free_bytes = (uint64_t)tree->pages.free_count << tree->pages.shift,
+        .usable_bytes = (uint64_t)(pages_count_runs(&tree->pages, run) * run) << tree->pages.shift,
+        .hole_bytes = tree->summary.hole_bytes};
 }
 
 const struct tree_space *tree_space(const struct tree *tree) {
@@ -111,14 +114,15 @@ static void begin(struct tree *tree, struct change *change) {
     files_check(mdb_cursor_open(change->transaction, tree->database, &change->chain.cursor));
 }
 
-/* Only half of what records vacate counts, because new ones do not fill the pages evenly. */
+/* New records do not fill the pages evenly. So only half of what records vacate counts, and page
+ * splits, which show that the holes are elsewhere, count heavily against it. */
 static void count_holes(const struct tree *tree, struct change *change) {
     MDB_stat before, now;
     files_check(mdb_env_stat(tree->env, &before));
     files_check(mdb_stat(change->transaction, tree->database, &now));
     const int64_t merged = (int64_t)before.ms_leaf_pages - (int64_t)now.ms_leaf_pages;
     const int64_t vacated =
-        -change->chain.leaf_bytes - (merged > 0 ? merged * now.ms_psize * 2 / 3 : 0);
+        -change->chain.leaf_bytes - (merged > 0 ? merged * 2 / 3 : -merged * 4) * now.ms_psize;
     const int64_t holes = (int64_t)change->summary.hole_bytes +
                           (change->chain.leaf_bytes < 0 ? vacated / 2 : vacated);
     change->summary.hole_bytes = holes > 0 ? (uint64_t)holes : 0;
@@ -158,6 +162,8 @@ static int end(struct tree *tree, struct change *change, int error) {
         (error = mdb_cursor_put(change->chain.cursor, &summary_key, &value, 0)) != 0) {
         mdb_txn_abort(change->transaction);
     } else if ((error = mdb_txn_commit(change->transaction)) == 0) {
+        const uint64_t earlier = tree->largest_bytes / 8 * 7, largest = change->chain.largest_bytes;
+        tree->largest_bytes = largest > earlier ? largest : earlier;
         tree->summary = *summary;
     }
     files_are_in_use = false;

@@ -37,6 +37,7 @@ struct pages {
 };
 
 void pages_load(struct pages *pages, MDB_txn *snapshot, MDB_cursor *cursor);
+size_t pages_count_runs(const struct pages *pages, size_t length); /* of adjacent free pages */
 /* Exits unless this key and value are in pages that are in use. */
 void pages_check(const struct pages *pages, const MDB_val *key, const MDB_val *value);
 
@@ -71,7 +72,7 @@ struct chain {
     MDB_val value;      /* at the cursor; mv_data is NULL beyond the last record */
     /* What writes have changed: */
     struct store_state *totals;
-    uint64_t written_bytes;
+    uint64_t written_bytes, largest_bytes; /* in total, and of one value */
     int64_t leaf_bytes; /* the growth of the values that are stored in leaf pages */
 };
 

@@ -6,12 +6,16 @@
 #include "examples/kv/kv.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <lmdb.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -30,6 +34,7 @@ static struct model current, *durable; /* the latter is shared by all runs */
 static char directory[] = "/tmp/henge-kv-store.XXXXXX";
 static char value[LARGE_BYTES];
 static atomic_bool log_fails, log_is_read_only, commit_fails, commit_hangs;
+static atomic_bool log_kills, disk_lacks_batch, commit_is_short;
 static atomic_uint commits_failed;
 
 static void fail(const char *condition, int line) {
@@ -43,6 +48,14 @@ __typeof__(henge_ring_hash) __real_henge_ring_hash, __wrap_henge_ring_hash;
 ssize_t __real_pwrite(int fd, const void *bytes, size_t size, off_t offset);
 __attribute__((visibility("default"))) ssize_t __wrap_pwrite(int fd, const void *bytes, size_t size,
                                                              off_t offset);
+__typeof__(pread) __real_pread;
+__attribute__((visibility("default"))) __typeof__(pread) __wrap_pread;
+
+static off_t size_of(const char *name, bool counts_holes) {
+    struct stat file;
+    CHECK(stat(name, &file) == 0);
+    return counts_holes ? file.st_size : file.st_blocks * 512;
+}
 
 int __wrap_mdb_txn_commit(MDB_txn *transaction) {
     while (commit_hangs) {
@@ -52,6 +65,10 @@ int __wrap_mdb_txn_commit(MDB_txn *transaction) {
         commits_failed++;
         mdb_txn_abort(transaction);
         return ENOSPC;
+    }
+    if (commit_is_short) {
+        const rlim_t limit = (rlim_t)size_of("kv.lmdb", true) + 4096;
+        CHECK(setrlimit(RLIMIT_FSIZE, &(struct rlimit){limit, RLIM_INFINITY}) == 0);
     }
     return __real_mdb_txn_commit(transaction);
 }
@@ -75,7 +92,18 @@ ssize_t __wrap_pwrite(int fd, const void *bytes, size_t size, off_t offset) {
         errno = EROFS;
         return -1;
     }
+    if (log_kills && offset == 0) {
+        _exit(0);
+    }
     return __real_pwrite(fd, bytes, log_fails && offset > 0 ? size / 2 : size, offset);
+}
+
+ssize_t __wrap_pread(int fd, void *bytes, size_t size, off_t offset) {
+    const ssize_t result = __real_pread(fd, bytes, size, offset);
+    if (disk_lacks_batch && (fcntl(fd, F_GETFL) & O_DIRECT) != 0) {
+        memset(bytes, 0, size);
+    }
+    return result;
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl*) */
 
@@ -266,6 +294,77 @@ static void run_deletion(void) {
     check_range(0, 0);
 }
 
+static void run_until_batch_is_written(void) {
+    open_store(MAP_BYTES);
+    log_kills = true;
+    CHECK(store_save(&store, &(struct store_identity){.disk_id = current.disk_id + 1}));
+    store_commit(&store, true);
+    CHECK(false);
+}
+
+/* As after a failed sync, that batch is only in the page cache, so it must not be recovered. */
+static void run_with_cached_batch(void) {
+    disk_lacks_batch = true;
+    durable->disk_id += open("kv.log", O_RDONLY | O_DIRECT) < 0; /* kv then has only the cache */
+    open_store(MAP_BYTES);
+    CHECK(store_save(&store, &store.state.identity)); /* overwrites it */
+    change_and_commit(false);
+}
+
+/* --- Space. These runs start without files, and use no model. --- */
+static uint64_t free_bytes(void) {
+    struct henge_space space = {0};
+    store_commit(&store, true);
+    store_poll(&store);
+    disk_measure(&store, &space);
+    CHECK(space.capacity_bytes == MAP_BYTES);
+    return space.free_bytes;
+}
+
+static void put_sized(uint32_t key, uint64_t version, size_t size) {
+    CHECK(store_put(&store, hash_of(key), record_of(key, version, size)));
+}
+
+/* At henge's reserve, rewrites and deletions work, and the deletions free space by themselves. */
+static void fill_and_delete(size_t size) {
+    enum { RESERVE = MAP_BYTES / 20 };
+    uint32_t count = 0;
+    disk_open(&store, directory, MAP_BYTES);
+    while (count * size % 32768 >= size || free_bytes() >= RESERVE) {
+        put_sized(count++, 1, size);
+    }
+    CHECK(store.state.bytes > MAP_BYTES / 3 && size_of("kv.log", false) < MAP_BYTES / 2);
+    for (uint32_t key = 0; key < count; key++) {
+        put_sized(key, 2, size);
+    }
+    for (uint32_t key = 0; key < count; key += 2) {
+        put_sized(key, 7, 0);
+    }
+    for (int i = 0; free_bytes() < 2 * RESERVE; i++) {
+        CHECK(i < 60000 && usleep(1000) == 0);
+    }
+    CHECK(store.rollbacks == 0);
+}
+
+static void run_full_of_small_values(void) {
+    fill_and_delete(200);
+}
+
+static void run_full_of_large_values(void) {
+    fill_and_delete(20000);
+}
+
+/* LMDB returns EIO for the short write with which a disk becomes full. */
+static void run_with_short_write(void) {
+    CHECK(signal(SIGXFSZ, SIG_IGN) != SIG_ERR);
+    disk_open(&store, directory, MAP_BYTES);
+    put_sized(0, 1, 100000);
+    CHECK(store_save(&store, &store.state.identity));
+    commit_is_short = true;
+    disk_close(&store);
+    CHECK(!store_put(&store, hash_of(1), record_of(1, 1, 1)) && !disk_has_io_error(store.disk));
+}
+
 static void run(void (*body)(void), long seed) {
     int status;
     const pid_t child = fork();
@@ -286,8 +385,15 @@ int main(int argc, char **argv) {
         run(seed == first + RUNS / 2 ? run_with_failing_commits : run_randomly, seed);
     }
     run(run_with_read_only_log, first);
+    run(run_until_batch_is_written, first);
+    run(run_with_cached_batch, first);
     run(run_with_hanging_commits, first);
-    run(run_deletion, first);
-    CHECK(unlink("kv.lmdb") == 0 && unlink("kv.log") == 0 && rmdir(directory) == 0);
+    void (*const last[])(void) = {run_deletion, run_full_of_small_values, run_full_of_large_values,
+                                  run_with_short_write};
+    for (size_t i = 0; i < sizeof(last) / sizeof(last[0]); i++) {
+        run(last[i], first);
+        CHECK(unlink("kv.lmdb") == 0 && unlink("kv.log") == 0);
+    }
+    CHECK(rmdir(directory) == 0);
     return 0;
 }
