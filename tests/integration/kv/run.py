@@ -284,11 +284,11 @@ def late_loss(program, directory):
 
 def full(program, directory):
     """A full disk or map fails writes, serves reads, and loses nothing."""
-    def fill(prefix):
+    def fill(prefix, outcome):
         for number in range(1000):
             key, value = f"{prefix}{number}", str(number % 10) * 50000
             if (reply := cluster.members[number % 3].ask("set", key, value)) != "OK":
-                assert reply.startswith("-OOM") and reply.endswith("may have happened"), reply
+                assert reply.startswith("-OOM") and reply.endswith(outcome), reply
                 return cluster.members[0].ask.check(values)
             values[key] = value
         raise AssertionError("it never became full")
@@ -297,14 +297,14 @@ def full(program, directory):
     with Cluster(program, directory) as cluster:
         for member in cluster.members:
             resource.prlimit(member.process.pid, resource.RLIMIT_FSIZE, (2**20, -1))
-        fill("disk")
+        fill("disk", "may have happened")  # henge cannot foresee a limit on the file size
         for member in cluster.members:
             resource.prlimit(member.process.pid, resource.RLIMIT_FSIZE, (-1, -1))
         until(lambda: cluster.members[0].ask("set", "k", "v") != "OK" and "writes still fail")
         os.environ["KV_MAP_MB"] = "4"
         cluster.crash_and_restart()
         cluster.members[1].ask.check(values)
-        fill("map")
+        fill("map", "nothing was changed")
         del os.environ["KV_MAP_MB"]
         cluster.crash_and_restart()
         cluster.members[2].ask.check(values)
