@@ -82,7 +82,7 @@ static bool move(struct chain *chain, MDB_cursor_op how, struct position to) {
     if (key.mv_size != sizeof(to) || chain->value.mv_size < sizeof(struct record)) {
         files_check(MDB_CORRUPTED);
     }
-    pages_check(chain->pages, &key, &chain->value);
+    chain->is_clean = pages_check(chain->pages, &key, &chain->value);
     memcpy(&chain->at, key.mv_data, sizeof(chain->at));
     return true;
 }
@@ -310,6 +310,7 @@ int chain_write(struct chain *chain, uint64_t hash, const struct record *record,
         return CHAIN_DAMAGED;
     }
     const struct position gap = gap_of(chain);
+    chain->written_bytes += (uint64_t)chain->is_clean << chain->pages->shift;
     if (exists) {
         count(chain, &chain->value, -1);
         return removes ? unlink_node(chain, gap) : put(chain, at, gap, record, MDB_CURRENT);
@@ -389,10 +390,13 @@ static int migrate_node(struct chain *chain, const struct migration *migration,
         store_hash(migration->store, record_key(record)) != be64toh(chain->at.hash)) {
         return MDB_CORRUPTED;
     }
+    const struct position gap = gap_of(chain);
+    if (has_trailer(chain) && memcmp(&gap, &migration->next, sizeof(gap)) == 0) {
+        return 0;
+    }
+    chain->written_bytes += (uint64_t)chain->is_clean << chain->pages->shift;
     if (has_trailer(chain)) {
-        const struct position gap = gap_of(chain);
-        return memcmp(&gap, &migration->next, sizeof(gap)) == 0 ? 0
-                                                                : relink(chain, migration->next);
+        return relink(chain, migration->next);
     }
     count(chain, &chain->value, -1);
     buffer_take(copy, buffer_size(copy));

@@ -110,6 +110,7 @@ struct checkpoint {
     struct table *table;
     struct store_state state; /* committed with the last step */
     size_t bucket;            /* the next one; STORE_BUCKETS once it is complete */
+    uint64_t hash;            /* the next one within it, because a hash tag can fill a bucket */
     size_t step_bytes;
     struct damage damage; /* that has failed the last step */
 };

@@ -91,7 +91,7 @@ size_t pages_count_runs(const struct pages *pages, size_t length) {
     return runs;
 }
 
-void pages_check(const struct pages *pages, const MDB_val *key, const MDB_val *value) {
+bool pages_check(const struct pages *pages, const MDB_val *key, const MDB_val *value) {
     const size_t leaf = ((uintptr_t)key->mv_data - pages->map) >> pages->shift;
     const size_t data = ((uintptr_t)value->mv_data - pages->map) >> pages->shift;
     /* The pages that a transaction has changed are outside the map. */
@@ -101,4 +101,5 @@ void pages_check(const struct pages *pages, const MDB_val *key, const MDB_val *v
          (data != leaf && data < pages->count && is_free(pages, data)))) {
         files_check(MDB_CORRUPTED);
     }
+    return pages->map == 0 || leaf < pages->count;
 }

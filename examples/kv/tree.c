@@ -172,42 +172,41 @@ static int end(struct tree *tree, struct change *change, int error) {
 }
 
 /* --- Writing --- */
-/* Writes whole buckets until they have dirtied about step_bytes, and advances *bucket. */
-static int write_buckets(struct chain *chain, struct checkpoint *checkpoint, size_t *bucket) {
-    /* A record dirties a page, unless it shares one with its predecessor. Pages are half full. */
-    const uint64_t tree_bytes = 2 * chain->totals->bytes;
-    const size_t start = *bucket;
-    uint64_t pages_bytes = 0;
-    int error = 0;
-    for (; error == 0 && *bucket < STORE_BUCKETS; ++*bucket) {
-        const uint64_t range_bytes = tree_bytes / STORE_BUCKETS * (*bucket - start);
-        if (chain->written_bytes + (pages_bytes < range_bytes ? pages_bytes : range_bytes) >=
-            checkpoint->step_bytes) {
-            break;
-        }
-        for (const struct entry *entry =
-                 table_seek(checkpoint->table, (uint64_t)*bucket << STORE_SHIFT);
-             entry != NULL && error == 0; entry = table_next(checkpoint->table, entry)) {
-            error = chain_write(chain, entry->hash, entry_record(entry), &checkpoint->damage);
-            pages_bytes += PAGE_BYTES;
+/* Writes whole hashes until they have dirtied about step_bytes, and advances the checkpoint. */
+static int write_entries(struct chain *chain, struct checkpoint *next) {
+    for (; next->bucket < STORE_BUCKETS; next->hash = (uint64_t)++next->bucket << STORE_SHIFT) {
+        for (const struct entry *entry = table_seek(next->table, next->hash); entry != NULL;
+             entry = table_next(next->table, entry)) {
+            const bool ends_step =
+                entry->hash != next->hash && chain->written_bytes >= next->step_bytes;
+            next->hash = entry->hash;
+            const int error =
+                ends_step ? 0 : chain_write(chain, entry->hash, entry_record(entry), &next->damage);
+            if (ends_step || error != 0) {
+                return error;
+            }
         }
     }
-    return error;
+    return 0;
 }
 
 int tree_write(struct tree *tree, struct checkpoint *checkpoint) {
     struct change change;
-    size_t bucket = checkpoint->bucket;
-    checkpoint->damage = (struct damage){0};
+    struct checkpoint next = {.table = checkpoint->table,
+                              .bucket = checkpoint->bucket,
+                              .hash = checkpoint->hash,
+                              .step_bytes = checkpoint->step_bytes};
     begin(tree, &change);
-    int error = write_buckets(&change.chain, checkpoint, &bucket);
-    if (bucket == STORE_BUCKETS) {
+    int error = write_entries(&change.chain, &next);
+    if (next.bucket == STORE_BUCKETS) {
         change.summary.state.log_seed = checkpoint->state.log_seed;
         change.summary.state.identity = checkpoint->state.identity;
     }
     if ((error = end(tree, &change, error)) == 0) {
-        checkpoint->bucket = bucket;
+        checkpoint->bucket = next.bucket;
+        checkpoint->hash = next.hash;
     }
+    checkpoint->damage = next.damage;
     return error;
 }
 

@@ -38,8 +38,9 @@ struct pages {
 
 void pages_load(struct pages *pages, MDB_txn *snapshot, MDB_cursor *cursor);
 size_t pages_count_runs(const struct pages *pages, size_t length); /* of adjacent free pages */
-/* Exits unless this key and value are in pages that are in use. */
-void pages_check(const struct pages *pages, const MDB_val *key, const MDB_val *value);
+/* Fails like files_check unless this key and value are in pages that are in use. Returns false if
+ * the transaction is known to have copied the key's page already. */
+bool pages_check(const struct pages *pages, const MDB_val *key, const MDB_val *value);
 
 /* --- chain.c: verified access to the records, through a cursor --- */
 /* LMDB limits keys to 511 bytes, and transfers need hash order. So the LMDB key is the hash, plus
@@ -70,6 +71,7 @@ struct chain {
     struct chain_state state;
     struct position at; /* of the cursor */
     MDB_val value;      /* at the cursor; mv_data is NULL beyond the last record */
+    bool is_clean;      /* a write at the cursor would copy its page */
     /* What writes have changed: */
     struct store_state *totals;
     uint64_t written_bytes, largest_bytes; /* in total, and of one value */

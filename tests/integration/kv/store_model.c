@@ -70,6 +70,7 @@ int __wrap_mdb_txn_commit(MDB_txn *transaction) {
         const rlim_t limit = (rlim_t)size_of("kv.lmdb", true) + 4096;
         CHECK(setrlimit(RLIMIT_FSIZE, &(struct rlimit){limit, RLIM_INFINITY}) == 0);
     }
+    CHECK(mdb_env_set_flags(mdb_txn_env(transaction), MDB_NOSYNC, true) == 0); /* for speed */
     return __real_mdb_txn_commit(transaction);
 }
 
