@@ -84,10 +84,26 @@ static void set_open(struct henge_replica *replica, bool is_open) {
     }
 }
 
+static bool serves_in_gossip_mode(const struct henge_replica *replica) {
+    return replica->options.message_event != NULL &&
+           replica->node->config.topology_init_members == 0;
+}
+
 static void issue(struct henge_replica *replica, enum order_kind kind,
                   struct henge_storage_state state) {
     replica->member.identity_order =
         order_issue(replica, &(struct order){.kind = kind, .state = state});
+}
+
+/* After a failure, the topology asks again. */
+static void take_digest(struct henge_replica *replica, const struct order *order) {
+    struct existing_records records = order->question;
+    records.contents = atomic_load_explicit(&order->contents, memory_order_relaxed);
+    records.balance = atomic_load_explicit(&order->balance, memory_order_relaxed);
+    records.is_in_use = serves_in_gossip_mode(replica);
+    if (!atomic_load_explicit(&order->has_failed, memory_order_relaxed)) {
+        topology_describe_records(replica->member.topology, records);
+    }
 }
 
 /* Returns false while the order is unfinished, or if it has failed. */
@@ -100,7 +116,7 @@ static bool take_result(struct henge_replica *replica) {
     const bool has_failed = atomic_load_explicit(&order->has_failed, memory_order_relaxed);
     const bool is_epoch =
         order->kind == ORDER_SAVE && order->state.epoch > time_later(member->saved.epoch, 1);
-    if (has_failed && !is_epoch) {
+    if (has_failed && order->kind == ORDER_SAVE && !is_epoch) {
         fail(replica, HENGE_SYSTEM,
              "the storage cannot save the member's identity. Check the disk and its free space, "
              "and restart");
@@ -113,6 +129,8 @@ static bool take_result(struct henge_replica *replica) {
             (void)epoch_file_write(&replica->node->config, order->state.disk_id,
                                    order->state.epoch);
         }
+    } else if (order->kind == ORDER_DIGEST) {
+        take_digest(replica, order);
     } else {
         member->inspected_refill = order->state.refill_epoch;
         member->has_old_records = atomic_load_explicit(&order->has_records, memory_order_relaxed) &&
@@ -185,12 +203,30 @@ static bool prepare_refill(struct henge_replica *replica, uint64_t refill_epoch)
     return false;
 }
 
+/* A storage saves epochs only once its records have been accepted. The description also waits for
+ * the leases of the previous process, because a joiner must be able to answer. */
+static void describe_records(struct henge_replica *replica) {
+    struct member_state *member = &replica->member;
+    struct order order = {.kind = ORDER_DIGEST};
+    if (member->lease_wait_ns != 0 ||
+        !topology_asks_for_records(member->topology, &order.question)) {
+        return;
+    }
+    if (member->saved.epoch > 1) {
+        topology_describe_records(member->topology, order.question);
+    } else {
+        member->identity_order = order_issue(replica, &order);
+    }
+}
+
 bool identity_step(struct henge_replica *replica) {
     const struct topology_disk disk = topology_disk_of(replica->member.topology);
     struct member_state *member = &replica->member;
     const uint32_t shards = replica->options.shards;
     char reason[HENGE_REASON_BYTES];
-    if (replica_status(replica) == HENGE_OK && topology_has_other_hash(member->topology, reason)) {
+    if (replica_status(replica) == HENGE_OK &&
+        (topology_has_other_hash(member->topology, reason) ||
+         topology_rejects_records(member->topology, reason))) {
         fail(replica, HENGE_CONFLICT, reason);
     }
     if (!take_result(replica)) {
@@ -204,6 +240,10 @@ bool identity_step(struct henge_replica *replica) {
         state.epoch = time_later(state.epoch, 1);
         state.shards = is_new && shards > 1 ? 0 : shards;
         issue(replica, ORDER_SAVE, state);
+        return false;
+    }
+    if (!disk.is_accepted) {
+        describe_records(replica);
         return false;
     }
     if (disk.refill_epoch != 0 && disk.refill_epoch != member->confirmed_refill) {

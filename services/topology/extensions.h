@@ -33,7 +33,8 @@ struct existing_records {
     uint32_t replicas;
     uint64_t contents; /* a digest of the keys and versions; 0: there are none */
     uint64_t balance;  /* adds up to 0 over all members if each record is on exactly its owners */
-    bool is_in_use;    /* the application serves in gossip mode */
+    uint64_t asked_ns;
+    bool is_in_use; /* the application serves in gossip mode */
 };
 
 /* Returns true, and sets `ring` and `replicas`, if the topology is waiting for a description. */
@@ -46,6 +47,7 @@ bool topology_rejects_records(const struct henge_topology *topology,
 
 struct topology_disk {
     uint64_t disk_id, refill_epoch; /* as in the status */
+    bool is_accepted;               /* the topology has nothing more to ask about its records */
 };
 
 /* Unlike henge_topology_status, this is O(1). */

@@ -184,6 +184,7 @@ static enum henge_status saved_digest_read(struct henge_topology *topology) {
     const uint32_t slot = ring != NULL ? henge_ring_slot_of(ring, config->name) : HENGE_NO_SLOT;
     if (slot != HENGE_NO_SLOT) {
         owned_digests_compute(ring, replicas, slot, 1, &topology->placement.saved_digest);
+        topology->existing.was_replicated = henge_ring_members_count(ring) > 1;
     }
     henge_ring_destroy(ring);
     return status;
@@ -235,6 +236,7 @@ void placement_describe(struct henge_topology *topology) {
         topology->report.digest = topology->link.has_transfers ? 0 : placement->saved_digest;
         topology->report.replicas = (uint8_t)topology->options.replicas;
     }
+    existing_describe(topology);
 }
 
 /* Returns how many replicas this member's data had in gossip mode, if the record specifies a
@@ -278,7 +280,7 @@ bool placement_step(struct henge_topology *topology) {
                        record->replicas, placement->other_replicas, placement->other_replicas);
     } else if (!topology_has_other_hash(topology, text)) {
         pin_write(topology);
-        return true;
+        return existing_step(topology);
     }
     log_problem(topology, &placement->log, HENGE_LOG_ERROR, text);
     return false;

@@ -42,7 +42,8 @@ enum henge_status report_publish(struct henge_topology *topology) {
     report->disk_id = readiness->identity.disk_id;
     report->run = readiness->run;
     report->previous_run = readiness->previous_run;
-    report->is_moving = report->cluster_id == 0 && topology->link.is_moving;
+    report->is_moving = report->cluster_id == 0 &&
+                        (topology->link.is_moving || topology->existing.state == EXISTING_UNKNOWN);
     report->has_store = topology->steering.coordinator != NULL;
     report->has_no_data = topology->options.has_no_data;
     report->has_old_records = readiness->may_have_last_copy;
@@ -70,7 +71,8 @@ void topology_withdraw(struct henge_topology *topology) {
 
 struct topology_disk topology_disk_of(const struct henge_topology *topology) {
     return (struct topology_disk){topology->readiness.identity.disk_id,
-                                  topology->readiness.refill_epoch};
+                                  topology->readiness.refill_epoch,
+                                  topology->existing.state == EXISTING_ACCEPTED};
 }
 
 static void report_progress(struct henge_topology *topology) {

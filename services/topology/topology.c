@@ -137,19 +137,10 @@ static enum henge_status attach(struct henge_topology *topology, char *reason) {
                                                                : member_open(topology, reason);
 }
 
-enum henge_status henge_topology_create(struct henge_node *node,
-                                        const struct henge_topology_options *options,
-                                        struct henge_topology **topology_out, char *reason_out,
-                                        size_t reason_bytes) {
-    return topology_create_with_hash(node, options, (struct key_hash){0}, topology_out, reason_out,
-                                     reason_bytes);
-}
-
-enum henge_status topology_create_with_hash(struct henge_node *node,
-                                            const struct henge_topology_options *given,
-                                            struct key_hash hash,
-                                            struct henge_topology **topology_out, char *reason_out,
-                                            size_t reason_bytes) {
+/* `hash` is NULL unless the member is a replica. */
+static enum henge_status create(struct henge_node *node, const struct henge_topology_options *given,
+                                const struct key_hash *hash, struct henge_topology **topology_out,
+                                char *reason_out, size_t reason_bytes) {
     char reason[HENGE_REASON_BYTES] = "";
     struct henge_topology_options options;
     struct henge_topology_store store;
@@ -163,12 +154,14 @@ enum henge_status topology_create_with_hash(struct henge_node *node,
         topology = memory_alloc(&first, sizeof(*topology), HENGE_MEMORY_CORE);
         status = HENGE_NO_MEMORY;
         if (topology != NULL) {
-            *topology = (struct henge_topology){.node = node,
-                                                .options = options,
-                                                .fd = -1,
-                                                .placement = {.hash = hash},
-                                                .readiness = {.directory_fd = -1},
-                                                .steering = {.store = store, .census_fd = -1}};
+            *topology = (struct henge_topology){
+                .node = node,
+                .options = options,
+                .fd = -1,
+                .existing.state = hash != NULL ? EXISTING_UNKNOWN : EXISTING_ACCEPTED,
+                .placement.hash = hash != NULL ? *hash : (struct key_hash){0},
+                .readiness = {.directory_fd = -1},
+                .steering = {.store = store, .census_fd = -1}};
             memory_init(&topology->memory, &first.allocator);
             status = attach(topology, reason);
         }
@@ -182,6 +175,21 @@ enum henge_status topology_create_with_hash(struct henge_node *node,
         store.close(store.context);
     }
     return explain(status, reason, reason_out, reason_bytes);
+}
+
+enum henge_status henge_topology_create(struct henge_node *node,
+                                        const struct henge_topology_options *options,
+                                        struct henge_topology **topology_out, char *reason_out,
+                                        size_t reason_bytes) {
+    return create(node, options, NULL, topology_out, reason_out, reason_bytes);
+}
+
+enum henge_status topology_create_with_hash(struct henge_node *node,
+                                            const struct henge_topology_options *options,
+                                            struct key_hash hash,
+                                            struct henge_topology **topology_out, char *reason_out,
+                                            size_t reason_bytes) {
+    return create(node, options, &hash, topology_out, reason_out, reason_bytes);
 }
 
 void henge_topology_destroy(struct henge_topology *topology) {

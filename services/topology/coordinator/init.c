@@ -1,5 +1,6 @@
 /* services/topology/coordinator/init.c - composes the first epoch. It has the owners of the ring
- * that the cluster is using, so that every key stays where gossip mode has stored it. */
+ * that the cluster is using, so that every key stays where gossip mode has stored it. Records
+ * that were stored by other means can narrow that down to the owners that have them. */
 #include "ring/member_list.h"
 #include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/salt_tag.h"
@@ -20,7 +21,8 @@ static enum henge_status check_peers(const struct draft *draft) {
             problem = "already holds a topology; if this member does not receive it, `henge "
                       "status` there has the next step";
         } else if (peer->report.is_moving) {
-            problem = "is still moving data; try again when its transfers have finished";
+            problem =
+                "is still moving data or scanning its storage; try again when that has finished";
         }
         if (problem != NULL && peer_is_live(peer)) {
             return draft_refuse(draft, HENGE_REFUSED, "%s %s", peer->gossip.name, problem);
@@ -118,12 +120,16 @@ static enum henge_status check_nothing_moves(const struct draft *draft) {
     return status;
 }
 
+static const struct peer *peer_of(const struct draft *draft, uint32_t index) {
+    return survey_find(draft->situation->survey, draft->record.members[index].name);
+}
+
 /* The record names the key hash of the owners that store data, which must all use the same one. */
 static enum henge_status record_hash(struct draft *draft) {
     struct topology_record *record = &draft->record;
     const char *first = NULL, *agreed = "";
     for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct peer *peer = survey_find(draft->situation->survey, record->members[i].name);
+        const struct peer *peer = peer_of(draft, i);
         const char *hash = peer->gossip.hash != NULL ? peer->gossip.hash : "";
         if (record->members[i].weight == 0 || peer->report.has_no_data) {
             continue;
@@ -144,13 +150,56 @@ static enum henge_status record_hash(struct draft *draft) {
     return HENGE_OK;
 }
 
+static enum henge_status refuse_existing(const struct draft *draft, const struct peer *loaded,
+                                         const struct peer *other) {
+    draft->situation->needs_operator = true;
+    return draft_refuse(draft, HENGE_REFUSED,
+                        "%s and %s have different records, and some would be lost; load them "
+                        "all into one member, and start the others with empty storages",
+                        loaded->gossip.name, other->gossip.name);
+}
+
+/* Existing records must be on all of their owners. If they are not, but the members that have any
+ * have the same ones, those become the only owners. The others then join and fetch their ranges. */
+static enum henge_status adopt_existing(struct draft *draft) {
+    const struct coordinator_cluster *cluster = draft->situation->survey->cluster;
+    const struct peer *loaded = NULL;
+    uint64_t balance = 0;
+    for (uint32_t i = 0; i < draft->record.members_count; i++) {
+        const struct peer *peer = peer_of(draft, i);
+        /* The conversion has checked the data of gossip mode. */
+        if (peer->report.contents != 0 && peer->report.digest == 0 &&
+            draft->record.members[i].weight != 0) {
+            loaded = peer;
+            balance += peer->report.balance - henge_ring_fingerprint(cluster->ring);
+        }
+    }
+    if (loaded == NULL || balance == 0) {
+        return HENGE_OK;
+    }
+    for (uint32_t i = draft->record.members_count; i-- > 0;) {
+        const struct peer *peer = peer_of(draft, i);
+        if (peer->report.contents == loaded->report.contents ||
+            draft->record.members[i].weight == 0) {
+            continue;
+        }
+        /* An installed ring is an order to use exactly these owners. */
+        if (peer->report.contents != 0 || peer->report.digest != 0 || peer->gossip.has_transfers ||
+            cluster->installed != NULL) {
+            return refuse_existing(draft, loaded, peer);
+        }
+        draft_remove(draft, &draft->record.members[i]);
+    }
+    return HENGE_OK;
+}
+
 /* An owner may have stored keys in gossip mode, and nothing proves that it has not. So the first
  * epoch keeps the ring and starts a conversion, unless no owner stores data at all. */
 static enum henge_status start_partitions(struct draft *draft) {
     const struct topology_record *record = &draft->record;
     bool may_have_data = false;
     for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct peer *peer = survey_find(draft->situation->survey, record->members[i].name);
+        const struct peer *peer = peer_of(draft, i);
         may_have_data |=
             record->members[i].weight != 0 &&
             (!peer->report.has_no_data || peer->gossip.has_transfers || peer->report.digest != 0);
@@ -184,6 +233,7 @@ enum henge_status init_compose(struct draft *draft, uint64_t cluster_id, uint32_
     }
     status = status == HENGE_OK ? check_nothing_moves(draft) : status;
     status = status == HENGE_OK ? record_hash(draft) : status;
+    status = status == HENGE_OK ? adopt_existing(draft) : status;
     /* Only a record with partitions has a key hash, so older members cannot overlook it. */
     if (status == HENGE_OK &&
         (cluster->placement == HENGE_PLACEMENT_PARTITIONS || draft->record.hash_id != 0)) {

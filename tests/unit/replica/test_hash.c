@@ -103,7 +103,8 @@ Test(hash, the_initial_conversion_cannot_be_aborted) {
     replicas.init_members = 5;
     for (uint32_t i = 0; i < 5; i++) {
         cr_assert_eq(replicas_open(replicas_add(i, 1), 1), HENGE_OK);
-        replicas.members[i].tables->fails_scans = true; /* stalls the conversion */
+        replicas_run(i < 4 ? 100 : 0);                   /* in which it finds its storage empty */
+        replicas.members[i].tables->fails_scans = i < 4; /* stalls the conversion */
     }
     REPLICAS_AWAIT(status_of(0).epoch != 0);
     cr_assert_eq(status_of(0).partitions, 0);

@@ -81,6 +81,23 @@ Test(leases, cover_absent_keys_once_frequent_misses_have_caused_a_repair) {
     REPLICAS_AWAIT(leased_reads() == KEYS);
 }
 
+/* One joiner is new, and two have to wait out the leases of a process that never joined. */
+Test(leases, joiners_take_no_ranges_before_they_can_answer) {
+    form(1000, 1000);
+    (void)start(3, 1, 1000);
+    for (uint32_t i = 4; i < 6; i++) {
+        struct replica_member *member = start(i, 1, 1000);
+        replicas_run(20);
+        replicas_close(member);
+        cr_assert_eq(replicas_open(member, 1), HENGE_OK, "%s", member->reason);
+    }
+    while (!replicas_are_settled()) {
+        const uint64_t began_ms = replicas.now_ms;
+        execute_all(HENGE_OP_PUT);
+        cr_assert(replicas.now_ms < began_ms + 200 && replicas.now_ms < 60000);
+    }
+}
+
 /* --- NAME.lease --- */
 
 static const char *path_of(uint32_t index) {
