@@ -8,7 +8,6 @@
  * A fetched record keeps its old version, so a drop that ran late would remove it. A job therefore
  * waits for the earlier ones that overlap it, and its first flush waits for what they have queued.
  * The last flush also makes durable the records that the copies found already present. */
-#include "base/hash.h"
 #include "services/replica/background.h"
 
 struct job {
@@ -125,41 +124,14 @@ static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete)
 
 /* --- Digests --- */
 
-/* The weights of a key's owners add up to 0, and those of no other set of members do. */
-static uint64_t balance_weight(const struct henge_shard *shard, uint64_t hash, uint32_t replicas) {
-    struct henge_route route;
-    const struct henge_ring *ring = henge_view_ring(shard->view, HENGE_RING_CURRENT);
-    const bool has_route = henge_ring_owners(ring, hash, replicas, &route) == HENGE_OK;
-    for (uint32_t i = 0; has_route && i < route.owners_count; i++) {
-        if (route.owners[i].slot == shard->self) {
-            return hash64_pair(hash, i) - hash64_pair(hash, (i + 1) % route.owners_count);
-        }
-    }
-    return hash64_pair(hash, HENGE_ROUTE_OWNERS_MAX);
-}
-
-/* Adds a page to the order's sums. After a failed scan, the job resumes with the same page. */
+/* After a failed scan, the job resumes with the same page. */
 static void digest_scanned(struct henge_shard *shard, struct henge_storage_call *call) {
     struct job *job = call->owner;
     struct order *order = job->order;
-    struct bytes_reader listing = bytes_reader_of(call->output.bytes, call->output.size);
-    struct henge_record record;
-    uint64_t contents = 0, balance = 0;
     job->scan = NULL;
     if (call->status != HENGE_OK) {
         start_over(shard, job);
-        return;
-    }
-    while (listing_next(&listing, &record)) {
-        const uint64_t digest = version_epoch(record.version) == 0 ? listing_digest(&record, 0) : 0;
-        contents += digest;
-        balance += digest * balance_weight(shard, record.hash, order->question.replicas);
-    }
-    atomic_fetch_add_explicit(&order->contents, contents, memory_order_relaxed);
-    atomic_fetch_add_explicit(&order->balance, balance, memory_order_relaxed);
-    if (contents != 0 && shard->epoch == 0 &&
-        henge_ring_fingerprint(henge_view_ring(shard->view, HENGE_RING_CURRENT)) !=
-            order->question.ring) {
+    } else if (!digest_add_page(shard, order, &call->output)) {
         atomic_store_explicit(&order->has_failed, true, memory_order_relaxed);
         job_finish(shard, job);
     } else if (call->covered == job->last) {
