@@ -136,6 +136,32 @@ struct call *commit_call(struct henge_shard *shard, struct batch *batch,
     return call;
 }
 
+static void cut(struct byte_buffer *buffer, size_t at, size_t size) {
+    buffer->size -= size;
+    memmove(buffer->bytes + at, buffer->bytes + at + size, buffer->size - at);
+}
+
+bool commit_withdraw(struct henge_shard *shard, uint64_t hash,
+                     struct henge_record_version version) {
+    LIST_FOR_EACH(link, &shard->commit.queued) {
+        struct batch *batch = LIST_ITEM(link, struct batch, link);
+        const struct henge_record *records = (const void *)batch->records.bytes;
+        const size_t count =
+            batch->kind == BATCH_MERGE ? batch->records.size / sizeof(*records) : 0;
+        for (size_t i = 0, at = 0; i < count; i++) {
+            const size_t size = records[i].key_bytes + records[i].value_bytes;
+            if (records[i].hash == hash &&
+                memcmp(&records[i].version, &version, sizeof(version)) == 0) {
+                cut(&batch->bytes, at, size);
+                cut(&batch->records, i * sizeof(*records), sizeof(*records));
+                return true;
+            }
+            at += size;
+        }
+    }
+    return false;
+}
+
 /* --- Answering --- */
 
 static void answer_all(struct henge_shard *shard, struct list_link *list,

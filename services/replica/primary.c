@@ -261,11 +261,23 @@ static void write_ended(struct henge_shard *shard, void *queue, struct round_res
     }
 }
 
-static void send_write(struct henge_shard *shard, struct queue *queue) {
+/* A write that no other owner has admitted, and that the storage has yet to see, has no effect. */
+static void first_write_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
+    struct queue *queue = owner;
+    const struct henge_record write = record_in(&queue->write);
+    if (result->status != HENGE_OK && result->fenced + 1 == queue->quorum.count &&
+        commit_withdraw(shard, queue->hash, write.version)) {
+        queue->is_in_doubt = false;
+    }
+    write_ended(shard, queue, result);
+}
+
+static void send_write(struct henge_shard *shard, struct queue *queue, bool is_first) {
     COUNT(shard, write_rounds, 1);
     start(shard, queue,
-          (struct round_options){
-              .kind = REQUEST_WRITE, .record = &queue->write, .ended = write_ended});
+          (struct round_options){.kind = REQUEST_WRITE,
+                                 .record = &queue->write,
+                                 .ended = is_first ? first_write_ended : write_ended});
 }
 
 static void write_version(struct henge_shard *shard, struct queue *queue, struct value value,
@@ -297,8 +309,9 @@ static void write_version(struct henge_shard *shard, struct queue *queue, struct
     }
     byte_buffer_move(&shard->blocks, &queue->write, &write);
     queue->write_token = queue->quorum.since_epoch;
+    const bool is_first = !queue->is_in_doubt;
     queue->is_in_doubt = changes;
-    send_write(shard, queue);
+    send_write(shard, queue, is_first);
 }
 
 static bool is_base_current(const struct queue *queue) {
@@ -515,7 +528,7 @@ void primary_begin(struct henge_shard *shard, struct queue *queue) {
     /* A batch that may have taken effect is never applied to another base. */
     if (queue->is_in_doubt && !MUTANT(DOUBT_APPLIED_AGAIN)) {
         if (queue->write_token == queue->quorum.since_epoch) {
-            send_write(shard, queue);
+            send_write(shard, queue, false);
         } else {
             read_versions(shard, queue, &queue->write,
                           (struct round_options){.ended = doubt_read_ended});

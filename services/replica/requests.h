@@ -33,6 +33,7 @@ struct round_result {
     enum henge_status status;
     bool is_same;     /* READ: every owner that voted has exactly the request's version */
     bool is_own_same; /* READ: this shard has that version too */
+    uint32_t fenced;  /* the other owners that have not admitted the request */
     /* READ: the newest version above the request's, if any. The caller may take the buffer. */
     struct byte_buffer newer;
 };

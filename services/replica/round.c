@@ -84,6 +84,7 @@ static void count(struct henge_shard *shard, void *owner, const struct answer *a
     const bool is_own = ballot->slot == shard->self;
     ballot->call = NULL;
     round->open_count--;
+    round->result.fenced += !is_own && answer->status == ANSWER_REJECTED && answer->next == 1;
     if (round->is_decided) {
         return;
     }

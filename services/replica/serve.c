@@ -100,8 +100,8 @@ void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct reque
         is_begun = batch != NULL && commit_add(shard, batch, &hashed) &&
                    commit_wait(shard, batch, respondent);
     }
-    if (!is_begun) {
-        respond_with(shard, respondent, ANSWER_REJECTED);
+    if (!is_begun) { /* `next` promises that the request has had no effect */
+        respond(shard, respondent, &(struct answer){.status = ANSWER_REJECTED, .next = epoch == 0});
     }
 }
 

@@ -12,6 +12,7 @@ enum { QUEUE_BYTES_MAX = 16 << 20, EARLY_FLUSH_BYTES = 16 << 10 };
 #define CUTOFF_MARGIN_NS (250 * NS_PER_MS)
 /* No member is marked down for a shorter pause. */
 #define PAUSE_NS (250 * NS_PER_MS)
+#define WITHHOLD_NS (100 * NS_PER_MS)
 
 /* --- Creation --- */
 
@@ -235,6 +236,29 @@ static void advance(struct henge_shard *shard) {
     rounds_send_barriers(shard);
 }
 
+static bool is_poll_late(const struct henge_shard *shard) {
+    return runtime_now_ns(shard->replica->node->runtime) > shard->polled_ns + PAUSE_NS;
+}
+
+/* A member that was paused during this poll may have been deposed before it sent its writes. They
+ * can be withdrawn until they reach the storage, so it gives the owners time to reject them. */
+static void commit(struct henge_shard *shard) {
+    uint64_t *withheld_ns = &shard->commit.withheld_ns;
+    for (uint32_t i = 0;
+         i < ADVANCE_PASSES && commit_is_due(shard) && shard->polled_ns >= *withheld_ns; i++) {
+        if (*withheld_ns == 0 && is_poll_late(shard)) {
+            *withheld_ns = runtime_now_ns(shard->replica->node->runtime) + WITHHOLD_NS;
+            return;
+        }
+        commit_step(shard);
+        *withheld_ns = 0;
+        if (is_poll_late(shard)) { /* the next poll reads the messages before it starts a write */
+            return;
+        }
+        advance(shard);
+    }
+}
+
 static bool has_work(const struct henge_shard *shard) {
     const struct henge_replica *replica = shard->replica;
     return shard->peers.has_unflushed || shard->has_job_changes || storage_has_completions(shard) ||
@@ -276,10 +300,7 @@ static void work(struct henge_shard *shard, bool may_have_paused) {
         messenger_ns = exchange(shard);
         follow_view(shard);
     }
-    for (uint32_t i = 0; i < ADVANCE_PASSES && commit_is_due(shard); i++) {
-        commit_step(shard);
-        advance(shard);
-    }
+    commit(shard);
     handover_step(shard);
     leases_step(shard);
     stop_shard_step(shard);
@@ -309,13 +330,14 @@ static enum henge_status poll_shard(struct henge_shard *shard, uint64_t now_ns,
     if (shard->now_ns == 0 || MUTANT(VERSION_OF_CLOCK)) {
         shard->wall_offset_ns = runtime_wall_ms(shard->replica->node->runtime) * NS_PER_MS - now_ns;
     }
-    const bool may_have_paused = now_ns > shard->now_ns + PAUSE_NS;
+    const uint64_t previous_ns = shard->polled_ns;
+    shard->polled_ns = runtime_now_ns(shard->replica->node->runtime);
     shard->now_ns = time_later(shard->now_ns, time_later(now_ns, 1));
     shard->next_ns = TIME_NEVER;
     shard->requested_ns = shard->submitted_ns != 0 ? shard->now_ns : shard->requested_ns;
     shard->submitted_ns = 0;
     henge_watchdog_progress(shard->watchdog);
-    work(shard, may_have_paused);
+    work(shard, shard->polled_ns > previous_ns + PAUSE_NS);
     storage_watch(shard);
     henge_watchdog_progress(shard->watchdog); /* the thread is not blocked in a sync */
     plan_next_poll(shard);

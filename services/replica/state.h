@@ -133,7 +133,8 @@ struct commit {
     uint32_t spare_count;
     bool is_syncing, is_dirty;
     uint64_t sync_began_ns;
-    uint64_t failures; /* each may have lost the unsynced writes */
+    uint64_t withheld_ns; /* until when nothing is applied after a pause; 0: there was none */
+    uint64_t failures;    /* each may have lost the unsynced writes */
     bool may_have_tombstones;
 };
 
@@ -234,6 +235,7 @@ struct henge_shard {
     struct blocks blocks;
 
     uint64_t now_ns, next_ns;      /* of the current poll */
+    uint64_t polled_ns;            /* when it began by the runtime's clock, to notice pauses */
     uint64_t wall_offset_ns;       /* see shard_steady_ns */
     const struct henge_view *view; /* the latest as of that poll */
     uint64_t epoch;                /* of the view */

@@ -1,5 +1,6 @@
 /* tests/oracle/data/replica/silence.c - see silence.h. */
 #include "tests/oracle/data/replica/silence.h"
+#include "tests/oracle/data/managed/operator.h"
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/stage.h"
@@ -81,6 +82,70 @@ void silent_primary_of_direct_clients(void) {
     calm_down();
     write_for(stage.first, WARM_UP_MS);
     fail_over();
+}
+
+static void expect_done(const struct client_operation *write) {
+    if (write->ended == 0 || write->outcome != HENGE_DONE) {
+        fail(FAILURE_UNAVAILABLE, "a write has failed although its outcome could be known");
+    }
+}
+
+void deposed_by_a_pause(void) {
+    const enum action action = draw_chance(DICE_SCHEDULE, 50) ? ACTION_APPEND : ACTION_PUT;
+    calm_down();
+    write_for(stage.first, WARM_UP_MS);
+    world_run(100);
+    stage.first->paused_until_ms = NEVER;
+    stage_deafen();
+    const struct client_operation *stuck = stage_submit(stage.third, action, 0);
+    await_mark(stage.first, stage.third, MARK_MS);
+    const struct client_operation *later = stage_submit(stage.third, action, 0);
+    world_run(WRITE_MS / 2);
+    revive(stage.first);
+    world_run(200);
+    stage_restore();
+    STAGE_AWAIT(later->ended != 0);
+    expect_done(stuck);
+    expect_done(later);
+}
+
+void withdrawn_write(void) {
+    stage_pause_effects(stage.first, CALL_MERGE);
+    for (uint32_t key = STAGE_KEY + 1; key < MANAGED_KEYS; key++) {
+        (void)clients_submit(stage.second, 0, key, ACTION_PUT, 0); /* occupies every storage */
+    }
+    world_run(100);
+    stage_depose_secretly();
+    world_run(1200); /* after which it no longer waits for the epoch */
+    const struct client_operation *write = stage_submit(stage.first, ACTION_PUT, 0);
+    world_run(100);
+    stage_restore();
+    STAGE_AWAIT(stage_primary(stage.first) != stage.first);
+    stage_resume(stage.first);
+    STAGE_AWAIT(write->ended != 0);
+    expect_done(write);
+}
+
+void late_forward(void) {
+    /* A member that owns keys would keep the primary from catching up over the blocked link. */
+    struct member *client = stage.outsider;
+    host_of(client)->is_leaving = true;
+    operator_request(HENGE_CHANGE_DRAIN, client, NULL, 0);
+    calm_down();
+    write_for(stage.first, WARM_UP_MS);
+    stage_execute(client, ACTION_GET, 0);
+    stage_hold_streams(client, stage.first);
+    stage.first->paused_until_ms = NEVER;
+    const struct client_operation *superseded = stage_submit(client, ACTION_PUT, 0);
+    await_mark(stage.first, client, MARK_MS);
+    stage_execute(client, ACTION_PUT, 0);
+    expect_done(superseded);
+    revive(stage.first);
+    STAGE_AWAIT(stage_primary(stage.first) != stage.first);
+    STAGE_AWAIT(stage_primary(stage.first) == stage.first);
+    stage_execute(stage.first, ACTION_GET, 0);
+    stage_release_streams();
+    world_run(500);
 }
 
 void silent_coordinator(void) {
