@@ -230,8 +230,9 @@ HENGE_PUBLIC int henge_shard_fd(const struct henge_shard *shard);
  *
  *   HENGE_STOPPED   After henge_replica_stop or a drain, or because the node has stopped.
  *   HENGE_CONFLICT  The member has to be refilled, but its storage has records from before it was
- *                   replaced or restored. They are left untouched. Or another process has taken
- *                   the node's name (henge/node.h), or the topology has another key hash.
+ *                   replaced or restored, or it joins with records that the cluster lacks. They
+ *                   are left untouched. Or another process has taken the node's name
+ *                   (henge/node.h), or the topology has another key hash.
  *   HENGE_SYSTEM    A storage could not save its state.
  *
  * [non-blocking, except for the callbacks and shard 0's syncs] */

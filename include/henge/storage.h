@@ -57,7 +57,7 @@ extern "C" {
 
 /* Orders the writes of one key. Both fields use all 64 bits, so store and compare them as unsigned
  * numbers. henge sets the top bit of `high`. Data from before the engine was replicated may have
- * any other version except zero. */
+ * any other version except zero: see "Replicating an existing store" in docs/replication.md. */
 struct henge_record_version {
     uint64_t high, low;
 };
