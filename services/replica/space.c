@@ -67,7 +67,8 @@ static bool has_outrun_measurement(struct henge_shard *shard, bool is_primary) {
     const struct shard_space *space = &shard->space;
     const uint64_t basis = time_later(space->free_bytes, space->reserve_bytes / 16);
     /* Several primaries write to an owner, and delaying a write there is better than missing it. */
-    if (pending_bytes(shard) <= (is_primary ? basis / 4 : basis)) {
+    const uint64_t limit = basis / (is_primary ? 4 : space->level >= SPACE_FULL ? 2 : 1);
+    if (space->level != SPACE_EXHAUSTED && pending_bytes(shard) <= limit) {
         return false;
     }
     want_measurement(shard);
@@ -81,7 +82,7 @@ static bool is_unlimited(const struct henge_shard *shard, const struct henge_rec
 /* --- The space of a key's owners --- */
 
 static bool is_full(struct henge_shard *shard, uint32_t slot) {
-    return slot == shard->self ? shard->space.level == SPACE_FULL
+    return slot == shard->self ? shard->space.level >= SPACE_FULL
                                : (peer_at(shard, slot)->faults & FAULT_SPACE_FULL) != 0;
 }
 
@@ -121,7 +122,7 @@ bool space_rejects_put(struct henge_shard *shard, const struct henge_quorum *quo
                        size_t value_bytes) {
     const struct shard_space *space = &shard->space;
     /* Every write needs the primary's own vote. */
-    if (space->level == SPACE_FULL ||
+    if (space->level >= SPACE_FULL ||
         (space->reserve_bytes != 0 && value_bytes > free_above(space, space->reserve_bytes / 2))) {
         return true;
     }

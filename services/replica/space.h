@@ -9,9 +9,10 @@
  *     1.5 R               short           moved ranges are not copied; tombstones go early
  *     R                   full            puts are rejected
  *     R / 2                               only values that a quorum needs are stored
+ *     R / 4               exhausted       not even those, if they have used up the reserve
  *
- * A member leaves a level once it has R / 2 more than the threshold. Tombstones are always stored.
- * None of this matters to safety: a member that skips a write has merely missed it.
+ * A member leaves the first three levels once it has R / 2 more than their thresholds. Tombstones
+ * are always stored. None of this matters to safety: a member that skips a write has missed it.
  *
  * Shard 0 measures (space_meter.c) and announces the result (space_level.c). Each shard decides
  * from its own copy (space.c), which changes only in space_step. */

@@ -33,6 +33,17 @@ static enum space_level level_of(const struct henge_space *space, enum space_lev
     return level;
 }
 
+/* The rewrites of keys that a full member has missed add to its data, and could leave no space for
+ * epochs and tombstones. Rewrites that add nothing may go on, however little other files leave. */
+static bool is_exhausted(struct member_space *own, const struct henge_space *space,
+                         enum space_level previous) {
+    own->stored_when_full = previous >= SPACE_FULL
+                                ? time_earlier(own->stored_when_full, space->stored_bytes)
+                                : space->stored_bytes;
+    return space->free_bytes < reserve_of(space) / 4 &&
+           space->stored_bytes > own->stored_when_full + space->free_bytes;
+}
+
 /* A full primary must reject puts, so it asks to be set aside like a member whose storage has run
  * out of space. That helps only if most owners have space. Otherwise the cluster is full, and
  * failovers would only disturb it. A member that is not up is no primary, and must catch up on
@@ -102,15 +113,17 @@ static void publish(struct henge_replica *replica, const struct henge_space *spa
 static void announce(struct henge_shard *shard, const struct henge_space *space) {
     struct henge_replica *replica = shard->replica;
     struct member_space *own = &replica->space;
-    const enum space_level level = level_of(space, (enum space_level)counter_get(&own->level));
+    const enum space_level previous = (enum space_level)counter_get(&own->level);
+    const enum space_level level =
+        is_exhausted(own, space, previous) ? SPACE_EXHAUSTED : level_of(space, previous);
     counter_set(&own->free_bytes, space->free_bytes);
     counter_set(&own->reserve_bytes, reserve_of(space));
     counter_set(&own->level, level);
     counter_add(&own->number, 1);
-    own->is_aside = level == SPACE_FULL && shard->epoch != 0 && should_stand_aside(shard);
+    own->is_aside = level >= SPACE_FULL && shard->epoch != 0 && should_stand_aside(shard);
     const uint32_t faults = (level >= SPACE_NEARLY_FULL ? FAULT_SPACE_LOW : 0u) |
                             (level >= SPACE_SHORT ? FAULT_SPACE_SHORT : 0u) |
-                            (level == SPACE_FULL ? FAULT_SPACE_FULL : 0u) |
+                            (level >= SPACE_FULL ? FAULT_SPACE_FULL : 0u) |
                             (own->is_aside ? FAULT_STORAGE_FULL : 0u);
     const bool has_changed = faults != counter_get(&replica->node->conditions.replica.space_faults);
     publish(replica, space, faults);

@@ -5,7 +5,7 @@
 #include "core/node/counters.h"
 #include <stdbool.h>
 
-enum space_level { SPACE_AMPLE = 0, SPACE_NEARLY_FULL, SPACE_SHORT, SPACE_FULL };
+enum space_level { SPACE_AMPLE = 0, SPACE_NEARLY_FULL, SPACE_SHORT, SPACE_FULL, SPACE_EXHAUSTED };
 
 /* The latest measurement. Shard 0 writes it, and a shard may see a mix of two. */
 struct member_space {
@@ -19,6 +19,7 @@ struct member_space {
     struct space_meter *meter; /* NULL: there is no file system to measure */
     bool is_measuring, is_aside;
     uint64_t began_ns, report_ns;
+    uint64_t stored_when_full; /* the least since it became full */
 };
 
 struct shard_space {

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""full_disks.py PROGRAM [MEMBERS [MIB [VALUE_BYTES]]]: fills a cluster of kv or rocks.
+"""full_disks.py PROGRAM [MIB [VALUE_BYTES]]: fills three members of kv or rocks.
 
 Each member has a small file system of its own. Once puts are rejected, reads and deletions must
 work, also while a member is down, and deleting half of the keys must let puts resume."""
@@ -68,8 +68,8 @@ def run(cluster, disk_bytes, value_bytes):
     gateway, victim = cluster.members[0], cluster.members[-1]
     writer = Writer(gateway.ask, value_bytes)
     while writer.burst() > 0:
-        assert len(writer.values) * value_bytes < disk_bytes * cluster.size, "it never became full"
-    share = len(writer.values) * value_bytes * 3 / (disk_bytes * cluster.size)
+        assert len(writer.values) * value_bytes < disk_bytes, "it never became full"
+    share = len(writer.values) * value_bytes / disk_bytes
     print(f"full with {len(writer.values)} keys, whose values take {share:.0%} of the disks")
     assert share > 0.5
     until(lambda: "disks_full" not in gateway.conditions() and writer.burst() >= 0
@@ -92,10 +92,10 @@ def run(cluster, disk_bytes, value_bytes):
     assert [member.info()["storage_errors"] for member in cluster.members] == [0] * cluster.size
 
 
-def main(program, members=3, mib=32, value_bytes=10000):
+def main(program, mib=32, value_bytes=10000):
     with tempfile.TemporaryDirectory(prefix="henge-kv.", ignore_cleanup_errors=True) as scratch:
         shell(f"ip link set lo up && mount -t tmpfs none {scratch}")
-        cluster = ControlledCluster(program, scratch, members)
+        cluster = ControlledCluster(program, scratch)
         for member in cluster.members:
             shell(f"mount -t tmpfs -o size={mib}m none {member.directory}")
         try:

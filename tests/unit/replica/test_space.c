@@ -235,6 +235,21 @@ Test(space, one_full_member_is_set_aside_and_still_votes) {
     REPLICAS_AWAIT(replicas_are_settled() && !has(0, "disks_full"));
 }
 
+Test(space, rewrites_of_missed_keys_leave_space_for_deletions) {
+    form(3, MIB);
+    leave_free(1, 2);
+    REPLICAS_AWAIT(stats_of(0).topology_members_down == 1);
+    run(HENGE_OP_PUT, 0, BURST);
+    replicas_close(&replicas.members[2]);
+    replicas_run(10000);
+    for (uint32_t key = 0; key < BURST; key++) {
+        submit(HENGE_OP_GET, key);
+    }
+    REPLICAS_AWAIT(in_flight == 0);
+    cr_expect(tally.found > 0 && tally.failed > 0);
+    cr_expect_eq(run(HENGE_OP_DELETE, 0, 10).done, 10);
+}
+
 Test(space, a_member_catches_up_on_deletions_although_the_puts_do_not_fit) {
     form(3, MIB);
     run(HENGE_OP_PUT, 0, 10);
