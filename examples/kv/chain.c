@@ -11,7 +11,7 @@
  * versions of kv ignore what follows a record, and write records without a trailer.
  *
  * A damaged record can be discarded in place. If the chain is broken although no record is damaged,
- * or the size of an LMDB node is in doubt, the damage is in LMDB's structure, and the file is rebuilt. */
+ * or the size of an LMDB node is in doubt, LMDB's structure is damaged, and the file is rebuilt. */
 #include "examples/kv/tree.h"
 
 #include <string.h>

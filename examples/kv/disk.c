@@ -55,7 +55,7 @@ struct disk {
     uint64_t paced_until_ns;
     uint64_t read_only_until_ns; /* after a failed sync */
     uint64_t retry_ns;           /* of a checkpoint that has failed; otherwise 0 */
-    struct damage damage;        /* that has stopped the checkpoint until it is discarded */
+    struct damage damage; /* that a checkpoint or a replay has found, until it is discarded */
     int logged_error;
     struct buffer scratch;
 };
@@ -195,18 +195,6 @@ static void begin_checkpoint(struct disk *disk, uint64_t seed) {
     disk->phase = WRITING;
 }
 
-/* Adds the difference between two states to the totals. */
-static void correct_totals(struct store *store, const struct store_state *from,
-                           const struct store_state *to) {
-    const uint64_t keys = to->keys - from->keys, bytes = to->bytes - from->bytes;
-    struct store_state *states[] = {&store->state, &store->disk->base,
-                                    &store->disk->checkpoint.state};
-    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
-        states[i]->keys = (int64_t)(states[i]->keys + keys) > 0 ? states[i]->keys + keys : 0;
-        states[i]->bytes = (int64_t)(states[i]->bytes + bytes) > 0 ? states[i]->bytes + bytes : 0;
-    }
-}
-
 /* Takes the result of the worker's job. Returns false if it is still running. */
 static bool finish_job(struct disk *disk, bool waits) {
     const bool was_busy = disk->worker.is_busy;
@@ -238,8 +226,6 @@ static void advance_checkpoint(struct store *store, bool waits) {
         return;
     }
     if (disk->checkpoint.bucket == STORE_BUCKETS) {
-        /* They differ only if a memtable has replaced a damaged record. */
-        correct_totals(store, &disk->checkpoint.state, &tree_space(disk->files.tree)->state);
         disk->frozen = NULL;
         disk->phase = CLEARING;
         worker_start(&disk->worker, clear_spare);
@@ -258,15 +244,46 @@ static bool await_checkpoint(struct store *store) {
 }
 
 /* --- Damage and space --- */
+struct tally {
+    struct tree *tree;
+    struct store_state *state;
+};
+
+static enum visit count_change(void *context, uint64_t hash, const struct record *record) {
+    const struct tally *tally = context;
+    struct damage damage = {0}; /* its discard will count again */
+    store_count(tally->state, tree_find(tally->tree, hash, record_key(record), &damage), -1);
+    store_count(tally->state, record_is_control(record, REMOVAL) ? NULL : record, 1);
+    return KEEP;
+}
+
+/* Sets the totals to those of the tree with up to two memtables on top. */
+static void count(struct disk *disk, struct store_state *state, struct table *table,
+                  struct table *older) {
+    state->keys = tree_space(disk->files.tree)->state.keys;
+    state->bytes = tree_space(disk->files.tree)->state.bytes;
+    if (table != NULL) {
+        table_scan(table, older, 0, UINT64_MAX, count_change,
+                   &(struct tally){disk->files.tree, state});
+    }
+}
+
+/* The tree has lost records, which the memtables may or may not have replaced. */
+static void count_again(struct store *store) {
+    struct disk *disk = store->disk;
+    count(disk, &store->state, disk->active, disk->frozen);
+    count(disk, &disk->checkpoint.state, disk->frozen, NULL);
+    count(disk, &disk->base, disk->phase == SEALING ? NULL : disk->frozen, NULL);
+}
+
 static bool rebuild_if_broken(struct store *store) {
     struct disk *disk = store->disk;
     if (!tree_is_broken(disk->files.tree)) {
         return false;
     }
     finish_job(disk, true);
-    const struct store_state before = tree_space(disk->files.tree)->state;
     tree_rebuild(disk->files.tree, disk->files.directory_fd, disk->budget.step_bytes);
-    correct_totals(store, &before, &tree_space(disk->files.tree)->state);
+    count_again(store);
     return true;
 }
 
@@ -278,7 +295,6 @@ bool disk_is_intact(struct store *store) {
 bool disk_discard(struct store *store, uint64_t first, uint64_t last) {
     struct disk *disk = store->disk;
     finish_job(disk, true);
-    const struct store_state before = tree_space(disk->files.tree)->state;
     const int error = tree_discard(disk->files.tree, first, last);
     if (error != 0) {
         report(disk, error);
@@ -286,7 +302,7 @@ bool disk_discard(struct store *store, uint64_t first, uint64_t last) {
         disk->damage.is_found = false;
         disk->retry_ns = 0;
     }
-    correct_totals(store, &before, &tree_space(disk->files.tree)->state);
+    count_again(store);
     advance_checkpoint(store, false);
     return error == 0;
 }
@@ -316,7 +332,8 @@ static void apply_again(void *context, const struct record *record) {
     const uint64_t hash = store_hash(store, record_key(record));
     struct damage damage = {0};
     const struct record *old = find(store, hash, record_key(record), &damage);
-    /* The log has the latest version of its keys, and the checkpoint will report the damage. */
+    /* The log has the latest version of its keys, so the damage can be reported later. */
+    store->disk->damage = damage.is_found ? damage : store->disk->damage;
     if (record->time == 0 || old == NULL || record_is_newer(record, old)) {
         apply(store, hash, old, record);
     }

@@ -143,7 +143,7 @@ void store_delete(struct store *store, uint64_t after, uint64_t until, const uin
 bool store_save(struct store *store, const struct store_identity *identity); /* false: it is full */
 /* Returns whether writing a record of this size would block until a checkpoint has made space. */
 bool store_must_wait(struct store *store, size_t bytes);
-/* Returns false if damage has stopped the checkpoint, and treats that like any other damage. */
+/* Returns false if a checkpoint or a replay has found damage, and treats it like any other. */
 bool store_is_intact(struct store *store);
 void store_poll(struct store *store); /* continues the background work */
 /* Ends the sync of one batch and starts that of the next. With `waits`, all changes are durable

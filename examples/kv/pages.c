@@ -4,7 +4,6 @@
  * checksums. A damaged page number can lead to one of them. */
 #include "examples/kv/tree.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -63,11 +62,11 @@ void pages_load(struct pages *pages, MDB_txn *snapshot, MDB_cursor *cursor) {
                     ? 0
                     : MDB_CORRUPTED);
     free(pages->is_free);
-    *pages = (struct pages){.map = pages->map,
-                            .shift = (unsigned)__builtin_ctz(stat.ms_psize),
-                            .count = info.me_last_pgno + 1,
-                            .is_free = calloc(info.me_last_pgno / 8 + 1, 1)};
-    files_check(pages->is_free != NULL ? mdb_cursor_open(snapshot, FREE_LIST, &list) : ENOMEM);
+    pages->is_free = allocate(info.me_last_pgno / 8 + 1);
+    pages->shift = (unsigned)__builtin_ctz(stat.ms_psize);
+    pages->count = info.me_last_pgno + 1;
+    pages->free_count = 0;
+    files_check(mdb_cursor_open(snapshot, FREE_LIST, &list));
     while (is_found(mdb_cursor_get(list, &key, &entry, MDB_NEXT))) {
         add_free(pages, &entry);
     }

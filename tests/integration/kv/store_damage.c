@@ -244,10 +244,12 @@ static void run_with_damaged_value(void) {
 
 static void run_with_damage_before_checkpoint(void) {
     open_files();
+    const struct store_state before = store.state;
     write_key(MARKED, 3);
     damage_marked();
     checkpoint();
     REQUIRE(store_find(&store, hash_of(MARKED), record_key(make(MARKED, 1)))->time == 3);
+    REQUIRE(store.state.keys == before.keys && store.state.bytes == before.bytes);
 }
 
 /* The rebuilt file lacks only the records of that page. */
@@ -264,6 +266,22 @@ static void run_with_lost_page(void) {
         lost += is_reported[key];
     }
     REQUIRE(reports == 1 && is_reported[MARKED] && lost < page_bytes / 60);
+}
+
+static void crash_with_damage_behind_log(void) {
+    open_files();
+    write_key(MARKED, 3);
+    store_commit(&store, true);
+    damage_marked();
+}
+
+static void run_after_crash(void) {
+    open_files();
+    const uint64_t keys = store.state.keys; /* counts both versions */
+    REQUIRE(discard_damage() && store.state.keys == keys - 1);
+    versions[MARKED] = 3;
+    is_reported[MARKED] = false;
+    verify_lookups();
 }
 
 static void run_without_topology(void) {
@@ -380,6 +398,8 @@ int main(int argc, char **argv) {
     REQUIRE(run_afresh(run_with_damaged_value) == REPAIRED);
     REQUIRE(run_afresh(run_with_damage_before_checkpoint) == REPAIRED);
     REQUIRE(run_afresh(run_with_lost_page) == REPAIRED);
+    REQUIRE(run_afresh(crash_with_damage_behind_log) == HARMLESS &&
+            run(run_after_crash) == REPAIRED);
     REQUIRE(run_afresh(run_without_topology) == REFUSED);
     REQUIRE(run_afresh(run_with_stale_page) == REPAIRED);
     for (run_seed = 0; run_seed < 2; run_seed++) {

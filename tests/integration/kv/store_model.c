@@ -341,7 +341,7 @@ static void fill_and_delete(size_t size) {
     for (uint32_t key = 0; key < count; key += 2) {
         put_sized(key, 7, 0);
     }
-    for (int i = 0; free_bytes() < 2 * RESERVE; i++) {
+    for (int i = 0; free_bytes() < 2 * (uint64_t)RESERVE; i++) {
         CHECK(i < 60000 && usleep(1000) == 0);
     }
     CHECK(store.rollbacks == 0);
