@@ -150,7 +150,7 @@ Test(space, every_member_warns_before_one_is_full) {
     replicas_run(2000);
     const struct henge_stats stats = stats_of(2);
     cr_expect_eq(stats.replica_disk_capacity_bytes, MIB);
-    cr_expect_eq(stats.replica_stored_bytes, 10 * (ROW_BYTES + VALUE_BYTES));
+    cr_expect_eq(stats.replica_stored_bytes, UINT64_C(10) * (ROW_BYTES + VALUE_BYTES));
     cr_expect_eq(stats.replica_disk_free_bytes, MIB - disks[2].other_bytes - stored_bytes(2));
     disks[2].other_bytes = 0;
     REPLICAS_AWAIT(!has(0, "disk_space_low"));
@@ -272,7 +272,7 @@ Test(space, a_member_catches_up_on_deletions_although_the_puts_do_not_fit) {
     cr_expect_eq(stats_of(0).topology_members_catching_up, 1);
     disks[2].other_bytes = 0;
     REPLICAS_AWAIT(replicas_are_settled());
-    cr_expect_eq(replicas_count(2), 2 * BURST);
+    cr_expect_eq(replicas_count(2), UINT64_C(2) * BURST);
 }
 
 Test(space, a_drain_that_would_not_fit_is_refused) {
@@ -320,7 +320,7 @@ Test(space, a_receiver_stops_before_its_reserve_and_the_change_is_undone) {
     cr_expect(replicas_count(3) == 0 && has(0, "disk_space_low"));
 }
 
-Test(space, a_full_cluster_grows) {
+static void grow_when_full(void) {
     uint32_t stored;
     form(3, MIB);
     const uint32_t end = fill(&stored);
@@ -329,6 +329,16 @@ Test(space, a_full_cluster_grows) {
     REPLICAS_AWAIT(replicas_are_settled() && !has(0, "disks_full"));
     cr_expect_eq(run(HENGE_OP_GET, 0, end).found, stored);
     cr_expect_eq(run(HENGE_OP_PUT, end, end + 10).done, 10);
+}
+
+Test(space, a_full_ring_grows) {
+    grow_when_full();
+}
+
+Test(space, a_full_cluster_with_partitions_grows) {
+    replicas.options.hash = henge_ring_hash;
+    replicas.options.hash_id = 1;
+    grow_when_full();
 }
 
 /* Returns the size of the largest value that the member's metadata accepts. */
