@@ -175,8 +175,9 @@ static int end(struct tree *tree, struct change *change, int error) {
 /* Writes whole hashes until they have dirtied about step_bytes, and advances the checkpoint. */
 static int write_entries(struct chain *chain, struct checkpoint *next) {
     for (; next->bucket < STORE_BUCKETS; next->hash = (uint64_t)++next->bucket << STORE_SHIFT) {
-        for (const struct entry *entry = table_seek(next->table, next->hash); entry != NULL;
-             entry = table_next(next->table, entry)) {
+        const bool is_empty = next->table->buckets[next->bucket] == NULL;
+        for (const struct entry *entry = is_empty ? NULL : table_seek(next->table, next->hash);
+             entry != NULL; entry = table_next(next->table, entry)) {
             const bool ends_step =
                 entry->hash != next->hash && chain->written_bytes >= next->step_bytes;
             next->hash = entry->hash;
@@ -301,6 +302,16 @@ static void read_summary(struct tree *tree) {
     }
 }
 
+/* Has the order of LMDB's default, but is faster, which offsets much of the verification. */
+static int compare(const MDB_val *a, const MDB_val *b) {
+    const struct position *left = a->mv_data, *right = b->mv_data;
+    if (a->mv_size == sizeof(*left) && b->mv_size == sizeof(*right) && left->hash != right->hash) {
+        return be64toh(left->hash) < be64toh(right->hash) ? -1 : 1;
+    }
+    const int order = memcmp(left, right, a->mv_size < b->mv_size ? a->mv_size : b->mv_size);
+    return order != 0 ? order : (a->mv_size > b->mv_size) - (a->mv_size < b->mv_size);
+}
+
 static void on_assertion(MDB_env *env, const char *text) {
     (void)env;
     (void)text;
@@ -326,6 +337,7 @@ static void open_file(struct tree *tree, const char *path, size_t map_bytes) {
     open_environment(tree, path, map_bytes);
     files_check(mdb_txn_begin(tree->env, NULL, MDB_RDONLY, &tree->snapshot));
     files_check(mdb_dbi_open(tree->snapshot, NULL, 0, &tree->database));
+    files_check(mdb_set_compare(tree->snapshot, tree->database, compare));
     files_check(mdb_cursor_open(tree->snapshot, tree->database, &tree->reader.cursor));
     tree->reader.pages = &tree->pages;
     pages_load(&tree->pages, tree->snapshot, tree->reader.cursor);

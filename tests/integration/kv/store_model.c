@@ -133,7 +133,7 @@ static const struct record *record_of(uint32_t key, uint64_t version, size_t siz
     buffer_take(&buffer, buffer_size(&buffer));
     memset(value, (int)(key + version), size);
     record_append(&buffer, version, 0, key_of(&key),
-                  version % 7 == 0 ? (struct slice){0} : (struct slice){value, size});
+                  (struct slice){version % 7 == 0 ? NULL : value, size});
     return record_in_buffer(&buffer);
 }
 
