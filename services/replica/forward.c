@@ -125,7 +125,7 @@ bool forward_is_fenced(const struct henge_shard *shard, uint32_t slot) {
  * and then counts as overwritten at once. So they are done too, without an answer. */
 bool forward_supersede(struct henge_shard *shard, struct queue *queue) {
     struct operation *first = queue->first, *last = queue->batch_last, *put = last->next;
-    if (put == NULL || put->kind != HENGE_OP_PUT || put->is_completed || put->is_forwarded ||
+    if (put == NULL || put->kind != HENGE_OP_PUT || put->is_completed ||
         !forward_is_fenced(shard, queue->primary)) {
         return false;
     }
