@@ -22,7 +22,8 @@
 enum { CACHE_MB = 256, MEMTABLE_MB = 64, OPEN_FILES = 1024 }; /* for all shards together */
 enum { SHARD_MB_MIN = 8, SHARD_FILES_MIN = 20 };
 /* A disk holds at least this many tables per shard, so that compactions need a tenth of it. */
-enum { TABLES_PER_DISK = 160, TABLE_BYTES_MIN = 64 << 10, TABLE_BYTES_MAX = 64 << 20 };
+enum { TABLES_PER_DISK = 400, TABLE_BYTES_MIN = 64 << 10, TABLE_BYTES_MAX = 64 << 20 };
+enum { SMALL_DISK_LEVEL0_FILES = 16 };
 
 /* --- Errors --- */
 #define FREE_SPACE "Free space on the disk or enlarge it; delete none of these files"
@@ -130,6 +131,14 @@ static rocksdb_options_t *create_options(const struct database *database, char *
     rocksdb_options_destroy(defaults);
     /* All databases share the pool of compaction threads, which this enlarges. */
     rocksdb_options_increase_parallelism(options, (int)database->shards + 1);
+    /* A compaction of level 0 rewrites the whole base level, which swells if level 0 always has
+     * priority. With this trigger it has less, and is still compacted once it is large enough. */
+    if (database->table_bytes < TABLE_BYTES_MAX) {
+        rocksdb_options_set_level0_file_num_compaction_trigger(options, SMALL_DISK_LEVEL0_FILES);
+    }
+    /* Each database gets one of those threads, so that the space for its compactions is bounded. */
+    rocksdb_options_set_max_background_compactions(options, 1);
+    rocksdb_options_set_max_background_flushes(options, (int)share(database->shards + 1, 4, 1));
     return options;
 }
 

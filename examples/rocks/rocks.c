@@ -86,12 +86,13 @@ static bool open_storages(struct member *member, const struct henge_config *conf
     return true;
 }
 
-static void measure_space(void *context, struct henge_space *space) {
-    const struct member *member = context;
-    space->stored_bytes = 0;
+static void measure_space(void *context, struct henge_space *disk) {
+    struct member *member = context;
+    struct usage total = {0};
     for (uint32_t i = 0; i < member->shards; i++) {
-        storage_measure(member->storages[i].context, space);
+        storage_measure(member->storages[i].context, disk->free_bytes, &total);
     }
+    space_correct(total, &member->usable_bytes, disk);
 }
 
 static bool open_replica(struct member *member, const struct henge_config *config, char *reason) {

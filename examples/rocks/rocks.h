@@ -37,6 +37,7 @@ struct member {
     int signals;
     struct server_admin admin;
     struct drain drain;
+    uint64_t usable_bytes; /* for space_correct */
     bool sigterm_drains;
     bool is_leaving; /* a drain or a graceful stop has begun */
     /* Only shard 0 may use the topology, so it keeps a copy of the status for INFO. */

@@ -1,6 +1,10 @@
 /* space.c - see space.h. */
 #include "examples/rocks/space.h"
 
+#include "examples/rocks/format.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/statvfs.h>
 
@@ -22,18 +26,28 @@ static uint64_t smaller(uint64_t one, uint64_t other) {
     return one < other ? one : other;
 }
 
+static uint64_t larger(uint64_t one, uint64_t other) {
+    return one > other ? one : other;
+}
+
+/* --- Reclaiming --- */
 /* Returns whether it has succeeded. A manual compaction has no result, but a flush fails if an
- * earlier error has stopped the database, and new errors are counted. */
-static bool compact(const struct database *database) {
+ * earlier error has stopped the database, and new errors are counted.
+ *
+ * It is exclusive, because a concurrent compaction would keep its inputs from being deleted. */
+static bool compact(const struct database *database, char space, uint64_t first, uint64_t last) {
     rocksdb_t *db = database->db;
+    struct prefix buffer;
+    const struct prefix begin = prefix_of(space, first);
+    const struct slice end = prefix_after(space, last, &buffer);
     rocksdb_flushoptions_t *flush = rocksdb_flushoptions_create();
     rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
-    rocksdb_compactoptions_set_exclusive_manual_compaction(options, false);
+    rocksdb_compactoptions_set_exclusive_manual_compaction(options, true);
     const uint64_t errors = property(db, "rocksdb.background-errors");
     char *error = NULL;
     rocksdb_flush(db, flush, &error);
     if (error == NULL) {
-        rocksdb_compact_range_opt(db, options, NULL, 0, NULL, 0);
+        rocksdb_compact_range_opt(db, options, begin.bytes, PREFIX_BYTES, end.bytes, end.size);
     }
     const bool is_done = error == NULL && !database->is_contended &&
                          property(db, "rocksdb.background-errors") == errors;
@@ -43,44 +57,74 @@ static bool compact(const struct database *database) {
     return is_done;
 }
 
-static enum henge_status run_compaction(const struct job *job) {
+/* Proceeds in slices, so that space returns steadily, and level 0 is never neglected for long. */
+static bool compact_all(const struct database *database) {
+    const uint64_t slices = 1 + property(database->db, "rocksdb.live-sst-files-size") /
+                                    (COMPACTION_TABLES * database->table_bytes);
+    const uint64_t width = UINT64_MAX / slices;
+    bool is_ok = true;
+    for (uint64_t i = 0; is_ok && i < 2 * slices; i++) {
+        const uint64_t slice = i % slices;
+        is_ok = compact(database, i < slices ? RECORD : INDEX, slice * width,
+                        slice + 1 < slices ? (slice + 1) * width : UINT64_MAX);
+    }
+    return is_ok;
+}
+
+static enum henge_status run_reclaim(const struct job *job) {
     struct space *space = job->context;
     if (database_acquire(space->database)) {
         const uint64_t garbage_bytes = space->garbage_bytes;
         if (!space->database->is_read_only && !space->database->is_paused &&
-            compact(space->database)) {
+            compact_all(space->database)) {
             space->garbage_bytes -= garbage_bytes;
         }
         database_release(space->database);
     }
-    space->is_compacting = false;
+    space->is_reclaiming = false;
     return HENGE_OK;
 }
 
-static void compact_if_worthwhile(struct space *space, uint64_t record_bytes, uint64_t free_bytes) {
-    const uint64_t garbage_bytes = space->garbage_bytes;
+static void reclaim_if_worthwhile(struct space *space, uint64_t record_bytes, uint64_t free_bytes) {
+    const uint64_t garbage_bytes = space->garbage_bytes, shards = space->database->shards;
     const double gain = (double)garbage_bytes / (double)(garbage_bytes + record_bytes + 1);
-    if (!space->is_compacting && gain * GAIN_PER_STORED > 1 &&
-        gain * (double)space->stored_bytes * GAIN_PER_FREE * space->database->shards >
-            (double)free_bytes) {
-        space->is_compacting = true;
-        helper_submit(&space->compactor, (struct job){.run = run_compaction, .context = space});
+    const uint64_t share = free_bytes / shards;
+    if (!space->is_reclaiming && gain * GAIN_PER_STORED > 1 &&
+        gain * (double)space->usage.stored_bytes * GAIN_PER_FREE >
+            (double)(share - smaller(share, space->usage.reserve_bytes))) {
+        space->is_reclaiming = true;
+        helper_submit(&space->compactor, (struct job){.run = run_reclaim, .context = space});
     }
 }
 
-/* A flush or a compaction writes its output before it deletes its input. One compaction takes all
- * of level 0, however many tables have piled up there. */
-static void measure(struct space *space, const struct database *database) {
-    const uint64_t flushed = property(database->db, "rocksdb.num-files-at-level0");
-    space->stored_bytes = property(database->db, "rocksdb.live-sst-files-size") +
-                          property(database->db, "rocksdb.cur-size-all-mem-tables");
-    space->reserve_bytes =
-        METADATA_BYTES +
-        smaller(space->stored_bytes, (MEMTABLES + flushed) * database->memtable_bytes +
-                                         COMPACTION_TABLES * database->table_bytes);
+/* --- Measuring --- */
+static uint64_t tables_at(rocksdb_t *db, uint64_t level) {
+    char name[64];
+    snprintf(name, sizeof(name), "rocksdb.num-files-at-level%" PRIu64, level);
+    return property(db, name);
 }
 
-void space_measure(struct space *space, uint64_t record_bytes, struct henge_space *total) {
+/* A flush or a compaction writes its output before it deletes its input. A manual compaction adds
+ * inputs until it is over the limit, so it can be twice as large. One from level 0 has no limit: it
+ * takes that level and the base level below it, which both swell while compactions are behind.
+ * Their tables can have twice the usual size. */
+static void measure(struct space *space, const struct database *database) {
+    rocksdb_t *db = database->db;
+    const uint64_t top = tables_at(db, 0) + tables_at(db, property(db, "rocksdb.base-level"));
+    const uint64_t tables = larger(2 * top, (uint64_t)3 * COMPACTION_TABLES);
+    const uint64_t stored = property(db, "rocksdb.live-sst-files-size") +
+                            property(db, "rocksdb.cur-size-all-mem-tables");
+    const uint64_t needed =
+        smaller(stored, MEMTABLES * database->memtable_bytes + tables * database->table_bytes);
+    /* It may have ended after the disk was measured. */
+    const bool is_compacting = property(db, "rocksdb.num-running-compactions") > 0;
+    space->usage = (struct usage){stored, METADATA_BYTES + needed,
+                                  is_compacting || space->was_compacting ? needed : 0};
+    space->was_compacting = is_compacting;
+}
+
+void space_measure(struct space *space, uint64_t record_bytes, uint64_t free_bytes,
+                   struct usage *total) {
     struct database *database = space->database;
     if (pthread_rwlock_tryrdlock(&database->lock) == 0) {
         if (database->db != NULL) {
@@ -88,9 +132,21 @@ void space_measure(struct space *space, uint64_t record_bytes, struct henge_spac
         }
         database_release(database);
     }
-    total->stored_bytes += space->stored_bytes;
-    total->free_bytes -= smaller(total->free_bytes, space->reserve_bytes);
-    compact_if_worthwhile(space, record_bytes, total->free_bytes);
+    total->stored_bytes += space->usage.stored_bytes;
+    total->reserve_bytes += space->usage.reserve_bytes;
+    total->borrowed_bytes += space->usage.borrowed_bytes;
+    reclaim_if_worthwhile(space, record_bytes, free_bytes);
+}
+
+/* The output of a compaction in progress must not be subtracted as well as the reserve, or puts
+ * would fail whenever one runs. So the sum of the free and the stored bytes keeps its earlier value
+ * as long as such output can explain the difference. */
+void space_correct(struct usage total, uint64_t *usable_bytes, struct henge_space *disk) {
+    const uint64_t seen = disk->free_bytes + total.stored_bytes;
+    *usable_bytes = larger(seen, smaller(*usable_bytes, seen + total.borrowed_bytes));
+    const uint64_t taken = total.stored_bytes + total.reserve_bytes;
+    disk->stored_bytes = total.stored_bytes;
+    disk->free_bytes = larger(*usable_bytes, taken) - taken;
 }
 
 bool space_allows_reopen(const struct database *database) {

@@ -2,7 +2,6 @@
 #include "examples/rocks/storage.h"
 
 #include "examples/rocks/damage.h"
-#include "examples/rocks/space.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -518,9 +517,9 @@ static void discard(void *context, struct henge_storage_call *call, uint64_t fir
 }
 
 /* --- Opening --- */
-void storage_measure(void *context, struct henge_space *space) {
+void storage_measure(void *context, uint64_t free_bytes, struct usage *total) {
     struct storage *storage = context;
-    space_measure(&storage->space, storage_totals(storage).bytes, space);
+    space_measure(&storage->space, storage_totals(storage).bytes, free_bytes, total);
 }
 
 uint32_t storage_descriptors(uint32_t shards) {

@@ -6,8 +6,7 @@
 #define EXAMPLES_ROCKS_STORAGE_H
 
 #include "examples/rocks/format.h"
-
-#include <henge/replica.h>
+#include "examples/rocks/space.h"
 
 /* Opens or creates the database, which gets 1/shards of the memory and descriptors. On failure,
  * prints the cause and the remedy, and returns false. The other functions take
@@ -16,7 +15,6 @@ bool storage_open(const char *directory, uint32_t shards, struct henge_storage *
 void storage_close(void *context);                   /* waits for the calls in flight */
 struct storage_totals storage_totals(void *context); /* any thread */
 uint32_t storage_descriptors(uint32_t shards);       /* how many each storage may need */
-/* Adds the storage to space->stored_bytes, and subtracts what it needs from space->free_bytes. It
- * also reclaims the space of deleted keys, so call it regularly, from any one thread. */
-void storage_measure(void *context, struct henge_space *space);
+/* See space_measure. It also reclaims the space of deleted keys, so call it regularly. */
+void storage_measure(void *context, uint64_t free_bytes, struct usage *total);
 #endif

@@ -213,7 +213,7 @@ static void zero(const char *path, size_t offset, size_t bytes) {
 /* Requests compactions until the table is gone. Writes are what notices that one has failed. */
 static void compact_away(const char *table) {
     for (int i = 0; i < ATTEMPTS && access(table, F_OK) == 0; i++) {
-        storage_measure(storage.context, &(struct henge_space){0});
+        storage_measure(storage.context, 0, &(struct usage){0});
         run(seed % 2 == 0 && i < 4 ? CALL_SAVE : CALL_MERGE, NULL, 0);
         usleep(10000);
     }
