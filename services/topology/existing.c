@@ -8,16 +8,19 @@
 #include <stdio.h>
 
 #define RECHECK_NS NS_PER_S
-enum { REPLICAS_DEFAULT = 3 };
+enum { REPLICAS_DEFAULT = 3, RECHECK_FACTOR = 10 };
 
-/* The application may load a storage that was empty while the member is waiting. */
+/* The application may still load the storage while the member is waiting. */
 static bool may_be_loaded_since(const struct henge_topology *topology) {
     const struct existing *existing = &topology->existing;
-    return existing->state == EXISTING_KNOWN && existing->records.contents == 0 &&
-           !existing->records.is_in_use && !topology->link.has_transfers;
+    return existing->state == EXISTING_KNOWN && !existing->records.is_in_use &&
+           !topology->link.has_transfers;
 }
 
 void topology_describe_records(struct henge_topology *topology, struct existing_records records) {
+    /* Repeated scans of a large storage take only a small share of the time. */
+    records.recheck_ns =
+        topology->now_ns + RECHECK_NS + RECHECK_FACTOR * (topology->now_ns - records.asked_ns);
     topology->existing.records = records;
     if (topology->existing.state == EXISTING_UNKNOWN) {
         topology->existing.state = EXISTING_KNOWN;
@@ -34,7 +37,7 @@ bool topology_asks_for_records(const struct henge_topology *topology,
                                   .replicas = replicas != 0 ? replicas : REPLICAS_DEFAULT};
     return topology->existing.state == EXISTING_UNKNOWN ||
            (may_be_loaded_since(topology) &&
-            topology->now_ns >= topology->existing.records.asked_ns + RECHECK_NS);
+            topology->now_ns >= topology->existing.records.recheck_ns);
 }
 
 bool topology_rejects_records(const struct henge_topology *topology,

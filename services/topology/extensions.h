@@ -33,8 +33,8 @@ struct existing_records {
     uint32_t replicas;
     uint64_t contents; /* a digest of the keys and versions; 0: there are none */
     uint64_t balance;  /* adds up to 0 over all members if each record is on exactly its owners */
-    uint64_t asked_ns;
-    bool is_in_use; /* the application serves in gossip mode */
+    uint64_t asked_ns, recheck_ns; /* for the topology's use */
+    bool is_in_use;                /* the application serves in gossip mode */
 };
 
 /* Returns true, and sets `ring` and `replicas`, if the topology is waiting for a description. */

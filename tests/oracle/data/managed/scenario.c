@@ -181,7 +181,7 @@ static bool converts(void) {
             model.hosts[i].disk[key] = set_has(owners, i) ? copy : (struct copy){0};
         }
     }
-    world_run(3000); /* in which replicas notice the records */
+    world_run(8000); /* in which replicas notice the records */
     if (!operator_insist(HENGE_CHANGE_INIT, NULL, NULL) || !managed_converge()) {
         return false;
     }
