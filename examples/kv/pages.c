@@ -19,6 +19,17 @@ static size_t number_at(uintptr_t page) {
     return *(const size_t *)page; /* NOLINT(performance-no-int-to-ptr) */
 }
 
+/* LMDB copies a page by the bounds of its unused middle, and would overrun the heap. */
+static bool has_valid_header(const struct pages *pages, size_t number) {
+    const struct header {
+        size_t number;
+        uint16_t unused, flags, lower, upper;
+    } *header = (const void *)(pages->map + (number << pages->shift)); /* NOLINT(performance-*) */
+    const bool is_known = MDB_VERSION_MAJOR == 0 && MDB_VERSION_MINOR == 9;
+    return header->number == number &&
+           (!is_known || (header->lower <= header->upper && header->upper >> pages->shift == 0));
+}
+
 /* LMDB does not reveal the address of its map, but keys point into it. */
 static void find_map(struct pages *pages, MDB_cursor *cursor) {
     const size_t page_bytes = (size_t)1 << pages->shift;
@@ -95,8 +106,7 @@ bool pages_check(const struct pages *pages, const MDB_val *key, const MDB_val *v
     const size_t data = ((uintptr_t)value->mv_data - pages->map) >> pages->shift;
     /* The pages that a transaction has changed are outside the map. */
     if (pages->map != 0 &&
-        ((leaf < pages->count &&
-          (is_free(pages, leaf) || number_at(pages->map + (leaf << pages->shift)) != leaf)) ||
+        ((leaf < pages->count && (is_free(pages, leaf) || !has_valid_header(pages, leaf))) ||
          (data != leaf && data < pages->count && is_free(pages, data)))) {
         files_check(MDB_CORRUPTED);
     }

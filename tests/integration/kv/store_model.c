@@ -202,7 +202,12 @@ static bool change(void) {
 static void change_and_commit(bool may_fail) {
     const uint64_t rollbacks = store.rollbacks;
     for (uint32_t i = random_below(400); i > 0; i--) {
+        const uint64_t batch = store.open_batch;
         CHECK(change() || store.rollbacks > 0 || commits_failed > 0);
+        if (store.open_batch != batch) { /* a full log has synced the earlier changes */
+            store_commit(&store, true);
+            *durable = current;
+        }
     }
     log_fails = may_fail && random_below(16) == 0;
     store_commit(&store, true);
