@@ -319,7 +319,7 @@ enum henge_status damage_blank(const struct database *database, struct extent ex
     enum henge_status status = HENGE_OK;
     for (int i = 0; i < WRITES_MAX && status == HENGE_OK; i++) {
         struct walk walk = {0};
-        struct block block;
+        struct block block = {0};
         char *error = walk_range(database->db, &walk, INDEX, left.index);
         if (error == NULL) {
             left.index = NO_RANGE;

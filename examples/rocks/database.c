@@ -85,8 +85,11 @@ static void choose_sizes(struct database *database) {
     uint64_t bytes = TABLE_BYTES_MAX;
     if (statvfs(database->directory, &disk) == 0 && disk.f_blocks > 0) {
         bytes = (uint64_t)disk.f_blocks * disk.f_frsize / TABLES_PER_DISK / database->shards;
-        bytes = bytes < TABLE_BYTES_MAX ? bytes : TABLE_BYTES_MAX;
-        bytes = bytes > TABLE_BYTES_MIN ? bytes : TABLE_BYTES_MIN;
+    }
+    if (bytes > TABLE_BYTES_MAX) {
+        bytes = TABLE_BYTES_MAX;
+    } else if (bytes < TABLE_BYTES_MIN) {
+        bytes = TABLE_BYTES_MIN;
     }
     const uint64_t memory = (uint64_t)share(MEMTABLE_MB, database->shards, SHARD_MB_MIN) << 20;
     database->table_bytes = bytes;
@@ -245,11 +248,12 @@ static enum henge_status recover(struct database *database, bool is_writable, bo
 }
 
 static bool open_synced(struct database *database) {
-    char path[PATH_MAX], text[PATH_MAX + 128];
+    char path[PATH_MAX];
     snprintf(path, sizeof(path), "%s/SYNCED", database->directory);
     const bool has_directory = mkdir(database->directory, 0755) == 0 || errno == EEXIST;
     database->synced_fd = has_directory ? open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644) : -1;
     if (database->synced_fd < 0) {
+        char text[PATH_MAX + 128];
         snprintf(text, sizeof(text), "cannot %s %s: %s", has_directory ? "open" : "create",
                  has_directory ? path : database->directory, strerror(errno));
         log_error(text);
