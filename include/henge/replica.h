@@ -126,7 +126,8 @@ struct henge_replica_options {
      * Writes that it is known to have missed are repaired sooner. UINT32_MAX: only on request. */
     uint32_t repair_interval_s;
     /* The minimum age of a tombstone that is collected (3600). Any value is safe. A key is slower
-     * to read once its tombstone is gone. UINT32_MAX: never collect them. */
+     * to read once its tombstone is gone. While an owner is short of disk space, a few seconds are
+     * enough. UINT32_MAX: never collect them. */
     uint32_t tombstone_age_s;
 
     /* Optional. Receives the topology's CHANGE_ENDED, GAINED and LOST events, on shard 0. */
@@ -158,15 +159,17 @@ struct henge_replica_options {
      * too, and a later value is ignored. */
     uint32_t partitions_max;
 
-    /* Optional. Corrects henge's measurement of the file system of data_dir, which it finds in
+    /* Optional. Corrects henge's measurement of data_dir and its file system, which it finds in
      * `space`. For example, add the free pages inside the engine's files, and subtract what its log
-     * and its compactions need. Called several times a second on shard 0's thread, so it must not
-     * block. */
+     * and its compactions need. Without a data_dir or with a simulated clock, `space` is all zeros,
+     * and a capacity of 0 turns the limits off. Called up to ten times a second on shard 0's
+     * thread, so it must not block. */
     void (*measure_space)(void *context, struct henge_space *space);
 };
 
 /* Creates the replica, its shards and its topology. Each shard uses one messenger and two readers.
- * `reason_out` may be NULL.
+ * One more thread measures data_dir; with `threads = 0`, shard 0's poll does that. `reason_out` may
+ * be NULL.
  *
  *   HENGE_INVALID   An option is out of range, or a storage lacks a callback.
  *   HENGE_CONFLICT  The storages do not belong together or with data_dir, one is an old copy, or
@@ -260,8 +263,8 @@ struct henge_result {
     /* HENGE_OK if it is done. Otherwise the cause:
      *   HENGE_TIMEOUT      No primary or no quorum could be reached in time.
      *   HENGE_GONE         The primary failed or was replaced while the operation was in flight.
-     *   HENGE_FULL         The primary or too many other owners have no disk space left, or the
-     *                      primary has no memory for the result.
+     *   HENGE_FULL         The primary or too many other owners are down to their reserve of
+     *                      disk space, or the primary has no memory for the result.
      *   HENGE_SYSTEM       Their storage has failed, or their copies of the key are damaged.
      *   HENGE_INVALID      A key, value or reply exceeds the primary's limits.
      *   HENGE_UNSUPPORTED  The primary has no update function.

@@ -141,13 +141,23 @@ static void cut(struct byte_buffer *buffer, size_t at, size_t size) {
     memmove(buffer->bytes + at, buffer->bytes + at + size, buffer->size - at);
 }
 
-bool commit_withdraw(struct henge_shard *shard, uint64_t hash,
+static bool will_answer(const struct batch *batch, const struct call *call) {
+    const struct respondent *respondents = (const void *)batch->respondents.bytes;
+    bool has_call = MUTANT(WITHDRAWS_COPY) && batch->kind == BATCH_MERGE;
+    for (size_t i = 0; i < batch->respondents.size / sizeof(*respondents); i++) {
+        has_call |= call != NULL && respondents[i].call == call;
+    }
+    return has_call;
+}
+
+/* Once the storage has the record, a copy from another owner may queue it a second time. So only
+ * the batch of the original call counts. */
+bool commit_withdraw(struct henge_shard *shard, const struct call *call, uint64_t hash,
                      struct henge_record_version version) {
     LIST_FOR_EACH(link, &shard->commit.queued) {
         struct batch *batch = LIST_ITEM(link, struct batch, link);
         const struct henge_record *records = (const void *)batch->records.bytes;
-        const size_t count =
-            batch->kind == BATCH_MERGE ? batch->records.size / sizeof(*records) : 0;
+        const size_t count = will_answer(batch, call) ? batch->records.size / sizeof(*records) : 0;
         for (size_t i = 0, at = 0; i < count; i++) {
             const size_t size = records[i].key_bytes + records[i].value_bytes;
             if (records[i].hash == hash &&

@@ -289,8 +289,10 @@ bool commit_confirm(struct henge_shard *shard, struct respondent respondent);
 struct call *commit_call(struct henge_shard *shard, struct batch *batch,
                          void (*ended)(struct henge_shard *, void *, const struct answer *),
                          void *owner);
-/* Takes a record out of a merge that is still queued. Returns false if there is none. */
-bool commit_withdraw(struct henge_shard *shard, uint64_t hash, struct henge_record_version version);
+/* Takes a record out of the merge that will answer this call. Returns false if that merge is no
+ * longer queued, or the call is NULL. */
+bool commit_withdraw(struct henge_shard *shard, const struct call *call, uint64_t hash,
+                     struct henge_record_version version);
 bool commit_is_due(const struct henge_shard *shard);
 /* Starts the next write and the next sync, unless one is already in flight. */
 void commit_step(struct henge_shard *shard);

@@ -266,7 +266,7 @@ static void first_write_ended(struct henge_shard *shard, void *owner, struct rou
     struct queue *queue = owner;
     const struct henge_record write = record_in(&queue->write);
     if (result->status != HENGE_OK && result->fenced + 1 == queue->quorum.count &&
-        commit_withdraw(shard, queue->hash, write.version)) {
+        commit_withdraw(shard, result->own_call, queue->hash, write.version)) {
         queue->is_in_doubt = false;
     }
     write_ended(shard, queue, result);

@@ -34,6 +34,7 @@ struct round_result {
     bool is_same;     /* READ: every owner that voted has exactly the request's version */
     bool is_own_same; /* READ: this shard has that version too */
     uint32_t fenced;  /* the other owners that have not admitted the request */
+    const struct call *own_call; /* NULL once this shard's own request has been answered */
     /* READ: the newest version above the request's, if any. The caller may take the buffer. */
     struct byte_buffer newer;
 };

@@ -84,6 +84,7 @@ static void count(struct henge_shard *shard, void *owner, const struct answer *a
     const bool is_own = ballot->slot == shard->self;
     ballot->call = NULL;
     round->open_count--;
+    round->result.own_call = is_own ? NULL : round->result.own_call;
     round->result.fenced += !is_own && answer->status == ANSWER_REJECTED && answer->next == 1;
     if (round->is_decided) {
         return;
@@ -177,7 +178,7 @@ static void ask_self(struct henge_shard *shard, const struct round_options *opti
     }
     ASSERT(options->record != NULL);
     const struct henge_record record = record_in(options->record);
-    ballot->call = call_create(shard, count, ballot);
+    ballot->round->result.own_call = ballot->call = call_create(shard, count, ballot);
     if (ballot->call == NULL) {
         count_status(shard, ballot, ANSWER_REJECTED);
     } else {

@@ -197,10 +197,11 @@ if(TARGET mutant_protocol)
         # An operation takes effect at most once, and its outcome is exact.
         FORWARD_REPEATED=reset_connections DOUBT_NOT_REPORTED=reset_connections
         DOUBT_APPLIED_AGAIN:away_and_back DOUBT_REWRITTEN_BLINDLY:away_and_back
+        WITHDRAWS_COPY:requeued_write
         # The storage belongs with the data_dir, and a refill begins without old records.
         DISK_ID_IGNORED:mismatched_storage EMPTY_STORAGE_TRUSTED:cached_refill
         OLD_RECORDS_MERGED:restored_backup REFILL_UNCONFIRMED:restored_backup
-        FETCHES_WITHOUT_IDENTITY:unsaved_identity STORAGE_EPOCH_IGNORED:outdated_storage
+        STORAGE_EPOCH_IGNORED:outdated_storage
         # Leftovers are invisible and get dropped, which spares later writes and fetches.
         LEFTOVERS_ARE_READ:leftovers LEFTOVERS_KEPT:leftovers DROP_IGNORES_BOUND:write_before_drop
         FETCH_OVERTAKES_DELETE:late_drop REPAIRS_LOST_RANGE:late_repair

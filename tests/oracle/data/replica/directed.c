@@ -469,6 +469,7 @@ const struct directed directed_scenarios[] = {
     SCENARIO(silent_primary, 3, 1),
     SCENARIO(deposed_by_a_pause, 3, 1),
     SCENARIO(withdrawn_write, 3, 1),
+    SCENARIO(requeued_write, 3, 1),
     SCENARIO(late_forward, 4, 1),
     SCENARIO(silent_primary_of_direct_clients, 4, 1),
     SCENARIO(silent_coordinator, 3, 1),

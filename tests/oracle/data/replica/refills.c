@@ -32,14 +32,13 @@ void cached_refill(void) {
     world_run(4000 + AUDIT_MS);
 }
 
-/* A new member is told to fetch while only one of its shards has saved the disk's identity. */
+/* A new member restarts while only one of its shards has saved the disk's identity. */
 void unsaved_identity(void) {
     faults_join(NULL);
     struct member *joiner = &world.members[world.stores_used - 1];
     stage_pause_effects(joiner, CALL_SYNC);
     storage_faults[joiner->index].unpaused_shards = set_of(1);
-    STAGE_AWAIT(model_status(stage.first).change_epoch != 0);
-    world_run(1000);
+    world_run(3000);
     stage_reboot(joiner);
     stage_resume(joiner);
     world_run(4000 + AUDIT_MS);

@@ -126,6 +126,26 @@ void withdrawn_write(void) {
     expect_done(write);
 }
 
+void requeued_write(void) {
+    stage_depose_secretly();
+    world_run(1200);
+    stage_hold_streams(stage.second, stage.first);
+    stage_hold_streams(stage.third, stage.first);
+    const struct client_operation *deletion = stage_submit(stage.first, ACTION_DELETE, 2800);
+    world_run(200);
+    stage_pause_effects(stage.first, CALL_MERGE);
+    for (uint32_t key = STAGE_KEY + 1; key < MANAGED_KEYS; key++) {
+        (void)clients_submit(stage.first, 0, key, ACTION_PUT, SHORT_TIMEOUT_MS);
+    }
+    world_run(1500); /* in which a sweep queues the tombstone again */
+    stage_release_streams();
+    STAGE_AWAIT(deletion->ended != 0);
+    stage_resume(stage.first);
+    stage_restore();
+    stage_repair(stage.second);
+    world_run(3000);
+}
+
 void late_forward(void) {
     /* A member that owns keys would keep the primary from catching up over the blocked link. */
     struct member *client = stage.outsider;

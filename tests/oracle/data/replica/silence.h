@@ -12,6 +12,8 @@ void silent_coordinator(void);
 void deposed_by_a_pause(void);
 /* The owners reject a deposed primary's write before its storage has seen it, so it is retried. */
 void withdrawn_write(void);
+/* The same, but the storage has the write, and the queue only a second copy. It stays in doubt. */
+void requeued_write(void);
 /* A put that was superseded arrives when its primary has returned, and must not be executed. */
 void late_forward(void);
 /* Pauses that are shorter than a probe mark no member down. */
