@@ -9,87 +9,93 @@
 #include <string.h>
 #include <unistd.h>
 
-/* --- The set --- */
+/* --- The list --- */
 
-/* Replaces the ranges from `begin` up to `end` with `count` others. */
-static void splice_ranges(struct damage *damage, uint32_t begin, uint32_t end,
-                          const struct hash_range *ranges, uint32_t count) {
-    memmove(&damage->ranges[begin + count], &damage->ranges[end],
-            (damage->count - end) * sizeof(*ranges));
-    memcpy(&damage->ranges[begin], ranges, count * sizeof(*ranges));
-    damage->count = damage->count - (end - begin) + count;
+static struct hash_range *ranges_of(const struct damage *damage) {
+    return (void *)damage->ranges.bytes;
 }
 
-static uint64_t gap_after(const struct damage *damage, uint32_t index) {
-    return damage->ranges[index + 1].first - damage->ranges[index].last;
-}
-
-static void limit_count(struct damage *damage) {
-    uint32_t closest = 0;
-    if (damage->count <= DAMAGED_RANGES_MAX) {
-        return;
+/* Returns the index of the first range that ends at or after the hash. */
+static size_t index_from(const struct damage *damage, uint64_t hash) {
+    size_t low = 0, high = damage_count(damage);
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        if (ranges_of(damage)[middle].last < hash) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
     }
-    for (uint32_t i = 1; i + 1 < damage->count; i++) {
-        closest = gap_after(damage, i) < gap_after(damage, closest) ? i : closest;
-    }
-    const struct hash_range joined = {damage->ranges[closest].first,
-                                      damage->ranges[closest + 1].last};
-    splice_ranges(damage, closest, closest + 2, &joined, 1);
-}
-
-static uint32_t index_from(const struct damage *damage, uint64_t hash) {
-    uint32_t index = 0;
-    while (index < damage->count && damage->ranges[index].last < hash) {
-        index++;
-    }
-    return index;
+    return low;
 }
 
 const struct hash_range *damage_next(const struct damage *damage, uint64_t hash) {
-    const uint32_t index = index_from(damage, hash);
-    return index < damage->count ? &damage->ranges[index] : NULL;
+    const size_t index = index_from(damage, hash);
+    return index < damage_count(damage) ? &ranges_of(damage)[index] : NULL;
 }
 
-/* Finds the ranges that overlap this one, and returns the smallest range that covers them all. */
-static struct hash_range cover(const struct damage *damage, struct hash_range range,
-                               uint32_t *begin_out, uint32_t *end_out) {
-    uint32_t index = *begin_out = index_from(damage, range.first);
-    struct hash_range all = range;
-    for (; index < damage->count && damage->ranges[index].first <= range.last; index++) {
-        const struct hash_range other = damage->ranges[index];
-        all.first = other.first < all.first ? other.first : all.first;
-        all.last = other.last > all.last ? other.last : all.last;
+/* The listed ranges that overlap another one. */
+struct overlap {
+    size_t begin, end;     /* their indexes */
+    struct hash_range all; /* the smallest range that covers them and the other one */
+};
+
+static struct overlap overlap_of(const struct damage *damage, struct hash_range range) {
+    const struct hash_range *ranges = ranges_of(damage);
+    struct overlap overlap = {.begin = index_from(damage, range.first), .all = range};
+    for (overlap.end = overlap.begin;
+         overlap.end < damage_count(damage) && ranges[overlap.end].first <= range.last;
+         overlap.end++) {
+        const struct hash_range other = ranges[overlap.end];
+        overlap.all.first = other.first < overlap.all.first ? other.first : overlap.all.first;
+        overlap.all.last = other.last > overlap.all.last ? other.last : overlap.all.last;
     }
-    *end_out = index;
-    return all;
+    return overlap;
 }
 
-void damage_add(struct damage *damage, struct hash_range range) {
-    uint32_t begin, end;
-    const struct hash_range all = cover(damage, range, &begin, &end);
-    splice_ranges(damage, begin, end, &all, 1);
-    limit_count(damage);
+/* The list grows by one range at most. */
+static bool replace(struct blocks *blocks, struct damage *damage, struct overlap overlap,
+                    const struct hash_range *others, size_t count) {
+    const size_t tail = damage_count(damage) - overlap.end;
+    if (count > overlap.end - overlap.begin &&
+        byte_buffer_extend(blocks, &damage->ranges, sizeof(*others)) == NULL) {
+        return false;
+    }
+    if (damage->ranges.bytes != NULL) {
+        struct hash_range *ranges = ranges_of(damage);
+        memmove(&ranges[overlap.begin + count], &ranges[overlap.end], tail * sizeof(*ranges));
+        memcpy(&ranges[overlap.begin], others, count * sizeof(*ranges));
+        damage->ranges.size = (overlap.begin + count + tail) * sizeof(*ranges);
+    }
+    return true;
 }
 
-void damage_remove(struct damage *damage, struct hash_range range) {
-    uint32_t begin, end, count = 0;
-    const struct hash_range all = cover(damage, range, &begin, &end);
+bool damage_add(struct blocks *blocks, struct damage *damage, struct hash_range range) {
+    const struct overlap overlap = overlap_of(damage, range);
+    return (overlap.end > overlap.begin || damage_count(damage) < DAMAGED_RANGES_MAX) &&
+           replace(blocks, damage, overlap, &overlap.all, 1);
+}
+
+bool damage_remove(struct blocks *blocks, struct damage *damage, struct hash_range range) {
+    const struct overlap overlap = overlap_of(damage, range);
     struct hash_range rest[2] = {{0}};
-    if (all.first < range.first) {
-        rest[count++] = (struct hash_range){all.first, range.first - 1};
+    size_t count = 0;
+    if (overlap.all.first < range.first) {
+        rest[count++] = (struct hash_range){overlap.all.first, range.first - 1};
     }
-    if (all.last > range.last) {
-        rest[count++] = (struct hash_range){range.last + 1, all.last};
+    if (overlap.all.last > range.last) {
+        rest[count++] = (struct hash_range){range.last + 1, overlap.all.last};
     }
-    splice_ranges(damage, begin, end, rest, count);
-    limit_count(damage);
+    return (count <= overlap.end - overlap.begin || damage_count(damage) < DAMAGED_RANGES_MAX) &&
+           replace(blocks, damage, overlap, rest, count);
 }
 
 /* --- The file --- */
 
 enum {
     NUMBER_BYTES = 17, /* with its separator */
-    TEXT_BYTES = (2 * DAMAGED_RANGES_MAX + 1) * NUMBER_BYTES + 1,
+    LINE_BYTES = 2 * NUMBER_BYTES,
+    TEXT_BYTES = DAMAGED_RANGES_MAX * LINE_BYTES + NUMBER_BYTES + 1,
     SUFFIX_BYTES = 20
 };
 
@@ -102,51 +108,65 @@ static struct data_file file_of(const struct henge_config *config, uint32_t shar
 
 static size_t format(const struct damage *damage, char text[TEXT_BYTES]) {
     size_t size = 0;
-    for (uint32_t i = 0; i < damage->count; i++) {
+    for (size_t i = 0; i < damage_count(damage); i++) {
         size += (size_t)snprintf(text + size, TEXT_BYTES - size, "%016" PRIx64 " %016" PRIx64 "\n",
-                                 damage->ranges[i].first, damage->ranges[i].last);
+                                 ranges_of(damage)[i].first, ranges_of(damage)[i].last);
     }
     const uint64_t checksum = hash64_seeded(text, size, 0);
     return size + (size_t)snprintf(text + size, TEXT_BYTES - size, "%016" PRIx64 "\n", checksum);
 }
 
-/* The text is valid if writing the ranges again reproduces it. */
-static bool parse(struct damage *damage, const char *text) {
-    char expected[TEXT_BYTES];
-    const size_t lines = strlen(text) / NUMBER_BYTES / 2;
-    for (size_t i = 0; i < lines; i++) {
-        const struct hash_range range = {strtoull(text + 2 * i * NUMBER_BYTES, NULL, 16),
-                                         strtoull(text + (2 * i + 1) * NUMBER_BYTES, NULL, 16)};
-        if (range.first <= range.last) {
-            damage_add(damage, range);
-        }
+static bool parse(struct blocks *blocks, struct damage *damage, const char *text) {
+    const size_t size = strlen(text), lines_bytes = size / LINE_BYTES * LINE_BYTES;
+    bool is_valid = size == lines_bytes + NUMBER_BYTES &&
+                    strtoull(text + lines_bytes, NULL, 16) == hash64_seeded(text, lines_bytes, 0);
+    for (size_t at = 0; is_valid && at < lines_bytes; at += LINE_BYTES) {
+        const struct hash_range range = {strtoull(text + at, NULL, 16),
+                                         strtoull(text + at + NUMBER_BYTES, NULL, 16)};
+        is_valid = range.first <= range.last && damage_add(blocks, damage, range);
     }
-    (void)format(damage, expected);
-    return strcmp(text, expected) == 0;
+    return is_valid;
 }
 
-void damage_load(struct damage *damage, const struct henge_config *config, uint32_t shard) {
-    char suffix[SUFFIX_BYTES], text[TEXT_BYTES];
+bool damage_load(struct blocks *blocks, struct damage *damage, const struct henge_config *config,
+                 uint32_t shard) {
+    char suffix[SUFFIX_BYTES];
     const struct data_file file = file_of(config, shard, suffix);
-    const enum henge_status status =
-        config->data_dir[0] != '\0' ? data_file_read(&file, text, sizeof(text)) : HENGE_NOT_FOUND;
-    damage->count = 0;
-    if (status != HENGE_NOT_FOUND && (status != HENGE_OK || !parse(damage, text))) {
-        damage_add(damage, (struct hash_range){0, UINT64_MAX});
+    if (config->data_dir[0] == '\0') {
+        return true;
     }
+    char *text = blocks_alloc(blocks, TEXT_BYTES);
+    if (text == NULL) {
+        return false;
+    }
+    const enum henge_status status = data_file_read(&file, text, TEXT_BYTES);
+    const bool is_known =
+        status == HENGE_NOT_FOUND || (status == HENGE_OK && parse(blocks, damage, text));
+    blocks_release(blocks, text, TEXT_BYTES);
+    return is_known || damage_add(blocks, damage, (struct hash_range){0, UINT64_MAX});
 }
 
-enum henge_status damage_save(const struct damage *damage, const struct henge_config *config,
-                              uint32_t shard) {
-    char suffix[SUFFIX_BYTES], text[TEXT_BYTES], path[DATA_PATH_BYTES];
+static enum henge_status status_of(bool is_done) {
+    return is_done ? HENGE_OK : errno == ENOSPC || errno == EDQUOT ? HENGE_FULL : HENGE_SYSTEM;
+}
+
+enum henge_status damage_save(struct blocks *blocks, const struct damage *damage,
+                              const struct henge_config *config, uint32_t shard) {
+    char suffix[SUFFIX_BYTES], path[DATA_PATH_BYTES];
     const struct data_file file = file_of(config, shard, suffix);
     if (config->data_dir[0] == '\0') {
         return HENGE_OK;
     }
     /* If the removal is lost in a crash, the ranges are merely restored again. */
-    if (damage->count == 0 ? unlink(data_file_path(&file, path)) == 0 || errno == ENOENT
-                           : data_file_write(&file, text, format(damage, text)) == HENGE_OK) {
-        return HENGE_OK;
+    if (damage_count(damage) == 0) {
+        return status_of(unlink(data_file_path(&file, path)) == 0 || errno == ENOENT);
     }
-    return errno == ENOSPC || errno == EDQUOT ? HENGE_FULL : HENGE_SYSTEM;
+    char *text = blocks_alloc(blocks, TEXT_BYTES);
+    if (text == NULL) {
+        return HENGE_NO_MEMORY;
+    }
+    const enum henge_status status =
+        status_of(data_file_write(&file, text, format(damage, text)) == HENGE_OK);
+    blocks_release(blocks, text, TEXT_BYTES);
+    return status;
 }

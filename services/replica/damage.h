@@ -17,9 +17,11 @@
 
 #include "henge/config.h"
 #include "henge/status.h"
+#include "services/replica/blocks.h"
 
-/* Beyond this, the two closest ranges are joined, which only makes more keys suspect. */
-enum { DAMAGED_RANGES_MAX = 256 };
+/* Further damage is not discarded, and counts as a failure of the storage until there is space in
+ * the list. Joining ranges instead would make intact keys unavailable. */
+enum { DAMAGED_RANGES_MAX = 4096 };
 
 struct hash_range {
     uint64_t first, last; /* both are included */
@@ -31,26 +33,33 @@ static inline bool ranges_overlap(struct hash_range one, struct hash_range other
     return one.first <= one.last && one.first <= other.last && other.first <= one.last;
 }
 
+/* A zeroed struct is an empty list. */
 struct damage {
-    uint32_t count;
-    struct hash_range ranges[DAMAGED_RANGES_MAX + 1]; /* disjoint, in ascending order */
+    struct byte_buffer ranges; /* struct hash_range; disjoint, and in ascending order */
 };
 
-void damage_add(struct damage *damage, struct hash_range range);
-void damage_remove(struct damage *damage, struct hash_range range);
+static inline size_t damage_count(const struct damage *damage) {
+    return damage->ranges.size / sizeof(struct hash_range);
+}
+
+/* These return false, with no effect, if the list is full or there is no memory. */
+bool damage_add(struct blocks *blocks, struct damage *damage, struct hash_range range);
+bool damage_remove(struct blocks *blocks, struct damage *damage, struct hash_range range);
 /* Returns the first range that ends at or after this hash, or NULL. */
 const struct hash_range *damage_next(const struct damage *damage, uint64_t hash);
 
 static inline bool damage_overlaps(const struct damage *damage, struct hash_range range) {
-    const struct hash_range *next = damage->count > 0 ? damage_next(damage, range.first) : NULL;
+    const struct hash_range *next =
+        damage->ranges.size > 0 ? damage_next(damage, range.first) : NULL;
     return next != NULL && next->first <= range.last;
 }
 
 /* These block, and do nothing without a data_dir. A file that cannot be read may have listed any
- * range, so it stands for all of them. */
-void damage_load(struct damage *damage, const struct henge_config *config, uint32_t shard);
-/* Returns HENGE_FULL or HENGE_SYSTEM if the file is unchanged. */
-enum henge_status damage_save(const struct damage *damage, const struct henge_config *config,
-                              uint32_t shard);
+ * range, so it stands for all of them. Loading returns false if out of memory. */
+bool damage_load(struct blocks *blocks, struct damage *damage, const struct henge_config *config,
+                 uint32_t shard);
+/* After HENGE_FULL, HENGE_SYSTEM or HENGE_NO_MEMORY, the file is unchanged. */
+enum henge_status damage_save(struct blocks *blocks, const struct damage *damage,
+                              const struct henge_config *config, uint32_t shard);
 
 #endif

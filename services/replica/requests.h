@@ -61,6 +61,8 @@ void round_abandon(struct henge_shard *shard, struct round *round);
 bool round_is_stalled(const struct henge_shard *shard, const struct round *round, uint64_t wait_ns);
 /* Applies relay_has_better_path to the requests that the round is waiting for. */
 bool round_has_better_path(struct henge_shard *shard, const struct round *round);
+/* Fails the undecided rounds on these hashes with HENGE_BUSY, so that they are repeated. */
+void rounds_fail(struct henge_shard *shard, struct hash_range range);
 /* Runs the callbacks of the rounds that have been decided. Returns false if there were none. */
 bool rounds_complete(struct henge_shard *shard);
 /* Sends one barrier to each shard that reads are waiting for. */

@@ -34,8 +34,8 @@ static void piece_end(struct henge_shard *shard) {
 }
 
 static void mark_restored(struct henge_shard *shard) {
-    damage_remove(&shard->storage.damage, shard->restore.piece);
-    shard->restore.has_restored = true;
+    shard->restore.has_restored |=
+        damage_remove(&shard->blocks, &shard->storage.damage, shard->restore.piece);
 }
 
 static bool flush(struct henge_shard *shard,
@@ -49,7 +49,7 @@ static void last_flushed(struct henge_shard *shard, void *owner, const struct an
     const struct restore *restore = owner;
     if (answer->status == ANSWER_DONE && restore->failures == shard->commit.failures &&
         restore->rings_epoch == rings_epoch_of(shard) &&
-        !ranges_overlap(shard->storage.recent_damage, restore->piece)) {
+        ranges_overlap(shard->storage.restoring, restore->piece)) {
         mark_restored(shard);
         if (!restore->are_all_intact) {
             log_write(shard->replica->log, HENGE_LOG_WARN,
@@ -123,6 +123,11 @@ static void first_flushed(struct henge_shard *shard, void *owner, const struct a
         piece_end(shard);
         return;
     }
+    /* A round in flight may count on a copy that this shard has lost, and its request may reach the
+     * other owners only after the piece has been copied from them. */
+    if (!MUTANT(DAMAGE_KEEPS_VOTE)) {
+        rounds_fail(shard, restore->piece);
+    }
     restore->failures = shard->commit.failures;
     restore->task.run = copy_next;
     task_schedule(shard, &restore->task, 0);
@@ -159,7 +164,7 @@ static void piece_begin(struct henge_shard *shard, struct hash_range piece) {
     restore->owner = 0;
     restore->are_all_intact = true;
     restore->has_intact = restore->has_current = false;
-    shard->storage.recent_damage = NO_HASHES;
+    shard->storage.restoring = piece;
     if (!is_current_owner && !is_next_owner) {
         mark_restored(shard); /* a member that gains a range fetches all of it */
         piece_end(shard);
@@ -176,13 +181,14 @@ static void walk_end(struct henge_shard *shard) {
     const struct damage *damage = &shard->storage.damage;
     /* After a failure the file lists too much, which is safe. */
     if (restore->has_restored) {
-        (void)damage_save(damage, &replica->node->config, shard->index);
+        (void)damage_save(&shard->blocks, damage, &replica->node->config, shard->index);
     }
-    if (restore->has_restored && damage->count == 0) {
+    if (restore->has_restored && damage_count(damage) == 0) {
         log_write(replica->log, HENGE_LOG_INFO, "%s: shard %u has restored all damaged ranges",
                   henge_node_name(replica->node), shard->index);
     }
-    counter_set(STAT(shard, ranges_unrecoverable), damage->count > 0 ? restore->unrecoverable : 0);
+    counter_set(STAT(shard, ranges_unrecoverable),
+                damage_count(damage) > 0 ? restore->unrecoverable : 0);
     *restore = (struct restore){.rested_ns = restore->has_restored ? 0 : shard->now_ns + PAUSE_NS};
 }
 
@@ -206,8 +212,8 @@ static void walk(struct henge_shard *shard, struct task *task) {
 
 void restore_step(struct henge_shard *shard) {
     struct restore *restore = &shard->restore;
-    counter_set(STAT(shard, ranges_damaged), shard->storage.damage.count);
-    if (shard->storage.damage.count == 0 || restore->is_running) {
+    counter_set(STAT(shard, ranges_damaged), damage_count(&shard->storage.damage));
+    if (damage_count(&shard->storage.damage) == 0 || restore->is_running) {
         return;
     }
     restore->is_running = true;

@@ -29,7 +29,6 @@ struct round {
     void *owner;
     struct round_result result;
     enum henge_status storage_status; /* of the last owner whose storage has failed */
-    uint64_t damage_reports;          /* when it started */
     uint64_t failed_ns;               /* when the first ballot failed; 0: none has */
     bool is_decided, has_rejection, has_own_failure, needs_own_vote, needs_relay;
     struct ballot ballots[];
@@ -38,15 +37,10 @@ struct round {
 /* --- Counting --- */
 
 static void decide(struct henge_shard *shard, struct round *round, bool is_ok) {
-    /* Damage may have destroyed the copy with which this shard has voted, and restore.c may have
-     * looked for it on the other owners too early. */
-    const bool is_void = round->damage_reports != counter_get(STAT(shard, damage_reports)) &&
-                         !MUTANT(DAMAGE_KEEPS_VOTE);
-    is_ok &= !is_void;
     /* A rejection is transient, so if there is one, another owner's storage failure need not be
      * final. */
-    const bool is_final = !is_void && round->storage_status != HENGE_OK &&
-                          (round->has_own_failure || !round->has_rejection);
+    const bool is_final =
+        round->storage_status != HENGE_OK && (round->has_own_failure || !round->has_rejection);
     round->result.status = is_ok ? HENGE_OK : is_final ? round->storage_status : HENGE_BUSY;
     round->is_decided = true;
     list_remove(&round->link);
@@ -238,7 +232,6 @@ struct round *round_start(struct henge_shard *shard, const struct round_options 
                             .hash = options->hash,
                             .ended = options->ended,
                             .owner = options->owner,
-                            .damage_reports = counter_get(STAT(shard, damage_reports)),
                             .needs_own_vote = is_required(shard, options, shard->self),
                             .result.is_same = true};
     /* A round that needs every owner relies on arriving after the earlier direct writes. */
@@ -300,6 +293,16 @@ void round_abandon(struct henge_shard *shard, struct round *round) {
     list_remove(&round->link);
     byte_buffer_free(&shard->blocks, &round->result.newer);
     blocks_release(&shard->blocks, round, round_bytes(round->quorum.count));
+}
+
+void rounds_fail(struct henge_shard *shard, struct hash_range range) {
+    LIST_FOR_EACH(link, &shard->rounds) {
+        struct round *round = LIST_ITEM(link, struct round, link);
+        if (range.first <= round->hash && round->hash <= range.last) {
+            round->storage_status = HENGE_OK;
+            decide(shard, round, false);
+        }
+    }
 }
 
 bool rounds_complete(struct henge_shard *shard) {

@@ -46,8 +46,9 @@ static void step(struct henge_shard *shard, struct task *task) {
     const struct scan scan = {scrub->cursor, UINT64_MAX, LANE_ALL, PAGE_RECORDS};
     struct henge_record key;
     bool is_begun = false;
-    if (!list_is_empty(&shard->jobs)) {
-        /* Fetches are more urgent. */
+    if (!list_is_empty(&shard->jobs) ||
+        damage_count(&shard->storage.damage) >= DAMAGED_RANGES_MAX / 16) {
+        /* Fetches are more urgent, and so is restoring what has been found already. */
     } else if (scrub->listing.size > 0 && listing_next(&scrub->unread, &key)) {
         is_begun = storage_get(shard, &key, 0, got, scrub) != NULL;
     } else if (scrub->is_at_end) {

@@ -44,7 +44,6 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     shard->index = index;
     shard->fd = -1;
     shard->storage.engine = *storage;
-    damage_load(&shard->storage.damage, &replica->node->config, index);
     /* The storage may still have unsynced writes of an earlier process. */
     shard->commit.is_dirty = !MUTANT(RESTART_TRUSTS_CACHE);
     shard->page_bytes = PAGE_BYTES_MAX / 8;
@@ -55,6 +54,9 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     lists_init(shard);
     repair_init(shard);
     sweep_init(shard);
+    if (!damage_load(&shard->blocks, &shard->storage.damage, &replica->node->config, index)) {
+        return HENGE_NO_MEMORY;
+    }
     const struct henge_messenger_options options = {.size_bytes = sizeof(options),
                                                     .name = "shard messenger",
                                                     .requests_max = MESSENGER_REQUESTS_MAX,

@@ -121,9 +121,9 @@ struct storage {
     struct hash_range discarded; /* the last range */
     uint64_t discard_steps;      /* advances when a discard becomes due, and when it ends */
     struct list_link parked;
-    bool is_writing;                 /* the engine has a write in flight */
-    struct hash_range recent_damage; /* covers what was reported since restore.c reset it */
-    uint64_t damage_sequence;        /* shard->sequence at the last report */
+    bool is_writing;             /* the engine has a write in flight */
+    struct hash_range restoring; /* set by restore.c, and emptied by a report within it */
+    uint64_t damage_sequence;    /* shard->sequence at the last report */
     struct damage damage;
 };
 

@@ -295,11 +295,13 @@ static enum henge_status list_damage(struct henge_shard *shard, struct hash_rang
                   ". The range will be restored from the other owners; check the disk",
                   henge_node_name(replica->node), shard->index, range.first, range.last);
     }
-    damage_add(&storage->damage, range);
+    if (!damage_add(&shard->blocks, &storage->damage, range)) {
+        return HENGE_SYSTEM;
+    }
     storage->damage_sequence = shard->sequence;
-    storage->recent_damage =
-        (struct hash_range){time_earlier(storage->recent_damage.first, range.first),
-                            time_later(storage->recent_damage.last, range.last)};
+    if (ranges_overlap(storage->restoring, range)) {
+        storage->restoring = NO_HASHES;
+    }
     LIST_FOR_EACH(link, &storage->running) {
         struct henge_storage_call *call = LIST_ITEM(link, struct henge_storage_call, link);
         call->is_incomplete |= ranges_overlap(range_of(call), range);
@@ -307,13 +309,13 @@ static enum henge_status list_damage(struct henge_shard *shard, struct hash_rang
     const enum henge_status status =
         MUTANT(DAMAGE_NOT_SAVED)
             ? HENGE_OK
-            : damage_save(&storage->damage, &replica->node->config, shard->index);
+            : damage_save(&shard->blocks, &storage->damage, &replica->node->config, shard->index);
     if (status == HENGE_OK) {
         storage->discard = DISCARD_DUE;
         storage->discarded = range;
         storage->discard_steps++;
     }
-    return status;
+    return status == HENGE_NO_MEMORY ? HENGE_SYSTEM : status;
 }
 
 static void repeat(struct henge_shard *shard, struct henge_storage_call *call) {
@@ -404,6 +406,7 @@ void storage_watch(struct henge_shard *shard) {
 
 void storage_free(struct henge_shard *shard) {
     byte_buffer_free(&shard->blocks, &shard->storage.unreadable);
+    byte_buffer_free(&shard->blocks, &shard->storage.damage.ranges);
     LIST_FOR_EACH(link, &shard->storage.running) {
         call_free(shard, LIST_ITEM(link, struct henge_storage_call, link));
     }

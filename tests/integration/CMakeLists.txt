@@ -158,7 +158,7 @@ foreach(engine kv rocks)
         henge_waits(10 ${engine}_power_cut)
         henge_integration_test(${engine}_full_disks SCRIPT kv/full_disks.py
             ARGUMENTS $<TARGET_FILE:example_${engine}>)
-        henge_waits(15 ${engine}_full_disks)
+        henge_waits(30 ${engine}_full_disks)
     endif()
 endforeach()
 

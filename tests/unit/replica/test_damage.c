@@ -8,7 +8,7 @@
 
 TestSuite(damage, .init = replicas_begin, .fini = replicas_end);
 
-enum { KEYS = 300 };
+enum { KEYS = 900 };
 
 static struct henge_result last;
 static uint32_t last_value, in_flight;
@@ -113,6 +113,47 @@ Test(damage, a_refill_gets_past_damage_on_both_sources) {
     expect_all_keys();
 }
 
+Test(damage, hundreds_of_ranges_on_two_members_wait_for_the_third_and_spare_other_keys) {
+    form(3, (uint32_t[]){1, 1, 1});
+    replicas_close(&replicas.members[2]);
+    replicas_run(10000);
+    for (uint32_t key = 0; key < KEYS; key++) {
+        if (key % 3 < 2) {
+            replicas_damage(key % 3, &key, sizeof(key));
+        }
+        submit(HENGE_OP_GET, key, 0);
+    }
+    REPLICAS_AWAIT(in_flight == 0);
+    for (uint32_t key = 2; key < KEYS; key += 3) {
+        cr_assert_eq(execute(HENGE_OP_GET, key, 0).outcome, HENGE_DONE);
+    }
+    restart(2);
+    henge_replica_repair(replicas.members[0].replica);
+    henge_replica_repair(replicas.members[1].replica);
+    REPLICAS_AWAIT(is_intact(0) && is_intact(1) && replicas_are_settled());
+    expect_all_keys();
+}
+
+Test(damage, a_burst_of_reports_repeats_no_write_of_another_key) {
+    form(3, (uint32_t[]){1, 1, 1});
+    uint32_t other = KEYS;
+    while (replicas_primary(&other, sizeof(other)) != 0) {
+        other++;
+    }
+    for (uint32_t key = 0; key < KEYS; key += 10) {
+        replicas_damage(0, &key, sizeof(key));
+    }
+    replicas.members[1].tables[0].holds_syncs = replicas.members[2].tables[0].holds_syncs = true;
+    const uint64_t rounds = replicas_stats(0).write_rounds;
+    submit(HENGE_OP_PUT, other, 0);
+    henge_replica_repair(replicas.members[0].replica);
+    REPLICAS_AWAIT(replicas_stats(0).damage_reports > 10);
+    replicas.members[1].tables[0].holds_syncs = replicas.members[2].tables[0].holds_syncs = false;
+    REPLICAS_AWAIT(in_flight == 0);
+    cr_expect_eq(last.outcome, HENGE_DONE);
+    cr_expect_eq(replicas_stats(0).write_rounds, rounds + 1);
+}
+
 Test(damage, a_restore_waits_for_an_owner_that_is_down_until_it_is_declared_lost) {
     const uint32_t key = 7;
     const struct henge_change lost = {
@@ -200,24 +241,40 @@ static uint32_t roll(uint64_t *seed, uint32_t limit) {
     return (uint32_t)(*seed >> 33) % limit;
 }
 
-Test(damaged_ranges, cover_what_was_added_and_only_that_below_the_limit) {
-    static struct damage damage;
+Test(damaged_ranges, are_exactly_what_was_added_and_not_removed) {
     static bool is_damaged[SPACE];
-    bool was_full = false;
+    struct damage damage = {0};
+    struct blocks blocks;
     uint64_t seed = 1;
+    blocks_init(&blocks, NULL, 1 << 20);
     for (uint32_t step = 0; step < 1500; step++) {
-        const uint32_t first = roll(&seed, SPACE - 4), end = first + 1 + roll(&seed, 4);
-        const bool adds = roll(&seed, 3) != 0;
-        (adds ? damage_add : damage_remove)(&damage, (struct hash_range){first, end - 1});
+        const uint32_t first = roll(&seed, SPACE - 20), end = first + 1 + roll(&seed, 20);
+        const bool adds = roll(&seed, 2) != 0;
+        cr_assert((adds ? damage_add : damage_remove)(&blocks, &damage,
+                                                      (struct hash_range){first, end - 1}));
         memset(is_damaged + first, adds, end - first);
-        was_full |= damage.count == DAMAGED_RANGES_MAX;
-        cr_assert_leq(damage.count, DAMAGED_RANGES_MAX);
         for (uint64_t hash = step % 7; hash < SPACE; hash += 7) {
-            const bool is_listed = damage_overlaps(&damage, (struct hash_range){hash, hash});
-            if (is_listed != is_damaged[hash]) {
-                cr_assert(is_listed && was_full, "step %u, hash %u", step, (uint32_t)hash);
+            if (damage_overlaps(&damage, (struct hash_range){hash, hash}) != is_damaged[hash]) {
+                cr_assert_fail("step %u, hash %u", step, (uint32_t)hash);
             }
         }
     }
-    cr_expect(was_full);
+    byte_buffer_free(&blocks, &damage.ranges);
+    blocks_deinit(&blocks);
+}
+
+Test(damaged_ranges, a_full_list_takes_only_what_overlaps_it) {
+    struct damage damage = {0};
+    struct blocks blocks;
+    blocks_init(&blocks, NULL, 1 << 20);
+    for (uint64_t i = 0; i <= DAMAGED_RANGES_MAX; i++) {
+        cr_assert_eq(damage_add(&blocks, &damage, (struct hash_range){10 * i, 10 * i + 2}),
+                     i < DAMAGED_RANGES_MAX);
+    }
+    cr_expect_not(damage_remove(&blocks, &damage, (struct hash_range){1, 1}));
+    cr_expect(damage_add(&blocks, &damage, (struct hash_range){2, 5}));
+    cr_expect(damage_remove(&blocks, &damage, (struct hash_range){0, 5}));
+    cr_expect_eq(damage_count(&damage), DAMAGED_RANGES_MAX - 1);
+    byte_buffer_free(&blocks, &damage.ranges);
+    blocks_deinit(&blocks);
 }
