@@ -23,7 +23,9 @@ bool digest_add_page(const struct henge_shard *shard, struct order *order,
     struct henge_record record;
     uint64_t contents = 0, balance = 0;
     while (listing_next(&listing, &record)) {
-        const uint64_t digest = version_epoch(record.version) == 0 ? listing_digest(&record, 0) : 0;
+        /* The application has chosen the versions, so equal ones do not imply equal values. */
+        const uint64_t digest =
+            hash64_pair(listing_digest(&record, 0), hash64(record.value, record.value_bytes));
         contents += digest;
         balance += digest * balance_weight(shard, ring, record.hash, order->question.replicas);
     }

@@ -31,7 +31,7 @@ bool topology_has_other_hash(const struct henge_topology *topology,
 struct existing_records {
     uint64_t ring; /* the fingerprint of the ring to which `balance` refers */
     uint32_t replicas;
-    uint64_t contents; /* a digest of the keys and versions; 0: there are none */
+    uint64_t contents; /* a digest of the keys, versions and values; 0: none */
     uint64_t balance;  /* adds up to 0 over all members if each record is on exactly its owners */
     uint64_t asked_ns, recheck_ns; /* for the topology's use */
     bool is_in_use;                /* the application serves in gossip mode */

@@ -137,6 +137,30 @@ Test(existing, different_records_prevent_the_initialization) {
     expect_replicated(MEMBERS);
 }
 
+Test(existing, copies_that_differ_in_one_value_prevent_the_initialization) {
+    const uint32_t key = KEYS;
+    struct henge_record record = {
+        .version = {0, 1}, .key = &key, .key_bytes = sizeof(key), .value = "old", .value_bytes = 3};
+    add_all();
+    load(0, 0);
+    load(1, 0);
+    replicas_store(0, record);
+    record.value = "new";
+    replicas_store(1, record);
+    replicas.members[1].tables[0].fails_gets = true;
+    start_all();
+    replicas_run(500);
+    replicas.members[1].tables[0].fails_gets = false;
+    replicas_run(20000);
+    cr_assert_eq(status_of(0).epoch, 0);
+
+    replicas_close(&replicas.members[0]);
+    replicas_lose(0, &key, sizeof(key));
+    replicas_store(0, record);
+    start(0);
+    expect_replicated(MEMBERS);
+}
+
 Test(existing, a_loaded_member_cannot_join_however_often_it_restarts) {
     replicas_form(3, (uint32_t[]){1, 1, 1});
     struct replica_member *member = replicas_add(3, 1);
