@@ -315,9 +315,10 @@ struct henge_topology_status {
     uint32_t waiting_for;  /* members that keep it from switching */
     bool is_held;
     bool is_ready; /* this member has synced the epoch, and the epoch knows this process */
-    /* All members are up, have caught up and are HENGE_PRESENCE_RECORDED, none reports a stall or a
-     * failing link, no change is pending, and the store is HENGE_STORE_OK. If a coordinator cannot
-     * use the store, two others can. It is then safe to stop one member. */
+    /* All members are up, have caught up and are HENGE_PRESENCE_RECORDED, none reports a stall, a
+     * failing link or damaged ranges that it has yet to restore, no change is pending, and the
+     * store is HENGE_STORE_OK. If a coordinator cannot use the store, two others can. It is then
+     * safe to stop one member. */
     bool is_settled;
     enum henge_store_health store;
     const char *store_reason; /* "" if there is no problem, or only another member knows it */

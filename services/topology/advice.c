@@ -141,7 +141,8 @@ static bool advise_impaired(struct writer *writer) {
         say(writer, ", which %s marked down without a known fault; after two minutes,",
             by_number(writer, impaired, "is", "are"));
     } else {
-        say_names(writer, "repair", impaired);
+        const struct group other = {.all = MEMBER_IMPAIRED, .none = MEMBER_FULL};
+        say_names(writer, count_of(writer, other) > 0 ? "repair" : "free disk space on", impaired);
         say(writer, ", which %s running but may not be serving;",
             by_number(writer, impaired, "is", "are"));
     }
@@ -401,6 +402,20 @@ static bool advise_joiners(struct writer *writer) {
     return true;
 }
 
+/* A damaged range is restored from all other owners, including one that is being taken out. */
+static bool advise_damage(struct writer *writer) {
+    const struct group damaged = {.all = MEMBER_DAMAGED};
+    const struct group owners = {.all = MEMBER_GONE, .none = MEMBER_JOINING};
+    if (count_of(writer, damaged) == 0 || count_of(writer, owners) == 0) {
+        return false;
+    }
+    say_names(writer, "restart", owners);
+    say_names(writer, ", because every owner is needed to restore the damaged ranges of", damaged);
+    say_last_resort(writer, "lost", " ", owners);
+    say(writer, ", which may discard the latest writes to those ranges");
+    return true;
+}
+
 static bool advise_down_owners(struct writer *writer) {
     const struct group draining = {.all = MEMBER_LEAVING, .none = MEMBER_GONE | MEMBER_LOST};
     const struct group lost = {.all = MEMBER_LOST, .none = MEMBER_LEAVING};
@@ -472,7 +487,17 @@ static bool advise_waiting(struct writer *writer) {
     const struct advice_facts *facts = writer->facts;
     const struct group fetching = {.all = MEMBER_FETCHING};
     const struct group unrecorded = {.all = MEMBER_UNRECORDED};
-    if (count_of(writer, fetching) > 0 && facts->is_change_stalled) {
+    const struct group damaged = {.all = MEMBER_DAMAGED};
+    const struct group unrecoverable = {.all = MEMBER_UNRECOVERABLE};
+    const struct group full = {.all = MEMBER_FETCHING | MEMBER_FULL};
+    if (count_of(writer, unrecoverable) > 0) {
+        say_names(writer, "restore a backup, or give up the damaged records of", unrecoverable);
+        say(writer, ", of which no owner has an intact copy (docs/replication.md#damaged-storage)");
+    } else if (count_of(writer, full) > 0) {
+        say_names(writer, "free disk space on", full);
+        say(writer, ", which may have too little to fetch %s ranges",
+            by_number(writer, full, "its", "their"));
+    } else if (count_of(writer, fetching) > 0 && facts->is_change_stalled) {
         say_names(writer, "check the log, the disk and the network of", fetching);
         say(writer, ", whose fetches have stalled; otherwise run 'henge topology abort'");
     } else if (count_of(writer, fetching) > 0) {
@@ -480,6 +505,9 @@ static bool advise_waiting(struct writer *writer) {
         say(writer, " to fetch %s ranges", by_number(writer, fetching, "its", "their"));
     } else if (count_of(writer, unrecorded) > 0) {
         say_names(writer, "wait for the coordinator to record the restart of", unrecorded);
+    } else if (count_of(writer, damaged) > 0) {
+        say_names(writer, "wait for", damaged);
+        say(writer, " to restore %s damaged ranges", by_number(writer, damaged, "its", "their"));
     } else if (facts->record->change_epoch == 0 && facts->record->queue_count > 0) {
         say(writer,
             "wait for the queued change to start; if it does not, a coordinator's log says why, and 'henge topology abort' drops it");
@@ -529,9 +557,9 @@ static bool advise(struct writer *writer) {
     }
     if (advise_import(writer) || advise_volumes(writer) || advise_store(writer) ||
         advise_majority(writer) || advise_data(writer) || advise_abort(writer) ||
-        advise_links(writer) || advise_joiners(writer) || advise_down_owners(writer) ||
-        advise_lost_owners(writer) || advise_impaired(writer) || advise_queue(writer) ||
-        advise_waiting(writer)) {
+        advise_links(writer) || advise_joiners(writer) || advise_damage(writer) ||
+        advise_down_owners(writer) || advise_lost_owners(writer) || advise_impaired(writer) ||
+        advise_queue(writer) || advise_waiting(writer)) {
         say_restart_caveat(writer);
         return true;
     }

@@ -27,7 +27,10 @@ enum member_mark {
     MEMBER_ROLLED_BACK = 1 << 15, /* on a backup of its disk; not yet recorded */
     MEMBER_UNREACHED = 1 << 16,   /* at the other end of a failing link */
     MEMBER_FAULTY = 1 << 17,      /* impaired, and not merely marked down */
-    MEMBER_UNSEEN = 1 << 18 /* gone, but neither gossip nor the record says that it has failed */
+    MEMBER_UNSEEN = 1 << 18,  /* gone, but neither gossip nor the record says that it has failed */
+    MEMBER_DAMAGED = 1 << 19, /* has damaged ranges that are not restored yet */
+    MEMBER_UNRECOVERABLE = 1 << 20, /* no owner has an intact copy of some of those */
+    MEMBER_FULL = 1 << 21           /* has too little disk space to copy ranges */
 };
 
 /* What declaring members lost would put at risk, as fractions of all keys. */

@@ -24,6 +24,9 @@ static uint32_t marks_of_running(const struct topology_member *member,
            (disk_is_rolled_back(presence->report.disk_id, member) ? MEMBER_ROLLED_BACK : 0) |
            (presence->is_in_other_zone ? MEMBER_MISPLACED : 0) |
            (presence->faults.peers_count > 0 ? MEMBER_UNANSWERED : 0) |
+           ((presence->faults.flags & FAULT_DAMAGED) != 0 ? MEMBER_DAMAGED : 0) |
+           ((presence->faults.flags & FAULT_UNRECOVERABLE) != 0 ? MEMBER_UNRECOVERABLE : 0) |
+           ((presence->faults.flags & FAULT_SPACE_SHORT) != 0 ? MEMBER_FULL : 0) |
            (member->is_empty && member->former_disk_id != 0 ? MEMBER_UNMOUNTED : 0) |
            (member->status == TOPOLOGY_CATCHING_UP ? MEMBER_FETCHING : 0);
 }

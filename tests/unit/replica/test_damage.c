@@ -1,8 +1,10 @@
 /* Damaged records, including the cases with more than one lost copy that the oracle leaves out. */
+#include "henge/maintenance.h"
 #include "services/replica/damage.h"
 #include "tests/support/replicas.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -66,6 +68,29 @@ static bool is_intact(uint32_t member) {
            replicas_stats(member).ranges_damaged == 0;
 }
 
+static struct henge_topology_status status(void) {
+    struct henge_topology_status status = {.size_bytes = sizeof(status)};
+    henge_topology_status(henge_replica_topology(replicas.members[0].replica), &status);
+    return status;
+}
+
+static void change(enum henge_change_kind kind, const char *name) {
+    const struct henge_change change = {.size_bytes = sizeof(change), .kind = kind, .name = name};
+    cr_assert_eq(henge_topology_change(henge_replica_topology(replicas.members[0].replica), 0,
+                                       &change, 1, 0, &(uint64_t){0}, NULL, 0),
+                 HENGE_OK);
+}
+
+static bool may_stop(const char *name) {
+    const struct henge_stop_query query = {
+        .size_bytes = sizeof(query), .members = &name, .members_count = 1};
+    struct henge_stop_report report = {.size_bytes = sizeof(report)};
+    uint64_t ticket = 0;
+    REPLICAS_AWAIT(henge_topology_check_stop(henge_replica_topology(replicas.members[0].replica),
+                                             &query, &ticket, &report, NULL, 0) == HENGE_OK);
+    return report.result == HENGE_STOP_SAFE;
+}
+
 static const char *list_path(uint32_t member) {
     static char path[512];
     snprintf(path, sizeof(path), "%s/m%u/m%u.damage-0", replicas_directory(), member, member);
@@ -96,7 +121,7 @@ Test(damage, periodic_repair_restores_what_no_client_reads) {
     cr_expect_eq(replicas_stats(1).damage_reports, KEYS);
     cr_expect_geq(replicas_stats(0).records_verified + replicas_stats(1).records_verified, KEYS);
     cr_expect_eq(replicas_stats(1).storage_errors, 0);
-    cr_expect(replicas_are_settled());
+    REPLICAS_AWAIT(replicas_are_settled());
 }
 
 Test(damage, a_refill_gets_past_damage_on_both_sources) {
@@ -156,8 +181,6 @@ Test(damage, a_burst_of_reports_repeats_no_write_of_another_key) {
 
 Test(damage, a_restore_waits_for_an_owner_that_is_down_until_it_is_declared_lost) {
     const uint32_t key = 7;
-    const struct henge_change lost = {
-        .size_bytes = sizeof(lost), .kind = HENGE_CHANGE_LOST, .name = "m2"};
     form(3, (uint32_t[]){1, 1, 1});
     replicas_close(&replicas.members[2]);
     replicas_run(10000);
@@ -167,10 +190,48 @@ Test(damage, a_restore_waits_for_an_owner_that_is_down_until_it_is_declared_lost
     cr_expect_eq(replicas_stats(0).ranges_damaged, 1);
     cr_expect_eq(replicas_stats(0).ranges_unrecoverable, 0);
     cr_expect_eq(execute(HENGE_OP_GET, key, 0).outcome, HENGE_NOT_EXECUTED);
-    cr_assert_eq(henge_topology_change(henge_replica_topology(replicas.members[0].replica), 0,
-                                       &lost, 1, 0, &(uint64_t){0}, NULL, 0),
-                 HENGE_OK);
+    change(HENGE_CHANGE_LOST, "m2");
     REPLICAS_AWAIT(is_intact(0));
+    expect_all_keys();
+}
+
+Test(damage, the_topology_is_not_settled_until_the_range_is_restored) {
+    const uint32_t key = 7;
+    form(3, (uint32_t[]){1, 1, 1});
+    replicas.members[1].tables[0].holds_syncs = true;
+    replicas_damage(1, &key, sizeof(key));
+    henge_replica_repair(replicas.members[1].replica);
+    REPLICAS_AWAIT(henge_condition_is_active(replicas.members[0].node, "storage_damaged"));
+    cr_expect_not(status().is_settled);
+    cr_expect_not(may_stop("m2"));
+    REPLICAS_AWAIT(strstr(status().advice, "wait for m1 to restore") != NULL);
+    replicas.members[1].tables[0].holds_syncs = false;
+    REPLICAS_AWAIT(is_intact(1) && replicas_are_settled());
+    cr_expect(may_stop("m2"));
+    cr_expect(henge_condition_is_active(replicas.members[0].node, "storage_damaged"));
+}
+
+Test(damage, the_advice_unblocks_a_removal_whose_source_is_damaged) {
+    form(4, (uint32_t[]){1, 1, 1, 1});
+    for (uint32_t key = 0; key < KEYS; key++) {
+        if (replicas_find(0, &key, sizeof(key)) != NULL && key % 10 == 0) {
+            replicas_damage(0, &key, sizeof(key));
+        }
+    }
+    replicas_close(&replicas.members[3]);
+    henge_node_destroy(replicas.members[3].node);
+    replicas.members[3].node = NULL;
+    replicas_lose_all(3);
+    free(replicas.members[3].tables);
+    REPLICAS_AWAIT(status().down == 1);
+    change(HENGE_CHANGE_OUT, "m3");
+    replicas_run(30000);
+    cr_assert_neq(status().change_epoch, 0);
+    cr_expect(strstr(status().advice, "restart m3") != NULL &&
+                  strstr(status().advice, "'henge topology lost m3'") != NULL,
+              "%s", status().advice);
+    change(HENGE_CHANGE_LOST, "m3");
+    REPLICAS_AWAIT(replicas_are_settled());
     expect_all_keys();
 }
 
@@ -186,6 +247,7 @@ Test(damage, a_key_without_an_intact_copy_fails_until_the_operator_gives_it_up) 
     REPLICAS_AWAIT(replicas_stats(0).ranges_unrecoverable == 1);
     cr_expect_eq(execute(HENGE_OP_GET, key, 0).outcome, HENGE_NOT_EXECUTED);
     cr_expect_eq(execute(HENGE_OP_GET, key + 1, 0).outcome, HENGE_DONE);
+    REPLICAS_AWAIT(strstr(status().advice, "replication.md#damaged-storage") != NULL);
 
     for (uint32_t i = 0; i < 3; i++) {
         replicas_close(&replicas.members[i]);

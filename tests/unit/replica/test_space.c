@@ -185,6 +185,17 @@ Test(space, a_full_cluster_reads_and_deletes_while_a_member_is_down) {
     cr_expect_eq(run(HENGE_OP_PUT, end, end + BURST).done, BURST);
 }
 
+Test(space, the_advice_is_to_free_space_on_a_member_that_cannot_catch_up) {
+    uint32_t stored;
+    form(3, MIB);
+    leave_free(2, 2);
+    REPLICAS_AWAIT(strstr(status().advice, "free disk space on m2, which is running") != NULL);
+    (void)fill(&stored);
+    REPLICAS_AWAIT(strstr(status().advice, "m2, which may have too little to fetch") != NULL);
+    disks[2].other_bytes = 0;
+    REPLICAS_AWAIT(replicas_are_settled());
+}
+
 Test(space, only_operations_that_need_space_are_rejected) {
     form(3, MIB);
     run(HENGE_OP_PUT, 0, 12);
