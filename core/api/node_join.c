@@ -100,7 +100,7 @@ static struct unresolved_join *exchange(struct henge_node *node, struct unresolv
 }
 
 static void release(struct henge_node *node, struct unresolved_join *join) {
-    memory_release(&node->runtime->memory, join, sizeof(*join), HENGE_MEMORY_CORE);
+    memory_release(&node->runtime->maintainer.memory, join, sizeof(*join), HENGE_MEMORY_CORE);
 }
 
 void node_join_forget(struct henge_node *node) {
@@ -111,7 +111,7 @@ void node_join_forget(struct henge_node *node) {
 static enum henge_status begin_unresolved(struct henge_node *node, struct join_call *call) {
     const struct henge_address none = {0};
     struct unresolved_join *join =
-        memory_alloc_zeroed(&node->runtime->memory, sizeof(*join), HENGE_MEMORY_CORE);
+        memory_alloc_zeroed(&node->runtime->maintainer.memory, sizeof(*join), HENGE_MEMORY_CORE);
     if (join == NULL) {
         return HENGE_NO_MEMORY;
     }

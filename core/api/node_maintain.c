@@ -7,10 +7,11 @@
 #include "core/runtime/registry.h"
 #include <signal.h>
 
-#define THREAD_NAME "henge_maintain"
 #define PAUSE_NS (4 * NS_PER_S)
 /* While a join has no address to contact. */
 #define UNRESOLVED_PAUSE_NS (1 * NS_PER_S)
+
+static _Thread_local bool is_maintenance_thread;
 
 /* The caller has entered the node. */
 static enum henge_status maintain(struct henge_node *node) {
@@ -64,29 +65,35 @@ static uint64_t maintain_all(struct henge_runtime *runtime) {
     return pause_ns;
 }
 
-/* Hooks are written for the three roles, and may pin or count them. So this thread runs them only
- * if it can call the application's code, which may rely on them. */
-static bool calls_application(const struct henge_runtime *runtime) {
-    return runtime->has_own_allocator || runtime->clock.wall_ms != NULL ||
-           (runtime->log.write != NULL && runtime->log.write != henge_log_to_stderr);
+/* The gossip thread takes none of the locks that the maintenance thread holds while it logs. A line
+ * is dropped if the runtime has stopped. */
+static void log_on_hooked_thread(void *context, enum henge_log_level level, const char *line) {
+    struct henge_runtime *runtime = context;
+    struct control control = {.kind = CONTROL_LOG, .number = level, .value = line};
+    if (is_maintenance_thread) {
+        (void)control_run(&runtime->controls, &control);
+    } else {
+        log_write(&runtime->log, level, "%s", line);
+    }
+}
+
+void maintainer_init(struct henge_runtime *runtime) {
+    memory_init(&runtime->maintainer.memory, NULL);
+    runtime->maintainer.log = runtime->log;
+    runtime->maintainer.log.context = runtime;
+    runtime->maintainer.log.write = runtime->log.write != NULL ? log_on_hooked_thread : NULL;
 }
 
 static void *maintainer_main(void *argument) {
     struct henge_runtime *runtime = argument;
     uint64_t pause_ns = PAUSE_NS;
-    const struct henge_thread_hooks *hooks = &runtime->thread_hooks;
-    (void)pthread_setname_np(pthread_self(), THREAD_NAME);
-    if (hooks->start != NULL && calls_application(runtime)) {
-        hooks->start(hooks->context, THREAD_NAME);
-    }
+    is_maintenance_thread = true;
+    (void)pthread_setname_np(pthread_self(), "henge_maintain");
     while (control_is_open(&runtime->controls)) {
         futex_wait(&runtime->maintainer.is_wanted, 0, pause_ns);
         /* Acquire: pairs with the release in maintenance_request. */
         (void)atomic_exchange_explicit(&runtime->maintainer.is_wanted, 0, memory_order_acquire);
         pause_ns = maintain_all(runtime);
-    }
-    if (hooks->stop != NULL && calls_application(runtime)) {
-        hooks->stop(hooks->context, THREAD_NAME);
     }
     return NULL;
 }

@@ -9,6 +9,7 @@
 #include "core/roles/gossip_role.h"
 #include "core/roles/io_role.h"
 #include "core/api/node_internal.h"
+#include "core/api/node_maintain.h"
 #include "core/runtime/subscriptions.h"
 #include "membership/detector/peer_interning.h"
 #include <stdio.h>
@@ -24,7 +25,6 @@ static void options_take(struct henge_runtime *runtime,
                            options);
     }
     memory_init(&runtime->memory, own.allocator);
-    runtime->has_own_allocator = own.allocator != NULL;
     runtime->adapter = own.transport;
     if (own.log != NULL) {
         caller_struct_read(&runtime->log, sizeof(runtime->log),
@@ -57,6 +57,7 @@ struct henge_runtime *runtime_allocate(const struct henge_config *config,
     runtime->controls.loop = &runtime->loop;
     control_close(&runtime->controls, NULL); /* until it starts */
     options_take(runtime, options);
+    maintainer_init(runtime);
     return runtime;
 }
 

@@ -91,7 +91,8 @@ static void stats_gather(const struct henge_node *node, struct henge_stats *to) 
     to->generation = counter_get(&gossip->generation);
     to->version = (uint32_t)counter_get(&gossip->version);
     for (int tag = 0; tag < HENGE_MEMORY_TAG_COUNT; tag++) {
-        to->memory_bytes[tag] = counter_get(&runtime->memory.held_bytes[tag]);
+        to->memory_bytes[tag] = counter_get(&runtime->memory.held_bytes[tag]) +
+                                counter_get(&runtime->maintainer.memory.held_bytes[tag]);
     }
 }
 

@@ -321,7 +321,7 @@ static enum henge_status maintain(const struct control *control) {
     if (control->seeds_count > 0) {
         membership_seeds_set(membership, seeds, seed_names_share(lists, 2, 0, seeds));
     }
-    maintenance_collect(node->gossip, control->facts);
+    maintenance_collect(control->node, control->facts);
     return HENGE_OK;
 }
 
@@ -478,6 +478,11 @@ static enum henge_status delegate(struct control *control, uint64_t now_ns) {
 /* Returns true when the call has finished, with its status in control->result. */
 static bool control_step(struct gossip_role *role, struct control *control, uint64_t now_ns) {
     struct henge_node *node = control->node;
+    if (control->kind == CONTROL_LOG) {
+        log_write(&role->loop.runtime->log, (enum henge_log_level)control->number, "%s",
+                  control->value);
+        return true;
+    }
     role->loop.current = node;
     if (control->kind == CONTROL_ATTACH) {
         return attach(role, control, now_ns);

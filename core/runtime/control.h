@@ -52,6 +52,7 @@ enum control_kind {
     CONTROL_KEYS,
     CONTROL_CENSUS, /* node_census.h */
     CONTROL_CONDITIONS,
+    CONTROL_LOG, /* `value`, at the level `number`; it has no node */
 };
 
 enum { CONTROL_KEY_BYTES = 256 };

@@ -20,8 +20,8 @@ void maintenance_open(struct henge_node *node) {
     files->config = &node->config;
     files->clock = &node->runtime->loop.clock;
     files->keys = node->runtime->keys.configured.id != 0 ? &node->runtime->keys : NULL;
-    files->log = &node->runtime->log;
-    files->memory = &node->runtime->memory;
+    files->log = &node->runtime->maintainer.log;
+    files->memory = &node->runtime->maintainer.memory;
     node_files_open(files, wall_ms);
     node->first_generation = files->generations.latest;
 }
@@ -53,15 +53,17 @@ void maintenance_install(struct henge_node *node, uint64_t now_ns) {
     }
 }
 
-static struct installed_ring *installed_copy(const struct gossip_node *gossip,
+static struct installed_ring *installed_copy(struct henge_node *node,
                                              const struct ring_id *written) {
-    const struct installed_ring *ring = membership_installed_ring(gossip->membership);
+    const struct installed_ring *ring = membership_installed_ring(node->gossip->membership);
     return ring == NULL || written == NULL || ring_id_is_equal(&ring->id, written)
                ? NULL
-               : installed_ring_create(gossip->memory, ring->id.version, ring->bytes, ring->size);
+               : installed_ring_create(node->files.memory, ring->id.version, ring->bytes,
+                                       ring->size);
 }
 
-void maintenance_collect(struct gossip_node *gossip, struct node_facts *facts) {
+void maintenance_collect(struct henge_node *node, struct node_facts *facts) {
+    struct gossip_node *gossip = node->gossip;
     const struct member *self = membership_member(gossip->membership, 0);
     struct record_fields own;
     membership_own_fields(gossip->membership, &own);
@@ -72,7 +74,7 @@ void maintenance_collect(struct gossip_node *gossip, struct node_facts *facts) {
     facts->tokens = tokens_of(gossip);
     facts->peers_count =
         membership_former_addresses(gossip->membership, facts->peers, PEERS_FILE_MAX);
-    facts->installed = installed_copy(gossip, facts->installed_written);
+    facts->installed = installed_copy(node, facts->installed_written);
 }
 
 /* Passes the resolved seeds to the gossip thread, and collects the state to save. */

@@ -14,7 +14,7 @@ uint32_t maintenance_peers(struct henge_node *node, struct henge_address peers_o
 /* Gossip thread, at node creation: reinstalls the ring that was saved. */
 void maintenance_install(struct henge_node *node, uint64_t now_ns);
 /* Gossip thread: collects the state to save in the files. */
-void maintenance_collect(struct gossip_node *gossip, struct node_facts *facts);
+void maintenance_collect(struct henge_node *node, struct node_facts *facts);
 /* Resolves seed names again and writes the files that are due. One thread at a time. */
 enum henge_status maintenance_run(struct henge_node *node);
 /* Wakes the maintenance thread, if any. Any thread. Release: pairs with maintainer_main. */

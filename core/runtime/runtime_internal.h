@@ -64,6 +64,9 @@ struct maintainer {
     pthread_t thread; /* owned by the thread that starts or stops the runtime, like is_started */
     bool is_started;
     _Atomic uint32_t is_wanted; /* a futex; any thread */
+    /* Code that the thread may run uses these instead of the runtime's. Any thread. */
+    struct memory memory; /* from malloc */
+    struct henge_log log; /* passes the thread's lines to the gossip thread */
 };
 
 struct henge_runtime {
@@ -71,7 +74,6 @@ struct henge_runtime {
     struct henge_config config;
     struct henge_log log;
     struct henge_thread_hooks thread_hooks;
-    bool has_own_allocator;
     struct henge_clock clock;
     struct pool_sizes sizes;
     const struct henge_transport_adapter *adapter; /* read when the transport is created */

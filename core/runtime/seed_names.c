@@ -172,8 +172,8 @@ void seed_names_log(struct henge_node *node, const char *seed, const char *why, 
     }
     if (log_pace_is_due(pace, seed, now_ns, &withheld)) {
         *logged_hash = hash64_text(why);
-        log_write(&node->runtime->log, HENGE_LOG_WARN, "%s: seed '%s': %s", node->config.name, seed,
-                  why);
+        log_write(&node->runtime->maintainer.log, HENGE_LOG_WARN, "%s: seed '%s': %s",
+                  node->config.name, seed, why);
     }
     /* henge_node_join_report promises an empty text for host names that cannot be resolved. */
     if (!config_is_seed_source(seed)) {

@@ -10,8 +10,8 @@
  * dedicated thread (henge-io, henge-gossip, henge-detect), pinned according to the `affinity`
  * setting and with all signals blocked. Any application thread may call the functions here, except
  * as noted below. One more thread, henge_maintain, does the work that blocks on DNS or the disk. It
- * is not pinned, and runs the thread hooks only if the application has its own allocator, log
- * callback or clock, which it may call.
+ * is not pinned, and runs neither the thread hooks nor the application's allocator, log callback or
+ * clock. The little memory that it needs comes from malloc.
  *
  * Event loop integration. With `threads = 0`, the runtime starts no threads and is driven by one
  * application thread. That thread calls henge_runtime_start, henge_runtime_poll and

@@ -6,9 +6,12 @@
 #include "henge/henge.h"
 #include "tests/support/nodes.h"
 #include <criterion/criterion.h>
+#include <ftw.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* As the first release had them, on machines of 64 bits. Never to be changed: programs that were
@@ -192,29 +195,74 @@ Test(program_versions, options_and_stats_of_a_later_release) {
     use_options(sizeof(struct henge_stats) - STATS_BYTES + LATER_BYTES, true);
 }
 
-static void count_maintainer(void *context, const char *name) {
-    if (strcmp(name, "henge_maintain") == 0) {
-        (*(unsigned *)context)++;
-    }
+static _Thread_local bool is_hooked;
+static _Atomic unsigned hooks_run, stray_calls, write_warnings;
+
+static void hook(void *context, const char *name) {
+    (void)context, (void)name;
+    is_hooked = true;
+    hooks_run++;
 }
 
-Test(program_versions, the_maintenance_thread_runs_the_hooks_if_it_has_callbacks_to_call) {
-    const struct henge_allocator allocator = {sizeof(allocator), NULL, block_take, block_resize,
-                                              block_release};
-    const struct henge_config config = nodes_config("a", 1);
-    for (unsigned has_allocator = 0; has_allocator < 2; has_allocator++) {
-        unsigned calls = 0;
-        const struct henge_thread_hooks hooks = {sizeof(hooks), &calls, count_maintainer,
-                                                 count_maintainer};
-        const struct henge_runtime_options options = {.size_bytes = sizeof(options),
-                                                      .allocator =
-                                                          has_allocator ? &allocator : NULL,
-                                                      .thread_hooks = &hooks};
-        struct henge_node *node = NULL;
-        cr_assert_eq(henge_open(&config, &options, NODES_WAIT_MS, &node, NULL, 0), HENGE_OK);
-        henge_close(node, 0);
-        cr_expect_eq(calls, 2 * has_allocator);
+static void *hooked_take(void *context, size_t bytes, size_t alignment, enum henge_memory_tag tag) {
+    stray_calls += !is_hooked;
+    return block_take(context, bytes, alignment, tag);
+}
+
+static void hooked_release(void *context, void *block, size_t bytes, enum henge_memory_tag tag) {
+    stray_calls += !is_hooked;
+    block_release(context, block, bytes, tag);
+}
+
+static void hooked_write(void *context, enum henge_log_level level, const char *line) {
+    (void)context, (void)level;
+    stray_calls += !is_hooked;
+    write_warnings += strstr(line, "cannot write") != NULL;
+}
+
+static int remove_path(const char *path, const struct stat *info, int type, struct FTW *walk) {
+    (void)info, (void)type, (void)walk;
+    return remove(path);
+}
+
+/* The thread completes a join whose seed appears late, and then fails to save the peers. */
+Test(program_versions, the_maintenance_thread_runs_neither_hooks_nor_callbacks) {
+    const struct henge_allocator allocator = {sizeof(allocator), NULL, hooked_take, block_resize,
+                                              hooked_release};
+    const struct henge_log log = {sizeof(log), NULL, HENGE_LOG_INFO, hooked_write};
+    const struct henge_thread_hooks hooks = {sizeof(hooks), NULL, hook, NULL};
+    const struct henge_runtime_options options = {.size_bytes = sizeof(options),
+                                                  .allocator = &allocator,
+                                                  .log = &log,
+                                                  .thread_hooks = &hooks};
+    struct henge_config config = nodes_config("seed", 1);
+    struct henge_node *seed = NULL, *node = NULL;
+    char directory[] = "/tmp/henge-hooks-XXXXXX", source[64], path[64];
+    char text[HENGE_ADDRESS_TEXT_BYTES];
+    is_hooked = true;
+    config.transport = HENGE_TRANSPORT_EPOLL;
+    cr_assert_eq(henge_open(&config, NULL, NODES_WAIT_MS, &seed, NULL, 0), HENGE_OK);
+    cr_assert_not_null(mkdtemp(directory));
+    snprintf(config.name, sizeof(config.name), "late");
+    snprintf(config.data_dir, sizeof(config.data_dir), "%s", directory);
+    cr_assert_eq(henge_open(&config, &options, NODES_WAIT_MS, &node, NULL, 0), HENGE_OK);
+    snprintf(path, sizeof(path), "%s/late.peers", directory);
+    cr_assert_eq(mkdir(path, 0700), 0);
+    snprintf(source, sizeof(source), "file:%s/seeds", directory);
+    cr_assert_eq(henge_node_join(node, (const char *[]){source}, 1, 0), HENGE_TIMEOUT);
+    const struct henge_address address = henge_node_address(seed);
+    FILE *file = fopen(source + strlen("file:"), "w");
+    cr_assert(file != NULL && fputs(henge_address_format(&address, text), file) >= 0);
+    cr_assert_eq(fclose(file), 0);
+    for (unsigned waited = 0; write_warnings == 0 && waited < 6000; waited++) {
+        usleep(10000);
     }
+    cr_expect_gt(write_warnings, 0);
+    henge_close(node, 0);
+    henge_close(seed, 0);
+    cr_expect_eq(hooks_run, 1);
+    cr_expect_eq(stray_calls, 0);
+    cr_expect_eq(nftw(directory, remove_path, 4, FTW_DEPTH | FTW_PHYS), 0);
 }
 
 /* HENGE_EVENTS_ALL of the first release. */
