@@ -70,14 +70,15 @@ static bool has_damaged_copy(const struct member *member) {
     return has_any;
 }
 
+/* A member that has yet to become ready on its disk may get the damaged one back. */
 void damage_tick(void) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
         const struct member *member = &world.members[i];
         struct host *host = host_of(member);
         if (host->hurt_keys != 0 &&
             (member->is_retired ||
-             (member->is_open && !host->is_foreign && !has_damaged_copy(member) &&
-              process_stats(member).ranges_damaged == 0))) {
+             (member->is_open && !host->is_foreign && host->disk_epoch != NEVER &&
+              !has_damaged_copy(member) && process_stats(member).ranges_damaged == 0))) {
             trace(member, "has no damage left");
             tally("damage", member->is_retired ? "gone with its member" : "members restored");
             host->hurt_keys = 0;
