@@ -324,6 +324,7 @@ static void apply(struct store *store, uint64_t hash, const struct record *old,
     }
     store_count(&store->state, old, -1);
     store_count(&store->state, record_is_control(record, REMOVAL) ? NULL : record, 1);
+    space_note(&store->disk->files, record);
     files_check(table_put(store->disk->active, hash, record) ? 0 : ENOMEM);
 }
 
@@ -591,6 +592,7 @@ int disk_open(struct store *store, const char *directory, size_t map_bytes) {
             stderr,
             "kv: warning: could not add checksums to the records of an earlier version, so damage to them would go unnoticed. The next start tries again\n");
     }
+    space_scan(&disk->files);
     store->open_batch = 1;
     return wake_fd;
 }

@@ -127,9 +127,12 @@ struct files {
     struct log *log;
     int directory_fd;
     size_t map_bytes;
+    uint64_t largest_bytes; /* an upper bound on the size of a stored record */
 };
 
+void space_scan(struct files *files); /* finds the largest record of the tree */
+void space_note(struct files *files, const struct record *record); /* call it for each new one */
 struct budget space_budget(const struct files *files);
 /* Implements henge's measure_space. record_bytes includes the memtables. */
-void space_measure(const struct files *files, uint64_t record_bytes, struct henge_space *space);
+void space_measure(struct files *files, uint64_t record_bytes, struct henge_space *space);
 #endif

@@ -3,7 +3,10 @@
  * The log, the growth of the tree in a checkpoint, and the pages that its steps copy are each
  * limited to a share of the space that is left. So the log shrinks as the disk fills up, and a
  * checkpoint fits until almost nothing is left. From 2 GiB on, the shares exceed the fixed limits.
- */
+ *
+ * A record cannot be divided, however. Each area of the log may hold a copy of the largest one, and
+ * a change to its predecessor rewrites it, into pages that LMDB reuses only two commits later. So
+ * space for those four copies is never reported as free. */
 #include "examples/kv/disk.h"
 
 #include <sys/statvfs.h>
@@ -15,11 +18,16 @@ enum {
     STEP_BYTES = 8 * 1024 * 1024,
     HEADROOM_SHARE = 40, /* of the capacity, for the pages that rewrites fragment */
     HEADROOM_BYTES_MAX = 256 * 1024 * 1024,
+    RECORD_COPIES = 4,
     REUSE_FACTOR = 16
 };
 
 static uint64_t smaller(uint64_t a, uint64_t b) {
     return a < b ? a : b;
+}
+
+static uint64_t larger(uint64_t a, uint64_t b) {
+    return a > b ? a : b;
 }
 
 static uint64_t minus(uint64_t a, uint64_t b) {
@@ -48,7 +56,27 @@ struct budget space_budget(const struct files *files) {
                            .step_bytes = smaller(limit / 2, STEP_BYTES)};
 }
 
-void space_measure(const struct files *files, uint64_t record_bytes, struct henge_space *space) {
+void space_note(struct files *files, const struct record *record) {
+    files->largest_bytes = larger(files->largest_bytes, record_size(record));
+}
+
+void space_scan(struct files *files) {
+    struct statvfs volume;
+    struct tree_scan scan = {.last = UINT64_MAX};
+    struct damage damage = {0}; /* the read that needs the record reports it */
+    const struct record *record;
+    const uint64_t capacity_bytes =
+        fstatvfs(files->directory_fd, &volume) == 0 && volume.f_blocks > 0
+            ? smaller((uint64_t)volume.f_blocks * volume.f_frsize, files->map_bytes)
+            : files->map_bytes;
+    /* The headroom of a larger volume suffices for any record, so the scan is short. */
+    while (capacity_bytes / HEADROOM_SHARE < (uint64_t)RECORD_COPIES * RESP_VALUE_MAX &&
+           (record = tree_step(files->tree, &scan, &damage)) != NULL) {
+        space_note(files, record);
+    }
+}
+
+void space_measure(struct files *files, uint64_t record_bytes, struct henge_space *space) {
     const struct tree_space *tree = tree_space(files->tree);
     const uint64_t volume_bytes =
         space->capacity_bytes > 0 ? space->free_bytes + log_file_bytes(files->log) : UINT64_MAX;
@@ -56,7 +84,10 @@ void space_measure(const struct files *files, uint64_t record_bytes, struct heng
     if (space->capacity_bytes == 0 || space->capacity_bytes > files->map_bytes) {
         space->capacity_bytes = files->map_bytes;
     }
-    const uint64_t headroom = smaller(space->capacity_bytes / HEADROOM_SHARE, HEADROOM_BYTES_MAX);
+    files->largest_bytes = smaller(files->largest_bytes, larger(record_bytes, tree->state.bytes));
+    const uint64_t headroom =
+        larger(smaller(space->capacity_bytes / HEADROOM_SHARE, HEADROOM_BYTES_MAX),
+               RECORD_COPIES * files->largest_bytes);
     const uint64_t pages = minus(page_bytes(files, volume_bytes), headroom);
     /* Holes are of no use to large records, and free pages are of none to other files. So each kind
      * of space counts only while some of the more general kind is left. */

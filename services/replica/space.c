@@ -3,6 +3,9 @@
 #include "ring/fault_report.h"
 
 #define SCARCE_CHECK_NS NS_PER_S
+/* An engine holds a value in its log and in its files, and copies it to reorganize them. Other
+ * primaries may also be admitting one. The reserve covers that only for small values. */
+enum { VALUE_COPIES = 4 };
 
 /* --- The shard's copy of the measurement --- */
 
@@ -123,7 +126,8 @@ bool space_rejects_put(struct henge_shard *shard, const struct henge_quorum *quo
     const struct shard_space *space = &shard->space;
     /* Every write needs the primary's own vote. */
     if (space->level >= SPACE_FULL ||
-        (space->reserve_bytes != 0 && value_bytes > free_above(space, space->reserve_bytes / 2))) {
+        (space->reserve_bytes != 0 &&
+         value_bytes > free_above(space, space->reserve_bytes / 2) / VALUE_COPIES)) {
         return true;
     }
     for (uint32_t i = 0; i < quorum->count; i++) {

@@ -11,6 +11,8 @@
  *     R / 2                               only values that a quorum needs are stored
  *     R / 4               exhausted       not even those, if they have used up the reserve
  *
+ * A large put is rejected earlier, unless four times its size is free above R / 2.
+ *
  * A member leaves the first three levels once it has R / 2 more than their thresholds. Tombstones
  * are always stored. None of this matters to safety: a member that skips a write has missed it.
  *

@@ -2,11 +2,13 @@
 """full_disks.py PROGRAM [MIB [VALUE_BYTES]]: fills three members of kv or rocks.
 
 Each member has a small file system of its own. Once puts are rejected, reads and deletions must
-work, also while a member is down, and deleting half of the keys must let puts resume."""
+work, also while a member is down, and deleting half of the keys must let puts resume. Values
+that are almost as large as the reserve must not use it up either."""
 import base64
 import json
 import os
 import random
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -43,12 +45,12 @@ class Writer:
         self.random, self.count = random.Random(1), 0
         self.values, self.rejected = {}, {}
 
-    def burst(self):
+    def burst(self, size=BURST):
         """Returns the number of puts that succeeded."""
         values = {f"key{self.count + number}":
                   base64.b64encode(self.random.randbytes(self.value_bytes * 3 // 4)).decode()
-                  for number in range(BURST)}
-        self.count += BURST
+                  for number in range(size)}
+        self.count += size
         replies = self.client.pipeline([("set", key, value) for key, value in values.items()])
         for (key, value), reply in zip(values.items(), replies):
             if reply == "OK":
@@ -62,6 +64,19 @@ class Writer:
         assert set(self.client.pipeline([("del", key) for key in keys])) == {1}
         for key in keys:
             del self.values[key]
+
+
+def fill_with_large_values(cluster, disk_bytes):
+    writer = Writer(cluster.members[0].ask, disk_bytes // 25)
+    while writer.burst(1) > 0:
+        assert len(writer.values) * writer.value_bytes < disk_bytes, "it never became full"
+    print(f"full with {len(writer.values)} large values")
+    assert len(writer.values) >= 5
+    for member in cluster.members:
+        assert shutil.disk_usage(member.directory).free > writer.value_bytes
+    writer.client.check(writer.values | writer.rejected)
+    writer.delete(list(writer.values))
+    until(lambda: writer.burst(1) == 0 and "the space has not returned")
 
 
 def run(cluster, disk_bytes, value_bytes):
@@ -92,7 +107,7 @@ def run(cluster, disk_bytes, value_bytes):
     assert [member.info()["storage_errors"] for member in cluster.members] == [0] * cluster.size
 
 
-def main(program, mib=32, value_bytes=10000):
+def on_new_cluster(program, mib, scenario, *arguments):
     with tempfile.TemporaryDirectory(prefix="henge-kv.", ignore_cleanup_errors=True) as scratch:
         shell(f"ip link set lo up && mount -t tmpfs none {scratch}")
         cluster = ControlledCluster(program, scratch)
@@ -100,9 +115,14 @@ def main(program, mib=32, value_bytes=10000):
             shell(f"mount -t tmpfs -o size={mib}m none {member.directory}")
         try:
             with cluster:
-                run(cluster, mib << 20, value_bytes)
+                scenario(cluster, mib << 20, *arguments)
         finally:
             shell(f"umount -R {scratch}")
+
+
+def main(program, mib=32, value_bytes=10000):
+    on_new_cluster(program, mib, fill_with_large_values)
+    on_new_cluster(program, mib, run, value_bytes)
 
 
 if __name__ == "__main__":
