@@ -29,6 +29,8 @@ static inline bool is_found(int error) {
 }
 
 /* --- pages.c: the free pages of a snapshot --- */
+enum { PAGES_HEADER_BYTES = 16 }; /* of each page of LMDB */
+
 struct pages {
     uintptr_t map;  /* the address of page 0, or 0 if it is unknown */
     unsigned shift; /* log2 of the page size */
@@ -74,7 +76,8 @@ struct chain {
     bool is_clean;      /* a write at the cursor would copy its page */
     /* What writes have changed: */
     struct store_state *totals;
-    uint64_t written_bytes, largest_bytes; /* in total, and of one value */
+    uint64_t written_bytes, largest_bytes;  /* in total, and of one value */
+    uint64_t relinked_hash, relinked_bytes; /* of the last record that was copied for its link */
     int64_t leaf_bytes; /* the growth of the values that are stored in leaf pages */
 };
 
@@ -104,6 +107,13 @@ struct migration {
     uint64_t records;
 };
 
+struct growth {
+    uint64_t bytes;         /* of the pages that the rest of the migration adds */
+    uint64_t largest_bytes; /* of one value */
+};
+
+/* Only reads, and stops early once the estimate exceeds `limit`. */
+struct growth chain_estimate(struct chain *chain, uint64_t limit);
 /* Continues until it has written about `bytes`, or has set state.is_linked. */
 int chain_migrate(struct chain *chain, struct migration *migration, size_t bytes);
 
