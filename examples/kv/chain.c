@@ -295,6 +295,22 @@ static int put(struct chain *chain, struct position at, struct position gap,
     return error;
 }
 
+/* Only the migration adds a trailer to an existing record, because it checks the space first.
+ * Otherwise the rewrites that follow a failover could double the file. */
+static int replace(struct chain *chain, const struct record *record) {
+    if (has_trailer(chain)) {
+        return put(chain, chain->at, gap_of(chain), record, MDB_CURRENT);
+    }
+    MDB_val key = {sizeof(chain->at), &chain->at}, value = {record_size(record), NULL};
+    const int error = mdb_cursor_put(chain->cursor, &key, &value, MDB_CURRENT | MDB_RESERVE);
+    if (error == 0) {
+        memcpy(value.mv_data, record, value.mv_size);
+        count(chain, &value, 1);
+        note_write(chain, &value);
+    }
+    return error;
+}
+
 /* Deletes the node at the cursor. A damaged successor must keep its evidence. */
 static int unlink_node(struct chain *chain, struct position gap) {
     const int error = mdb_cursor_del(chain->cursor, 0);
@@ -313,7 +329,7 @@ int chain_write(struct chain *chain, uint64_t hash, const struct record *record,
     chain->written_bytes += (uint64_t)chain->is_clean << chain->pages->shift;
     if (exists) {
         count(chain, &chain->value, -1);
-        return removes ? unlink_node(chain, gap) : put(chain, at, gap, record, MDB_CURRENT);
+        return removes ? unlink_node(chain, gap) : replace(chain, record);
     }
     const int error = removes ? 0 : relink(chain, after(at));
     return error != 0 || removes ? error : put(chain, at, gap, record, 0);
@@ -382,6 +398,44 @@ int chain_discard(struct chain *chain, uint64_t first, uint64_t last) {
 }
 
 /* --- Migration --- */
+/* LMDB's layout: a node has a header, a slot in its page, a key, and a value or a page number. */
+enum { SLOT_BYTES = 2, NODE_BYTES = 8 + SLOT_BYTES + sizeof(struct position) };
+
+static size_t overflow_pages(const struct pages *pages, size_t value_bytes) {
+    const size_t half_leaf = (((size_t)1 << pages->shift) - PAGES_HEADER_BYTES) / 2;
+    return NODE_BYTES + value_bytes <= half_leaf
+               ? 0
+               : 1 + ((PAGES_HEADER_BYTES + value_bytes - 1) >> pages->shift);
+}
+
+/* A trailer costs nothing if it fits into its page, and whole pages if it does not. */
+struct growth chain_estimate(struct chain *chain, uint64_t limit) {
+    const struct pages *pages = chain->pages;
+    const size_t page_bytes = (size_t)1 << pages->shift;
+    struct growth growth = {0};
+    size_t leaf = 0, used = 0;
+    for (move(chain, MDB_SET_RANGE, position_of(0));
+         chain->value.mv_data != NULL && growth.bytes <= limit; step(chain, MDB_NEXT)) {
+        MDB_val key;
+        files_check(mdb_cursor_get(chain->cursor, &key, NULL, MDB_GET_CURRENT));
+        const size_t page = ((uintptr_t)key.mv_data - pages->map) >> pages->shift;
+        const size_t size =
+            chain->value.mv_size + (has_trailer(chain) ? 0 : sizeof(struct trailer));
+        const size_t run = overflow_pages(pages, size);
+        /* A longer run does not fit into the one that it vacates, so all of it counts. */
+        growth.bytes += run > overflow_pages(pages, chain->value.mv_size) ? run * page_bytes : 0;
+        growth.largest_bytes = size > growth.largest_bytes ? size : growth.largest_bytes;
+        const size_t node = NODE_BYTES + (run > 0 ? sizeof(size_t) : size + size % 2);
+        used = (page == leaf ? used : PAGES_HEADER_BYTES) + node;
+        leaf = page;
+        if (used > page_bytes) { /* the leaf splits, and its parent gains a node */
+            growth.bytes += page_bytes + 2 * (size_t)NODE_BYTES;
+            used = PAGES_HEADER_BYTES + node;
+        }
+    }
+    return growth;
+}
+
 /* A record that has a trailer keeps its checksums, so damage to it remains evident. */
 static int migrate_node(struct chain *chain, const struct migration *migration,
                         struct buffer *copy) {

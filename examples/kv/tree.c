@@ -11,12 +11,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-enum { PAGE_BYTES = 4096, PAGE_HEADER_BYTES = 16, FORMAT = 1, NEARLY_FULL_BYTES = 4 * 1024 * 1024 };
-enum { MIGRATION_BYTES = 96 }; /* for each record: its trailer, page splits and a margin */
+enum { PAGE_BYTES = 4096, FORMAT = 1, NEARLY_FULL_BYTES = 4 * 1024 * 1024 };
 
 struct summary {
     uint64_t checksum; /* of the other fields */
@@ -90,7 +90,8 @@ void tree_refresh(struct tree *tree) {
     files_check(mdb_cursor_renew(tree->snapshot, tree->reader.cursor));
     pages_load(&tree->pages, tree->snapshot, tree->reader.cursor);
     files_are_in_use = false;
-    const size_t run = 1 + (size_t)((tree->largest_bytes + PAGE_HEADER_BYTES) >> tree->pages.shift);
+    const size_t run =
+        1 + (size_t)((tree->largest_bytes + PAGES_HEADER_BYTES) >> tree->pages.shift);
     tree->reader.state = tree->summary.chain;
     tree->space = (struct tree_space){
         .state = tree->summary.state,
@@ -221,23 +222,81 @@ int tree_discard(struct tree *tree, uint64_t first, uint64_t last) {
     return error;
 }
 
+/* --- Migration --- */
+/* henge warns below 3 reserves, and rejects puts below one (docs/topology.md#disk-space). The file
+ * never shrinks, so a migration must stay well above that. */
+enum {
+    RESERVE_SHARE = 20,
+    RESERVE_BYTES_MAX = 512 * 1024 * 1024,
+    PLANNED_RESERVES = 5,  /* that the estimate must leave */
+    REQUIRED_RESERVES = 4, /* before each step, in case the estimate is wrong */
+    VALUE_COPIES = 4,      /* of the largest value, which space.c does not report as free */
+    STEPS_PER_RESERVE = 8  /* a step allocates up to three times what it writes */
+};
+
+struct allowance {
+    uint64_t bytes, step_bytes;
+    uint64_t value_bytes; /* a larger value might not fit, because free pages can be scattered */
+    int error;            /* names the limit: the volume or the map */
+};
+
+static uint64_t excess(uint64_t bytes, uint64_t limit) {
+    return bytes > limit ? bytes - limit : 0;
+}
+
+/* Unlike space.c, this does not count the log's blocks, which only a checkpoint releases. */
+static struct allowance allowance_of(const struct tree *tree, const struct store *store,
+                                     uint64_t reserves) {
+    const struct tree_space *space = &tree->space;
+    uint64_t capacity = tree->map_bytes, unallocated = excess(capacity, space->file_bytes);
+    int error = MDB_MAP_FULL;
+    struct statvfs volume;
+    if (statvfs(tree->path, &volume) == 0 && volume.f_blocks > 0) {
+        const uint64_t available = (uint64_t)volume.f_bavail * volume.f_frsize;
+        capacity = MIN(capacity, (uint64_t)volume.f_blocks * volume.f_frsize);
+        error = available < unallocated ? ENOSPC : error;
+        unallocated = MIN(unallocated, available);
+    }
+    const uint64_t reserve = MIN(capacity / RESERVE_SHARE, (uint64_t)RESERVE_BYTES_MAX);
+    const uint64_t kept =
+        reserves * MAX(reserve, (space->file_bytes + unallocated) / RESERVE_SHARE);
+    const uint64_t pending = 2 * excess(store->state.bytes, space->state.bytes); /* in the log */
+    return (struct allowance){.bytes = excess(unallocated + space->usable_bytes, kept + pending),
+                              .step_bytes = reserve / STEPS_PER_RESERVE,
+                              .value_bytes = excess(unallocated, reserve),
+                              .error = error};
+}
+
+static int check_growth(struct allowance allowance, uint64_t bytes, uint64_t largest_bytes) {
+    return bytes + VALUE_COPIES * largest_bytes < allowance.bytes &&
+                   largest_bytes < allowance.value_bytes
+               ? 0
+               : allowance.error;
+}
+
 /* Each step is a commit, and the next start skips the records that are done. */
 int tree_migrate(struct tree *tree, const struct store *store, const struct budget *budget) {
-    struct migration migration = {.store = store};
-    MDB_stat stat;
-    int error = 0;
-    files_check(mdb_env_stat(tree->env, &stat));
-    if (!tree->summary.chain.is_linked && stat.ms_entries > budget->page_bytes / MIGRATION_BYTES) {
-        return ENOSPC; /* rather than use up the space that writes need */
+    if (tree->summary.chain.is_linked) {
+        return 0;
     }
-    while (error == 0 && !tree->summary.chain.is_linked) {
+    const struct allowance planned = allowance_of(tree, store, PLANNED_RESERVES);
+    const size_t step_bytes = (size_t)MIN(budget->step_bytes, planned.step_bytes);
+    struct migration migration = {.store = store};
+    files_are_in_use = true;
+    const struct growth growth = chain_estimate(&tree->reader, planned.bytes);
+    files_are_in_use = false;
+    int error = check_growth(planned, growth.bytes, growth.largest_bytes);
+    while (error == 0 && !tree->summary.chain.is_linked &&
+           (error = check_growth(allowance_of(tree, store, REQUIRED_RESERVES), 0,
+                                 growth.largest_bytes)) == 0) {
+        MDB_stat stat;
         struct change change;
         MDB_val value;
         begin(tree, &change);
         files_check(mdb_stat(change.transaction, tree->database, &stat));
         const size_t others =
             1 + (size_t)is_found(mdb_get(change.transaction, tree->database, &summary_key, &value));
-        error = chain_migrate(&change.chain, &migration, budget->step_bytes);
+        error = chain_migrate(&change.chain, &migration, step_bytes);
         /* Links must not vouch for the absence of a record that is only hidden. */
         if (change.chain.state.is_linked && migration.records + others != stat.ms_entries) {
             error = MDB_CORRUPTED;
