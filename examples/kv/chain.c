@@ -272,10 +272,14 @@ static int relink(struct chain *chain, struct position gap) {
     }
     /* At an equal size, LMDB returns either the same memory or a new page. */
     const int error = mdb_cursor_put(chain->cursor, &key, &value, MDB_CURRENT | MDB_RESERVE);
-    if (error == 0) {
+    if (error == 0 && value.mv_data != chain->value.mv_data) {
         memmove(value.mv_data, chain->value.mv_data, value.mv_size);
-        set_gap(&value, chain->at, gap);
         note_write(chain, &value);
+        chain->relinked_hash = be64toh(chain->at.hash);
+        chain->relinked_bytes = value.mv_size;
+    }
+    if (error == 0) {
+        set_gap(&value, chain->at, gap);
     }
     return error;
 }

@@ -179,8 +179,11 @@ static int write_entries(struct chain *chain, struct checkpoint *next) {
         const bool is_empty = next->table->buckets[next->bucket] == NULL;
         for (const struct entry *entry = is_empty ? NULL : table_seek(next->table, next->hash);
              entry != NULL; entry = table_next(next->table, entry)) {
+            /* A step that ended before a relinked record would make the next one copy it again. */
+            const uint64_t deferred =
+                entry->hash < chain->relinked_hash ? chain->relinked_bytes : 0;
             const bool ends_step =
-                entry->hash != next->hash && chain->written_bytes >= next->step_bytes;
+                entry->hash != next->hash && chain->written_bytes - deferred >= next->step_bytes;
             next->hash = entry->hash;
             const int error =
                 ends_step ? 0 : chain_write(chain, entry->hash, entry_record(entry), &next->damage);
