@@ -234,8 +234,7 @@ bool disks_full_holds(const struct henge_node *node, uint64_t now_ns) {
 void disks_full_describe(const struct henge_node *node, struct henge_condition_state *out) {
     struct item_list list = {0};
     list_reporters(node, FAULT_SPACE_FULL, &list);
-    CONDITION_CAUSE(out,
-                    "the disk is full on %s, so puts may be rejected; reads and deletions work",
+    CONDITION_CAUSE(out, "the disk is full on %s, so puts may be rejected; deletions work",
                     list.count > 0 ? list.text : "a member");
     CONDITION_REMEDY(out, SPACE_REMEDY "; puts then resume automatically");
 }

@@ -94,5 +94,6 @@ void space_measure(struct files *files, uint64_t record_bytes, struct henge_spac
     const uint64_t general = smaller(pages, volume_bytes);
     space->free_bytes = minus(smaller(pages + tree->hole_bytes, REUSE_FACTOR * general), pending);
     space->free_bytes = smaller(space->free_bytes, space->capacity_bytes);
+    space->value_bytes_max = volume_bytes / 2; /* the log's areas cannot use free pages */
     space->stored_bytes = minus(tree->file_bytes, tree->free_bytes + tree->hole_bytes) + pending;
 }

@@ -13,6 +13,7 @@
 enum { GAIN_PER_STORED = 64, GAIN_PER_FREE = 4 };
 /* Earlier deletions are unknown at a start. Assuming some costs one compaction on a full disk. */
 enum { ASSUMED_GAIN_PER_STORED = 16 };
+enum { LEVELS = 7 };                 /* RocksDB's default */
 enum { METADATA_BYTES = 256 << 10 }; /* the manifest, options and info log that an open writes */
 
 static uint64_t property(rocksdb_t *db, const char *name) {
@@ -104,6 +105,16 @@ static uint64_t tables_at(rocksdb_t *db, uint64_t level) {
     return property(db, name);
 }
 
+/* A table holds at least one record, so large values make it exceed even twice its usual size. */
+static uint64_t usual_table_bytes(const struct database *database) {
+    uint64_t tables = 0;
+    for (uint64_t level = 0; level < LEVELS; level++) {
+        tables += tables_at(database->db, level);
+    }
+    const uint64_t mean = property(database->db, "rocksdb.live-sst-files-size") / larger(tables, 1);
+    return larger(database->table_bytes, mean / 2);
+}
+
 /* A flush or a compaction writes its output before it deletes its input. A manual compaction adds
  * inputs until it is over the limit, so it can be twice as large. One from level 0 has no limit: it
  * takes that level and the base level below it, which both swell while compactions are behind.
@@ -114,8 +125,8 @@ static void measure(struct space *space, const struct database *database) {
     const uint64_t tables = larger(2 * top, (uint64_t)3 * COMPACTION_TABLES);
     const uint64_t stored = property(db, "rocksdb.live-sst-files-size") +
                             property(db, "rocksdb.cur-size-all-mem-tables");
-    const uint64_t needed =
-        smaller(stored, MEMTABLES * database->memtable_bytes + tables * database->table_bytes);
+    const uint64_t needed = smaller(stored, MEMTABLES * database->memtable_bytes +
+                                                tables * usual_table_bytes(database));
     /* It may have ended after the disk was measured. */
     const bool is_compacting = property(db, "rocksdb.num-running-compactions") > 0;
     space->usage = (struct usage){stored, METADATA_BYTES + needed,

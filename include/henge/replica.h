@@ -89,6 +89,9 @@ struct henge_space {
     uint64_t capacity_bytes;
     uint64_t free_bytes;   /* that new records can use */
     uint64_t stored_bytes; /* that the records of all shards occupy */
+    /* If not 0, puts of larger values fail with HENGE_FULL. Set it if only small values can use all
+     * of free_bytes, for example because they pass through a log that has less space. */
+    uint64_t value_bytes_max;
 };
 
 /* A field of 0 has its default. */

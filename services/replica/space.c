@@ -30,6 +30,7 @@ bool space_step(struct henge_shard *shard) {
         space->number = number;
         space->free_bytes = counter_get(&measured->free_bytes);
         space->reserve_bytes = counter_get(&measured->reserve_bytes);
+        space->value_bytes_max = counter_get(&measured->value_bytes_max);
         space->level = (enum space_level)counter_get(&measured->level);
     }
     if (shard->now_ns < space->scarce_ns) {
@@ -126,6 +127,7 @@ bool space_rejects_put(struct henge_shard *shard, const struct henge_quorum *quo
     const struct shard_space *space = &shard->space;
     /* Every write needs the primary's own vote. */
     if (space->level >= SPACE_FULL ||
+        (space->value_bytes_max != 0 && value_bytes > space->value_bytes_max) ||
         (space->reserve_bytes != 0 &&
          value_bytes > free_above(space, space->reserve_bytes / 2) / VALUE_COPIES)) {
         return true;

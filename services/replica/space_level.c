@@ -118,6 +118,7 @@ static void announce(struct henge_shard *shard, const struct henge_space *space)
         is_exhausted(own, space, previous) ? SPACE_EXHAUSTED : level_of(space, previous);
     counter_set(&own->free_bytes, space->free_bytes);
     counter_set(&own->reserve_bytes, reserve_of(space));
+    counter_set(&own->value_bytes_max, space->value_bytes_max);
     counter_set(&own->level, level);
     counter_add(&own->number, 1);
     own->is_aside = level >= SPACE_FULL && shard->epoch != 0 && should_stand_aside(shard);

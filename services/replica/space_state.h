@@ -9,9 +9,10 @@ enum space_level { SPACE_AMPLE = 0, SPACE_NEARLY_FULL, SPACE_SHORT, SPACE_FULL, 
 
 /* The latest measurement. Shard 0 writes it, and a shard may see a mix of two. */
 struct member_space {
-    counter number;        /* of measurements */
-    counter free_bytes;    /* as corrected by the application */
-    counter reserve_bytes; /* 0: the space is unknown, and nothing is limited */
+    counter number;          /* of measurements */
+    counter free_bytes;      /* as corrected by the application */
+    counter reserve_bytes;   /* 0: the space is unknown, and nothing is limited */
+    counter value_bytes_max; /* 0: no limit */
     counter level;
     counter is_wanted; /* any shard sets it: values are being written, so measure frequently */
 
@@ -23,7 +24,7 @@ struct member_space {
 };
 
 struct shard_space {
-    uint64_t number, free_bytes, reserve_bytes;
+    uint64_t number, free_bytes, reserve_bytes, value_bytes_max;
     enum space_level level;
     /* The bytes of the values that this shard has accepted, and that the measurement may not show
      * yet. Each measurement halves it. */

@@ -5,7 +5,7 @@
  * Each run is a child process that starts from the same files. It must return every record
  * correctly unless it has reported that record as damaged, or else exit with the advice to refill.
  */
-#include "examples/kv/kv.h"
+#include "examples/kv/tree.h"
 
 #include <fcntl.h>
 #include <lmdb.h>
@@ -29,6 +29,9 @@ static bool is_reported[2 * KEYS];
 static unsigned reports;
 static long commits_left = -1; /* before the process is killed */
 static long run_seed;
+static size_t record_bytes; /* of every record with a value; 0: they vary */
+static bool underestimates;
+static uint64_t estimated_bytes;
 
 static void give_up(int line) {
     printf("store_damage.c:%d: failed with seed %ld\n", line, run_seed);
@@ -44,6 +47,14 @@ int __wrap_mdb_txn_commit(MDB_txn *transaction) {
         _exit(KILLED);
     }
     return __real_mdb_txn_commit(transaction);
+}
+
+__typeof__(chain_estimate) __real_chain_estimate, __wrap_chain_estimate;
+
+struct growth __wrap_chain_estimate(struct chain *chain, uint64_t limit) {
+    struct growth growth = __real_chain_estimate(chain, limit);
+    estimated_bytes = growth.bytes = underestimates ? 0 : growth.bytes;
+    return growth;
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl*) */
 
@@ -68,7 +79,9 @@ static uint64_t hash_of(uint32_t key) {
 static const struct record *make(uint32_t key, uint64_t version) {
     static struct buffer buffer;
     static char bytes[6000];
-    const size_t size = key % 97 == 0 ? sizeof(bytes) : key == MARKED ? MARKED_BYTES : key % 50;
+    const size_t mixed = key % 97 == 0 ? sizeof(bytes) : key == MARKED ? MARKED_BYTES : key % 50;
+    const size_t size =
+        record_bytes > 0 ? record_bytes - sizeof(struct record) - sizeof(key) : mixed;
     memset(bytes, 'a' + (int)version, size);
     buffer.begin = buffer.end = 0;
     record_append(&buffer, version, key, (struct slice){(const char *)&key, sizeof(key)},
@@ -341,9 +354,44 @@ static void remove_trailers(void) {
 static void migrate_one_step(void) {
     commits_left = 1;
     store.slot_hash = hash_bytes;
-    disk_open(&store, ".", MAP_BYTES / 8);
+    disk_open(&store, ".", MAP_BYTES / 4);
     verify_scan();
     verify_lookups();
+}
+
+/* Returns how much the file has grown. */
+static size_t migrate_within(size_t map_bytes) {
+    const size_t before = map_file("kv.lmdb").size;
+    store.slot_hash = hash_bytes;
+    disk_open(&store, ".", map_bytes);
+    verify_scan();
+    verify_lookups();
+    return map_file("kv.lmdb").size - before;
+}
+
+/* Rewriting the records must not add their trailers either. */
+static void migrate_without_space(void) {
+    REQUIRE(migrate_within(MAP_BYTES) == 0);
+    for (uint32_t key = 0; key < KEYS; key++) {
+        write_key(key, 3);
+    }
+    checkpoint();
+    verify_lookups();
+    REQUIRE(map_file("kv.lmdb").size < (size_t)MAP_BYTES / 100 * 80);
+}
+
+static void migrate_with_wrong_estimate(void) {
+    struct henge_space space = {0};
+    underestimates = true;
+    migrate_within(MAP_BYTES);
+    disk_measure(&store, &space);
+    REQUIRE(space.free_bytes > (size_t)MAP_BYTES / 100 * 15); /* henge's warning */
+}
+
+/* A few steps' worth of pages are copies, which are free afterwards. */
+static void migrate_with_space(void) {
+    const size_t grown = migrate_within(3 * (size_t)MAP_BYTES);
+    REQUIRE(grown > estimated_bytes / 4 && grown < estimated_bytes + MAP_BYTES / 10);
 }
 
 static enum ending run(void (*body)(void)) {
@@ -384,6 +432,23 @@ static void check_migration(void) {
     REQUIRE(run(run_with_damaged_value) == REPAIRED);
 }
 
+/* With 4 KiB pages, the trailers split leaves, move records out of them, or add overflow pages. */
+static void check_growth(void) {
+    const size_t sizes[] = {1330, 2010, 4080};
+    run_seed = 0;
+    for (size_t i = 0; i < sizeof(sizes) / sizeof(*sizes); i++) {
+        record_bytes = sizes[i];
+        REQUIRE(run_afresh(remove_trailers) == HARMLESS && run(migrate_with_space) == HARMLESS);
+    }
+    REQUIRE(run_afresh(remove_trailers) == HARMLESS && run(migrate_without_space) == HARMLESS);
+    REQUIRE(run_afresh(remove_trailers) == HARMLESS);
+    for (int start = 0; start < 3; start++) {
+        REQUIRE(run(migrate_with_wrong_estimate) == HARMLESS);
+    }
+    REQUIRE(run(migrate_with_space) == HARMLESS);
+    record_bytes = 0;
+}
+
 int main(int argc, char **argv) {
     char directory[] = "/tmp/henge-kv-damage.XXXXXX";
     const long flips = argc > 1 ? strtol(argv[1], NULL, 10) : 60;
@@ -404,6 +469,9 @@ int main(int argc, char **argv) {
     REQUIRE(run_afresh(run_with_stale_page) == REPAIRED);
     for (run_seed = 0; run_seed < 2; run_seed++) {
         check_migration();
+    }
+    if (getpagesize() == 4096) {
+        check_growth();
     }
     for (run_seed = first; run_seed < first + flips; run_seed++) {
         counts[run_afresh(run_with_flip)]++;

@@ -7,7 +7,9 @@ TestSuite(space, .init = replicas_begin, .fini = replicas_end);
 
 enum { MIB = 1 << 20, VALUE_BYTES = 2000, ROW_BYTES = 40, BURST = 100 };
 
-static struct disk { uint64_t capacity_bytes, other_bytes; } disks[REPLICAS_MEMBERS];
+static struct disk {
+    uint64_t capacity_bytes, other_bytes, value_bytes_max;
+} disks[REPLICAS_MEMBERS];
 static uint32_t value_bytes = VALUE_BYTES;
 static uint32_t in_flight;
 static struct tally { uint32_t done, found, full, failed; } tally;
@@ -30,6 +32,7 @@ static void measure(void *context, struct henge_space *space) {
     const struct disk *disk = context;
     replicas_require(space->capacity_bytes == 0, "the host's disk is not measured");
     space->capacity_bytes = disk->capacity_bytes;
+    space->value_bytes_max = disk->value_bytes_max;
     space->stored_bytes = stored_bytes((uint32_t)(disk - disks));
     replicas_require(space->stored_bytes + disk->other_bytes <= disk->capacity_bytes,
                      "the disk has not overflowed");
@@ -215,6 +218,17 @@ Test(space, only_operations_that_need_space_are_rejected) {
     }
     REPLICAS_AWAIT(in_flight == 0);
     cr_expect(tally.full == 12 && tally.found == 12);
+}
+
+Test(space, an_engine_can_reject_only_large_values) {
+    form(3, MIB);
+    for (uint32_t i = 0; i < 3; i++) {
+        disks[i].value_bytes_max = VALUE_BYTES - 1;
+    }
+    replicas_run(3000);
+    cr_expect_eq(run(HENGE_OP_PUT, 0, 12).full, 12);
+    value_bytes--;
+    cr_expect_eq(run(HENGE_OP_PUT, 0, 12).done, 12);
 }
 
 Test(space, tombstones_do_not_wait_for_their_age) {

@@ -111,7 +111,7 @@ static bool share_a_range(const struct henge_view *view, uint32_t one, uint32_t 
     return false;
 }
 
-bool managed_faults_may_lose_copy(const struct member *member) {
+static bool are_others_repaired(const struct member *member, bool only_co_owners) {
     const struct member *informant = operator_informant();
     const struct henge_view *view;
     bool is_safe = true;
@@ -122,14 +122,20 @@ bool managed_faults_may_lose_copy(const struct member *member) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
         const struct member *other = &world.members[i];
         is_safe &= other == member || !set_has(model.damaged, i) || is_repaired(informant, other) ||
-                   !share_a_range(view, model_slot_of(view, member), model_slot_of(view, other));
+                   (only_co_owners &&
+                    !share_a_range(view, model_slot_of(view, member), model_slot_of(view, other)));
     }
     henge_reader_end(informant->reader);
     return is_safe;
 }
 
+/* Damage can stay hidden until a change has given the member other co-owners. */
+bool managed_faults_may_damage(const struct member *member) {
+    return are_others_repaired(member, false);
+}
+
 bool managed_faults_may_lose_data(const struct member *member) {
-    bool is_safe = managed_faults_may_lose_copy(member);
+    bool is_safe = are_others_repaired(member, true);
     for (uint32_t i = 0; i < world.stores_used; i++) {
         is_safe &= i == member->index || model.hosts[i].hurt_keys == 0;
     }

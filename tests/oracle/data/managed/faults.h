@@ -14,9 +14,10 @@ extern const struct fault managed_faults[];
 
 /* Ends all faults and brings back every member that is not gone. */
 void managed_faults_end(void);
-/* Whether no range of the member has another replica that is lost and unrepaired. */
-bool managed_faults_may_lose_copy(const struct member *member);
-/* The same, and no other member has a damaged copy. */
+/* Whether no other member has lost its data without being repaired since. */
+bool managed_faults_may_damage(const struct member *member);
+/* Whether no range of the member has another replica that is lost and unrepaired, and no other
+ * member has a damaged copy. */
 bool managed_faults_may_lose_data(const struct member *member);
 /* Makes the member fail for good, and returns a successor that has not started, or NULL. */
 struct member *managed_faults_destroy(struct member *member, bool has_successor);

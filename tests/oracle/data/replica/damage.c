@@ -53,7 +53,7 @@ void damage_inject(void) {
     const struct member *member = faults_pick_member();
     const enum copy_damage kind = (enum copy_damage)(DAMAGE_VALUE + roll(3));
     const uint32_t limit = roll(4) == 0 ? MANAGED_KEYS : 4;
-    for (uint32_t i = 0; i < 8 && member != NULL && managed_faults_may_lose_copy(member); i++) {
+    for (uint32_t i = 0; i < 8 && member != NULL && managed_faults_may_damage(member); i++) {
         const uint32_t first = roll(roll(2) == 0 ? 3 : MANAGED_KEYS); /* often a hot key */
         const uint32_t last = kind == DAMAGE_RANGE ? roll(MANAGED_KEYS) : first;
         if (set_count(keys_between(first, last)) <= limit && damage(member, kind, first, last)) {

@@ -163,7 +163,7 @@ void storage_measure(void *context, struct henge_space *space) {
     const uint64_t usable =
         faults->limited_until_ms > world.now_ms ? faults->usable_bytes : DISK_BYTES;
     const uint64_t stored = storage_stored_bytes(member);
-    *space = (struct henge_space){DISK_BYTES, usable > stored ? usable - stored : 0, stored};
+    *space = (struct henge_space){DISK_BYTES, usable > stored ? usable - stored : 0, stored, 0};
 }
 
 static bool is_full(uint32_t member) {
