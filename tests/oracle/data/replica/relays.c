@@ -77,5 +77,5 @@ void damaged_own_vote(void) {
     STAGE_AWAIT(damage_is_restored());
     stage_pause_effects(stage.third, CALL_MERGE);
     stage_release_streams();
-    world_run(2 * AUDIT_MS);
+    world_run(AUDIT_MS + 1500);
 }
