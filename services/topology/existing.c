@@ -104,8 +104,8 @@ bool existing_step(struct henge_topology *topology) {
     } else if (may_be_loaded_since(topology) && existing->records.ring != 0) {
         existing->state = EXISTING_UNKNOWN; /* that answer is from gossip mode */
     } else if (existing->state == EXISTING_KNOWN) {
-        const bool is_redundant =
-            existing->records.contents == 0 || existing->was_replicated || is_copy(topology);
+        const bool is_redundant = existing->records.contents == 0 || existing->was_replicated ||
+                                  existing->records.may_be_leftovers || is_copy(topology);
         existing->state = is_redundant ? EXISTING_ACCEPTED : EXISTING_REJECTED;
     }
     return existing->state == EXISTING_ACCEPTED;

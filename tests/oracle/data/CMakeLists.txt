@@ -208,7 +208,7 @@ if(TARGET mutant_protocol)
         DROP_IGNORES_ROLLBACK:rolled_back_drop
         # A tombstone is copied, and is collected only when no older version can surface.
         TOMBSTONES_NOT_COPIED:refilled_tombstone FORGETS_ON_QUORUM:missed_delete
-        FORGETS_DURING_COPY:slow_copy FORGETS_DURING_READ:slow_load
+        FORGETS_DURING_COPY:slow_copy FORGETS_DURING_READ:orphan_during_collection
         # The tombstone of a failed deletion is rewritten first.
         FORGETS_ORPHAN:orphan_tombstone
         # A damaged range proves nothing until it is restored, even after a restart.

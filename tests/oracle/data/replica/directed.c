@@ -82,6 +82,7 @@ static void slow_handover(void) {
 static void deposed_primary(void) {
     stage_deafen();
     stage_await_successor();
+    world_run(1200); /* after which it no longer waits for the epoch that it was notified of */
     stage_hold_streams(stage.second, stage.first);
     stage_execute(stage.second, ACTION_APPEND, 0);
     stage_execute(stage.first, ACTION_GET, SHORT_TIMEOUT_MS);
@@ -514,6 +515,7 @@ const struct directed directed_scenarios[] = {
     SCENARIO(late_relay_after_restart, 4, 1),
     SCENARIO(late_relay_of_unknown_key, 4, 1),
     SCENARIO(orphan_tombstone, 3, 6),
+    SCENARIO(orphan_during_collection, 3, 2),
     SCENARIO(damaged_primary, 3, 1),
     SCENARIO(damaged_voter, 3, 1),
     SCENARIO(damaged_source, 4, 1),

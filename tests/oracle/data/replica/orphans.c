@@ -1,6 +1,7 @@
 /* tests/oracle/data/replica/orphans.c - see orphans.h. */
 #include "tests/oracle/data/replica/orphans.h"
 #include "tests/oracle/data/managed/operator.h"
+#include "tests/oracle/data/managed/store.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
@@ -88,4 +89,30 @@ void orphan_tombstone(void) {
     stage_resume(stage.second);
     stage_repair(stage.first);
     world_run(2000);
+}
+
+/* The same under one token. The update has loaded the old value when a repair brings the primary
+ * the tombstone, and fails only after a sweep has examined that. */
+void orphan_during_collection(void) {
+    store_faults.down_until_ms = NEVER;
+    if (!write_to_minority(stage.first, stage.second, STAGE_KEY, ACTION_DELETE)) {
+        fail(FAILURE_STUCK, "the scenario could not leave its failed deletion");
+    }
+    stage_pause_completions(stage.first, CALL_GET);
+    const struct client_operation *update = stage_submit(stage.first, ACTION_APPEND, 30000);
+    world_run_ticks(4);
+    stage_repair(stage.first);
+    world_run(14000); /* until all owners are healthy again, and a sweep has run */
+    storage_faults[stage.first->index] = storage_faults[stage.third->index] =
+        (struct storage_faults){.unwritable_keys = set_of(STAGE_KEY)};
+    STAGE_AWAIT(update->ended != 0);
+    world_run(500);
+    stage_resume(stage.first);
+    stage_resume(stage.third);
+    stage_pause_effects(stage.second, CALL_GET);
+    stage_execute(stage.first, ACTION_GET, 0);
+    stage_resume(stage.second);
+    stage_repair(stage.first);
+    world_run(2000);
+    store_faults.down_until_ms = 0;
 }

@@ -9,7 +9,8 @@
  * clients only read that key for a while, and not before a tombstone could have been collected. */
 void orphan_writes(struct member *member);
 
-/* A directed scenario: see directed.h. */
+/* Directed scenarios: see directed.h. */
 void orphan_tombstone(void);
+void orphan_during_collection(void);
 
 #endif
