@@ -33,7 +33,7 @@ static size_t record_bytes; /* of every record with a value; 0: they vary */
 static bool underestimates;
 static uint64_t estimated_bytes;
 
-static void give_up(int line) {
+static _Noreturn void give_up(int line) {
     printf("store_damage.c:%d: failed with seed %ld\n", line, run_seed);
     fflush(stdout);
     _exit(WRONG);
