@@ -68,7 +68,8 @@ static void merge_one(struct table *table, const struct henge_record *record) {
     row->record = *record;
     row->is_damaged = false;
     row->record.key = memcpy(row->bytes, record->key, record->key_bytes);
-    row->record.value = memcpy(row->bytes + record->key_bytes, record->value, record->value_bytes);
+    row->record.value = memcpy(row->bytes + record->key_bytes,
+                               record->value != NULL ? record->value : "", record->value_bytes);
     *link = row;
     table->count++;
 }
