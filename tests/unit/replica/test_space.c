@@ -88,7 +88,7 @@ static void count(void *context, const struct henge_result *result) {
 }
 
 static void submit(enum henge_operation_kind kind, uint32_t key) {
-    static const uint8_t value[VALUE_BYTES];
+    static const uint8_t value[VALUE_BYTES + 1];
     const struct henge_operation operation = {.size_bytes = sizeof(operation),
                                               .kind = kind,
                                               .command = value_bytes,
