@@ -122,7 +122,7 @@ bool forward_is_fenced(const struct henge_shard *shard, uint32_t slot) {
 }
 
 /* Once the later put is done, each of the batch's has either taken effect before it or never will,
- * and then counts as overwritten at once. So they are done too, without an answer. */
+ * and then counts as immediately overwritten. So they are done too, without an answer. */
 bool forward_supersede(struct henge_shard *shard, struct queue *queue) {
     struct operation *first = queue->first, *last = queue->batch_last, *put = last->next;
     if (put == NULL || put->kind != HENGE_OP_PUT || put->is_completed ||
