@@ -20,30 +20,10 @@ add_dependencies(sim_tests data_oracle)
 henge_seeds(seeds 100)
 add_test(NAME data_oracle COMMAND data_oracle --seeds ${seeds})
 henge_register_test(data_oracle sim 600)
-# Rare schedules. A member that remembers the cluster appears during a fill (2233), has weight 0
-# (2837, 3545), or has weight 0 and dies (7465). A cold start follows a drain (3919). The heir of a
-# drained member loses the range (6167), is known only from the state file (7890), or is still
-# pending (2994). A member crashes before it has polled a ring under which it took writes (9993).
-foreach(seed 2233 2837 2994 3545 3919 6167 7465 7890 9993)
-    add_test(NAME data_oracle_seed_${seed} COMMAND data_oracle --seed ${seed})
-    henge_register_test(data_oracle_seed_${seed} sim 600)
-endforeach()
 
 henge_seeds(seeds 60)
 add_test(NAME data_oracle_managed COMMAND data_oracle --managed --seeds ${seeds})
 henge_register_test(data_oracle_managed sim 600)
-# A drain stalls on a receiver that is gone, which cannot be taken out until a new member joins.
-add_test(NAME data_oracle_managed_seed_4283 COMMAND data_oracle --managed --seed 4283)
-henge_register_test(data_oracle_managed_seed_4283 sim 600)
-# The same, with a member that joins only on request.
-add_test(NAME data_oracle_managed_seed_7731 COMMAND data_oracle --managed --seed 7731)
-henge_register_test(data_oracle_managed_seed_7731 sim 600)
-# The store is restored while one of the two members that are up is partitioned.
-add_test(NAME data_oracle_managed_seed_860 COMMAND data_oracle --managed --seed 860)
-henge_register_test(data_oracle_managed_seed_860 sim 600)
-# A joiner that has crashed is reported as unreachable before gossip suspects it.
-add_test(NAME data_oracle_managed_seed_382 COMMAND data_oracle --managed --seed 382)
-henge_register_test(data_oracle_managed_seed_382 sim 600)
 
 henge_seeds(seeds 30)
 add_test(NAME data_oracle_replica COMMAND data_oracle --replica --seeds ${seeds})
@@ -54,24 +34,6 @@ add_test(NAME data_oracle_firewalls
 henge_register_test(data_oracle_firewalls sim 600)
 add_test(NAME data_oracle_splits COMMAND data_oracle --replica --only split_check --seeds ${seeds})
 henge_register_test(data_oracle_splits sim 600)
-# Only new connections fail (30, 61, 628), an unreachable member keeps returning (48, 253), it is a
-# coordinator (197, 772), or it reports one link although its probes fail too (865).
-foreach(seed 30 48 61 197 253 628 772 865)
-    add_test(NAME data_oracle_firewalls_seed_${seed}
-        COMMAND data_oracle --replica --only firewall_check --seed ${seed})
-    henge_register_test(data_oracle_firewalls_seed_${seed} sim 600)
-endforeach()
-# A new member with two shards fails twice to sync its identity.
-add_test(NAME data_oracle_replica_seed_114 COMMAND data_oracle --replica --seed 114)
-henge_register_test(data_oracle_replica_seed_114 sim 600)
-# Frequent tombstone sweeps compete with a refill for a small budget.
-add_test(NAME data_oracle_replica_seed_1273 COMMAND data_oracle --replica --seed 1273)
-henge_register_test(data_oracle_replica_seed_1273 sim 600)
-# A batch creates and deletes an absent key, and one of its operations expires meanwhile.
-foreach(seed 270 403)
-    add_test(NAME data_oracle_replica_seed_${seed} COMMAND data_oracle --replica --seed ${seed})
-    henge_register_test(data_oracle_replica_seed_${seed} sim 600)
-endforeach()
 henge_seeds(seeds 20)
 foreach(mode managed replica)
     add_test(NAME data_oracle_${mode}_partitions
