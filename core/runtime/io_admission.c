@@ -87,7 +87,7 @@ struct seal_opened admission_readdress(const struct admission *admission,
 void heard_runs_note(struct heard_runs *heard, const struct buffer *buffer, uint64_t now_ns) {
     struct bytes_reader reader =
         bytes_reader_of(buffer->packet + SEAL_HEADER_BYTES, buffer->payload_bytes);
-    struct message_header header;
+    struct message_header header = {0};
     /* The message header in a challenge is the receiver's own. */
     const bool has_header =
         buffer->channel != CHANNEL_CHALLENGE && message_header_get(&reader, &header);
