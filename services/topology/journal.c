@@ -133,7 +133,7 @@ static void watch_readers(struct henge_topology *topology) {
 
 /* A condition is logged only when it is raised, but the way out of an outage has several steps. */
 static void watch_advice(struct henge_topology *topology) {
-    struct advice *advice = &topology->advice;
+    struct advice_state *advice = &topology->advice;
     if (advice->text[0] == '\0' || !henge_condition_is_active(topology->node, "keys_unavailable")) {
         return;
     }

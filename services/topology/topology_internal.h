@@ -241,7 +241,7 @@ struct journal {
     struct log_pace change_log, fetch_log, reader_log, report_log;
 };
 
-struct advice {
+struct advice_state {
     char text[ADVICE_BYTES];
     uint64_t epoch;                         /* on which it is based */
     bool is_change_stalled, is_udp_blocked; /* likewise */
@@ -299,7 +299,7 @@ struct henge_topology {
     struct steering steering;
     struct roll_call roll_call;
     struct survey survey;
-    struct advice advice;
+    struct advice_state advice;
     struct journal journal;
     struct calls calls;
     uint64_t health_ns; /* when health.c samples the members' reports next */
