@@ -54,7 +54,7 @@ uint32_t topology_record_primary_among(const struct topology_record *record, con
     for (size_t i = count; i-- > 0;) {
         const struct topology_member *member = &record->members[owners[i]];
         since_epoch = later_of(since_epoch, member->status_epoch);
-        if (member->status == TOPOLOGY_CATCHING_UP && !member->is_empty) {
+        if (member->status == TOPOLOGY_CATCHING_UP && !member_is_empty(member)) {
             primary = (uint32_t)i;
         }
     }
@@ -68,11 +68,11 @@ bool topology_record_accepts_loss(const struct topology_record *record, const ui
     bool has_lost = false, has_source = false;
     for (size_t i = 0; i < count; i++) {
         const struct topology_member *member = &record->members[owners[i]];
-        has_source |= !member->is_lost && !member->is_empty;
-        if (member->is_lost) {
+        has_source |= member->disk == TOPOLOGY_DISK_INTACT;
+        if (member_is_lost(member)) {
             has_lost = true;
             declared_epoch = later_of(declared_epoch, member->up_epoch);
-        } else if (member->is_empty && member->former_disk_id != 0) {
+        } else if (member->disk == TOPOLOGY_DISK_MISSING) {
             missing_epoch = later_of(missing_epoch, member->disk_epoch);
         }
     }

@@ -1,4 +1,4 @@
-/* ring/topology_record.c - encodes, decodes and validates the record of a managed topology.
+/* ring/topology_record.c - encodes and decodes the record of a managed topology.
  *
  * Integers are little-endian, and a text ends with a zero byte. An `epoch` takes the fewest bytes
  * that hold the record's epoch, but at least 3.
@@ -7,9 +7,9 @@
  *               u64 checksum: XXH3 of all that follows, seeded with XXH3 of all that precedes,
  *               epoch rings_epoch, epoch change_epoch, u8 replicas, u8 is_held,
  *               u16 counts of members, places, fences, queue and history
- *     states    per member: u8 flags (status | is_empty << 2 | is_lost << 3 | is_excluded << 4 |
+ *     states    per member: u8 flags (status | empty << 2 | lost << 3 | excluded << 4 |
  *               has a former disk << 5),
- *               epoch up_epoch, status_epoch, missed_since, disk_epoch; u48 down_ms,
+ *               epoch up_epoch, status_epoch, missed_since, disk_epoch; u48 synced,
  *               u64 run, u64 disk_id, u16 weight, next_weight, asked_weight,
  *               and with a former disk: u64 former_disk_id (not 0), u64 former_run
  *     places    each distinct combination of zone, region and role, ascending: three texts
@@ -19,6 +19,10 @@
  *     fences    u64 until, epoch
  *     queue     epoch batch, u8 kind, u16 weight, name, new_name
  *     history   epoch, u64 time_ms, u64 proposal, proposer, summary
+ *
+ * Two fields have a second meaning, because the format had no capacity for new ones. `synced` is
+ * SYNCED_FLAG and the low bits of synced_epoch, but a coordinator of 0.2.0 overwrites it with 0 or
+ * a timestamp when the status changes. The summary also encodes the kind of an epoch.
  *
  * A down mark keeps the size of a state and history comes last, so it moves no other field
  * and makes a small delta. Later formats keep the first 32 bytes.
@@ -30,6 +34,8 @@
 #include "henge/topology.h"
 #include "henge/topology_store.h"
 #include "ring/ring_internal.h"
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -41,14 +47,30 @@ enum {
     CHECKSUM_AT = 24,
     BODY_AT = 32,
     EPOCH_BYTES_MIN = 3,
-    DOWN_MS_BYTES = 6,
+    SYNCED_BYTES = 6,
     STATUS_MASK = 3,
     FLAG_EMPTY = 1 << 2,
     FLAG_LOST = 1 << 3,
     FLAG_EXCLUDED = 1 << 4,
     FLAG_FORMER_DISK = 1 << 5,
-    FLAGS_ALL = STATUS_MASK | FLAG_EMPTY | FLAG_LOST | FLAG_EXCLUDED | FLAG_FORMER_DISK
+    FLAGS_OF_DISK = FLAG_EMPTY | FLAG_LOST | FLAG_FORMER_DISK,
+    FLAGS_ALL = STATUS_MASK | FLAG_EXCLUDED | FLAGS_OF_DISK
 };
+
+/* No release writes another combination. */
+static const uint8_t DISK_FLAGS[] = {[TOPOLOGY_DISK_INTACT] = 0,
+                                     [TOPOLOGY_DISK_MISSING] = FLAG_EMPTY | FLAG_FORMER_DISK,
+                                     [TOPOLOGY_DISK_WIPED] = FLAG_EMPTY,
+                                     [TOPOLOGY_DISK_LOST] = FLAG_LOST,
+                                     [TOPOLOGY_DISK_LOST_EMPTY] = FLAG_LOST | FLAG_EMPTY};
+
+#define SYNCED_FLAG (UINT64_C(1) << 47) /* no timestamp has this bit */
+
+/* All releases recognize these summaries, so they cannot be reworded. */
+#define CHECKPOINT_SUMMARY "checkpoint"
+#define RELEASE_SUMMARY "release"
+#define IMPORT_SUMMARY "import of epoch "
+enum { IMPORT_SUMMARY_BYTES = sizeof(IMPORT_SUMMARY) + 20 };
 
 struct place {
     const char *zone, *region, *role;
@@ -81,114 +103,6 @@ static int compare_places(const void *left, const void *right) {
     int order = strcmp(first->zone, second->zone);
     order = order != 0 ? order : strcmp(first->region, second->region);
     return order != 0 ? order : strcmp(first->role, second->role);
-}
-
-/* --- Validation --- */
-
-static bool fits(const char *text, size_t capacity) {
-    return strnlen(text_of(text), capacity) < capacity;
-}
-
-static const char *member_problem(const struct topology_record *record,
-                                  const struct topology_member *member) {
-    if (!member_name_fits(text_of(member->name)) || !fits(member->token_name, HENGE_NAME_BYTES)) {
-        return "a member's name is not 1..63 bytes long";
-    }
-    if (!fits(member->zone, HENGE_LABEL_BYTES) || !fits(member->region, HENGE_LABEL_BYTES) ||
-        !fits(member->role, HENGE_LABEL_BYTES)) {
-        return "a member's zone, region or role is longer than 63 bytes";
-    }
-    if (member->choices_bytes > RING_CHOICES_BYTES) {
-        return "a member has too many token choices";
-    }
-    if (member->status > TOPOLOGY_DOWN || (member->is_empty && member->status == TOPOLOGY_UP)) {
-        return "a member's status is unknown, or it is both up and empty";
-    }
-    if (member->former_disk_id != 0 && !member->is_empty) {
-        return "a member that is not empty has a former disk";
-    }
-    if (member->up_epoch > record->epoch || member->status_epoch > record->epoch ||
-        member->disk_epoch > record->epoch || member->missed_since > record->epoch) {
-        return "a member refers to a future epoch";
-    }
-    if (member->down_ms >> (8 * DOWN_MS_BYTES) != 0) {
-        return "the time at which a member was marked down is out of range";
-    }
-    if (record->change_epoch == 0 && member->weight != member->next_weight) {
-        return "the next ring differs from the current one, but no change is in progress";
-    }
-    return NULL;
-}
-
-static const char *roster_problem(const struct topology_record *record) {
-    uint64_t points = 0, next_points = 0;
-    for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct topology_member *member = &record->members[i];
-        const char *problem = member_problem(record, member);
-        if (problem != NULL) {
-            return problem;
-        }
-        if (i > 0 && strcmp(record->members[i - 1].name, member->name) >= 0) {
-            return "the members are not in name order, or a name occurs twice";
-        }
-        points += (uint64_t)member->vnodes * member->weight;
-        next_points += (uint64_t)member->vnodes * member->next_weight;
-    }
-    return points > RING_POINTS_MAX || next_points > RING_POINTS_MAX
-               ? "a ring has too many virtual nodes"
-               : NULL;
-}
-
-static const char *fences_problem(const struct topology_record *record) {
-    const struct topology_fence *fences = record->fences;
-    if (record->fences_count == 0 || fences[record->fences_count - 1].until != UINT64_MAX) {
-        return "the fences do not cover every hash";
-    }
-    for (uint32_t i = 0; i < record->fences_count; i++) {
-        if (fences[i].epoch > record->epoch || (i > 0 && fences[i - 1].until >= fences[i].until)) {
-            return "a fence is out of order or refers to a future epoch";
-        }
-    }
-    return NULL;
-}
-
-static const char *lists_problem(const struct topology_record *record) {
-    for (uint32_t i = 0; i < record->queue_count; i++) {
-        const struct topology_queued *queued = &record->queue[i];
-        if (queued->batch > record->epoch || queued->kind > HENGE_CHANGE_PARTITION ||
-            !fits(queued->name, HENGE_NAME_BYTES) || !fits(queued->new_name, HENGE_NAME_BYTES)) {
-            return "a queued change is malformed";
-        }
-    }
-    for (uint32_t i = 0; i < record->history_count; i++) {
-        const struct topology_history *entry = &record->history[i];
-        if (entry->epoch > record->epoch || (i > 0 && entry[-1].epoch > entry->epoch) ||
-            !fits(entry->proposer, HENGE_NAME_BYTES) ||
-            !fits(entry->summary, TOPOLOGY_SUMMARY_BYTES)) {
-            return "a history entry is malformed or out of order";
-        }
-    }
-    return NULL;
-}
-
-const char *topology_record_problem(const struct topology_record *record) {
-    if (record->cluster_id == 0 || record->epoch == 0) {
-        return "the cluster id or the epoch is 0";
-    }
-    if (record->rings_epoch > record->epoch || record->change_epoch > record->epoch) {
-        return "the rings refer to a future epoch";
-    }
-    if (record->replicas == 0 || record->replicas > HENGE_ROUTE_OWNERS_MAX) {
-        return "the number of replicas is not 1..8";
-    }
-    if (record->members_count > SLOTS_MAX || record->fences_count > TOPOLOGY_FENCES_MAX ||
-        record->queue_count > TOPOLOGY_QUEUE_MAX || record->history_count > TOPOLOGY_HISTORY_MAX) {
-        return "there are too many members, fences, queued changes or history entries";
-    }
-    const char *problem = roster_problem(record);
-    problem = problem != NULL ? problem : fences_problem(record);
-    problem = problem != NULL ? problem : lists_problem(record);
-    return problem != NULL ? problem : topology_tables_problem(record);
 }
 
 /* --- Encoding --- */
@@ -240,23 +154,22 @@ static void collect_places(const struct topology_record *record, struct places *
 }
 
 static void put_state(struct encoder *encoder, const struct topology_member *member) {
-    put_integer(encoder,
-                member->status | (member->is_empty ? FLAG_EMPTY : 0u) |
-                    (member->is_lost ? FLAG_LOST : 0u) |
-                    (member->is_excluded ? FLAG_EXCLUDED : 0u) |
-                    (member->former_disk_id != 0 ? FLAG_FORMER_DISK : 0u),
-                1);
+    const uint64_t synced = SYNCED_FLAG | (member->synced_epoch & (SYNCED_FLAG - 1));
+    put_integer(
+        encoder,
+        member->status | DISK_FLAGS[member->disk] | (member->is_excluded ? FLAG_EXCLUDED : 0u), 1);
     put_epoch(encoder, member->up_epoch);
     put_epoch(encoder, member->status_epoch);
     put_epoch(encoder, member->missed_since);
     put_epoch(encoder, member->disk_epoch);
-    put_integer(encoder, member->down_ms, DOWN_MS_BYTES);
+    put_integer(encoder, member->synced_epoch != 0 ? synced : member->legacy_timestamp,
+                SYNCED_BYTES);
     put_integer(encoder, member->run, 8);
     put_integer(encoder, member->disk_id, 8);
     put_integer(encoder, member->weight, 2);
     put_integer(encoder, member->next_weight, 2);
     put_integer(encoder, member->asked_weight, 2);
-    if (member->former_disk_id != 0) {
+    if (member->disk == TOPOLOGY_DISK_MISSING) {
         put_integer(encoder, member->former_disk_id, 8);
         put_integer(encoder, member->former_run, 8);
     }
@@ -277,6 +190,23 @@ static void put_identity(struct encoder *encoder, const struct topology_member *
     put_integer(encoder, member->vnodes, 2);
     put_integer(encoder, choices_bytes, 1);
     put(encoder, member->choices, choices_bytes);
+}
+
+static const char *summary_of(const struct topology_history *entry,
+                              char buffer[IMPORT_SUMMARY_BYTES]) {
+    switch (entry->kind) {
+    case TOPOLOGY_EPOCH_CHECKPOINT:
+        return CHECKPOINT_SUMMARY;
+    case TOPOLOGY_EPOCH_RELEASE:
+        return RELEASE_SUMMARY;
+    case TOPOLOGY_EPOCH_IMPORT:
+        (void)snprintf(buffer, IMPORT_SUMMARY_BYTES, IMPORT_SUMMARY "%" PRIu64,
+                       entry->exported_epoch);
+        return buffer;
+    case TOPOLOGY_EPOCH_CHANGE:
+        break;
+    }
+    return entry->summary;
 }
 
 static void put_header(struct encoder *encoder, const struct topology_record *record) {
@@ -324,11 +254,12 @@ static void put_record(struct encoder *encoder, const struct topology_record *re
         put_string(encoder, record->queue[i].new_name);
     }
     for (uint32_t i = 0; i < record->history_count; i++) {
+        char buffer[IMPORT_SUMMARY_BYTES];
         put_epoch(encoder, record->history[i].epoch);
         put_integer(encoder, record->history[i].time_ms, 8);
         put_integer(encoder, record->history[i].proposal, 8);
         put_string(encoder, record->history[i].proposer);
-        put_string(encoder, record->history[i].summary);
+        put_string(encoder, summary_of(&record->history[i], buffer));
     }
 }
 
@@ -392,28 +323,36 @@ static const char *get_string(struct decoder *decoder) {
     return bytes_get_text(&decoder->reader, TOPOLOGY_SUMMARY_BYTES);
 }
 
-static void get_state(struct decoder *decoder, struct topology_member *member) {
+static void get_synced(struct decoder *decoder, uint64_t epoch, struct topology_member *member) {
+    const uint64_t value = bytes_get_integer(&decoder->reader, SYNCED_BYTES);
+    const uint64_t age = (epoch - value) & (SYNCED_FLAG - 1);
+    const bool is_epoch = (value & SYNCED_FLAG) != 0 && age < epoch;
+    member->synced_epoch = is_epoch ? epoch - age : 0;
+    member->legacy_timestamp = is_epoch ? 0 : value;
+}
+
+static void get_state(struct decoder *decoder, uint64_t epoch, struct topology_member *member) {
     struct bytes_reader *reader = &decoder->reader;
     const uint8_t flags = bytes_get_u8(reader);
-    require(decoder, flags <= FLAGS_ALL);
+    const uint8_t *disk = memchr(DISK_FLAGS, flags & FLAGS_OF_DISK, sizeof(DISK_FLAGS));
+    require(decoder, flags <= FLAGS_ALL && disk != NULL);
     member->status = flags & STATUS_MASK;
-    member->is_empty = (flags & FLAG_EMPTY) != 0;
-    member->is_lost = (flags & FLAG_LOST) != 0;
+    member->disk = disk != NULL ? (uint8_t)(disk - DISK_FLAGS) : 0;
     member->is_excluded = (flags & FLAG_EXCLUDED) != 0;
     member->up_epoch = get_epoch(decoder);
     member->status_epoch = get_epoch(decoder);
     member->missed_since = get_epoch(decoder);
     member->disk_epoch = get_epoch(decoder);
-    member->down_ms = bytes_get_integer(reader, DOWN_MS_BYTES);
+    get_synced(decoder, epoch, member);
     member->run = bytes_get_u64(reader);
     member->disk_id = bytes_get_u64(reader);
     member->weight = bytes_get_u16(reader);
     member->next_weight = bytes_get_u16(reader);
     member->asked_weight = bytes_get_u16(reader);
-    if ((flags & FLAG_FORMER_DISK) != 0) {
+    member->former_disk_id = member->former_run = 0;
+    if (member->disk == TOPOLOGY_DISK_MISSING) {
         member->former_disk_id = bytes_get_u64(reader);
         member->former_run = bytes_get_u64(reader);
-        require(decoder, member->former_disk_id != 0);
     }
 }
 
@@ -441,7 +380,7 @@ static void get_identity(struct decoder *decoder, struct topology_member *member
 
 static void get_roster(struct decoder *decoder, struct topology_record *record) {
     for (uint32_t i = 0; i < record->members_count; i++) {
-        get_state(decoder, &record->members[i]);
+        get_state(decoder, record->epoch, &record->members[i]);
     }
     for (size_t i = 0; i < decoder->places.count; i++) {
         struct place *place = &decoder->places.all[i];
@@ -455,6 +394,22 @@ static void get_roster(struct decoder *decoder, struct topology_record *record) 
     }
     for (size_t i = 0; i < decoder->places.count; i++) {
         require(decoder, decoder->places.all[i].is_used);
+    }
+}
+
+static void get_summary(struct decoder *decoder, struct topology_history *entry) {
+    char buffer[IMPORT_SUMMARY_BYTES];
+    const char *summary = entry->summary = get_string(decoder);
+    entry->kind = TOPOLOGY_EPOCH_CHANGE;
+    entry->exported_epoch = 0;
+    if (strcmp(summary, CHECKPOINT_SUMMARY) == 0) {
+        entry->kind = TOPOLOGY_EPOCH_CHECKPOINT;
+    } else if (strcmp(summary, RELEASE_SUMMARY) == 0) {
+        entry->kind = TOPOLOGY_EPOCH_RELEASE;
+    } else if (strncmp(summary, IMPORT_SUMMARY, strlen(IMPORT_SUMMARY)) == 0) {
+        entry->kind = TOPOLOGY_EPOCH_IMPORT;
+        entry->exported_epoch = strtoull(summary + strlen(IMPORT_SUMMARY), NULL, 10);
+        require(decoder, strcmp(summary, summary_of(entry, buffer)) == 0);
     }
 }
 
@@ -476,7 +431,7 @@ static void get_lists(struct decoder *decoder, struct topology_record *record) {
         record->history[i].time_ms = bytes_get_u64(reader);
         record->history[i].proposal = bytes_get_u64(reader);
         record->history[i].proposer = get_string(decoder);
-        record->history[i].summary = get_string(decoder);
+        get_summary(decoder, &record->history[i]);
     }
 }
 

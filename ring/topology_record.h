@@ -5,42 +5,11 @@
 #ifndef RING_TOPOLOGY_RECORD_H
 #define RING_TOPOLOGY_RECORD_H
 
-#include "ring/ring.h"
+#include "ring/topology_member.h"
 
 enum { TOPOLOGY_HISTORY_MAX = 64, TOPOLOGY_QUEUE_MAX = 1024, TOPOLOGY_FENCES_MAX = 16384 };
 enum { TOPOLOGY_SUMMARY_BYTES = 1024 };  /* of a history entry, including the NUL */
 enum { TOPOLOGY_MEMBER_BYTES_MIN = 48 }; /* the smallest encoded size of a member */
-
-/* The values of enum henge_roster_status. */
-enum topology_status { TOPOLOGY_UP = 0, TOPOLOGY_CATCHING_UP, TOPOLOGY_DOWN };
-
-struct topology_member {
-    const char *name, *zone, *region, *role;
-    const char *token_name; /* from which its tokens are derived; usually its name */
-    const uint8_t *choices;
-    uint8_t choices_bytes;
-    uint16_t vnodes;
-    uint16_t weight, next_weight; /* in the current and the next ring; 0: not in that ring */
-    uint16_t asked_weight;        /* its last request that was granted or overruled */
-    uint16_t table_id;            /* its ID in the tables; unique if is_partitioned */
-
-    uint8_t status; /* enum topology_status */
-    bool is_empty;  /* cannot vote or be a source; its status is never UP */
-    bool is_lost;   /* fetches do not wait for it */
-    /* Removed on request, or due to be removed. It does not rejoin automatically. */
-    bool is_excluded;
-    uint64_t disk_id, run;
-    /* While it is_empty: the disk that had its data, which may yet return, and that disk's last
-     * run. Both are 0 if there is no such disk. */
-    uint64_t former_disk_id, former_run;
-    uint64_t up_epoch;     /* when its status last changed to or from UP, or it was declared lost */
-    uint64_t status_epoch; /* when its status, is_empty or run last changed */
-    uint64_t disk_epoch;   /* when disk_id was recorded */
-    uint64_t missed_since; /* unless it is UP: the first epoch whose writes it may lack */
-    /* See topology_member_synced. A coordinator of 0.2.0 overwrites it when the status changes,
-     * with 0 or with the time of a down mark, which nothing reads. */
-    uint64_t down_ms;
-};
 
 /* The owners of the hashes up to and including `until`, and above the previous fence, last changed
  * in `epoch`. The last fence ends at UINT64_MAX. */
@@ -55,10 +24,20 @@ struct topology_queued {
     const char *name, *new_name;
 };
 
+enum topology_epoch_kind {
+    TOPOLOGY_EPOCH_CHANGE = 0,
+    TOPOLOGY_EPOCH_CHECKPOINT, /* it only records the members' synced epochs */
+    TOPOLOGY_EPOCH_RELEASE,    /* it only ends a hold */
+    TOPOLOGY_EPOCH_IMPORT      /* the first epoch of a restored cluster */
+};
+
 struct topology_history {
     uint64_t epoch, time_ms;
     uint64_t proposal; /* random; lets the proposer check whether a timed-out swap succeeded */
-    const char *proposer, *summary;
+    const char *proposer;
+    const char *summary; /* for display only; the encoder writes its own unless kind is CHANGE */
+    enum topology_epoch_kind kind;
+    uint64_t exported_epoch; /* of an IMPORT */
 };
 
 /* The owners of each partition of one ring. All zero if that ring places keys by tokens. */
@@ -92,9 +71,10 @@ static inline bool topology_record_is_converting(const struct topology_record *r
     return record->is_partitioned && record->tables[HENGE_RING_CURRENT].partitions == 0;
 }
 
-static inline uint16_t topology_member_weight(const struct topology_member *member,
-                                              enum henge_ring_which which) {
-    return which == HENGE_RING_CURRENT ? member->weight : member->next_weight;
+/* Returns true if the record was created by an import, and has not been recovered yet. */
+static inline bool record_is_import(const struct topology_record *record) {
+    return record->history_count > 0 &&
+           record->history[record->history_count - 1].kind == TOPOLOGY_EPOCH_IMPORT;
 }
 
 /* Compares identities, not contents. */
@@ -102,22 +82,6 @@ static inline bool topology_tables_are_same(const struct topology_table *one,
                                             const struct topology_table *other) {
     return one->ids == other->ids && one->partitions == other->partitions &&
            one->width == other->width;
-}
-
-/* Set in down_ms if the bits below it are the low bits of an epoch. No timestamp has this bit. */
-#define TOPOLOGY_SYNCED_FLAG (UINT64_C(1) << 47)
-
-/* Returns an epoch that the member has reported as synced to its disk, or 0. */
-static inline uint64_t topology_member_synced(const struct topology_record *record,
-                                              const struct topology_member *member) {
-    const uint64_t age = (record->epoch - member->down_ms) & (TOPOLOGY_SYNCED_FLAG - 1);
-    return (member->down_ms & TOPOLOGY_SYNCED_FLAG) != 0 && age < record->epoch
-               ? record->epoch - age
-               : 0;
-}
-
-static inline void topology_member_set_synced(struct topology_member *member, uint64_t epoch) {
-    member->down_ms = TOPOLOGY_SYNCED_FLAG | (epoch & (TOPOLOGY_SYNCED_FLAG - 1));
 }
 
 /* Returns why the record is invalid, or NULL. A NULL string counts as empty, and an empty

@@ -25,7 +25,7 @@ enum henge_status henge_view_admit(const struct henge_view *view, uint64_t hash,
 /* Members that are restoring a lost disk neither vote nor serve fetches. */
 static bool has_data(const struct view_topology *topology, uint32_t slot) {
     const uint32_t index = view_topology_index(topology, slot);
-    return index != HENGE_NO_SLOT && !topology->record.members[index].is_empty;
+    return index != HENGE_NO_SLOT && !member_is_empty(&topology->record.members[index]);
 }
 
 /* The range is (after, until], clockwise. If the two are equal, it is the whole ring. */

@@ -32,7 +32,7 @@ void absence_begin_pass(struct henge_shard *shard) {
     const struct topology_member *self = roster_at(shard->view, shard->self);
     struct absence *absence = &shard->absence;
     call_abandon(&absence->sync);
-    absence->pass_regions = self != NULL && !self->is_empty ? shard->repair.regions : 0;
+    absence->pass_regions = self != NULL && !member_is_empty(self) ? shard->repair.regions : 0;
     absence->pass_epoch = shard->epoch;
     absence->pass_failures = shard->commit.failures;
 }

@@ -367,7 +367,7 @@ static bool may_ask_all(const struct henge_shard *shard, const struct henge_quor
     for (uint32_t i = 0; i < quorum->count; i++) {
         const struct topology_member *owner = roster_at(shard->view, quorum->slots[i]);
         may_ask &=
-            owner != NULL && !owner->is_empty &&
+            owner != NULL && !member_is_empty(owner) &&
             (owner->status == TOPOLOGY_DOWN || henge_view_is_up(shard->view, quorum->slots[i]));
     }
     return may_ask;

@@ -80,7 +80,7 @@ static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete)
 
 static bool has_lost_disk(const struct henge_shard *shard, uint32_t slot) {
     const struct topology_member *member = roster_at(shard->view, slot);
-    return member != NULL && (member->is_empty || member->is_lost);
+    return member != NULL && member->disk != TOPOLOGY_DISK_INTACT;
 }
 
 static void copy_next(struct henge_shard *shard, struct task *task) {
@@ -196,7 +196,7 @@ static void walk_end(struct henge_shard *shard) {
 static bool may_restore(const struct henge_shard *shard) {
     const struct topology_member *self = roster_at(shard->view, shard->self);
     return shard->view->topology != NULL && fence_ready_epoch(shard) != 0 &&
-           (self == NULL || !self->is_empty) && !shard->is_stopping;
+           (self == NULL || !member_is_empty(self)) && !shard->is_stopping;
 }
 
 static void walk(struct henge_shard *shard, struct task *task) {

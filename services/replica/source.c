@@ -159,8 +159,8 @@ static void get_next(struct henge_shard *shard, struct serving *serving) {
  * because it restores a missing copy. */
 static bool is_unreached(struct henge_shard *shard, uint32_t slot) {
     const struct topology_member *member = roster_at(shard->view, slot);
-    if (member == NULL ||
-        (member->weight != 0 && (member->status != TOPOLOGY_CATCHING_UP || member->is_empty))) {
+    if (member == NULL || (member->weight != 0 &&
+                           (member->status != TOPOLOGY_CATCHING_UP || member_is_empty(member)))) {
         return false;
     }
     const uint64_t epoch =

@@ -92,7 +92,7 @@ static bool is_full(struct henge_shard *shard, uint32_t slot) {
 
 static bool can_store(struct henge_shard *shard, uint32_t slot) {
     const struct topology_member *member = roster_at(shard->view, slot);
-    return member != NULL && member->status != TOPOLOGY_DOWN && !member->is_empty &&
+    return member != NULL && member->status != TOPOLOGY_DOWN && !member_is_empty(member) &&
            henge_view_is_up(shard->view, slot) && !is_full(shard, slot) &&
            (peer_at(shard, slot)->faults & (FAULTS_STORAGE | FAULTS_HUNG)) == 0;
 }

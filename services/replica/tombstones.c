@@ -95,7 +95,7 @@ static void written(struct henge_shard *shard, void *owner, struct round_result 
 /* A full member stays set aside, or catching up, until tombstones are gone. It votes meanwhile. */
 static bool is_full_voter(struct henge_shard *shard, uint32_t slot) {
     const struct topology_member *member = roster_at(shard->view, slot);
-    return member != NULL && !member->is_empty && henge_view_is_up(shard->view, slot) &&
+    return member != NULL && !member_is_empty(member) && henge_view_is_up(shard->view, slot) &&
            (peer_at(shard, slot)->faults & FAULT_SPACE_SHORT) != 0;
 }
 

@@ -461,10 +461,10 @@ static bool advise_lost_owners(struct writer *writer) {
         }
         return true;
     }
-    if (!first->is_excluded) {
+    if (!member_is_excluded(first)) {
         say_command(writer, "out", " ", lost);
     }
-    return !first->is_excluded;
+    return !member_is_excluded(first);
 }
 
 /* The coordinator keeps a change in the queue while it would cost keys their quorum. */

@@ -27,7 +27,7 @@ static uint32_t marks_of_running(const struct topology_member *member,
            ((presence->faults.flags & FAULT_DAMAGED) != 0 ? MEMBER_DAMAGED : 0) |
            ((presence->faults.flags & FAULT_UNRECOVERABLE) != 0 ? MEMBER_UNRECOVERABLE : 0) |
            ((presence->faults.flags & FAULT_SPACE_SHORT) != 0 ? MEMBER_FULL : 0) |
-           (member->is_empty && member->former_disk_id != 0 ? MEMBER_UNMOUNTED : 0) |
+           (member->disk == TOPOLOGY_DISK_MISSING ? MEMBER_UNMOUNTED : 0) |
            (member->status == TOPOLOGY_CATCHING_UP ? MEMBER_FETCHING : 0);
 }
 
@@ -43,12 +43,12 @@ static uint32_t marks_of(const struct henge_topology *topology, uint32_t index) 
     const bool is_gone = presence.kind == HENGE_PRESENCE_GONE ||
                          (is_down && presence.kind == HENGE_PRESENCE_SUSPECT);
     if (member->weight == 0 && member->next_weight == 0) {
-        return member->is_excluded && !is_gone && !is_down ? MEMBER_REMOVED : 0;
+        return member_is_excluded(member) && !is_gone && !is_down ? MEMBER_REMOVED : 0;
     }
-    uint32_t marks = (member->is_empty ? MEMBER_EMPTY : 0) |
+    uint32_t marks = (member_is_empty(member) ? MEMBER_EMPTY : 0) |
                      (member->weight == 0 ? MEMBER_JOINING : 0) |
                      (member->next_weight == 0 ? MEMBER_LEAVING : 0);
-    if (member->is_lost && is_down) {
+    if (member_is_lost(member) && is_down) {
         return marks | MEMBER_LOST;
     }
     if (is_gone) {
@@ -68,10 +68,10 @@ static uint32_t marks_of(const struct henge_topology *topology, uint32_t index) 
 static void mark_unrecorded_disks(const struct henge_topology *topology, uint32_t *marks) {
     for (uint32_t i = 0; i < topology->record->members_count; i++) {
         const struct topology_member *member = &topology->record->members[i];
-        if (presence_lacks_disk(topology, i) && !member->is_empty &&
+        if (presence_lacks_disk(topology, i) && !member_is_empty(member) &&
             !presence_of(topology, i).report.has_no_data) {
             marks[i] |= MEMBER_EMPTY | (disk_is_volatile(member->disk_id) ? 0 : MEMBER_UNMOUNTED);
-        } else if (member->is_empty &&
+        } else if (member_is_empty(member) &&
                    presence_of(topology, i).report.disk_id == member->former_disk_id) {
             marks[i] &= ~(uint32_t)MEMBER_UNMOUNTED;
         }
@@ -162,8 +162,8 @@ static const char *find_foreign(const struct henge_topology *topology) {
     }
     for (uint32_t i = 0; i < record->members_count; i++) {
         const uint64_t cluster_id = presence_of(topology, i).report.cluster_id;
-        if (record->members[i].weight != 0 && !record->members[i].is_lost && cluster_id != 0 &&
-            cluster_id != record->cluster_id) {
+        if (record->members[i].weight != 0 && !member_is_lost(&record->members[i]) &&
+            cluster_id != 0 && cluster_id != record->cluster_id) {
             return record->members[i].name;
         }
     }
@@ -233,9 +233,10 @@ static bool may_be_outdated(const struct henge_topology *topology, enum henge_st
     }
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
-        if (member->weight != 0 && !member->is_lost) {
+        if (member->weight != 0 && !member_is_lost(member)) {
             const struct topology_report report = presence_of(topology, i).report;
-            const uint64_t original = member->is_empty ? member->former_disk_id : member->disk_id;
+            const uint64_t original =
+                member_is_empty(member) ? member->former_disk_id : member->disk_id;
             electors++;
             disks += report.run != 0 && report.disk_id == original;
             is_disk_missing |= report.run != 0 && report.disk_id != original && original != 0 &&
@@ -248,8 +249,8 @@ static bool may_be_outdated(const struct henge_topology *topology, enum henge_st
 /* A backup is taken under a hold, so a restore lasts from the import until the release. */
 static bool is_restoring(const struct topology_record *record) {
     for (uint32_t i = record->history_count;
-         i-- > 0 && strcmp(record->history[i].summary, "release") != 0;) {
-        if (strncmp(record->history[i].summary, IMPORT_SUMMARY, strlen(IMPORT_SUMMARY)) == 0) {
+         i-- > 0 && record->history[i].kind != TOPOLOGY_EPOCH_RELEASE;) {
+        if (record->history[i].kind == TOPOLOGY_EPOCH_IMPORT) {
             return record->is_held;
         }
     }
@@ -319,9 +320,9 @@ static void tally_range(void *context, const struct affected_range *range) {
     for (uint32_t i = 0; i < range->owners_count; i++) {
         const uint32_t marks = tally->marks[range->owners[i]];
         const struct topology_member *owner = &tally->record->members[range->owners[i]];
-        has_unrecorded_loss |= (marks & MEMBER_EMPTY) != 0 && !owner->is_empty && !owner->is_lost;
+        has_unrecorded_loss |= (marks & MEMBER_EMPTY) != 0 && owner->disk == TOPOLOGY_DISK_INTACT;
         present += (marks & MISSING) == 0;
-        sources += (marks & MEMBER_EMPTY) == 0 && !owner->is_lost;
+        sources += (marks & MEMBER_EMPTY) == 0 && !member_is_lost(owner);
         all_marks |= marks;
     }
     const uint32_t quorum = range->owners_count / 2 + 1;
@@ -338,7 +339,7 @@ static void tally_range(void *context, const struct affected_range *range) {
     tally->loss.all_data += present == 0 ? range->share : 0;
     for (uint32_t i = 0; i < range->owners_count; i++) {
         const uint32_t index = range->owners[i];
-        if (is_missing(tally, index) && !tally->record->members[index].is_lost) {
+        if (is_missing(tally, index) && !member_is_lost(&tally->record->members[index])) {
             tally->marks[index] |= MEMBER_NEEDED;
         }
     }
@@ -441,7 +442,7 @@ bool assessment_loss(struct henge_topology *topology, const struct henge_change 
         if (changes[i].kind == HENGE_CHANGE_LOST) {
             const struct topology_member *member = topology_record_find(record, changes[i].name);
             names_empty |= strcmp(changes[i].name, HENGE_EMPTY_MEMBERS) == 0;
-            if (member != NULL && !member->is_lost) {
+            if (member != NULL && !member_is_lost(member)) {
                 marks[member - record->members] = MEMBER_GONE;
             }
         }
@@ -449,9 +450,10 @@ bool assessment_loss(struct henge_topology *topology, const struct henge_change 
     mark_unrecorded_disks(topology, marks);
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
-        const bool is_empty = member->is_empty || (marks[i] & MEMBER_EMPTY) != 0;
-        marks[i] |= (uint32_t)((member->is_lost ? MEMBER_LOST : 0) | (is_empty ? MEMBER_EMPTY : 0) |
-                               (is_empty && names_empty ? MEMBER_GONE : 0));
+        const bool is_empty = member_is_empty(member) || (marks[i] & MEMBER_EMPTY) != 0;
+        marks[i] |=
+            (uint32_t)((member_is_lost(member) ? MEMBER_LOST : 0) | (is_empty ? MEMBER_EMPTY : 0) |
+                       (is_empty && names_empty ? MEMBER_GONE : 0));
     }
     struct tally tally = {.record = record, .marks = marks, .only_with_gone = true};
     tally_ring(topology, &tally);

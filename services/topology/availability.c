@@ -82,7 +82,7 @@ static uint8_t impairment_of(const struct topology_member *member,
     const bool is_failing = presence->is_failing || (member->status == TOPOLOGY_DOWN &&
                                                      fault_report_is_isolated(&presence->faults));
     return (uint8_t)(causes[presence->kind] | (is_failing ? OUTAGE_FAILING : 0) |
-                     (member->is_empty ? OUTAGE_EMPTY : 0) |
+                     (member_is_empty(member) ? OUTAGE_EMPTY : 0) |
                      (member->status == TOPOLOGY_DOWN ? OUTAGE_MARKED_DOWN : 0));
 }
 
@@ -247,7 +247,7 @@ bool availability_measure(struct henge_topology *topology, struct availability *
         const struct presence presence = presence_of(topology, i);
         impairments[i] = impairment_of(member, &presence);
         is_any_impaired |= impairments[i] != 0;
-        const bool is_owner = member->weight != 0 && !member->is_lost;
+        const bool is_owner = member->weight != 0 && !member_is_lost(member);
         owners += is_owner;
         absent += is_owner &&
                   (presence.kind == HENGE_PRESENCE_SUSPECT || presence.kind == HENGE_PRESENCE_GONE);

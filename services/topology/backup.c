@@ -102,8 +102,6 @@ static enum henge_status restored_encode(struct import *import, uint8_t **bytes_
     record.fences = &everything;
     record.fences_count = 1;
 
-    char summary[64];
-    (void)snprintf(summary, sizeof(summary), IMPORT_SUMMARY "%" PRIu64, exported->epoch);
     struct topology_history history[TOPOLOGY_HISTORY_MAX];
     const uint32_t dropped = record.history_count == TOPOLOGY_HISTORY_MAX;
     const uint32_t kept = record.history_count - dropped;
@@ -114,7 +112,8 @@ static enum henge_status restored_encode(struct import *import, uint8_t **bytes_
                                               .time_ms = kept > 0 ? history[kept - 1].time_ms : 0,
                                               .proposal = import->restore_hash,
                                               .proposer = "import",
-                                              .summary = summary};
+                                              .kind = TOPOLOGY_EPOCH_IMPORT,
+                                              .exported_epoch = exported->epoch};
     record.history = history;
     record.history_count = kept + 1;
     return topology_record_encode(&import->memory, &record, bytes_out, size_out);
@@ -204,7 +203,7 @@ static enum henge_status check_age(struct import *import, const struct topology_
                     self->name);
     }
     if (identity_knows_run(&import->content.identity, self->run) &&
-        topology_member_synced(&import->exported, self) <= import->saved.epoch) {
+        self->synced_epoch <= import->saved.epoch) {
         return HENGE_OK;
     }
     return fail(import, HENGE_STALE,

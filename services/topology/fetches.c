@@ -42,7 +42,7 @@ static struct sources sources_of(const struct henge_topology *topology, enum job
     for (uint32_t i = 0; i < route.owners_count; i++) {
         const struct topology_member *owner = roster_member(topology, route.owners[i].slot);
         owners[i] = (uint16_t)(owner - topology->record->members);
-        if (owner != topology->self && !owner->is_empty && !owner->is_lost) {
+        if (owner != topology->self && owner->disk == TOPOLOGY_DISK_INTACT) {
             sources.slots[sources.count++] = route.owners[i].slot;
             sources.digest += hash64_pair(hash64_text(owner->name), owner->disk_epoch);
         }
@@ -197,7 +197,7 @@ static void jobs_identify(struct henge_topology *topology) {
     const uint64_t change_epoch = topology->record->change_epoch;
     uint64_t epochs[JOB_COUNT] = {0};
     if (has_recorded_disk(topology)) {
-        epochs[JOB_REFILL] = self->is_empty ? self->disk_epoch : 0;
+        epochs[JOB_REFILL] = member_is_empty(self) ? self->disk_epoch : 0;
         if (self->status == TOPOLOGY_CATCHING_UP && self->run == topology->readiness.run) {
             epochs[JOB_CATCH_UP] = self->status_epoch;
         }
@@ -269,7 +269,7 @@ static uint64_t missed_since(const struct henge_topology *topology, enum job_kin
         return 0;
     }
     /* The refill has fetched everything that was written before the new disk was recorded. */
-    if (self->is_empty) {
+    if (member_is_empty(self)) {
         return self->disk_epoch;
     }
     /* This repairs a rollback that the record had no evidence of. */

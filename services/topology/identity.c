@@ -60,7 +60,7 @@ static const char *missing_evidence(const struct henge_topology *topology) {
     const struct readiness *readiness = &topology->readiness;
     const struct topology_member *self = topology->self;
     const bool is_former = self->former_disk_id == readiness->identity.disk_id;
-    const uint64_t synced_epoch = topology_member_synced(topology->record, self);
+    const uint64_t synced_epoch = self->synced_epoch;
     if (!has_recorded_disk(topology) && !is_former) {
         return NULL;
     }
@@ -174,7 +174,7 @@ void identity_vouch(struct henge_topology *topology) {
     /* Only an epoch that names this run is certain to include everything that earlier runs have
      * reported. */
     if (readiness->run_epoch == 0 || readiness->synced_epoch < readiness->run_epoch ||
-        topology->self->is_empty || topology->options.has_no_data ||
+        member_is_empty(topology->self) || topology->options.has_no_data ||
         topology->node->config.data_dir[0] == '\0') {
         topology->report.synced_epoch = readiness->considered_epoch = 0;
         return;

@@ -247,7 +247,8 @@ static uint32_t other_replicas(const struct henge_topology *topology) {
     const uint32_t digest =
         placement->marker_digest != 0 ? placement->marker_digest : placement->saved_digest;
     if (digest == 0 || topology->readiness.synced_epoch != 0 || !has_recorded_disk(topology) ||
-        topology->self->is_empty || topology->self->weight == 0 || topology->options.has_no_data) {
+        member_is_empty(topology->self) || topology->self->weight == 0 ||
+        topology->options.has_no_data) {
         return 0;
     }
     const uint32_t replicas =

@@ -255,8 +255,9 @@ static void cluster_check(struct henge_topology *topology) {
  * application has reacted to it. */
 static void refill_follow(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
-    const uint64_t epoch =
-        has_recorded_disk(topology) && topology->self->is_empty ? topology->self->disk_epoch : 0;
+    const uint64_t epoch = has_recorded_disk(topology) && member_is_empty(topology->self)
+                               ? topology->self->disk_epoch
+                               : 0;
     readiness->refill_epoch = readiness->quiesced_epoch >= epoch ? epoch : 0;
     readiness->has_old_records = epoch != 0 && epoch != readiness->confirmed_refill_epoch;
     /* This is reported together with the new disk, so no coordinator sees one without the other. */
@@ -286,7 +287,7 @@ enum henge_status henge_topology_confirm_refill(struct henge_topology *topology,
 static bool is_vetted(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
     if (readiness->run_epoch != 0 || MUTANT(VOTES_BEFORE_VETTING) ||
-        (MUTANT(SWAPPED_DISK_VOTES) && topology->self->is_empty)) {
+        (MUTANT(SWAPPED_DISK_VOTES) && member_is_empty(topology->self))) {
         return true;
     }
     if (readiness->trust_ns == 0) {
@@ -296,7 +297,7 @@ static bool is_vetted(struct henge_topology *topology) {
         wake_at(topology, readiness->trust_ns);
         return false;
     }
-    return !topology->self->is_empty;
+    return !member_is_empty(topology->self);
 }
 
 static void publish(struct henge_topology *topology) {

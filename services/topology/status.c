@@ -90,7 +90,7 @@ static void member_survey(const struct henge_topology *topology, uint32_t index)
     survey->is_waited_for =
         survey->is_blocking ||
         (survey->gain > 0 &&
-         (member->is_empty || report.arrived_epoch != topology->record->change_epoch));
+         (member_is_empty(member) || report.arrived_epoch != topology->record->change_epoch));
     survey->is_fetching =
         (survey->gain > 0 && report.arrived_epoch != topology->record->change_epoch) ||
         (is_recovering && report.caught_up_epoch != member->status_epoch);
@@ -148,7 +148,8 @@ static void roster_survey(const struct henge_topology *topology,
         const struct topology_member *member = &record->members[i];
         struct survey_member *survey = &topology->survey.members[i];
         member_survey(topology, i);
-        survey->is_empty = member->is_empty || (shows_disks && presence_lacks_disk(topology, i));
+        survey->is_empty =
+            member_is_empty(member) || (shows_disks && presence_lacks_disk(topology, i));
         if (member->weight == 0 && member->next_weight == 0) {
             continue; /* a former member */
         }
@@ -252,7 +253,7 @@ enum henge_status henge_topology_member_at(struct henge_topology *topology, size
         .status = (enum henge_roster_status)recorded->status,
         .status_epoch = recorded->status_epoch,
         .is_empty = surveyed->is_empty,
-        .is_lost = recorded->is_lost,
+        .is_lost = member_is_lost(recorded),
         .is_fetching = surveyed->is_fetching,
         .progress = surveyed->progress,
         .presence = surveyed->presence,

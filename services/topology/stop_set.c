@@ -67,7 +67,7 @@ static const char *problem_of(const struct stop_member *member,
         return unrecorded[presence->kind];
     }
     if (recorded->status != TOPOLOGY_UP) {
-        return recorded->is_empty ? "refilling" : "catching up";
+        return member_is_empty(recorded) ? "refilling" : "catching up";
     }
     if (member->has_gray_failure) {
         return "slow, stalled, failing or behind a failing link";
@@ -102,8 +102,8 @@ static void roster_survey(struct stop_set *set, const struct henge_topology *top
             const bool is_blamed =
                 map_find(blamed, fault_peer_id(hash64_text(recorded->name))) != NULL;
             member->is_owner = true;
-            member->is_elector =
-                recorded->weight != 0 && !(recorded->is_lost && recorded->status == TOPOLOGY_DOWN);
+            member->is_elector = recorded->weight != 0 &&
+                                 !(member_is_lost(recorded) && recorded->status == TOPOLOGY_DOWN);
             member->has_gray_failure =
                 presence.kind != HENGE_PRESENCE_GONE &&
                 (presence.is_failing || is_blamed ||

@@ -55,5 +55,5 @@ void sample_record_set_status(struct topology_record *record, uint32_t index,
         member->up_epoch = record->epoch;
     }
     member->status = (uint8_t)status;
-    member->is_empty = is_empty;
+    member->disk = is_empty ? TOPOLOGY_DISK_WIPED : TOPOLOGY_DISK_INTACT;
 }

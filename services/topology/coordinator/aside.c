@@ -16,7 +16,7 @@ enum { REPLICAS_MIN = 3 };  /* with fewer, every quorum needs the faulty member 
 enum { EXAMINED_MAX = BLOCKERS_MAX - 4 };
 
 static bool can_vote(const struct topology_member *member, const struct peer *peer) {
-    return peer_is_live(peer) && peer_is_recorded(peer, member) && !member->is_empty &&
+    return peer_is_live(peer) && peer_is_recorded(peer, member) && !member_is_empty(member) &&
            peer->blame < BLAME_ISOLATED;
 }
 

@@ -32,7 +32,7 @@ static bool is_marked_down(const struct survey *survey, const struct peer *peer)
 static bool is_joiner(const struct survey *survey, const struct peer *peer) {
     const struct topology_member *member = member_of(survey, peer);
     return peer_request(peer) != 0 &&
-           (member == NULL || (member->weight == 0 && !member->is_excluded));
+           (member == NULL || (member->weight == 0 && !member_is_excluded(member)));
 }
 
 static bool is_live_owner(const struct survey *survey, const struct peer *peer) {

@@ -88,7 +88,7 @@ const char *census_advance(struct census *census, struct situation *situation,
         const bool is_heard = has_answered(situation, i);
         const bool is_needed = recovery == NULL
                                    ? member_is_elector(member)
-                                   : member_is_in_a_ring(member) && !member->is_lost &&
+                                   : member_is_in_a_ring(member) && !member_is_lost(member) &&
                                          !batch_has(*recovery, HENGE_CHANGE_LOST, member->name);
         const bool is_live = peer_is_live(survey_find(situation->survey, member->name));
         electors += is_needed;

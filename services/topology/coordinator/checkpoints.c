@@ -6,9 +6,6 @@
  * next failure. Each epoch is then followed by a checkpoint: an epoch that changes nothing else. */
 #include "base/mutant.h"
 #include "services/topology/coordinator/transitions.h"
-#include <string.h>
-
-static const char SUMMARY[] = "checkpoint";
 
 /* How long a checkpoint waits for members that are still syncing or pacing their reports. */
 enum { STRAGGLERS_MS = 1000 };
@@ -16,7 +13,7 @@ enum { STRAGGLERS_MS = 1000 };
 /* Returns the last epoch that is not a checkpoint. */
 static uint64_t last_change(const struct topology_record *record) {
     for (uint32_t i = record->history_count; i-- > 0;) {
-        if (strcmp(record->history[i].summary, SUMMARY) != 0) {
+        if (record->history[i].kind != TOPOLOGY_EPOCH_CHECKPOINT) {
             return record->history[i].epoch;
         }
     }
@@ -27,7 +24,7 @@ static uint64_t last_change(const struct topology_record *record) {
 static uint64_t unrecorded_epoch(const struct draft *draft, const struct topology_member *member) {
     const struct watch *watch = watches_find(draft->situation->watches, member->name);
     return watch != NULL && watch->synced_epoch <= draft->base->epoch &&
-                   watch->synced_epoch > topology_member_synced(draft->base, member)
+                   watch->synced_epoch > member->synced_epoch
                ? watch->synced_epoch
                : 0;
 }
@@ -42,7 +39,7 @@ static bool is_checkpoint_due(const struct draft *draft) {
     }
     for (uint32_t i = 0; is_degraded && i < base->members_count; i++) {
         const struct topology_member *member = &base->members[i];
-        if (topology_member_synced(base, member) < epoch) {
+        if (member->synced_epoch < epoch) {
             const struct peer *peer = survey_find(draft->situation->survey, member->name);
             has_updates |= unrecorded_epoch(draft, member) != 0;
             has_stragglers |= member->status != TOPOLOGY_DOWN && peer_is_alive(peer) &&
@@ -68,7 +65,7 @@ void checkpoints_carry(struct draft *draft, bool is_checkpoint) {
                                    ? unrecorded_epoch(draft, member)
                                    : 0;
         if (epoch != 0) {
-            topology_member_set_synced(member, epoch);
+            member->synced_epoch = epoch;
         }
     }
 }
@@ -78,6 +75,7 @@ void checkpoints_update(struct draft *draft) {
         !draft_has_notes(draft) && is_checkpoint_due(draft) && !MUTANT(NO_CHECKPOINTS);
     checkpoints_carry(draft, is_checkpoint);
     if (is_checkpoint) {
-        draft_note(draft, SUMMARY, NULL);
+        draft->kind = TOPOLOGY_EPOCH_CHECKPOINT;
+        draft_note(draft, "checkpoint", NULL);
     }
 }

@@ -30,6 +30,7 @@ struct draft {
     const struct topology_record *base; /* NULL: this is the first epoch */
     struct topology_record record;      /* shares the base's fences and history until sealed */
     uint32_t members_capacity, queue_capacity;
+    enum topology_epoch_kind kind;
     bool has_moved;    /* the next ring has changed and has not been published */
     bool is_recovery;  /* every fence is raised */
     bool is_forecast;  /* queued changes are being tried, and the tables lag behind the weights */

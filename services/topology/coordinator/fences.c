@@ -56,11 +56,11 @@ static bool has_new_disk(const struct topology_record *base, const struct topolo
         return false;
     }
     const struct topology_member *before = topology_record_find(base, member->name);
-    if (member->is_empty || before == NULL) {
-        return member->is_empty;
+    if (member_is_empty(member) || before == NULL) {
+        return member_is_empty(member);
     }
     /* A new disk is not empty if the same epoch has made it the last copy. */
-    return before->is_empty ? !MUTANT(SWAPPED_DISK_VOTES) : before->disk_id != 0;
+    return member_is_empty(before) ? !MUTANT(SWAPPED_DISK_VOTES) : before->disk_id != 0;
 }
 
 static bool add_new_disks(struct spans *spans, const struct topology_record *base,

@@ -31,6 +31,11 @@ static enum henge_status check_peers(const struct draft *draft) {
     return HENGE_OK;
 }
 
+static void set_first_weight(struct topology_member *member, uint16_t weight) {
+    member_change_role(member, ROLE_ADMIT, weight);
+    member_change_role(member, ROLE_SWITCH, 0);
+}
+
 static enum henge_status add_owner(struct draft *draft, const char *name) {
     const struct peer *peer = survey_find(draft->situation->survey, name);
     const char *problem = NULL;
@@ -46,7 +51,8 @@ static enum henge_status add_owner(struct draft *draft, const char *name) {
     }
     struct topology_member *member = draft_add(draft, peer->gossip.name);
     member_describe(member, peer);
-    member->weight = member->next_weight = member->asked_weight = peer->gossip.weight;
+    member->asked_weight = peer->gossip.weight;
+    set_first_weight(member, peer->gossip.weight);
     return HENGE_OK;
 }
 
@@ -85,7 +91,7 @@ static enum henge_status follow_installed(struct draft *draft) {
             member->vnodes = from->vnodes;
             member->choices = from->choices;
             member->choices_bytes = from->choices_bytes;
-            member->weight = member->next_weight = from->weight;
+            set_first_weight(member, from->weight);
         }
     }
     for (size_t i = 0; i < survey->count && count > 0; i++) {
@@ -94,7 +100,7 @@ static enum henge_status follow_installed(struct draft *draft) {
             topology_record_find(&draft->record, peer->gossip.name) == NULL) {
             struct topology_member *member = draft_add(draft, peer->gossip.name);
             member_describe(member, peer);
-            member->is_excluded = true;
+            member_change_role(member, ROLE_EVICT, 0);
         }
     }
     memory_release(survey->memory, listed, count * sizeof(*listed), HENGE_MEMORY_RING);

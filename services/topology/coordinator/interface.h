@@ -184,7 +184,7 @@ static inline bool member_is_in_a_ring(const struct topology_member *member) {
 
 /* The electors are the owners in the current ring, except those that are permanently gone. */
 static inline bool member_is_elector(const struct topology_member *member) {
-    return member->weight != 0 && !(member->is_lost && member->status == TOPOLOGY_DOWN);
+    return member->weight != 0 && !(member_is_lost(member) && member->status == TOPOLOGY_DOWN);
 }
 
 /* Returns whether the reporting member is a witness: one that would remember an epoch that the

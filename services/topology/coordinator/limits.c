@@ -154,6 +154,7 @@ static void blank_history(struct topology_record *record, size_t excess) {
         const size_t size = strlen(entry->proposer) + strlen(entry->summary);
         excess -= size < excess ? size : excess;
         entry->proposer = entry->summary = "";
+        entry->kind = TOPOLOGY_EPOCH_CHANGE;
     }
 }
 

@@ -43,17 +43,11 @@ static uint64_t missed_since(const struct draft *draft, const struct watch *watc
 
 static void set_status(struct draft *draft, struct topology_member *member,
                        enum topology_status status) {
-    const struct situation *situation = draft->situation;
-    if (member->status == TOPOLOGY_UP) {
-        member->missed_since = missed_since(draft, watches_find(situation->watches, member->name));
+    const struct watch *watch = watches_find(draft->situation->watches, member->name);
+    member_change_status(member, status, draft->record.epoch, missed_since(draft, watch));
+    if (status != TOPOLOGY_DOWN) {
+        member_change_role(member, ROLE_PARDON, 0);
     }
-    if (member->status == TOPOLOGY_UP || status == TOPOLOGY_UP) {
-        member->up_epoch = draft->record.epoch;
-    }
-    /* A lost member stays in the ring if it returns before it has been removed. */
-    member->is_excluded &= status == TOPOLOGY_DOWN || member->next_weight == 0;
-    member->status = (uint8_t)status;
-    member->status_epoch = draft->record.epoch;
 }
 
 static bool is_new_run(const struct topology_member *member, const struct peer *peer) {
@@ -61,31 +55,11 @@ static bool is_new_run(const struct topology_member *member, const struct peer *
            (member->run == 0 || peer->report.previous_run == member->run);
 }
 
-static void forget_former_disk(struct topology_member *member) {
-    member->former_disk_id = member->former_run = 0;
-}
-
-/* An empty member neither votes nor gains ranges. Until it has been refilled, its former disk
- * therefore still has everything that the member has acknowledged, just like the disk of a member
- * that was down during that time. */
-static void change_disk(struct topology_member *member, uint64_t disk_id) {
-    if (disk_id == member->former_disk_id) {
-        member->is_empty = false;
-        forget_former_disk(member);
-    } else if (!member->is_empty && !MUTANT(EMPTY_DISK_UNRECORDED)) {
-        member->is_empty = true;
-        if (!member->is_lost && !disk_is_volatile(member->disk_id)) {
-            member->former_disk_id = member->disk_id;
-            member->former_run = member->run;
-        }
-    }
-}
-
 /* A lost member that returns with its data is a source again. A change in progress starts over,
  * because the new owners may have finished their fetches without it. */
 static void revoke_loss(struct draft *draft, struct topology_member *member) {
-    if (member->is_lost && !member->is_empty) {
-        member->is_lost = false;
+    if (member->disk == TOPOLOGY_DISK_LOST) {
+        member_change_disk(member, DISK_HAS_DATA);
         if (member->weight != 0 && draft->record.change_epoch != 0) {
             draft->record.change_epoch = draft->record.epoch;
         }
@@ -96,8 +70,10 @@ static void record_run(struct draft *draft, struct topology_member *member,
                        const struct peer *peer) {
     const bool is_first = member->disk_id == 0; /* a replacement that has just started */
     const bool has_new_disk = !is_first && peer->report.disk_id != member->disk_id;
-    if (has_new_disk) {
-        change_disk(member, peer->report.disk_id);
+    if (has_new_disk && peer->report.disk_id == member->former_disk_id) {
+        member_change_disk(member, DISK_HAS_DATA);
+    } else if (has_new_disk && !MUTANT(EMPTY_DISK_UNRECORDED)) {
+        member_change_disk(member, DISK_REPLACED);
     }
     member->run = peer->report.run;
     member->disk_id = peer->report.disk_id;
@@ -113,7 +89,7 @@ static void record_run(struct draft *draft, struct topology_member *member,
         member->asked_weight = peer_request(peer);
     }
     revoke_loss(draft, member);
-    const char *disk_note = member->is_empty ? "empty" : "disk returned";
+    const char *disk_note = member_is_empty(member) ? "empty" : "disk returned";
     draft_note(draft, has_new_disk ? disk_note : is_first ? "started" : "restarted", member->name);
 }
 
@@ -138,8 +114,8 @@ static bool has_failed(const struct draft *draft, const struct topology_member *
 
 static void update_member(struct draft *draft, struct topology_member *member) {
     /* A lost member that is being removed must not become a primary or a source again. */
-    if (member->is_lost && member->is_excluded && member->status == TOPOLOGY_DOWN &&
-        member->weight != 0 && member->next_weight == 0) {
+    if (member_is_lost(member) && member->status == TOPOLOGY_DOWN &&
+        member_role(member) == TOPOLOGY_ROLE_EVICTING) {
         return;
     }
     const struct peer *peer = survey_find(draft->situation->survey, member->name);
@@ -163,11 +139,9 @@ static void update_member(struct draft *draft, struct topology_member *member) {
         draft_note(draft, aside, member->name);
     } else if (member->status == TOPOLOGY_CATCHING_UP && is_present &&
                peer->report.caught_up_epoch == member->status_epoch &&
-               (member->is_empty || draft_is_due(draft, watch_promotion_ns(watch)))) {
+               (member_is_empty(member) || draft_is_due(draft, watch_promotion_ns(watch)))) {
         set_status(draft, member, TOPOLOGY_UP);
-        member->is_empty = member->is_lost = false;
-        member->missed_since = 0;
-        forget_former_disk(member);
+        member_change_disk(member, DISK_HAS_DATA);
         draft_note(draft, "up", member->name);
     }
 }
@@ -179,17 +153,19 @@ static void give_up_if_all_empty(struct draft *draft) {
     bool is_known = true;
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
-        if (member->weight != 0 && !member->is_lost &&
-            (!member->is_empty || member->former_disk_id != 0)) {
+        if (member->weight != 0 &&
+            (member->disk == TOPOLOGY_DISK_INTACT || member->disk == TOPOLOGY_DISK_MISSING)) {
             return;
         }
-        is_known &= member->weight == 0 || member->is_lost;
+        is_known &= member->weight == 0 || member_is_lost(member);
     }
     if (is_known) {
         return;
     }
     for (uint32_t i = 0; i < record->members_count; i++) {
-        record->members[i].is_lost |= record->members[i].weight != 0;
+        if (record->members[i].weight != 0) {
+            member_change_disk(&record->members[i], DISK_DECLARED_LOST);
+        }
     }
     draft_note(draft, "all data lost", "no owner has kept its data");
 }
@@ -209,7 +185,8 @@ void liveness_record_restarts(struct draft *draft) {
     for (uint32_t i = 0; i < draft->record.members_count; i++) {
         struct topology_member *member = &draft->record.members[i];
         const struct peer *peer = survey_find(draft->situation->survey, member->name);
-        if (!member->is_lost && peer_follows(peer, draft->base) && is_new_run(member, peer)) {
+        if (!member_is_lost(member) && peer_follows(peer, draft->base) &&
+            is_new_run(member, peer)) {
             record_run(draft, member, peer);
         }
     }
@@ -217,15 +194,16 @@ void liveness_record_restarts(struct draft *draft) {
 
 static void declare_lost(struct draft *draft, struct topology_member *member) {
     const struct peer *peer = survey_find(draft->situation->survey, member->name);
-    if (member->status != TOPOLOGY_DOWN && !(is_running(draft, peer) && member->is_empty)) {
+    if (member->status != TOPOLOGY_DOWN && !(is_running(draft, peer) && member_is_empty(member))) {
         set_status(draft, member, TOPOLOGY_DOWN);
     }
-    if (!member->is_lost) {
+    if (!member_is_lost(member)) {
         member->up_epoch = draft->record.epoch; /* see topology_record_accepts_loss */
     }
-    member->is_lost = true;
-    member->is_excluded |= member->status == TOPOLOGY_DOWN; /* the policy will remove it */
-    forget_former_disk(member);
+    member_change_disk(member, DISK_DECLARED_LOST);
+    if (member->status == TOPOLOGY_DOWN) {
+        member_change_role(member, ROLE_CONDEMN, 0); /* the policy will remove it */
+    }
     draft_note(draft, "lost", member->name);
 }
 
@@ -233,7 +211,7 @@ static enum henge_status declare_empty_lost(struct draft *draft) {
     enum henge_status status = HENGE_REFUSED;
     for (uint32_t i = 0; i < draft->record.members_count; i++) {
         struct topology_member *member = &draft->record.members[i];
-        if (member->is_empty && member_is_in_a_ring(member)) {
+        if (member_is_empty(member) && member_is_in_a_ring(member)) {
             declare_lost(draft, member);
             status = HENGE_OK;
         }
@@ -250,7 +228,7 @@ enum henge_status liveness_declare_lost(struct draft *draft, const char *name) {
         return draft_refuse(draft, HENGE_INVALID, "%s is not a member of the topology", name);
     }
     const struct peer *peer = survey_find(draft->situation->survey, name);
-    if (is_running(draft, peer) && !member->is_empty && peer_is_recorded(peer, member)) {
+    if (is_running(draft, peer) && !member_is_empty(member) && peer_is_recorded(peer, member)) {
         return draft_refuse(
             draft, HENGE_REFUSED,
             "%s is alive and has its data, so it is not lost; drain it instead. If it has only just stopped, try again in a few seconds",
@@ -262,14 +240,14 @@ enum henge_status liveness_declare_lost(struct draft *draft, const char *name) {
 
 static bool has_old_records(const struct draft *draft, const struct topology_member *member) {
     const struct peer *peer = survey_find(draft->situation->survey, member->name);
-    return member->is_empty && peer_is_recorded(peer, member) && peer->report.has_old_records &&
-           (!member->is_lost || is_running(draft, peer));
+    return member_is_empty(member) && peer_is_recorded(peer, member) &&
+           peer->report.has_old_records && (!member_is_lost(member) || is_running(draft, peer));
 }
 
 /* A disk that is only missing may have newer data than any old records. */
 static bool may_have_data(const struct draft *draft, const struct topology_member *member) {
-    return !member->is_lost &&
-           (!member->is_empty || (member->former_disk_id != 0 && !has_old_records(draft, member)));
+    return member->disk == TOPOLOGY_DISK_INTACT ||
+           (member->disk == TOPOLOGY_DISK_MISSING && !has_old_records(draft, member));
 }
 
 /* The member becomes the source from which the others refill. That must happen in the epoch that
@@ -287,10 +265,9 @@ void liveness_adopt_last_copies(struct draft *draft) {
             if (member->status != TOPOLOGY_DOWN) { /* it may become a primary, with a new token */
                 set_status(draft, member, TOPOLOGY_CATCHING_UP);
             }
-            member->is_excluded &= member->next_weight == 0;
-            member->is_empty = member->is_lost = false;
+            member_change_role(member, ROLE_PARDON, 0);
+            member_change_disk(member, DISK_HAS_DATA);
             member->missed_since = 0;
-            forget_former_disk(member);
             draft_note(draft, "last copy", member->name);
         }
     }

@@ -37,9 +37,11 @@ void member_describe(struct topology_member *member, const struct peer *peer) {
     }
 }
 
-void moves_set_weight(struct draft *draft, struct topology_member *member, uint16_t weight) {
-    draft->has_moved |= member->next_weight != weight;
-    member->next_weight = weight;
+void moves_change_role(struct draft *draft, struct topology_member *member, enum role_event event,
+                       uint16_t weight) {
+    const uint16_t before = member->next_weight;
+    member_change_role(member, event, weight);
+    draft->has_moved |= member->next_weight != before;
 }
 
 int64_t moves_spare_owners(const struct topology_record *record) {
@@ -55,7 +57,8 @@ bool moves_need_a_joiner(const struct topology_record *record) {
     int64_t lost = 0;
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
-        lost += member->is_lost && member->status == TOPOLOGY_DOWN && member->next_weight != 0;
+        lost +=
+            member_is_lost(member) && member->status == TOPOLOGY_DOWN && member->next_weight != 0;
     }
     return moves_spare_owners(record) < (lost > 1 ? lost : 1);
 }
@@ -85,9 +88,8 @@ void moves_join(struct draft *draft, const struct peer *peer) {
         member->token_name = holder->name;
         holder = token_holder(&draft->record, member, member->token_name);
     }
-    member->is_excluded = false;
     member->asked_weight = peer_request(peer);
-    moves_set_weight(draft, member, peer_request(peer));
+    moves_change_role(draft, member, ROLE_ADMIT, peer_request(peer));
     draft_note(draft, "join", member->name);
 }
 
@@ -130,15 +132,9 @@ static enum henge_status join(struct draft *draft, const char *name) {
                             "%s is being replaced; abort that change, or wait until it has ended",
                             name);
     }
-    member->is_excluded = false;
-    moves_set_weight(draft, member, member->weight);
+    moves_change_role(draft, member, ROLE_ADMIT, member->weight);
     draft_note(draft, "join", name);
     return HENGE_OK;
-}
-
-static void exclude(struct draft *draft, struct topology_member *member) {
-    member->is_excluded = true;
-    moves_set_weight(draft, member, 0);
 }
 
 static enum henge_status check_replacement(const struct draft *draft,
@@ -177,9 +173,9 @@ static enum henge_status replace(struct draft *draft, struct topology_member *le
     const struct topology_member old = *leaving;
     struct topology_member *earlier = token_holder(&draft->record, leaving, old.token_name);
     if (earlier != NULL) {
-        exclude(draft, earlier); /* a replacement that has not arrived */
+        moves_change_role(draft, earlier, ROLE_EVICT, 0); /* a replacement that has not arrived */
     }
-    exclude(draft, leaving);
+    moves_change_role(draft, leaving, ROLE_EVICT, 0);
     const struct peer *peer = survey_find(draft->situation->survey, new_name);
     struct topology_member *member = topology_record_find(&draft->record, new_name);
     if (member == NULL) {
@@ -197,8 +193,7 @@ static enum henge_status replace(struct draft *draft, struct topology_member *le
     member->vnodes = old.vnodes;
     member->choices = old.choices;
     member->choices_bytes = old.choices_bytes;
-    member->is_excluded = false;
-    member->next_weight = old.next_weight != 0 ? old.next_weight : old.weight;
+    member_change_role(member, ROLE_ADMIT, old.next_weight != 0 ? old.next_weight : old.weight);
     draft->has_moved = true;
     draft_note(draft, "replace", old.name);
     draft_note(draft, "with", new_name);
@@ -207,7 +202,7 @@ static enum henge_status replace(struct draft *draft, struct topology_member *le
 
 static enum henge_status remove_member(struct draft *draft, struct topology_member *member,
                                        const char *topic) {
-    exclude(draft, member);
+    moves_change_role(draft, member, ROLE_EVICT, 0);
     draft_note(draft, topic, member->name);
     return HENGE_OK;
 }
@@ -227,7 +222,7 @@ static enum henge_status reweight(struct draft *draft, struct topology_member *m
     if (peer_is_recorded(peer, member) && peer_request(peer) != 0) {
         member->asked_weight = peer_request(peer);
     }
-    moves_set_weight(draft, member, change->weight);
+    moves_change_role(draft, member, ROLE_REWEIGHT, change->weight);
     draft_note(draft, "weight", change->name);
     return HENGE_OK;
 }

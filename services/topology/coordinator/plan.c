@@ -11,7 +11,7 @@ static enum henge_status check_reach(const struct draft *draft, struct batch bat
     for (uint32_t i = 0; i < draft->base->members_count; i++) {
         const struct topology_member *member = &draft->base->members[i];
         if (is_recovery && !peer_is_live(survey_find(survey, member->name)) &&
-            member_is_in_a_ring(member) && !member->is_lost &&
+            member_is_in_a_ring(member) && !member_is_lost(member) &&
             !batch_has(batch, HENGE_CHANGE_LOST, member->name)) {
             return draft_refuse(draft, HENGE_REFUSED,
                                 "%s is unreachable, and may hold a later epoch; start it, or "

@@ -81,17 +81,13 @@ static const char *out_obstacle(const struct topology_record *record, struct out
     return is_zone_down(record, limits, member->zone) ? "its whole zone is down" : NULL;
 }
 
-static bool awaits_removal(const struct topology_member *member) {
-    return member->is_lost && member->is_excluded && member->next_weight != 0;
-}
-
 /* Members that were declared lost leave without a delay, and all together: one that stayed would
  * gain ranges, and the change would wait for it forever. */
 static void take_out_lost(struct draft *draft) {
     const struct topology_record *record = &draft->record;
     int64_t count = 0;
     for (uint32_t i = 0; i < record->members_count; i++) {
-        count += awaits_removal(&record->members[i]);
+        count += member_role(&record->members[i]) == TOPOLOGY_ROLE_CONDEMNED;
     }
     if (count > 0 && count > moves_spare_owners(record)) {
         (void)draft_refuse(draft, HENGE_REFUSED,
@@ -101,8 +97,8 @@ static void take_out_lost(struct draft *draft) {
         return;
     }
     for (uint32_t i = 0; i < record->members_count; i++) {
-        if (awaits_removal(&record->members[i])) {
-            moves_set_weight(draft, &record->members[i], 0);
+        if (member_role(&record->members[i]) == TOPOLOGY_ROLE_CONDEMNED) {
+            moves_change_role(draft, &record->members[i], ROLE_EVICT, 0);
             draft_note(draft, "out", record->members[i].name);
         }
     }
@@ -133,7 +129,7 @@ static void take_out(const struct policy *policy, struct draft *draft) {
             continue;
         }
         limits.spare--;
-        moves_set_weight(draft, member, 0);
+        moves_change_role(draft, member, ROLE_REWEIGHT, 0);
         if (member->weight == 0) {
             member->asked_weight = 0; /* it joins again if it returns */
         }
@@ -154,7 +150,7 @@ static enum intent intent_of(const struct topology_record *record, const struct 
     }
     const struct topology_member *member = topology_record_find(record, peer->gossip.name);
     const uint16_t request = peer_request(peer);
-    if (member != NULL && (member->is_excluded || member->status == TOPOLOGY_DOWN ||
+    if (member != NULL && (member_is_excluded(member) || member->status == TOPOLOGY_DOWN ||
                            !peer_is_recorded(peer, member) || request == member->asked_weight)) {
         return INTENT_NONE;
     }
@@ -188,7 +184,7 @@ static void grant(struct draft *draft, enum intent intent, size_t first, size_t 
             struct topology_member *member =
                 topology_record_find(&draft->record, peer->gossip.name);
             member->asked_weight = peer_request(peer);
-            moves_set_weight(draft, member, member->asked_weight);
+            moves_change_role(draft, member, ROLE_REWEIGHT, member->asked_weight);
             draft_note(draft, intent == INTENT_DRAIN ? "drain" : "weight", member->name);
         }
     }
@@ -240,9 +236,9 @@ static void grant_intents(struct policy *policy, struct draft *draft) {
 static void reinstate(struct draft *draft) {
     for (uint32_t i = 0; i < draft->record.members_count; i++) {
         struct topology_member *member = &draft->record.members[i];
-        if (member->weight != 0 && member->next_weight == 0 && member->status != TOPOLOGY_DOWN &&
-            !member->is_excluded && member->asked_weight != 0) {
-            moves_set_weight(draft, member, member->weight);
+        if (member_role(member) == TOPOLOGY_ROLE_LEAVING && member->status != TOPOLOGY_DOWN &&
+            member->asked_weight != 0) {
+            moves_change_role(draft, member, ROLE_REWEIGHT, member->weight);
             draft_note(draft, "reinstated", member->name);
         }
     }

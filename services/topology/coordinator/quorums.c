@@ -23,7 +23,7 @@ static enum standing standing_of(const struct draft *draft, const struct topolog
                                  bool is_cautious) {
     const struct peer *peer = survey_find(draft->situation->survey, member->name);
     /* A change issues new tokens, which a member with a pinned view rejects. */
-    if (member->status == TOPOLOGY_DOWN || member->is_empty ||
+    if (member->status == TOPOLOGY_DOWN || member_is_empty(member) ||
         (peer != NULL && (peer->gossip.is_failing || peer->blame == BLAME_PINNED ||
                           peer->blame >= BLAME_ISOLATED))) {
         return STANDING_ABSENT;
@@ -36,7 +36,7 @@ static enum standing standing_of(const struct draft *draft, const struct topolog
 
 static bool is_aside_for_links(const struct draft *draft, const struct topology_member *member) {
     const struct peer *peer = survey_find(draft->situation->survey, member->name);
-    return member->status == TOPOLOGY_DOWN && !member->is_empty && peer_is_live(peer) &&
+    return member->status == TOPOLOGY_DOWN && !member_is_empty(member) && peer_is_live(peer) &&
            (peer->blame == BLAME_ONE_LINK || peer->blame == BLAME_LINKS);
 }
 
@@ -238,7 +238,7 @@ bool quorums_lack_witnesses(const struct draft *draft) {
     }
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
-        const bool has_data = !member->is_empty && !member->is_lost;
+        const bool has_data = member->disk == TOPOLOGY_DISK_INTACT;
         standings[i] = draft->situation->watches->all[i].is_witness ? STANDING_WITNESS
                        : has_data                                   ? STANDING_MISSING
                                                                     : STANDING_ABSENT;

@@ -21,14 +21,6 @@ enum { TOPOLOGY_REPORT_BYTES = 128 };
  * roster, only the members that share a range with a down owner report it. */
 enum { REPORT_PACE_MS_PER_MEMBER = 10, REPORT_SMALL_ROSTER = 64 };
 
-/* These bits are all set in the disk ID of a member without a data_dir, and in no other. Such a
- * "disk" disappears with its process, so it cannot return. */
-#define VOLATILE_DISK_BITS (UINT64_C(0xffff) << 48)
-
-static inline bool disk_is_volatile(uint64_t disk_id) {
-    return (disk_id & VOLATILE_DISK_BITS) == VOLATILE_DISK_BITS;
-}
-
 /* The limits that can keep the record from growing. */
 enum topology_limit {
     LIMIT_NONE = 0,

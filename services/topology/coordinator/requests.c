@@ -248,7 +248,7 @@ static enum henge_status fast_forward(struct draft *draft) {
     draft->is_forecast = true;
     for (uint32_t at = 0;;) {
         for (uint32_t i = 0; i < record->members_count; i++) {
-            record->members[i].weight = record->members[i].next_weight;
+            member_change_role(&record->members[i], ROLE_SWITCH, 0);
         }
         record->change_epoch = 0;
         if (at == record->queue_count) {
@@ -341,6 +341,9 @@ enum henge_status requests_apply(struct draft *draft, struct batch batch,
             return status;
         }
         has_moves |= moves;
+    }
+    if (batch.count == 1 && batch.all[0].kind == HENGE_CHANGE_RELEASE) {
+        draft->kind = TOPOLOGY_EPOCH_RELEASE;
     }
     if (has_lost) {
         liveness_adopt_last_copies(draft);

@@ -8,7 +8,7 @@
 
 static bool is_rolled_back(const struct draft *draft, const struct topology_member *member) {
     const struct peer *peer = survey_find(draft->situation->survey, member->name);
-    return !member->is_lost && peer_is_live(peer) &&
+    return !member_is_lost(member) && peer_is_live(peer) &&
            disk_is_rolled_back(peer->report.disk_id, member);
 }
 

@@ -1,12 +1,9 @@
-/* services/topology/coordinator/restore.h - recognizes members and records that were restored from
+/* services/topology/coordinator/restore.h - recognizes members that were restored from
  * backups, with or without an import. Any thread. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_RESTORE_H
 #define SERVICES_TOPOLOGY_COORDINATOR_RESTORE_H
 
 #include "ring/topology_record.h"
-#include <string.h>
-
-#define IMPORT_SUMMARY "import of epoch "
 
 /* A disk that is found to be rolled back gets a new ID, but keeps these bits of the old one. That
  * distinguishes it from an empty disk, even after a restart. */
@@ -20,12 +17,6 @@ enum { RECOVERY_JUMP = 1000000 };
  * recovery leaves an epoch this far behind. */
 static inline bool fork_is_unresolved(uint64_t fork_epoch, const struct topology_record *record) {
     return fork_epoch != 0 && record->epoch < fork_epoch + RECOVERY_JUMP / 2;
-}
-
-/* Returns true if the record was created by an import, and has not been recovered yet. */
-static inline bool record_is_import(const struct topology_record *record) {
-    return record->history_count > 0 && strncmp(record->history[record->history_count - 1].summary,
-                                                IMPORT_SUMMARY, strlen(IMPORT_SUMMARY)) == 0;
 }
 
 /* Returns true if the disk is a copy of the member's recorded one, and so no longer counts. */

@@ -28,6 +28,7 @@ enum henge_status draft_seal(const struct draft *draft, uint64_t proposal, uint8
                                   .time_ms = draft->situation->wall_ms,
                                   .proposal = proposal,
                                   .proposer = draft->situation->self,
+                                  .kind = draft->kind,
                                   .summary = draft->omitted > 0 ? summary : draft->summary};
     record.history = history;
 

@@ -27,7 +27,7 @@ static double data_bytes(const struct draft *draft) {
         struct space_report report;
         owners += member->weight != 0;
         weight += member->weight;
-        if (member->weight != 0 && !member->is_empty && report_of(draft, member, &report)) {
+        if (member->weight != 0 && !member_is_empty(member) && report_of(draft, member, &report)) {
             stored += (double)report.stored_bytes;
             reported_weight += member->weight;
         }

@@ -32,7 +32,8 @@ static bool is_awaited(const struct draft *draft, const struct topology_member *
         return true;
     }
     /* An empty receiver could join another empty owner, and then neither has enough sources. */
-    return member->status == TOPOLOGY_DOWN || member->is_empty || !peer_is_recorded(peer, member) ||
+    return member->status == TOPOLOGY_DOWN || member_is_empty(member) ||
+           !peer_is_recorded(peer, member) ||
            peer->report.arrived_epoch != draft->record.change_epoch;
 }
 
@@ -58,7 +59,7 @@ bool stages_switch(struct draft *draft) {
                    : member->next_weight == 0 ? "removed"
                                               : "reweighted",
                    member->name);
-        member->weight = member->next_weight;
+        member_change_role(member, ROLE_SWITCH, 0);
         if (member->weight == 0) {
             member->asked_weight = 0; /* unless it is excluded, asking for a weight rejoins it */
         }
@@ -102,9 +103,9 @@ enum henge_status stages_abort(struct draft *draft) {
             continue;
         }
         must_hold |=
-            member->next_weight == 0 && member->status == TOPOLOGY_DOWN && !member->is_excluded;
-        member->is_excluded = member->weight == 0 && member->run != 0;
-        member->next_weight = member->weight;
+            member_role(member) == TOPOLOGY_ROLE_LEAVING && member->status == TOPOLOGY_DOWN;
+        const bool is_started_joiner = member->weight == 0 && member->run != 0;
+        member_change_role(member, is_started_joiner ? ROLE_EVICT : ROLE_ADMIT, member->weight);
         draft_note(draft, "abort", member->name);
     }
     if (topology_record_is_converting(record)) {
@@ -166,21 +167,19 @@ void stages_prune(struct draft *draft) {
     uint32_t excluded = 0;
     for (uint32_t i = 0; i < record->members_count;) {
         struct topology_member *member = &record->members[i];
-        const bool is_gone = !member_is_in_a_ring(member) && member->status == TOPOLOGY_DOWN;
+        const bool is_down = member->status == TOPOLOGY_DOWN;
         const struct watch *watch = watches_find(draft->situation->watches, member->name);
         /* A joiner that crashes repeatedly must be recognized when it returns. */
-        if (is_gone && !member->is_excluded && watch != NULL && watch->setbacks > 0) {
-            i++;
-            continue;
-        }
-        if (is_gone && !member->is_excluded) {
+        const bool has_setbacks = watch != NULL && watch->setbacks > 0;
+        if (is_down && member_role(member) == TOPOLOGY_ROLE_STANDBY && !has_setbacks) {
             draft_note(draft, "forgotten", member->name);
             draft_remove(draft, member);
             continue;
         }
-        excluded += is_gone;
-        if (is_gone && (oldest == NULL || member->status_epoch < oldest->status_epoch)) {
-            oldest = member;
+        if (is_down && member_role(member) == TOPOLOGY_ROLE_REMOVED) {
+            excluded++;
+            oldest =
+                oldest == NULL || member->status_epoch < oldest->status_epoch ? member : oldest;
         }
         i++;
     }

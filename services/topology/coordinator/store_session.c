@@ -350,7 +350,7 @@ void store_session_validate(struct store_session *session, const struct survey *
 static bool can_confirm_fork(const struct peer *peer, const struct topology_record *record) {
     const struct topology_member *member = topology_record_find(record, peer->gossip.name);
     return peer_is_live(peer) && peer->report.cluster_id == record->cluster_id &&
-           (member == NULL || (member_is_in_a_ring(member) && !member->is_lost));
+           (member == NULL || (member_is_in_a_ring(member) && !member_is_lost(member)));
 }
 
 void store_session_check_fork(struct store_session *session, const struct survey *survey) {

@@ -61,14 +61,15 @@ static void requeue(struct draft *draft, struct topology_queued change, bool has
 static void undo(struct draft *draft, struct topology_member *member,
                  const struct topology_member *counterpart, bool has_capacity) {
     struct topology_queued change = {.name = member->name, .new_name = ""};
-    const bool awaits_removal = member->is_lost && member->is_excluded; /* policy.c repeats that */
+    const bool awaits_removal =
+        member_is_lost(member) && member_is_excluded(member); /* policy.c repeats that */
     draft_note(draft, "suspended", member->name);
     if (member->weight == 0) {
         member->asked_weight = counterpart == NULL ? 0 : member->asked_weight;
     } else if (counterpart != NULL) {
         change.kind = HENGE_CHANGE_REPLACE;
         change.new_name = counterpart->name;
-    } else if (member->is_excluded) {
+    } else if (member_is_excluded(member)) {
         change.kind = awaits_removal ? 0 : HENGE_CHANGE_DRAIN;
     } else if (member->next_weight == member->asked_weight) {
         member->asked_weight = member->weight;
@@ -79,8 +80,7 @@ static void undo(struct draft *draft, struct topology_member *member,
     if (change_moves_data(change.kind)) {
         requeue(draft, change, has_capacity);
     }
-    member->is_excluded = awaits_removal;
-    moves_set_weight(draft, member, member->weight);
+    moves_change_role(draft, member, awaits_removal ? ROLE_REWEIGHT : ROLE_ADMIT, member->weight);
 }
 
 static enum henge_status check_running(const struct draft *draft) {

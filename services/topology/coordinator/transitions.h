@@ -60,7 +60,9 @@ bool change_moves_data(unsigned kind);
 enum henge_status moves_apply(struct draft *draft, struct batch batch);
 /* Adds a live peer that is in neither ring to the next one. */
 void moves_join(struct draft *draft, const struct peer *peer);
-void moves_set_weight(struct draft *draft, struct topology_member *member, uint16_t weight);
+/* Calls member_change_role, and notes whether the next ring has to be published. */
+void moves_change_role(struct draft *draft, struct topology_member *member, enum role_event event,
+                       uint16_t weight);
 /* How many members may leave the next ring without leaving too few owners; negative if there are
  * too few already. */
 int64_t moves_spare_owners(const struct topology_record *record);

@@ -41,7 +41,7 @@ static bool has_new_disk(const struct step *step, const struct owners *owners) {
         const struct topology_member *is = topology_record_find(step->after, name);
         if (was != NULL && was->disk_id != 0 && was->disk_id != is->disk_id) {
             const char *summary = step->after->history[step->after->history_count - 1].summary;
-            require(is->is_empty || is->disk_id == was->former_disk_id ||
+            require(member_is_empty(is) || is->disk_id == was->former_disk_id ||
                         strstr(summary, "last copy") != NULL,
                     step, "a new disk is recorded as empty");
             return true;

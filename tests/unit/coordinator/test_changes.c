@@ -218,7 +218,7 @@ Test(changes, a_change_starts_over_when_a_lost_owner_returns_with_its_data) {
     const uint64_t change_epoch = latest()->change_epoch;
     node_start('a');
     world_run(5000);
-    cr_assert(!entry('a')->is_lost && latest()->change_epoch > change_epoch);
+    cr_assert(!member_is_lost(entry('a')) && latest()->change_epoch > change_epoch);
 }
 
 Test(changes, the_switch_waits_until_a_receiver_has_restored_its_disk) {
@@ -228,7 +228,7 @@ Test(changes, the_switch_waits_until_a_receiver_has_restored_its_disk) {
     cr_assert(change('a', "weight:e:3") == HENGE_OK);
     node_wipe('e');
     node_start('e');
-    for (int i = 0; i < 1000 && !entry('e')->is_empty; i++) {
+    for (int i = 0; i < 1000 && !member_is_empty(entry('e')); i++) {
         world_run(1);
     }
     receiver->is_stalled = true;
@@ -236,7 +236,7 @@ Test(changes, the_switch_waits_until_a_receiver_has_restored_its_disk) {
     receiver->report.caught_up_epoch = 0;
     topology_report_write(&receiver->report, receiver->report_text);
     world_run(3000);
-    cr_assert(entry('e')->is_empty && latest()->change_epoch != 0u);
+    cr_assert(member_is_empty(entry('e')) && latest()->change_epoch != 0u);
     receiver->is_stalled = receiver->is_slow = false;
     world_settle();
     cr_assert(entry('e')->weight == 3);
@@ -253,7 +253,7 @@ Test(changes, joiners_that_die_do_not_block_the_owners) {
         node_kill(*letter);
     }
     world_settle();
-    cr_assert(entry('d')->next_weight == 0 && !entry('d')->is_excluded);
+    cr_assert(entry('d')->next_weight == 0 && !member_is_excluded(entry('d')));
     world_run(910000); /* until their failures have been forgotten */
     cr_assert(latest()->members_count == 3u);
 }

@@ -139,7 +139,7 @@ Test(members, a_new_disk_is_empty_and_an_outdated_report_is_ignored) {
     node_of('e')->is_stalled = true;
     topology_report_write(&old, node_of('e')->report_text);
     world_run(5000);
-    cr_assert(entry('e')->disk_id == disk_id && !entry('e')->is_empty);
+    cr_assert(entry('e')->disk_id == disk_id && !member_is_empty(entry('e')));
 }
 
 Test(members, a_member_of_another_cluster_is_down) {
@@ -303,7 +303,7 @@ Test(members, a_cluster_that_lost_all_disks_continues_from_the_store) {
     for (uint32_t i = 0; i < latest()->history_count; i++) {
         cr_assert_null(strstr(latest()->history[i].summary, "lost"), "they have nothing to fetch");
     }
-    cr_assert(!entry('a')->is_lost && !entry('a')->is_empty);
+    cr_assert(!member_is_lost(entry('a')) && !member_is_empty(entry('a')));
 }
 
 static void lose_all_disks(char holder) {
@@ -320,8 +320,8 @@ static void lose_all_disks(char holder) {
 Test(members, old_records_become_the_source_when_all_are_declared_lost) {
     lose_all_disks('c');
     cr_assert(change('a', "lost:a lost:b lost:c") == HENGE_OK, "%s", world.reason);
-    cr_assert(entry('a')->is_empty && entry('a')->is_lost);
-    cr_assert(!entry('c')->is_empty && !entry('c')->is_lost);
+    cr_assert(member_is_empty(entry('a')) && member_is_lost(entry('a')));
+    cr_assert(!member_is_empty(entry('c')) && !member_is_lost(entry('c')));
 }
 
 Test(members, old_records_that_are_unreachable_count_until_they_are_declared_lost) {
@@ -329,9 +329,9 @@ Test(members, old_records_that_are_unreachable_count_until_they_are_declared_los
     node_kill('c');
     world_run(5000);
     cr_assert(change('a', "lost:a lost:b") == HENGE_OK, "%s", world.reason);
-    cr_assert(!entry('c')->is_empty && !entry('c')->is_lost);
+    cr_assert(!member_is_empty(entry('c')) && !member_is_lost(entry('c')));
     cr_assert(change('a', "lost:c") == HENGE_OK, "%s", world.reason);
-    cr_assert(entry('c')->is_lost);
+    cr_assert(member_is_lost(entry('c')));
 }
 
 Test(members, old_records_are_not_used_while_another_owner_has_data) {
@@ -343,7 +343,7 @@ Test(members, old_records_are_not_used_while_another_owner_has_data) {
     node_kill('b');
     world_run(5000);
     cr_assert(change('a', "lost:b") == HENGE_OK, "%s", world.reason);
-    cr_assert(entry('c')->is_empty);
+    cr_assert(member_is_empty(entry('c')));
 }
 
 static bool accepts_loss(void) {
@@ -356,7 +356,7 @@ static void start_empty(char name) {
     node_wipe(name);
     node_start(name);
     world_run(5000);
-    cr_assert(entry(name)->is_empty);
+    cr_assert(member_is_empty(entry(name)));
 }
 
 Test(members, a_declared_loss_covers_only_the_disks_that_were_missing_before) {
@@ -388,9 +388,9 @@ Test(members, a_missing_disk_that_may_be_the_only_copy_needs_its_own_declaration
 Test(members, old_records_are_not_used_while_a_missing_disk_may_return) {
     lose_all_disks('c');
     cr_assert(change('a', "lost:a") == HENGE_OK, "%s", world.reason);
-    cr_assert(entry('c')->is_empty && !accepts_loss());
+    cr_assert(member_is_empty(entry('c')) && !accepts_loss());
     cr_assert(change('a', "lost:b") == HENGE_OK, "%s", world.reason);
-    cr_assert(!entry('c')->is_empty && accepts_loss());
+    cr_assert(!member_is_empty(entry('c')) && accepts_loss());
 }
 
 Test(members, a_disk_that_goes_missing_later_is_not_given_up_for_a_remaining_source) {

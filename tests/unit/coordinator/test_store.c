@@ -118,10 +118,10 @@ Test(store, a_wiped_store_needs_a_recovery_that_hears_from_everyone) {
     cr_assert(change('a', "recover") == HENGE_REFUSED);
     expect_text(world.reason, "e did not answer");
     cr_assert(change('d', "recover lost:e") == HENGE_OK, "%s", world.reason);
-    cr_assert(entry('e')->is_lost);
+    cr_assert(member_is_lost(entry('e')));
     node_start('e');
     world_settle();
-    cr_assert(!entry('e')->is_lost);
+    cr_assert(!member_is_lost(entry('e')));
 }
 
 Test(store, a_recovery_is_refused_while_another_coordinator_has_a_current_store) {
@@ -270,7 +270,7 @@ Test(store, lost_members_are_taken_out_together_and_stay_out) {
     cr_assert(entry('e')->next_weight == 0 && entry('f')->next_weight == 0);
     node_start('e');
     world_run(3000);
-    cr_assert(entry('e')->status == TOPOLOGY_DOWN && entry('e')->is_lost);
+    cr_assert(entry('e')->status == TOPOLOGY_DOWN && member_is_lost(entry('e')));
     node_of('a')->is_slow = false;
     world_settle();
     cr_assert(entry('e')->weight == 0 && entry('f')->weight == 0);
@@ -300,7 +300,7 @@ Test(store, a_lost_member_that_returns_before_it_can_be_taken_out_stays) {
     node_of('c')->weight = 2;
     node_start('d');
     world_settle();
-    cr_assert(entry('c')->weight == 2 && !entry('c')->is_lost);
+    cr_assert(entry('c')->weight == 2 && !member_is_lost(entry('c')));
 }
 
 Test(store, a_recovery_revives_a_cluster_that_has_lost_its_majority) {

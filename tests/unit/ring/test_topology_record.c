@@ -34,7 +34,7 @@ static void begin(void) {
                                                  .next_weight = 3,
                                                  .asked_weight = 4,
                                                  .status = TOPOLOGY_DOWN,
-                                                 .is_empty = true,
+                                                 .disk = TOPOLOGY_DISK_WIPED,
                                                  .is_excluded = true,
                                                  .disk_id = UINT64_MAX,
                                                  .run = UINT64_MAX - 1,
@@ -42,8 +42,8 @@ static void begin(void) {
                                                  .status_epoch = 12,
                                                  .disk_epoch = 13,
                                                  .missed_since = 14,
-                                                 .down_ms = UINT64_C(1700000000000)};
-    record.members[2].is_lost = true;
+                                                 .legacy_timestamp = UINT64_C(1700000000000)};
+    record.members[2].disk = TOPOLOGY_DISK_LOST;
     sample_record_fences(&record, 4, &generator);
     record.queue[record.queue_count++] = (struct topology_queued){
         .batch = 95, .kind = 5, .weight = 6, .name = "m0003", .new_name = "n"};
@@ -94,10 +94,13 @@ Test(topology_record, every_field_survives_a_round_trip) {
     cr_expect(one->choices_bytes == 2 && one->choices[0] == 0x21 && one->choices[1] == 3);
     cr_expect(one->vnodes == 7 && one->weight == 2 && one->next_weight == 3 &&
               one->asked_weight == 4);
-    cr_expect(one->status == TOPOLOGY_DOWN && one->is_empty && one->is_excluded && !one->is_lost);
-    cr_expect(copy.members[2].is_lost && one->disk_id == UINT64_MAX && one->run == UINT64_MAX - 1);
+    cr_expect(one->status == TOPOLOGY_DOWN && member_is_empty(one) && member_is_excluded(one) &&
+              !member_is_lost(one));
+    cr_expect(member_is_lost(&copy.members[2]) && one->disk_id == UINT64_MAX &&
+              one->run == UINT64_MAX - 1);
     cr_expect(one->up_epoch == 11 && one->status_epoch == 12 && one->disk_epoch == 13 &&
-              one->missed_since == 14 && one->down_ms == record.members[1].down_ms);
+              one->missed_since == 14 &&
+              one->legacy_timestamp == record.members[1].legacy_timestamp);
     cr_expect(copy.fences_count == 4 &&
               memcmp(copy.fences, record.fences, 4 * sizeof(*copy.fences)) == 0);
     cr_expect(copy.queue->batch == 95 && copy.queue->kind == 5 && copy.queue->weight == 6);
@@ -165,7 +168,7 @@ Test(topology_record, inconsistent_records_are_rejected) {
     expect_invalid("no change is in progress");
     record.members[3].name = record.members[2].name;
     expect_invalid("twice");
-    record.members[0].is_empty = true;
+    record.members[0].disk = TOPOLOGY_DISK_WIPED;
     expect_invalid("up and empty");
     record.members[0].up_epoch = record.epoch + 1;
     expect_invalid("future epoch");
@@ -224,7 +227,7 @@ Test(topology_record, the_largest_cluster_fits_and_a_down_mark_changes_few_bytes
     const struct encoded before = encode(&record);
     cr_log_info("%zu bytes", before.size);
     sample_record_set_status(&record, 1234, TOPOLOGY_DOWN, false);
-    record.members[1234].down_ms = UINT64_C(1700000000000);
+    record.members[1234].legacy_timestamp = UINT64_C(1700000000000);
     struct encoded after = encode(&record);
     cr_assert(after.size == before.size && decode(after.bytes, after.size) == HENGE_OK);
     size_t changed = 0;

@@ -44,7 +44,7 @@ static uint32_t naive_primary(const struct topology_record *record, const struct
     for (int status = TOPOLOGY_UP; status <= TOPOLOGY_CATCHING_UP; status++) {
         for (size_t i = 0; i < owners->count; i++) {
             const struct topology_member *member = &record->members[owners->indexes[i]];
-            if (member->status == status && !member->is_empty) {
+            if (member->status == status && !member_is_empty(member)) {
                 return owners->indexes[i];
             }
         }
@@ -210,7 +210,7 @@ static bool has_majorities(const struct topology_record *record, const struct ow
         size_t votes = 0;
         for (size_t i = 0; i < rings[ring].count; i++) {
             const uint16_t index = rings[ring].indexes[i];
-            votes += !record->members[index].is_empty &&
+            votes += !member_is_empty(&record->members[index]) &&
                      (replies[index] == SUCCEEDED || (counts_silent && replies[index] == SILENT));
         }
         has_both &= 2 * votes > rings[ring].count;
