@@ -227,6 +227,18 @@ static uint64_t any_token(const struct henge_ring_diff_cursor *cursor) {
     return 0;
 }
 
+static void move_to(struct henge_ring_diff_cursor *cursor, uint64_t token) {
+    cursor->at = token & (CIRCLE - 1);
+    for (int side = OLD; side < SIDES; side++) {
+        const struct henge_ring *ring = cursor->sides[side].ring;
+        if (ring->points_count > 0) {
+            cursor->sides[side].index =
+                (uint32_t)ring_point_index(ring, (cursor->at + 1) << POINT_SLOT_BITS);
+            owners_begin(&cursor->sides[side], cursor->count);
+        }
+    }
+}
+
 enum henge_status henge_ring_diff_begin(const struct henge_ring *old_ring,
                                         const struct henge_ring *new_ring, size_t count,
                                         struct henge_ring_diff_cursor *cursor_out) {
@@ -236,20 +248,26 @@ enum henge_status henge_ring_diff_begin(const struct henge_ring *old_ring,
     struct henge_ring_diff_cursor cursor = {.count = (uint32_t)count, .left = CIRCLE};
     cursor.sides[OLD].ring = old_ring;
     cursor.sides[NEW].ring = new_ring;
-    cursor.at = any_token(&cursor);
-    for (int side = OLD; side < SIDES; side++) {
-        const struct henge_ring *ring = cursor.sides[side].ring;
-        if (ring->points_count > 0) {
-            cursor.sides[side].index =
-                (uint32_t)ring_point_index(ring, (cursor.at + 1) << POINT_SLOT_BITS);
-            owners_begin(&cursor.sides[side], cursor.count);
-        }
-    }
+    move_to(&cursor, any_token(&cursor));
     struct henge_ring_move group;
     take_group(&cursor, &group); /* advances to a group boundary */
     cursor.left = CIRCLE;
     *cursor_out = cursor;
     return HENGE_OK;
+}
+
+bool ring_diff_next_group(struct henge_ring_diff_cursor *cursor,
+                          struct henge_ring_move *group_out) {
+    if (cursor->left == 0) {
+        return false;
+    }
+    take_group(cursor, group_out);
+    return true;
+}
+
+void ring_diff_skip(struct henge_ring_diff_cursor *cursor, uint64_t tokens) {
+    cursor->left -= tokens;
+    move_to(cursor, cursor->at + tokens);
 }
 
 static bool has_same_name(const struct henge_ring_diff_cursor *cursor, uint16_t old_slot,

@@ -426,4 +426,10 @@ static inline const struct ring_member *owner_of_slot(const struct ring_members 
     return member != NULL && member_points(member) > 0 ? member : NULL;
 }
 
+/* diff.c: like henge_ring_diff_next, but also returns ranges whose owners stay the same, and does
+ * not set `gained` and `lost`. Returns false after the last one. */
+bool ring_diff_next_group(struct henge_ring_diff_cursor *cursor, struct henge_ring_move *group_out);
+/* Advances by at most cursor->left tokens, to a token of either ring. */
+void ring_diff_skip(struct henge_ring_diff_cursor *cursor, uint64_t tokens);
+
 #endif
