@@ -265,6 +265,13 @@ enum { ROSTER = 40 };
 static struct topology_member members[ROSTER];
 static uint32_t marks[ROSTER];
 static struct topology_record record;
+static char text[ADVICE_BYTES];
+
+static const char *rendered(const struct advice_facts *facts, size_t bytes) {
+    const struct advice advice = advice_choose(facts);
+    advice_render(facts, &advice, text, bytes);
+    return text;
+}
 
 static struct advice_facts facts_of(uint32_t count, const char *prefix) {
     static char names[ROSTER][HENGE_NAME_BYTES];
@@ -278,58 +285,67 @@ static struct advice_facts facts_of(uint32_t count, const char *prefix) {
 }
 
 Test(managed_advice, a_change_that_costs_keys_their_quorum_is_aborted) {
-    char text[HENGE_CONDITION_TEXT_BYTES];
     struct advice_facts facts = facts_of(5, "n");
     members[4].weight = 0;
     marks[3] = MEMBER_GONE;
     marks[4] = MEMBER_GONE | MEMBER_JOINING;
     facts.next_lacks_quorum = true;
-    cr_expect(advice_write(&facts, text, sizeof(text)));
-    cr_expect(strstr(text, "run 'henge topology abort'") == text && !strstr(text, "lost"), "%s",
-              text);
+    const struct advice advice = advice_choose(&facts);
+    cr_expect(advice.is_needed && advice.steps[0].action == ADVICE_ABORT_FOR_QUORUM);
+    cr_expect_null(advice_find(&advice, ADVICE_DECLARE_LOST));
+    cr_expect(strstr(rendered(&facts, ADVICE_BYTES), "run 'henge topology abort'") == text);
 }
 
 Test(managed_advice, members_that_have_stopped_coordinating_are_repaired_first) {
-    char text[ADVICE_BYTES];
     struct advice_facts facts = facts_of(3, "n");
     marks[0] = marks[1] = marks[2] = MEMBER_IMPAIRED;
     facts.store = HENGE_STORE_UNKNOWN;
-    cr_expect(advice_write(&facts, text, sizeof(text)));
-    cr_expect(strstr(text, "repair n0, n1, n2") == text, "%s", text);
+    const struct advice advice = advice_choose(&facts);
+    cr_expect(advice.is_needed && advice.steps[0].action == ADVICE_REPAIR_MEMBERS);
+    cr_expect(strstr(rendered(&facts, ADVICE_BYTES), "repair n0, n1, n2") == text, "%s", text);
 }
 
 Test(managed_advice, members_that_may_be_behind_a_firewall_are_not_restarted_blindly) {
-    char text[ADVICE_BYTES];
     struct advice_facts facts = facts_of(3, "n");
     marks[1] = marks[2] = MEMBER_GONE;
-    cr_expect(advice_write(&facts, text, sizeof(text)));
-    cr_expect(strstr(text, "repair the network first") != NULL, "%s", text);
+    cr_expect(advice_choose(&facts).is_needed);
+    cr_expect(strstr(rendered(&facts, ADVICE_BYTES), "repair the network first"), "%s", text);
     facts.is_udp_blocked = true;
-    cr_expect(advice_write(&facts, text, sizeof(text)));
-    cr_expect(strstr(text, "allow UDP") == text && strstr(text, "--lost") == NULL, "%s", text);
+    const struct advice advice = advice_choose(&facts);
+    cr_expect(advice.is_needed && advice.steps_count == 1);
+    cr_expect(advice.steps[0].action == ADVICE_ALLOW_UDP);
 }
 
 Test(managed_advice, neither_of_two_clusters_is_assumed_to_be_the_right_one) {
-    char text[ADVICE_BYTES];
     struct advice_facts facts = facts_of(3, "n");
     facts.access =
         (struct store_access){.usable_count = 1, .first_usable = "n0", .failing_count = 1};
     facts.access.failing[0].name = "n1";
     facts.access.failing[0].store = HENGE_STORE_FOREIGN;
-    (void)advice_write(&facts, text, sizeof(text));
-    cr_expect(strstr(text, "n1 may have the right one") != NULL, "%s", text);
+    cr_expect(strstr(rendered(&facts, ADVICE_BYTES), "n1 may have the right one"), "%s", text);
 }
 
 Test(managed_advice, a_command_is_never_cut_short) {
-    char text[ADVICE_BYTES];
     const struct advice_facts facts = facts_of(ROSTER, "storage-eu-west-1a-");
     for (uint32_t i = ROSTER / 2; i < ROSTER; i++) {
         marks[i] = MEMBER_GONE;
     }
-    cr_expect(advice_write(&facts, text, sizeof(text)));
-    cr_expect(strstr(text, "--lost storage-eu-west-1a-39'"), "%s", text);
-    cr_expect(advice_write(&facts, text, HENGE_CONDITION_TEXT_BYTES));
-    cr_expect(strstr(text, "restart 20 members") && strstr(text, "--lost NAME...'") &&
-                  strstr(text, "lists the members)"),
+    cr_expect(advice_choose(&facts).is_needed);
+    cr_expect(strstr(rendered(&facts, ADVICE_BYTES), "--lost storage-eu-west-1a-39'"), "%s", text);
+    cr_expect(strstr(rendered(&facts, HENGE_CONDITION_TEXT_BYTES), "restart 20 members") &&
+                  strstr(text, "--lost NAME...'") && strstr(text, "lists the members)"),
               "%s", text);
+}
+
+Test(managed_advice, every_action_has_a_wording) {
+    struct advice_facts facts = facts_of(2, "n");
+    facts.access.first_usable = "n1";
+    marks[0] = MEMBER_GONE;
+    for (enum advice_action action = 0; action < ADVICE_ACTION_COUNT; action++) {
+        const struct advice advice = {
+            .steps = {{.action = action, .members = {.all = MEMBER_GONE}, .zone = "a"}},
+            .steps_count = 1};
+        advice_render(&facts, &advice, text, sizeof(text));
+        cr_expect(text[0] != '\0' && strpbrk(text, "{|}[]") == NULL, "%d: %s", action, text);
+    }
 }
