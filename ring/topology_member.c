@@ -37,6 +37,21 @@ void member_change_disk(struct topology_member *member, enum disk_event event) {
     }
 }
 
+enum disk_match member_match_disk(const struct topology_member *member, uint64_t disk_id) {
+    if (member == NULL || disk_id == 0) {
+        return DISK_IS_UNKNOWN;
+    }
+    if (disk_id == member->disk_id) {
+        return DISK_IS_RECORDED;
+    }
+    if (disk_id == member->former_disk_id) {
+        return DISK_IS_FORMER;
+    }
+    const uint64_t origin = disk_id & DISK_ORIGIN_MASK;
+    return origin != 0 && origin == (member->disk_id & DISK_ORIGIN_MASK) ? DISK_IS_ROLLED_BACK
+                                                                         : DISK_IS_UNKNOWN;
+}
+
 void member_change_role(struct topology_member *member, enum role_event event, uint16_t weight) {
     switch (event) {
     case ROLE_ADMIT:

@@ -108,6 +108,21 @@ static inline bool disk_is_volatile(uint64_t disk_id) {
     return (disk_id & VOLATILE_DISK_BITS) == VOLATILE_DISK_BITS;
 }
 
+/* A disk that is found to be rolled back gets a new ID, but keeps these bits of the old one. That
+ * distinguishes it from an empty disk, even after a restart. */
+#define DISK_ORIGIN_MASK (UINT64_C(0xffffffff) << 32)
+
+/* What a disk is to a member's entry. */
+enum disk_match {
+    DISK_IS_UNKNOWN = 0,
+    DISK_IS_RECORDED,
+    DISK_IS_FORMER,     /* the one that is MISSING */
+    DISK_IS_ROLLED_BACK /* an outdated copy of the recorded one, which counts as empty */
+};
+
+/* `member` may be NULL, and `disk_id` 0. */
+enum disk_match member_match_disk(const struct topology_member *member, uint64_t disk_id);
+
 /* --- Role --- */
 
 enum role_event {

@@ -21,7 +21,9 @@ static uint32_t marks_of_running(const struct topology_member *member,
     return (presence->kind == HENGE_PRESENCE_SUSPECT ? MEMBER_SUSPECT : 0) |
            (is_unrecorded ? MEMBER_UNRECORDED : 0) | (is_impaired ? MEMBER_IMPAIRED : 0) |
            (is_faulty ? MEMBER_FAULTY : 0) |
-           (disk_is_rolled_back(presence->report.disk_id, member) ? MEMBER_ROLLED_BACK : 0) |
+           (member_match_disk(member, presence->report.disk_id) == DISK_IS_ROLLED_BACK
+                ? MEMBER_ROLLED_BACK
+                : 0) |
            (presence->is_in_other_zone ? MEMBER_MISPLACED : 0) |
            (presence->faults.peers_count > 0 ? MEMBER_UNANSWERED : 0) |
            ((presence->faults.flags & FAULT_DAMAGED) != 0 ? MEMBER_DAMAGED : 0) |
@@ -157,7 +159,7 @@ static struct replacement find_waiting_replacement(const struct henge_topology *
 
 static const char *find_foreign(const struct henge_topology *topology) {
     const struct topology_record *record = topology->record;
-    if (topology->readiness.is_foreign) {
+    if (topology->readiness.state == READINESS_FOREIGN) {
         return topology->node->config.name;
     }
     for (uint32_t i = 0; i < record->members_count; i++) {

@@ -11,7 +11,6 @@
  * later one. */
 #include "henge/backup.h"
 #include "base/hash.h"
-#include "services/topology/coordinator/restore.h"
 #include "services/topology/coordinator/salt_tag.h"
 #include "services/topology/topology_internal.h"
 #include <errno.h>
@@ -180,8 +179,8 @@ static enum henge_status check_identity(struct import *import, const struct topo
                     "; use the export that was taken with it, on a fresh copy",
                     name, saved->cluster_id, exported->cluster_id);
     }
-    const uint64_t disk_id = import->content.identity.disk_id;
-    if (self == NULL || (self->disk_id != disk_id && !disk_is_rolled_back(disk_id, self))) {
+    const enum disk_match match = member_match_disk(self, import->content.identity.disk_id);
+    if (self == NULL || (match != DISK_IS_RECORDED && match != DISK_IS_ROLLED_BACK)) {
         return fail(import, HENGE_CONFLICT, "the export %s %s. " START_EMPTY,
                     self == NULL ? "has no member" : "names another disk for", name);
     }

@@ -389,7 +389,7 @@ static bool job_must_wait(const struct henge_topology *topology, enum job_kind k
 bool fetches_plan(struct henge_topology *topology) {
     /* After a restart in an older epoch, the member would delete what it has fetched. */
     if (topology->readiness.synced_epoch < topology->holdings.since_epoch ||
-        !topology->readiness.is_in_own_cluster || topology->readiness.has_old_records) {
+        !readiness_allows_moves(&topology->readiness)) {
         return true;
     }
     const uint64_t members = henge_view_fingerprint(topology->view);

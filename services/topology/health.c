@@ -109,9 +109,9 @@ void health_publish(struct henge_topology *topology) {
     heartbeat(topology, !topology->options.is_observer);
     counter_set(&health->unsynced_epoch,
                 topology->options.is_observer ? 0 : readiness->quiesced_epoch + 1);
-    counter_set(&health->has_save_failed, readiness->has_save_failed);
-    counter_set(&health->is_foreign, readiness->is_foreign);
-    counter_set(&health->has_other_salt, topology->placement.has_other_salt);
+    counter_set(&health->has_save_failed, readiness->file == MEMBER_FILE_FAILING);
+    counter_set(&health->is_foreign, readiness->state == READINESS_FOREIGN);
+    counter_set(&health->has_other_salt, topology->placement.state == PLACEMENT_OTHER_SALT);
     counter_set(&health->other_replicas, topology->placement.other_replicas);
     /* Advice that an epoch has made obsolete is worse than none. */
     if (topology->record != NULL && topology->record->epoch != topology->advice.epoch) {

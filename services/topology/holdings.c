@@ -95,7 +95,7 @@ bool holdings_follow(struct henge_topology *topology) {
 }
 
 bool holdings_are_quiesced(const struct henge_topology *topology) {
-    return topology->holdings.since_epoch != 0 && topology->readiness.is_in_own_cluster &&
+    return topology->holdings.since_epoch != 0 && readiness_allows_moves(&topology->readiness) &&
            topology->readiness.quiesced_epoch >= topology->holdings.since_epoch;
 }
 

@@ -4,7 +4,6 @@
  * The record contains two facts that were written to the disk before any coordinator learned of
  * them: the member's run, and an epoch that it had synced. A disk that lacks either has lost
  * writes, so it takes a new ID, with which it is recorded as empty. */
-#include "services/topology/coordinator/restore.h"
 #include "services/topology/topology_internal.h"
 #include <inttypes.h>
 
@@ -34,12 +33,13 @@ void identity_renew_disk(struct henge_topology *topology) {
 
 bool identity_reclaim_disk(const struct topology_member *self, uint64_t disk_id,
                            struct disk_identity *identity_out) {
-    if (self == NULL || (disk_id != self->disk_id && disk_id != self->former_disk_id)) {
+    const enum disk_match match = member_match_disk(self, disk_id);
+    if (match != DISK_IS_RECORDED && match != DISK_IS_FORMER) {
         return false;
     }
     *identity_out = (struct disk_identity){
         .disk_id = disk_id,
-        .recorded_run = disk_id == self->disk_id ? self->run : self->former_run};
+        .recorded_run = match == DISK_IS_RECORDED ? self->run : self->former_run};
     return true;
 }
 
@@ -59,8 +59,7 @@ bool identity_knows_run(const struct disk_identity *identity, uint64_t run) {
 static const char *missing_evidence(const struct henge_topology *topology) {
     const struct readiness *readiness = &topology->readiness;
     const struct topology_member *self = topology->self;
-    const bool is_former = self->former_disk_id == readiness->identity.disk_id;
-    const uint64_t synced_epoch = self->synced_epoch;
+    const bool is_former = member_match_disk(self, readiness->identity.disk_id) == DISK_IS_FORMER;
     if (!has_recorded_disk(topology) && !is_former) {
         return NULL;
     }
@@ -68,14 +67,14 @@ static const char *missing_evidence(const struct henge_topology *topology) {
         return "a run of this member";
     }
     /* An epoch from before disk_epoch was synced by the previous disk. */
-    const bool is_own = is_former || synced_epoch >= self->disk_epoch;
-    return is_own && synced_epoch > readiness->vouched_epoch && !MUTANT(ROLLBACK_UNNOTICED)
+    const bool is_own = is_former || self->synced_epoch >= self->disk_epoch;
+    return is_own && self->synced_epoch > readiness->vouched_epoch && !MUTANT(ROLLBACK_UNNOTICED)
                ? "an epoch that this member had synced"
                : NULL;
 }
 
 static bool was_durable(const struct topology_member *member) {
-    return member->former_disk_id != 0 || !disk_is_volatile(member->disk_id);
+    return member->disk == TOPOLOGY_DISK_MISSING || !disk_is_volatile(member->disk_id);
 }
 
 struct durability {
@@ -98,6 +97,12 @@ bool identity_lacks_data_dir(const struct henge_topology *topology) {
            member_is_in_a_ring(topology->self) && durability_of(topology->record).durable > 0;
 }
 
+static void mark_unsaved(struct readiness *readiness) {
+    if (readiness->file == MEMBER_FILE_SAVED) {
+        readiness->file = MEMBER_FILE_OUTDATED;
+    }
+}
+
 /* A volatile ID lets the coordinators give up a member's data without asking. If this member or
  * most owners have had a data_dir, the setting is probably missing by mistake, so the ID is
  * replaced before any epoch records it. */
@@ -112,7 +117,7 @@ static void stay_durable(struct henge_topology *topology) {
     if ((self != NULL && self->disk_id != 0 && was_durable(self)) ||
         2 * cluster.durable > cluster.owners) {
         readiness->identity.disk_id = random_id(topology) >> 1 | 1;
-        readiness->is_identity_unsaved = true;
+        mark_unsaved(readiness);
     }
 }
 
@@ -136,7 +141,7 @@ void identity_vet(struct henge_topology *topology) {
         identity_renew_disk(topology);
         readiness->identity.disk_id = origin | (readiness->identity.disk_id & ~DISK_ORIGIN_MASK);
         identity_begin_run(topology);
-        readiness->is_identity_unsaved = true;
+        mark_unsaved(readiness);
     }
     if (has_recorded_disk(topology)) {
         readiness->identity.recorded_run = self->run;

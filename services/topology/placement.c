@@ -77,22 +77,24 @@ static bool hash_contradicts(struct henge_topology *topology,
                              const struct topology_record *record) {
     struct placement *placement = &topology->placement;
     placement->record_hash_id = record->hash_id;
-    placement->has_other_hash =
-        record->hash_id != placement->hash.id && !topology->options.has_no_data;
-    return placement->has_other_hash;
+    return record->hash_id != placement->hash.id && !topology->options.has_no_data;
+}
+
+static void hash_explain(const struct placement *placement, char reason[HENGE_REASON_BYTES]) {
+    (void)snprintf(reason, HENGE_REASON_BYTES,
+                   "the cluster places keys by key hash %u, but this member uses key hash %u "
+                   "(0 is the default), under which it would not find them. Configure it like "
+                   "the other members",
+                   placement->record_hash_id, placement->hash.id);
 }
 
 bool topology_has_other_hash(const struct henge_topology *topology,
                              char reason_out[HENGE_REASON_BYTES]) {
-    const struct placement *placement = &topology->placement;
-    if (placement->has_other_hash) {
-        (void)snprintf(reason_out, HENGE_REASON_BYTES,
-                       "the cluster places keys by key hash %u, but this member uses key hash %u "
-                       "(0 is the default), under which it would not find them. Configure it like "
-                       "the other members",
-                       placement->record_hash_id, placement->hash.id);
+    if (topology->placement.state != PLACEMENT_OTHER_HASH) {
+        return false;
     }
-    return placement->has_other_hash;
+    hash_explain(&topology->placement, reason_out);
+    return true;
 }
 
 /* Also removes the pair that an earlier topology of this node may have left. */
@@ -198,7 +200,7 @@ enum henge_status placement_open(struct henge_topology *topology,
         return saved_digest_read(topology);
     }
     if (hash_contradicts(topology, saved)) {
-        (void)topology_has_other_hash(topology, reason);
+        hash_explain(&topology->placement, reason);
         return HENGE_CONFLICT;
     }
     if (MUTANT(SALT_UNCHECKED)) {
@@ -257,31 +259,40 @@ static uint32_t other_replicas(const struct henge_topology *topology) {
     return replicas != record->replicas ? replicas : 0;
 }
 
+static enum placement_state check(struct henge_topology *topology) {
+    if (hash_contradicts(topology, topology->record)) {
+        return PLACEMENT_OTHER_HASH;
+    }
+    if (salt_tag_contradicts(topology->record->cluster_id, topology->node->config.ring_salt) &&
+        !MUTANT(SALT_UNCHECKED)) {
+        return PLACEMENT_OTHER_SALT;
+    }
+    topology->placement.other_replicas = other_replicas(topology);
+    return topology->placement.other_replicas != 0 ? PLACEMENT_OTHER_REPLICAS : PLACEMENT_MATCHES;
+}
+
 bool placement_step(struct henge_topology *topology) {
     struct placement *placement = &topology->placement;
     const struct topology_record *record = topology->record;
     char text[HENGE_REASON_BYTES];
     topology->report.digest = topology->report.replicas = 0;
-    if (!placement->is_checked) {
-        placement->is_checked = true;
-        placement->has_other_salt =
-            salt_tag_contradicts(record->cluster_id, topology->node->config.ring_salt) &&
-            !MUTANT(SALT_UNCHECKED);
-        placement->other_replicas = hash_contradicts(topology, record) || placement->has_other_salt
-                                        ? 0
-                                        : other_replicas(topology);
+    if (placement->state == PLACEMENT_UNCHECKED) {
+        placement->state = check(topology);
     }
-    if (placement->has_other_salt) {
+    if (placement->state == PLACEMENT_MATCHES) {
+        pin_write(topology);
+        return existing_step(topology);
+    }
+    if (placement->state == PLACEMENT_OTHER_HASH) {
+        hash_explain(placement, text);
+    } else if (placement->state == PLACEMENT_OTHER_SALT) {
         salt_explain(!salt_tag_contradicts(record->cluster_id, NO_SALT), text);
-    } else if (placement->other_replicas != 0) {
+    } else {
         (void)snprintf(text, sizeof(text),
                        "the cluster was converted with %u replicas, but the data has %u, so this "
                        "member serves and deletes nothing. Stop all members, delete the record "
                        "from the topology store, and convert again with topology.replicas = %u",
                        record->replicas, placement->other_replicas, placement->other_replicas);
-    } else if (!topology_has_other_hash(topology, text)) {
-        pin_write(topology);
-        return existing_step(topology);
     }
     log_problem(topology, &placement->log, HENGE_LOG_ERROR, text);
     return false;

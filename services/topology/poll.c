@@ -46,12 +46,12 @@ enum henge_status report_publish(struct henge_topology *topology) {
                         (topology->link.is_moving || topology->existing.state == EXISTING_UNKNOWN);
     report->has_store = topology->steering.coordinator != NULL;
     report->has_no_data = topology->options.has_no_data;
-    report->has_old_records = readiness->may_have_last_copy;
     report->may_propose = topology->steering.may_propose;
     report->store = topology->steering.health;
     report_limits(&topology->node->config, report->limits);
     if (!topology->has_withdrawn && !placement_is_wrong(&topology->placement) &&
-        (!readiness->has_save_failed || topology->now_ns - readiness->failed_ns < SAVE_GRACE_NS)) {
+        (readiness->file != MEMBER_FILE_FAILING ||
+         topology->now_ns - readiness->failed_ns < SAVE_GRACE_NS)) {
         topology_report_write(report, text);
     }
     const enum henge_status status = advertise(topology, text);

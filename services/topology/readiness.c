@@ -7,8 +7,9 @@
  * 2. No thread holds an older view. Otherwise a write admitted for the old primary could be applied
  *    after the new one has read the key.
  * 3. It names this disk. Otherwise the member would vote without its acknowledged writes. If it
- *    records the disk as empty, the application must also have set its old records aside. */
-#include "services/topology/coordinator/restore.h"
+ *    records the disk as empty, the application must also have set its old records aside.
+ *
+ * The first two advance synced_epoch and quiesced_epoch. The third is enum readiness_state. */
 #include "services/topology/topology_internal.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -67,7 +68,7 @@ static enum henge_status adopt_saved(struct henge_topology *topology,
     if (status == HENGE_STALE || status == HENGE_REFUSED) {
         return HENGE_OK;
     }
-    readiness->is_unconfirmed = true;
+    readiness->is_from_data_dir = true;
     return explain_file(status, path, reason);
 }
 
@@ -81,8 +82,8 @@ static enum henge_status match_data(struct henge_topology *topology,
     const struct topology_member *self =
         saved != NULL ? topology_record_find(saved, topology->node->config.name) : NULL;
     /* An import has reinstated the ID of a backup that was started too early. */
-    const bool is_reinstated =
-        self != NULL && record_is_import(saved) && disk_is_rolled_back(disk_id, self);
+    const bool is_reinstated = saved != NULL && record_is_import(saved) &&
+                               member_match_disk(self, disk_id) == DISK_IS_ROLLED_BACK;
     if (disk_id == 0 || disk_id == identity->disk_id || is_reinstated ||
         identity_reclaim_disk(self, disk_id, identity)) {
         return HENGE_OK;
@@ -160,13 +161,13 @@ static void sync_record(struct henge_topology *topology) {
         member_file_save(&topology->memory, &file, &readiness->identity, blob->bytes, blob->size);
     henge_watchdog_sync_end(&topology->node->evidence.own);
     if (is_saved) {
-        if (readiness->has_save_failed) {
+        if (readiness->file == MEMBER_FILE_FAILING) {
             log_write(log_of(topology), HENGE_LOG_INFO, "%s: %s is writable again", file.name,
                       data_file_path(&file, path));
         }
         log_pace_end(&readiness->save_log);
         readiness->synced_epoch = topology->record->epoch;
-        readiness->has_save_failed = readiness->is_identity_unsaved = false;
+        readiness->file = MEMBER_FILE_SAVED;
         return;
     }
     char cause[128];
@@ -178,9 +179,26 @@ static void sync_record(struct henge_topology *topology) {
                    "repair it",
                    data_file_path(&file, path), error);
     log_problem(topology, &readiness->save_log, HENGE_LOG_ERROR, text);
-    readiness->failed_ns = readiness->has_save_failed ? readiness->failed_ns : topology->now_ns;
-    readiness->has_save_failed = true;
+    if (readiness->file != MEMBER_FILE_FAILING) {
+        readiness->file = MEMBER_FILE_FAILING;
+        readiness->failed_ns = topology->now_ns;
+    }
     readiness->save_ns = topology->now_ns + SAVE_RETRY_NS;
+}
+
+static void sync_if_due(struct henge_topology *topology) {
+    const struct readiness *readiness = &topology->readiness;
+    const uint64_t epoch = topology->record->epoch;
+    if (epoch < readiness->synced_epoch ||
+        (epoch == readiness->synced_epoch && readiness->file == MEMBER_FILE_SAVED)) {
+        return;
+    }
+    if (readiness->file != MEMBER_FILE_FAILING || topology->now_ns >= readiness->save_ns) {
+        sync_record(topology);
+    }
+    if (readiness->file == MEMBER_FILE_FAILING) {
+        wake_at(topology, readiness->save_ns);
+    }
 }
 
 enum henge_status readiness_ask_node(struct henge_topology *topology) {
@@ -214,60 +232,56 @@ static void await_readers(struct henge_topology *topology) {
             topology->now_ns + time_earlier(NS_PER_MS + waited_ns / 8, GRACE_RETRY_MAX_NS));
 }
 
-/* Clusters can have the same member names, and so the same ring. With the data_dir of another one,
- * this member would admit the local primaries' requests under an unrelated record. */
-static void cluster_check(struct henge_topology *topology) {
-    struct readiness *readiness = &topology->readiness;
+/* --- The state --- */
+
+/* A sample of the other members, by the cluster that they report. */
+struct clusters {
+    uint32_t own, foreign;
+    uint64_t foreign_id;
+};
+
+static struct clusters sample_clusters(const struct henge_topology *topology) {
+    struct clusters sample = {0};
     struct henge_member member;
     struct topology_report report;
-    uint32_t own = 0;
-    uint32_t foreign = 0;
-    uint64_t foreign_id = 0;
-    readiness->is_unconfirmed &= readiness->run_epoch == 0;
-    for (size_t i = 0; readiness->is_unconfirmed && own + foreign < CLUSTER_SAMPLE &&
+    for (size_t i = 0; sample.own + sample.foreign < CLUSTER_SAMPLE &&
                        henge_members_at(topology->view, i, &member) == HENGE_OK;
          i++) {
-        if (!member.is_self && member.status <= HENGE_SUSPECT &&
-            topology_report_read(henge_member_metadata_get(&member, TOPOLOGY_REPORT_KEY),
-                                 &report) &&
-            report.cluster_id != 0) {
-            const bool is_own = report.cluster_id == topology->record->cluster_id;
-            own += is_own;
-            foreign += !is_own;
-            foreign_id = is_own ? foreign_id : report.cluster_id;
+        if (member.is_self || member.status > HENGE_SUSPECT ||
+            !topology_report_read(henge_member_metadata_get(&member, TOPOLOGY_REPORT_KEY),
+                                  &report)) {
+            continue;
+        }
+        if (report.cluster_id == topology->record->cluster_id) {
+            sample.own++;
+        } else if (report.cluster_id != 0) {
+            sample.foreign++;
+            sample.foreign_id = report.cluster_id;
         }
     }
-    readiness->is_foreign = foreign > own;
-    readiness->is_in_own_cluster =
-        !readiness->is_unconfirmed || (own > 0 && own >= foreign) || MUTANT(FOREIGN_DISK_VOTES);
-    if (readiness->is_foreign) {
-        char text[512];
-        (void)snprintf(text, sizeof(text),
-                       "data_dir %.200s belongs to cluster %016" PRIx64 ", but the other members "
-                       "are of cluster %016" PRIx64 ". This member serves nothing and deletes "
-                       "nothing. Restart it with the right data_dir or seeds",
-                       topology->node->config.data_dir, topology->record->cluster_id, foreign_id);
-        log_problem(topology, &readiness->foreign_log, HENGE_LOG_ERROR, text);
-    }
+    return sample;
 }
 
-/* Announces a refill once no earlier request can still write, and holds requests back until the
- * application has reacted to it. */
-static void refill_follow(struct henge_topology *topology) {
-    struct readiness *readiness = &topology->readiness;
-    const uint64_t epoch = has_recorded_disk(topology) && member_is_empty(topology->self)
-                               ? topology->self->disk_epoch
-                               : 0;
-    readiness->refill_epoch = readiness->quiesced_epoch >= epoch ? epoch : 0;
-    readiness->has_old_records = epoch != 0 && epoch != readiness->confirmed_refill_epoch;
-    /* This is reported together with the new disk, so no coordinator sees one without the other. */
-    readiness->may_have_last_copy = topology->options.confirms_refill &&
-                                    topology->options.disk_id != 0 && topology->self != NULL &&
-                                    (readiness->has_old_records || !has_recorded_disk(topology));
-    if (readiness->has_old_records && readiness->refill_epoch != 0 &&
-        !topology->options.confirms_refill) {
-        wake_now(topology); /* the next poll confirms it */
-    }
+static void log_foreign(struct henge_topology *topology, uint64_t foreign_id) {
+    char text[512];
+    (void)snprintf(text, sizeof(text),
+                   "data_dir %.200s belongs to cluster %016" PRIx64 ", but the other members "
+                   "are of cluster %016" PRIx64 ". This member serves nothing and deletes "
+                   "nothing. Restart it with the right data_dir or seeds",
+                   topology->node->config.data_dir, topology->record->cluster_id, foreign_id);
+    log_problem(topology, &topology->readiness.foreign_log, HENGE_LOG_ERROR, text);
+}
+
+/* Returns the epoch that has recorded this disk as empty, or 0. */
+static uint64_t emptied_epoch(const struct henge_topology *topology) {
+    return has_recorded_disk(topology) && member_is_empty(topology->self)
+               ? topology->self->disk_epoch
+               : 0;
+}
+
+static bool has_old_records(const struct henge_topology *topology) {
+    const uint64_t epoch = emptied_epoch(topology);
+    return epoch != 0 && epoch != topology->readiness.confirmed_refill_epoch;
 }
 
 enum henge_status henge_topology_confirm_refill(struct henge_topology *topology,
@@ -300,25 +314,60 @@ static bool is_vetted(struct henge_topology *topology) {
     return !member_is_empty(topology->self);
 }
 
+static enum readiness_state next_state(struct henge_topology *topology) {
+    /* Clusters can have the same member names, and so the same ring. With the data_dir of another
+     * one, this member would admit the local primaries' requests under an unrelated record. */
+    if (topology->readiness.is_from_data_dir && !MUTANT(FOREIGN_DISK_VOTES)) {
+        const struct clusters sample = sample_clusters(topology);
+        if (sample.foreign > sample.own) {
+            log_foreign(topology, sample.foreign_id);
+            return READINESS_FOREIGN;
+        }
+        if (sample.own == 0) {
+            return READINESS_UNCONFIRMED;
+        }
+    }
+    if (has_old_records(topology)) {
+        return READINESS_OLD_RECORDS;
+    }
+    if (!has_recorded_disk(topology)) {
+        return READINESS_UNRECORDED;
+    }
+    return is_vetted(topology) ? READINESS_READY : READINESS_VETTING;
+}
+
 static void publish(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
-    refill_follow(topology);
-    const bool is_ready = has_recorded_disk(topology) && readiness->is_in_own_cluster &&
-                          is_vetted(topology) && !readiness->has_old_records &&
+    const bool is_ready = readiness->state == READINESS_READY &&
                           readiness->quiesced_epoch >= topology->self->disk_epoch;
     readiness->ready_epoch = is_ready ? readiness->quiesced_epoch : 0;
     node_topology_set_ready_epoch(topology->node, readiness->ready_epoch);
     node_topology_set_run_epoch(topology->node, readiness->run_epoch);
 }
 
+/* A refill is announced once no earlier request can still write. */
+static void announce_refill(struct henge_topology *topology) {
+    struct readiness *readiness = &topology->readiness;
+    const struct henge_topology_options *options = &topology->options;
+    const uint64_t epoch = emptied_epoch(topology);
+    readiness->refill_epoch = readiness->quiesced_epoch >= epoch ? epoch : 0;
+    /* This is reported together with the new disk, so no coordinator sees one without the other. */
+    topology->report.has_old_records = options->confirms_refill && options->disk_id != 0 &&
+                                       topology->self != NULL &&
+                                       (has_old_records(topology) || !has_recorded_disk(topology));
+    if (has_old_records(topology) && readiness->refill_epoch != 0 && !options->confirms_refill) {
+        wake_now(topology); /* the next poll confirms it */
+    }
+}
+
 void readiness_step(struct henge_topology *topology) {
     struct readiness *readiness = &topology->readiness;
-    const uint64_t epoch = topology->record->epoch;
     identity_vet(topology);
     if (!has_recorded_disk(topology) || topology->self->run != readiness->run) {
         readiness->run_epoch = 0;
     } else if (readiness->run_epoch == 0) {
-        readiness->run_epoch = epoch;
+        readiness->run_epoch = topology->record->epoch;
+        readiness->is_from_data_dir = false;
     }
     if (readiness->run_epoch != 0 && topology->self->status == TOPOLOGY_UP) {
         readiness->opened_epoch = 0;
@@ -326,17 +375,10 @@ void readiness_step(struct henge_topology *topology) {
     if (!topology->options.confirms_refill) {
         readiness->confirmed_refill_epoch = readiness->refill_epoch; /* as of the previous poll */
     }
-    cluster_check(topology);
+    readiness->state = next_state(topology);
     publish(topology); /* a withdrawal must not wait for the disk */
-    if (epoch > readiness->synced_epoch ||
-        (epoch == readiness->synced_epoch && readiness->is_identity_unsaved)) {
-        if (!readiness->has_save_failed || topology->now_ns >= readiness->save_ns) {
-            sync_record(topology);
-        }
-        if (readiness->has_save_failed) {
-            wake_at(topology, readiness->save_ns);
-        }
-    }
+    sync_if_due(topology);
     await_readers(topology);
+    announce_refill(topology);
     publish(topology);
 }

@@ -254,7 +254,7 @@ static bool are_holdings_current(struct henge_topology *topology) {
 
 static bool next_release(struct henge_topology *topology, struct henge_topology_event *event_out) {
     if ((topology->holdings.deletable.count == 0 && topology->drained != DRAINED_DUE) ||
-        topology->readiness.has_old_records || !are_holdings_current(topology)) {
+        !readiness_allows_moves(&topology->readiness) || !are_holdings_current(topology)) {
         return false;
     }
     if (holdings_next_delete(topology, event_out)) {

@@ -45,34 +45,17 @@
 #include "services/topology/advice.h"
 #include "services/topology/coordinator/interface.h"
 #include "services/topology/extensions.h"
-#include "services/topology/member_file.h"
+#include "services/topology/readiness.h"
 #include "services/transfers/ranges.h"
 #include <string.h>
 
-struct readiness {
-    struct disk_identity identity;
-    int directory_fd;           /* from member_directory_hold */
-    uint64_t run, previous_run; /* as in the report */
-    uint64_t synced_epoch;
-    uint64_t opened_epoch;  /* what data_dir had at the start; 0 once this run has been up */
-    uint64_t vouched_epoch; /* the same, or the last that this process has reported as synced */
-    uint64_t considered_epoch, vouch_ns; /* for that report, and when the next one may follow */
-    uint64_t trust_ns; /* when the disk may vote although no epoch names this run; 0: not set */
-    uint64_t awaited_epoch;          /* a synced epoch whose grace period is running */
-    uint64_t quiesced_epoch;         /* synced, and no older view is held */
-    uint64_t ready_epoch, run_epoch; /* as published to the node */
-    uint64_t refill_epoch;           /* as in the status */
-    uint64_t confirmed_refill_epoch; /* whose old records the application has set aside */
-    uint64_t awaited_ns;             /* when that grace period began */
-    uint64_t save_ns, failed_ns;     /* after a failed save: when to retry, and the first failure */
-    bool has_save_failed;
-    bool is_identity_unsaved;
-    bool may_have_last_copy; /* the application started with data, and has not set it aside */
-    bool has_old_records;    /* the disk is recorded as empty, and the refill is not confirmed */
-    bool is_unconfirmed;    /* the record came from data_dir, and no epoch has named this run yet */
-    bool is_in_own_cluster; /* nothing suggests that data_dir belongs to another cluster */
-    bool is_foreign;        /* the members that this node sees indicate that it does */
-    struct log_pace save_log, foreign_log;
+/* Whether the record places keys in the same way as this member's data. */
+enum placement_state {
+    PLACEMENT_UNCHECKED = 0,
+    PLACEMENT_MATCHES,
+    PLACEMENT_OTHER_HASH,
+    PLACEMENT_OTHER_SALT,
+    PLACEMENT_OTHER_REPLICAS
 };
 
 struct placement {
@@ -83,11 +66,11 @@ struct placement {
     /* A rings_epoch for which nothing proves that the keys were stored under this salt, or 0. */
     uint64_t assumed_epoch;
     uint64_t pin_ns;
-    bool is_pinned, is_checked;
-    bool has_other_salt, has_other_hash;
+    bool is_pinned;
+    enum placement_state state;
     struct key_hash hash;    /* this member's */
-    uint32_t record_hash_id; /* if has_other_hash */
-    uint32_t other_replicas; /* the number that the data has, if the record has another */
+    uint32_t record_hash_id; /* with PLACEMENT_OTHER_HASH */
+    uint32_t other_replicas; /* with PLACEMENT_OTHER_REPLICAS: the number that the data has */
     struct log_pace log;
 };
 
@@ -418,7 +401,7 @@ void placement_describe(struct henge_topology *topology);
 bool placement_step(struct henge_topology *topology);
 
 static inline bool placement_is_wrong(const struct placement *placement) {
-    return placement->has_other_salt || placement->has_other_hash || placement->other_replicas != 0;
+    return placement->state > PLACEMENT_MATCHES;
 }
 
 /* readiness.c */

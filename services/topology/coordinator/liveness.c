@@ -70,7 +70,7 @@ static void record_run(struct draft *draft, struct topology_member *member,
                        const struct peer *peer) {
     const bool is_first = member->disk_id == 0; /* a replacement that has just started */
     const bool has_new_disk = !is_first && peer->report.disk_id != member->disk_id;
-    if (has_new_disk && peer->report.disk_id == member->former_disk_id) {
+    if (member_match_disk(member, peer->report.disk_id) == DISK_IS_FORMER) {
         member_change_disk(member, DISK_HAS_DATA);
     } else if (has_new_disk && !MUTANT(EMPTY_DISK_UNRECORDED)) {
         member_change_disk(member, DISK_REPLACED);

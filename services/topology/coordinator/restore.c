@@ -2,14 +2,13 @@
  *
  * If a whole cluster is started from backups without an import, all but the latest count as empty.
  * Recording that would leave only one way forward: to declare complete backups lost. */
-#include "services/topology/coordinator/restore.h"
 #include "ring/ring.h"
 #include "services/topology/coordinator/transitions.h"
 
 static bool is_rolled_back(const struct draft *draft, const struct topology_member *member) {
     const struct peer *peer = survey_find(draft->situation->survey, member->name);
     return !member_is_lost(member) && peer_is_live(peer) &&
-           disk_is_rolled_back(peer->report.disk_id, member);
+           member_match_disk(member, peer->report.disk_id) == DISK_IS_ROLLED_BACK;
 }
 
 /* Returns an owner of a range whose owners are mostly rolled back, or NULL. */
