@@ -8,13 +8,14 @@
 #include <stdlib.h>
 #include <sys/statvfs.h>
 
-/* A compaction rewrites the whole shard, so it must gain a part of the shard's size, and a part of
- * its share of the free space. The second condition spares a disk that has plenty. */
-enum { GAIN_PER_STORED = 64, GAIN_PER_FREE = 4 };
+/* A compaction rewrites the whole shard, so it must gain a part of the shard's share of the free
+ * space. That spares a disk that has plenty, and never lets garbage keep a disk full. */
+enum { GAIN_PER_FREE = 4 };
 /* Earlier deletions are unknown at a start. Assuming some costs one compaction on a full disk. */
 enum { ASSUMED_GAIN_PER_STORED = 16 };
-enum { LEVELS = 7 };                 /* RocksDB's default */
-enum { METADATA_BYTES = 256 << 10 }; /* the manifest, options and info log that an open writes */
+enum { UNUSED_BYTES_PER_FILE = 2048 }; /* half of its last block */
+enum { LEVELS = 7 };                   /* RocksDB's default */
+enum { METADATA_BYTES = 256 << 10 };   /* the manifest, options and info log that an open writes */
 
 static uint64_t property(rocksdb_t *db, const char *name) {
     char *text = rocksdb_property_value(db, name);
@@ -90,9 +91,8 @@ static void reclaim_if_worthwhile(struct space *space, uint64_t record_bytes, ui
     const uint64_t garbage_bytes = space->garbage_bytes, shards = space->database->shards;
     const double gain = (double)garbage_bytes / (double)(garbage_bytes + record_bytes + 1);
     const uint64_t share = free_bytes / shards;
-    if (!space->is_reclaiming && gain * GAIN_PER_STORED > 1 &&
-        gain * (double)space->usage.stored_bytes * GAIN_PER_FREE >
-            (double)(share - smaller(share, space->usage.reserve_bytes))) {
+    if (!space->is_reclaiming && gain * (double)space->usage.stored_bytes * GAIN_PER_FREE >
+                                     (double)(share - smaller(share, space->usage.reserve_bytes))) {
         space->is_reclaiming = true;
         helper_submit(&space->compactor, (struct job){.run = run_reclaim, .context = space});
     }
@@ -105,14 +105,12 @@ static uint64_t tables_at(rocksdb_t *db, uint64_t level) {
     return property(db, name);
 }
 
-/* A table holds at least one record, so large values make it exceed even twice its usual size. */
-static uint64_t usual_table_bytes(const struct database *database) {
+static uint64_t count_tables(rocksdb_t *db) {
     uint64_t tables = 0;
     for (uint64_t level = 0; level < LEVELS; level++) {
-        tables += tables_at(database->db, level);
+        tables += tables_at(db, level);
     }
-    const uint64_t mean = property(database->db, "rocksdb.live-sst-files-size") / larger(tables, 1);
-    return larger(database->table_bytes, mean / 2);
+    return tables;
 }
 
 /* A flush or a compaction writes its output before it deletes its input. A manual compaction adds
@@ -123,10 +121,14 @@ static void measure(struct space *space, const struct database *database) {
     rocksdb_t *db = database->db;
     const uint64_t top = tables_at(db, 0) + tables_at(db, property(db, "rocksdb.base-level"));
     const uint64_t tables = larger(2 * top, (uint64_t)3 * COMPACTION_TABLES);
-    const uint64_t stored = property(db, "rocksdb.live-sst-files-size") +
-                            property(db, "rocksdb.cur-size-all-mem-tables");
-    const uint64_t needed = smaller(stored, MEMTABLES * database->memtable_bytes +
-                                                tables * usual_table_bytes(database));
+    const uint64_t count = count_tables(db);
+    const uint64_t table_bytes =
+        property(db, "rocksdb.live-sst-files-size") + count * UNUSED_BYTES_PER_FILE;
+    /* A table holds at least one record, so large values make it exceed even twice its size. */
+    const uint64_t usual_bytes = larger(database->table_bytes, table_bytes / larger(count, 1) / 2);
+    const uint64_t stored = table_bytes + property(db, "rocksdb.cur-size-all-mem-tables");
+    const uint64_t needed =
+        smaller(stored, MEMTABLES * database->memtable_bytes + tables * usual_bytes);
     /* It may have ended after the disk was measured. */
     const bool is_compacting = property(db, "rocksdb.num-running-compactions") > 0;
     space->usage = (struct usage){stored, METADATA_BYTES + needed,
