@@ -10,6 +10,7 @@ if(TARGET henge_static)
     henge_register_test(example_network_check example 120)
 
     if(HENGE_PROGRAMS) # they need libhenge-admin
+        add_subdirectory(frontend)
         add_subdirectory(kv)
         add_subdirectory(rocks)
     endif()

@@ -1,22 +1,6 @@
 # The daemon (henged) and the command (henge). Both see include/henge only, through the library as
 # any other program would. Their parts are object libraries, so that the tests can put something
 # else behind the public functions.
-function(henge_tool_settings target)
-    target_include_directories(${target} PUBLIC ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
-    target_compile_definitions(${target} PRIVATE HENGE_VERSION="${PROJECT_VERSION}")
-    target_link_libraries(${target} PUBLIC PkgConfig::JANSSON)
-endfunction()
-
-function(henge_tool_parts target)
-    add_library(${target} OBJECT ${ARGN})
-    henge_tool_settings(${target})
-endfunction()
-
-henge_tool_parts(tools_common
-    common/atomic_file.c common/clock.c common/health.c common/json_tools.c common/reason.c
-    common/legacy_conditions.c common/sibling.c common/topology_words.c
-    common/utf8.c control/path.c control/protocol.c)
-henge_tool_parts(control_client control/client.c)
 henge_tool_parts(henge_command
     henge/cli/command.c henge/cli/completion.c henge/cli/find_daemon.c henge/cli/labeled.c
     henge/cli/request.c henge/cli/table.c henge/cli/verbs.c henge/cluster/commands.c
@@ -29,7 +13,6 @@ henge_tool_parts(henge_command
     henge/ring/ring.c henge/ring/ring_diff.c henge/ring/ring_plan.c henge/topology/topology.c
     henge/topology/topology_backup.c henge/topology/topology_show.c henge/topology/ok_to_stop.c)
 henge_tool_parts(henged_settings henged/flags.c henged/options.c)
-include(admin/library.cmake)
 
 # henge sends JSON to a daemon. It needs the library only for rings that are saved in files.
 add_executable(henge henge/henge.c)
@@ -72,7 +55,7 @@ if(MICROHTTPD_FOUND)
             ${CMAKE_CURRENT_SOURCE_DIR}/http/page_files.cmake VERBATIM
         COMMENT "Writing the files of the web page")
     add_executable(henge_http http/circle.c http/clients.c http/henge_http.c http/history.c
-        http/listen.c http/readiness.c http/routes.c ${page_files})
+        ../admin/support/listen.c http/readiness.c http/routes.c ${page_files})
     set_target_properties(henge_http PROPERTIES OUTPUT_NAME henge-http)
     henge_tool_settings(henge_http)
     target_link_libraries(henge_http PRIVATE control_client tools_common henge_static

@@ -4,8 +4,8 @@
  * the signals that end this program, to remove the scratch directory too. */
 #include "bench/cluster/cluster.h"
 #include "base/clock.h"
-#include "tools/common/json_tools.h"
-#include "tools/control/client.h"
+#include "admin/common/json_tools.h"
+#include "admin/control/client.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>

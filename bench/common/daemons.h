@@ -50,7 +50,7 @@ bool daemons_cluster(struct daemon *daemons, size_t count, const char *directory
 
 /* What `henge -s SOCKET <words> --json` prints, or NULL. To be freed. */
 json_t *daemon_ask(const struct daemon *daemon, const char *words);
-/* Its reply with the owners of a key; see tools/control/protocol.h. */
+/* Its reply with the owners of a key; see admin/control/protocol.h. */
 json_t *daemon_lookup(const struct daemon *daemon, const char *key, int count);
 /* How many events of this kind about `who` the daemon remembers. */
 size_t daemon_events_count(const struct daemon *daemon, const char *kind, const char *who);

@@ -1,6 +1,6 @@
 /* bench/common/daemons_ask.c - what daemons say, and waiting until they do; see daemons.h. */
 #include "bench/common/daemons.h"
-#include "tools/control/client.h"
+#include "admin/control/client.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -3,8 +3,8 @@
 #include "bench/daemon/daemon.h"
 #include "bench/common/crowd.h"
 #include "bench/common/daemons.h"
-#include "tools/common/json_tools.h"
-#include "tools/control/client.h"
+#include "admin/common/json_tools.h"
+#include "admin/control/client.h"
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>

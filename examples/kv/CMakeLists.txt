@@ -5,14 +5,10 @@ if(NOT LMDB_FOUND)
     return()
 endif()
 
-add_executable(example_kv admin.c
-    buffer.c chain.c client.c cluster.c commands.c disk.c drain.c engine.c files.c handoff.c kv.c
-    layout.c log.c managed.c messages.c pages.c placement.c quorum.c replicated.c replies.c resp.c
-    routing.c salvage.c server.c session.c slots.c space.c storage.c store.c table.c tree.c worker.c)
+add_executable(example_kv chain.c cluster.c disk.c engine.c files.c handoff.c kv.c log.c managed.c
+    messages.c pages.c placement.c quorum.c salvage.c space.c storage.c store.c table.c tree.c worker.c)
 set_target_properties(example_kv PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/..)
-target_include_directories(example_kv PRIVATE ${PROJECT_SOURCE_DIR})
-# In sanitizer builds, the static library exposes internal symbols that clash with kv's.
-target_link_libraries(example_kv PRIVATE henge_admin_shared henge_stores_shared PkgConfig::LMDB)
+target_link_libraries(example_kv PRIVATE example_frontend PkgConfig::LMDB)
 if(TARGET henge_jemalloc) # not with sanitizers
     # Like redis-server, use jemalloc: it takes 25% less CPU per command than glibc's malloc.
     target_link_libraries(example_kv PRIVATE PkgConfig::JEMALLOC)
@@ -21,7 +17,7 @@ endif()
 # For tests: kv with its calls of each function in ARGN redirected to __wrap_FUNCTION in `source`.
 function(henge_kv_variant name source)
     add_executable(${name} ${source} $<TARGET_OBJECTS:example_kv>)
-    target_link_libraries(${name} PRIVATE henge_admin_shared henge_stores_shared PkgConfig::LMDB)
+    target_link_libraries(${name} PRIVATE example_frontend PkgConfig::LMDB)
     list(TRANSFORM ARGN PREPEND LINKER:--wrap=)
     target_link_options(${name} PRIVATE ${ARGN})
 endfunction()

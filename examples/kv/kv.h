@@ -6,9 +6,9 @@
 #ifndef EXAMPLES_KV_KV_H
 #define EXAMPLES_KV_KV_H
 
-#include "examples/kv/admin.h"
-#include "examples/kv/drain.h"
-#include "examples/kv/server.h"
+#include "examples/frontend/admin.h"
+#include "examples/frontend/drain.h"
+#include "examples/frontend/server.h"
 
 #include <henge/henge.h>
 #include <henge/messenger.h>

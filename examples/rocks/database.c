@@ -5,7 +5,7 @@
  * only a lower bound, so a sync does not wait for it. */
 #include "examples/rocks/database.h"
 
-#include "examples/kv/frontend.h"
+#include "examples/frontend/frontend.h"
 #include "examples/rocks/logs.h"
 
 #include <errno.h>

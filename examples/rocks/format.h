@@ -11,7 +11,7 @@
 #ifndef EXAMPLES_ROCKS_FORMAT_H
 #define EXAMPLES_ROCKS_FORMAT_H
 
-#include "examples/kv/frontend.h"
+#include "examples/frontend/frontend.h"
 
 #include <endian.h>
 #include <henge/storage.h>

@@ -5,9 +5,9 @@
 #ifndef EXAMPLES_ROCKS_ROCKS_H
 #define EXAMPLES_ROCKS_ROCKS_H
 
-#include "examples/kv/admin.h"
-#include "examples/kv/drain.h"
-#include "examples/kv/server.h"
+#include "examples/frontend/admin.h"
+#include "examples/frontend/drain.h"
+#include "examples/frontend/server.h"
 
 #include <pthread.h>
 

@@ -4,7 +4,7 @@
 check=$top/tools/dev/checks/cycles
 mkdir -p "$scratch/tree"
 cd "$scratch/tree"
-mkdir -p base core services ring membership io tools bench
+mkdir -p base core services ring membership io admin tools bench
 
 expect 1 "no source file found" "$check" "$scratch/tree"
 echo '#include "ring/b.h"' >ring/a.h

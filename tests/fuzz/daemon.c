@@ -1,12 +1,12 @@
-/* tests/fuzz/daemon.c - see daemon.h. It stands in for tools/admin/support/worker.c. */
+/* tests/fuzz/daemon.c - see daemon.h. It stands in for admin/support/worker.c. */
 #include "tests/fuzz/daemon.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/hosts.h"
-#include "tools/common/json_tools.h"
-#include "tools/admin/support/log.h"
+#include "admin/common/json_tools.h"
+#include "admin/support/log.h"
 #include "tools/henged/options.h"
 
-static struct henged_options options;
+static struct admin_options options;
 static struct henge_admin the_daemon;
 static struct worker_context context;
 static json_t *later_reply;
@@ -57,8 +57,8 @@ static void daemon_end(struct henge_admin *daemon) {
     hosts_end();
 }
 
-static json_t *settings_read(void *unused, const struct henged_options *in_force,
-                             struct henged_options *fresh_out) {
+static json_t *settings_read(void *unused, const struct admin_options *in_force,
+                             struct admin_options *fresh_out) {
     char reasons[HENGE_REASON_BYTES];
     return henged_options_read_again(in_force, fresh_out, reasons, sizeof(reasons))
                ? NULL

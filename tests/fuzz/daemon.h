@@ -3,7 +3,7 @@
 #ifndef TESTS_FUZZ_DAEMON_H
 #define TESTS_FUZZ_DAEMON_H
 
-#include "tools/admin/requests/state.h"
+#include "admin/requests/state.h"
 
 /* The one of the last input, unless that has changed it. It listens on "socket". */
 struct henge_admin *daemon_get(void);

@@ -2,7 +2,7 @@
  * (`henge --on`). The reply is one line of JSON that says "ok" or has an "error". */
 #include "tests/fuzz/daemon.h"
 #include "tests/fuzz/fuzz.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/json_tools.h"
 #include <sys/socket.h>
 #include <sys/un.h>
 

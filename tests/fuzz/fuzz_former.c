@@ -1,8 +1,8 @@
 /* The input as NAME.former, henged's list of the members that are gone. */
 #include "tests/fuzz/fuzz.h"
-#include "tools/common/json_tools.h"
-#include "tools/admin/events/former_members.h"
-#include "tools/admin/support/log.h"
+#include "admin/common/json_tools.h"
+#include "admin/events/former_members.h"
+#include "admin/support/log.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static const struct henge_config config = {.name = "n", .data_dir = "."};

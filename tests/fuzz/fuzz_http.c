@@ -2,8 +2,8 @@
  * may change that daemon. */
 #include "tests/fuzz/daemon.h"
 #include "tests/fuzz/fuzz.h"
-#include "tools/common/json_tools.h"
-#include "tools/control/client.h"
+#include "admin/common/json_tools.h"
+#include "admin/control/client.h"
 #include "tools/http/history.h"
 #include "tools/http/page_files.h"
 #include "tools/http/routes.h"

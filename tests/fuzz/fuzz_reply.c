@@ -3,8 +3,8 @@
  * one of another kind or an extreme one in its place. */
 #include "tests/fuzz/daemon.h"
 #include "tests/fuzz/fuzz.h"
-#include "tools/common/json_tools.h"
-#include "tools/control/client.h"
+#include "admin/common/json_tools.h"
+#include "admin/control/client.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/verbs.h"
 

@@ -1,6 +1,6 @@
 /* programs.c - `henge sim` and `henge bench`: programs of their own. They use the library's
  * internal functions, while `henge` itself only talks to daemons. */
-#include "tools/common/sibling.h"
+#include "admin/common/sibling.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/verbs.h"
 

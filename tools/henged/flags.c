@@ -112,7 +112,7 @@ static void table_add(const struct henge_config_key *setting, int group) {
         fputs("henged: FLAGS_MAX is smaller than the table of settings\n", stderr);
         abort();
     }
-    henged_flag_name(setting->key, table->names[index]);
+    admin_flag_name(setting->key, table->names[index]);
     table->settings[index] = setting;
     table->settings_count++;
     table->options[table->options_count++] =
@@ -171,7 +171,7 @@ static char *help_filter(int key, const char *text, void *input) {
         return (char *)(uintptr_t)text;
     }
     const struct henge_config_key *setting = table->settings[key - KEY_SETTING];
-    henged_defaults_set(&defaults);
+    admin_daemon_defaults(&defaults);
     const bool has_default =
         henge_config_get(&defaults, setting->key, value, sizeof(value)) == HENGE_OK &&
         value[0] != '\0' && strcmp(value, "unset") != 0;

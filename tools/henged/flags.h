@@ -3,7 +3,7 @@
 #ifndef TOOLS_HENGED_FLAGS_H
 #define TOOLS_HENGED_FLAGS_H
 
-#include "tools/admin/settings/option.h"
+#include "admin/settings/option.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,6 +1,6 @@
-/* henged.c - the daemon: runs one node and its operator interface (tools/admin) as a service. */
-#include "tools/admin/support/log.h"
-#include "tools/common/clock.h"
+/* henged.c - the daemon: runs one node and its operator interface (admin/) as a service. */
+#include "admin/support/log.h"
+#include "admin/common/clock.h"
 #include "tools/henged/lint.h"
 #include "tools/henged/options.h"
 #include "tools/henged/own_node.h"
@@ -14,7 +14,7 @@
 
 /* Implements --validate and --print-config, which may be combined. Returns the exit code. */
 static int inspect(struct own_node *own) {
-    const struct henged_options *options = own->admin.options;
+    const struct admin_options *options = own->admin.options;
     if (options->validate) {
         const bool is_host_ready = preflight_run(options);
         const int code = own_node_validate(own);
@@ -24,7 +24,7 @@ static int inspect(struct own_node *own) {
         }
     }
     if (options->print_config) {
-        henged_options_print(options, stdout);
+        admin_options_print(options, stdout);
     } else {
         puts("the configuration is valid");
     }
@@ -32,8 +32,8 @@ static int inspect(struct own_node *own) {
 }
 
 /* A reload reads the file, the environment and the flags again, as at the start. */
-static json_t *settings_read(void *context, const struct henged_options *in_force,
-                             struct henged_options *fresh_out) {
+static json_t *settings_read(void *context, const struct admin_options *in_force,
+                             struct admin_options *fresh_out) {
     static char reasons[8192];
     (void)context;
     if (!henged_options_read_again(in_force, fresh_out, reasons, sizeof(reasons))) {
@@ -44,7 +44,7 @@ static json_t *settings_read(void *context, const struct henged_options *in_forc
 }
 
 static void announce(const struct own_node *own) {
-    const struct henged_options *options = own->admin.options;
+    const struct admin_options *options = own->admin.options;
     char address[HENGE_ADDRESS_TEXT_BYTES];
     struct henge_address bound = henge_node_address(own->node);
     char text[256];
@@ -123,7 +123,7 @@ static int run(struct own_node *own, int signal_fd) {
 }
 
 int main(int argc, char **argv) {
-    static struct henged_options options;
+    static struct admin_options options;
     static struct own_node own; /* all zero, so that it takes no space in the file */
     own_node_heap_configure();
     own.admin.options = &options;

@@ -1,7 +1,7 @@
 /* lint.c - see lint.h. */
 #include "tools/henged/lint.h"
-#include "tools/common/utf8.h"
-#include "tools/admin/support/log.h"
+#include "admin/common/utf8.h"
+#include "admin/support/log.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>
@@ -40,7 +40,7 @@ static const char *suspicion_of(const char *value, bool is_from_file) {
     return NULL;
 }
 
-static void value_lint(const struct henged_options *options, size_t index, const char *value) {
+static void value_lint(const struct admin_options *options, size_t index, const char *value) {
     char origin[ORIGIN_BYTES];
     const bool is_from_file = (options->origins[index].sources & FROM_FILE) != 0;
     const char *suspicion = suspicion_of(value, is_from_file);
@@ -48,20 +48,20 @@ static void value_lint(const struct henged_options *options, size_t index, const
         return;
     }
     char *shown = utf8_reveal(value);
-    (void)henged_option_origin(options, index, origin);
-    admin_log(HENGE_LOG_WARN, "%s: %s: \"%.200s\" %s", origin, henged_option_describe(index)->key,
+    (void)admin_option_origin(options, index, origin);
+    admin_log(HENGE_LOG_WARN, "%s: %s: \"%.200s\" %s", origin, admin_option_describe(index)->key,
               shown != NULL ? shown : "", suspicion);
     free(shown);
 }
 
-void lint_values(const struct henged_options *options) {
+void lint_values(const struct admin_options *options) {
     char value[OPTION_BYTES];
     const struct henge_config_key *row;
-    for (size_t i = 0; (row = henged_option_describe(i)) != NULL; i++) {
+    for (size_t i = 0; (row = admin_option_describe(i)) != NULL; i++) {
         if (options->origins[i].sources == 0) {
             continue;
         }
-        henged_option_get(options, row->key, value); /* "set" or "unset" for a secret */
+        admin_option_get(options, row->key, value); /* "set" or "unset" for a secret */
         for (char *rest = value, *line; (line = strsep(&rest, "\n")) != NULL;) {
             value_lint(options, i, line);
         }
@@ -89,8 +89,8 @@ static bool is_used_elsewhere(const char *entry) {
 static bool is_setting(const char *name) {
     char known[FLAG_NAME_BYTES];
     const struct henge_config_key *row;
-    for (size_t i = 0; (row = henged_option_describe(i)) != NULL; i++) {
-        henged_variable_name(row->key, known);
+    for (size_t i = 0; (row = admin_option_describe(i)) != NULL; i++) {
+        admin_variable_name(row->key, known);
         if (strcmp(name, known) == 0) {
             return true;
         }
@@ -101,10 +101,10 @@ static bool is_setting(const char *name) {
 static void variable_warn(const char *name) {
     static const char *const others[] = {"config", NULL};
     char nearest[FLAG_NAME_BYTES] = "";
-    const char *key = henged_own_key_find(name);
+    const char *key = admin_own_key_find(name);
     key = key != NULL ? key : henge_config_suggest(name, others);
     if (key != NULL) {
-        henged_variable_name(key, nearest);
+        admin_variable_name(key, nearest);
     }
     char *shown = utf8_reveal(name);
     admin_log(HENGE_LOG_WARN, "environment: %s is not a setting and is ignored; %s%s%s",

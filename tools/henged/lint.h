@@ -4,10 +4,10 @@
 #ifndef TOOLS_HENGED_LINT_H
 #define TOOLS_HENGED_LINT_H
 
-#include "tools/admin/settings/option.h"
+#include "admin/settings/option.h"
 
 /* Logs one warning per finding. Secrets and the values of unknown variables are never logged. */
-void lint_values(const struct henged_options *options);
+void lint_values(const struct admin_options *options);
 void lint_environment(void);
 
 #endif

@@ -1,7 +1,7 @@
 /* listen_check.c - see listen_check.h. */
 #include "tools/henged/listen_check.h"
-#include "tools/admin/support/log.h"
-#include "tools/http/listen.h"
+#include "admin/support/log.h"
+#include "admin/support/listen.h"
 
 #include <ifaddrs.h>
 #include <linux/capability.h>
@@ -66,7 +66,7 @@ static bool overlaps(const struct henge_address *http, const struct henge_addres
            sysctl_read("/proc/sys/net/ipv6/bindv6only", 0) == 0;
 }
 
-bool listen_check_overlap(const struct henged_options *options, struct reason *reason) {
+bool listen_check_overlap(const struct admin_options *options, struct reason *reason) {
     struct henge_address http;
     struct henge_address bound;
     if (http_address_parse(options->http, &http) && http.port != 0 &&
@@ -107,7 +107,7 @@ static void privilege_warn(const char *key, uint16_t port) {
     }
 }
 
-void listen_check_warn(const struct henged_options *options) {
+void listen_check_warn(const struct admin_options *options) {
     struct henge_address http;
     privilege_warn("bind", bind_port(&options->config));
     if (!http_address_parse(options->http, &http)) {

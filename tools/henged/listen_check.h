@@ -3,13 +3,13 @@
 #ifndef TOOLS_HENGED_LISTEN_CHECK_H
 #define TOOLS_HENGED_LISTEN_CHECK_H
 
-#include "tools/common/reason.h"
-#include "tools/admin/settings/option.h"
+#include "admin/common/reason.h"
+#include "admin/settings/option.h"
 
 /* Returns false if `http` and `bind` need the same TCP address. */
-bool listen_check_overlap(const struct henged_options *options, struct reason *reason);
+bool listen_check_overlap(const struct admin_options *options, struct reason *reason);
 
 /* Warns about obstacles that may be gone by the real start: a missing address or privilege. */
-void listen_check_warn(const struct henged_options *options);
+void listen_check_warn(const struct admin_options *options);
 
 #endif

@@ -1,6 +1,6 @@
 /* options.c - see options.h. */
 #include "tools/henged/options.h"
-#include "tools/common/utf8.h"
+#include "admin/common/utf8.h"
 
 #include <ctype.h>
 #include <limits.h>
@@ -18,8 +18,8 @@ static struct {
 } given;
 
 struct assembly {
-    struct henged_options *options;
-    const struct henged_options *before; /* in a reload: those in force; else NULL */
+    struct admin_options *options;
+    const struct admin_options *before; /* in a reload: those in force; else NULL */
     FILE *complaints;
     uint32_t threads; /* unless somebody names them */
     bool has_preset;  /* from the environment or a flag: that of the file does not count */
@@ -48,20 +48,20 @@ static const char not_readable_again[] =
 
 /* In a reload a pipe would give nothing, or block. */
 static bool is_readable_again(const struct assembly *assembly, const char *path) {
-    return assembly->before == NULL || henged_is_regular(path);
+    return assembly->before == NULL || admin_is_regular(path);
 }
 
 /* Sets a setting of the library or of henged. `where` says in messages who gave it: a flag or a
  * variable. */
 static void set(struct assembly *assembly, const char *where, const char *key, const char *value) {
-    struct henged_options *options = assembly->options;
+    struct admin_options *options = assembly->options;
     char reason[HENGE_REASON_BYTES] = "";
     if (strcmp(key, "key_file") == 0 && !is_readable_again(assembly, value)) {
         complain(assembly, where, not_readable_again);
         return;
     }
-    henged_origin_note(options, key, strncmp(where, "--", 2) == 0 ? FROM_FLAG : FROM_ENVIRONMENT);
-    if (henged_option_set(options, key, value, reason, sizeof(reason)) != HENGE_OK) {
+    admin_origin_note(options, key, strncmp(where, "--", 2) == 0 ? FROM_FLAG : FROM_ENVIRONMENT);
+    if (admin_option_set(options, key, value, reason, sizeof(reason)) != HENGE_OK) {
         /* The reason begins with the key, and a flag says the same. */
         const size_t key_bytes = strlen(key);
         const bool has_key = strncmp(where, "--", 2) == 0 && strncmp(reason, key, key_bytes) == 0 &&
@@ -102,16 +102,16 @@ static bool is_key_file_readable_again(const struct assembly *assembly, const ch
 static enum henge_status file_take(void *context, const char *key, const char *value, char *reason,
                                    size_t reason_bytes) {
     const struct assembly *assembly = context;
-    const char *own = henged_own_key_find(key);
+    const char *own = admin_own_key_find(key);
     if (strcmp(key, "key_file") == 0 && !is_key_file_readable_again(assembly, value)) {
         snprintf(reason, reason_bytes, "key_file: %s", not_readable_again);
         return HENGE_INVALID;
     }
     if (strcmp(key, "preset") != 0 || !assembly->has_preset) {
-        henged_origin_note(assembly->options, key, FROM_FILE);
+        admin_origin_note(assembly->options, key, FROM_FILE);
     }
     if (own != NULL && strcmp(own, key) == 0) {
-        return henged_option_set(assembly->options, key, value, reason, reason_bytes);
+        return admin_option_set(assembly->options, key, value, reason, reason_bytes);
     }
     if (own != NULL) {
         snprintf(reason, reason_bytes, "%s: unknown setting; did you mean '%s'?", key, own);
@@ -146,13 +146,13 @@ static void environment_load(struct assembly *assembly) {
         complain(assembly, "HENGE_KEY_FILE", not_readable_again);
         return;
     }
-    for (size_t i = 0; (row = henged_option_describe(i)) != NULL; i++) {
-        henged_variable_name(row->key, name);
+    for (size_t i = 0; (row = admin_option_describe(i)) != NULL; i++) {
+        admin_variable_name(row->key, name);
         const char *value = getenv(name);
-        if (value != NULL && henged_option_is_own(row->key)) {
+        if (value != NULL && admin_option_is_own(row->key)) {
             set(assembly, name, row->key, value);
         } else if (value != NULL) {
-            henged_origin_note(assembly->options, row->key, FROM_ENVIRONMENT);
+            admin_origin_note(assembly->options, row->key, FROM_ENVIRONMENT);
         }
     }
     if (henge_config_load_environment(&assembly->options->config, reason, sizeof(reason)) !=
@@ -177,14 +177,14 @@ static void flags_apply(struct assembly *assembly, const struct henged_flags *fl
     for (size_t i = 0; i < flags->count; i++) {
         const struct henged_flag *flag = &flags->flags[i];
         char where[FLAG_NAME_BYTES + 2] = "--";
-        henged_flag_name(flag->key, where + 2);
-        if (henged_option_is_secret(flag->key) && assembly->before != NULL) {
+        admin_flag_name(flag->key, where + 2);
+        if (admin_option_is_secret(flag->key) && assembly->before != NULL) {
             secret_keep(&assembly->options->config, &assembly->before->config, flag->key);
-            henged_origin_note(assembly->options, flag->key, FROM_FLAG);
+            admin_origin_note(assembly->options, flag->key, FROM_FLAG);
         } else if (!is_preset(flag)) {
             set(assembly, where, flag->key, flag->value);
         }
-        if (henged_option_is_secret(
+        if (admin_option_is_secret(
                 flag->key)) { /* every user of this machine may read the arguments */
             explicit_bzero(flag->value, strlen(flag->value));
         }
@@ -194,7 +194,7 @@ static void flags_apply(struct assembly *assembly, const struct henged_flags *fl
 /* What nobody has given: the threads, the host's name, and the control socket that follows from the
  * name. */
 static void defaults_fill(struct assembly *assembly) {
-    struct henged_options *options = assembly->options;
+    struct admin_options *options = assembly->options;
     if (options->config.threads == THREADS_NOT_GIVEN) {
         const bool has_cpus = isdigit((unsigned char)options->config.affinity[0]) != 0;
         options->config.threads = has_cpus ? THREADS_ALL : assembly->threads;
@@ -217,14 +217,14 @@ static void defaults_fill(struct assembly *assembly) {
 
 /* From all sources. False: each mistake has been named. */
 static bool assemble(struct assembly *assembly) {
-    struct henged_options *options = assembly->options;
+    struct admin_options *options = assembly->options;
     const struct henged_flags *flags = &given.flags;
-    *options = (struct henged_options){.log_level = HENGE_LOG_INFO,
-                                       .ready_fd = flags->ready_fd,
-                                       .conflict_exit_code = flags->conflict_exit_code,
-                                       .print_config = flags->print_config,
-                                       .validate = flags->validate};
-    henged_defaults_set(&options->config);
+    *options = (struct admin_options){.log_level = HENGE_LOG_INFO,
+                                      .ready_fd = flags->ready_fd,
+                                      .conflict_exit_code = flags->conflict_exit_code,
+                                      .print_config = flags->print_config,
+                                      .validate = flags->validate};
+    admin_daemon_defaults(&options->config);
     assembly->threads = options->config.threads;
     options->config.threads = THREADS_NOT_GIVEN;
     preset_apply(assembly, flags);
@@ -248,10 +248,10 @@ static bool assemble(struct assembly *assembly) {
     return assembly->errors == 0;
 }
 
-int henged_options_parse(int argc, char **argv, struct henged_options *options_out) {
+int henged_options_parse(int argc, char **argv, struct admin_options *options_out) {
     struct assembly assembly = {.options = options_out, .complaints = stderr};
     const char *preset = getenv("HENGE_PRESET");
-    henged_flags_parse(argc, argv, henged_own_settings, &given.flags);
+    henged_flags_parse(argc, argv, admin_own_settings, &given.flags);
     free(given.preset);
     given.preset = preset != NULL ? strdup(preset) : NULL;
     /* Or henge_config_load_environment would lay its defaults over the file's settings. */
@@ -259,8 +259,8 @@ int henged_options_parse(int argc, char **argv, struct henged_options *options_o
     return assemble(&assembly) ? HENGED_GO_ON : HENGED_EXIT_USAGE;
 }
 
-bool henged_options_read_again(const struct henged_options *before,
-                               struct henged_options *options_out, char *reasons_out,
+bool henged_options_read_again(const struct admin_options *before,
+                               struct admin_options *options_out, char *reasons_out,
                                size_t reasons_bytes) {
     struct assembly assembly = {.options = options_out, .before = before};
     reasons_out[0] = '\0';

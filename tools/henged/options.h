@@ -23,12 +23,12 @@ enum {
 
 /* Returns HENGED_GO_ON, or the exit code after each mistake has been named on standard error. Not
  * thread-safe: removes HENGE_PRESET from the environment. */
-int henged_options_parse(int argc, char **argv, struct henged_options *options_out);
+int henged_options_parse(int argc, char **argv, struct admin_options *options_out);
 
 /* Reads the same sources once more. `before` are the settings in force. False: reasons_out has a
  * line for each mistake. One thread at a time, while no thread changes the environment. */
-bool henged_options_read_again(const struct henged_options *before,
-                               struct henged_options *options_out, char *reasons_out,
+bool henged_options_read_again(const struct admin_options *before,
+                               struct admin_options *options_out, char *reasons_out,
                                size_t reasons_bytes);
 
 #endif

@@ -1,6 +1,6 @@
 /* own_node.c - see own_node.h. */
 #include "tools/henged/own_node.h"
-#include "tools/admin/support/log.h"
+#include "admin/support/log.h"
 #include "tools/henged/options.h"
 
 #include <string.h>

@@ -2,7 +2,7 @@
 #ifndef TOOLS_HENGED_OWN_NODE_H
 #define TOOLS_HENGED_OWN_NODE_H
 
-#include "tools/admin/server.h"
+#include "admin/server.h"
 
 struct own_node {
     struct henge_runtime *runtime;

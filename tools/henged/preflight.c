@@ -1,10 +1,10 @@
 /* preflight.c - see preflight.h. */
 #include "tools/henged/preflight.h"
-#include "tools/control/server.h"
+#include "admin/control/server.h"
 #include "tools/henged/listen_check.h"
-#include "tools/admin/support/log.h"
+#include "admin/support/log.h"
 #include "tools/henged/service.h"
-#include "tools/admin/support/web_page.h"
+#include "admin/support/web_page.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,12 +20,12 @@ enum {
 };
 
 /* An existing socket is accepted, so that validation works while the daemon is running. */
-static bool control_check(const struct henged_options *options, struct reason *reason) {
+static bool control_check(const struct admin_options *options, struct reason *reason) {
     char copy[CONTROL_PATH_BYTES];
     struct stat info;
     memcpy(copy, options->control, sizeof(copy));
     char *directory = dirname(copy);
-    if (henged_options_own_control_dir(options)) {
+    if (admin_options_own_control_dir(options)) {
         if (lstat(directory, &info) != 0 && errno == ENOENT) {
             directory = dirname(directory);
         } else if (!private_dir_check(directory, reason)) {
@@ -44,7 +44,7 @@ static bool control_check(const struct henged_options *options, struct reason *r
     return true;
 }
 
-bool preflight_run(const struct henged_options *options) {
+bool preflight_run(const struct admin_options *options) {
     struct reason reason;
     bool is_ok = service_raise_fd_limit(DESCRIPTORS_MIN, DESCRIPTORS_WANTED);
     if (!control_check(options, &reason)) {

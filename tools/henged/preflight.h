@@ -4,9 +4,9 @@
 #ifndef TOOLS_HENGED_PREFLIGHT_H
 #define TOOLS_HENGED_PREFLIGHT_H
 
-#include "tools/admin/settings/option.h"
+#include "admin/settings/option.h"
 
 /* Returns false after logging every problem. Raises this process's open file limit if needed. */
-bool preflight_run(const struct henged_options *options);
+bool preflight_run(const struct admin_options *options);
 
 #endif

@@ -1,7 +1,7 @@
 /* service.c - see service.h. */
 #include "tools/henged/service.h"
-#include "tools/common/clock.h"
-#include "tools/admin/support/log.h"
+#include "admin/common/clock.h"
+#include "admin/support/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

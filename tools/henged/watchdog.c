@@ -1,6 +1,6 @@
 /* watchdog.c - see watchdog.h. */
 #include "tools/henged/watchdog.h"
-#include "tools/admin/support/log.h"
+#include "admin/support/log.h"
 #include "tools/henged/service.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* circle.c - see circle.h. */
 #include "tools/http/circle.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/json_tools.h"
 
 #include <henge/ring.h>
 

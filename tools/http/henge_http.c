@@ -5,12 +5,12 @@
  * One thread runs libmicrohttpd and takes a sample for the history every few seconds. It blocks
  * while it waits for the daemon, so all requests except /healthz are queued and served one at a
  * time, with the sockets read in between. A liveness probe thus overtakes pending scrapes. */
-#include "tools/common/clock.h"
-#include "tools/common/json_tools.h"
-#include "tools/control/client.h"
+#include "admin/common/clock.h"
+#include "admin/common/json_tools.h"
+#include "admin/control/client.h"
 #include "tools/http/clients.h"
 #include "tools/http/history.h"
-#include "tools/http/listen.h"
+#include "admin/support/listen.h"
 #include "tools/http/routes.h"
 
 #include <argp.h>

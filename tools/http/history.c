@@ -1,6 +1,6 @@
 /* history.c - see history.h. */
 #include "tools/http/history.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/json_tools.h"
 
 void history_add(struct history *history, const json_t *info, int64_t time_s) {
     if (json_object_get(info, "members_alive") == NULL) {

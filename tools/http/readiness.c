@@ -1,7 +1,7 @@
 /* readiness.c - see readiness.h. */
 #include "tools/http/readiness.h"
-#include "tools/common/health.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/health.h"
+#include "admin/common/json_tools.h"
 
 #include <henge/conditions.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 /* routes.c - see routes.h. */
 #include "tools/http/routes.h"
-#include "tools/common/health.h"
-#include "tools/common/json_tools.h"
-#include "tools/control/client.h"
+#include "admin/common/health.h"
+#include "admin/common/json_tools.h"
+#include "admin/control/client.h"
 #include "tools/http/circle.h"
 #include "tools/http/history.h"
 #include "tools/http/page_files.h"

@@ -31,7 +31,7 @@ henge_unit_test(test_henged_options
     SOURCES test_henged_options.c
     LINK henged_settings admin_settings admin_log tools_common config base)
 henge_unit_test(test_down_sample
-    SOURCES test_down_sample.c ${PROJECT_SOURCE_DIR}/tools/admin/requests/down_sample.c
+    SOURCES test_down_sample.c ${PROJECT_SOURCE_DIR}/admin/requests/down_sample.c
     LINK ring base)
 henge_unit_test(test_ring_plan
     SOURCES test_ring_plan.c

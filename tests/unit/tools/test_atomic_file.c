@@ -1,5 +1,5 @@
 /* Replacing a file in one step, and writing to links, FIFOs and descriptors. */
-#include "tools/common/atomic_file.h"
+#include "admin/common/atomic_file.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

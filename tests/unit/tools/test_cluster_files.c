@@ -1,5 +1,5 @@
 /* The directory of a local cluster, and when its daemons agree. */
-#include "tools/common/clock.h"
+#include "admin/common/clock.h"
 #include "tools/henge/cluster/cluster.h"
 
 #include <criterion/criterion.h>

@@ -1,6 +1,6 @@
 /* The client of the control socket, with valid and invalid replies. */
-#include "tools/control/client.h"
-#include "tools/common/json_tools.h"
+#include "admin/control/client.h"
+#include "admin/common/json_tools.h"
 
 #include <criterion/criterion.h>
 #include <signal.h>

@@ -1,6 +1,6 @@
 /* The server of the control socket, with real sockets and a clock that the test sets. */
-#include "tools/control/server.h"
-#include "tools/common/json_tools.h"
+#include "admin/control/server.h"
+#include "admin/common/json_tools.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* The sample of down members that each node names in its metrics. */
-#include "tools/admin/requests/down_sample.h"
+#include "admin/requests/down_sample.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 

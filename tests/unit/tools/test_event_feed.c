@@ -1,8 +1,8 @@
 /* What an event changes in the daemon: the former members and the log. */
 #include "tests/unit/tools/fake_library.h"
-#include "tools/admin/event_feed.h"
-#include "tools/admin/support/log.h"
-#include "tools/common/json_tools.h"
+#include "admin/event_feed.h"
+#include "admin/support/log.h"
+#include "admin/common/json_tools.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -23,7 +23,7 @@ static void setup(void) {
     char path[64];
     struct reason reason;
     const struct control_handler handler = {.handle = handle};
-    static struct henged_options options;
+    static struct admin_options options;
     daemon_.options = &options;
     cr_assert_not_null(mkdtemp(directory));
     snprintf(path, sizeof(path), "%s/s", directory);

@@ -1,5 +1,5 @@
 /* The history returns the last events as they were, whatever their bytes are. */
-#include "tools/admin/events/event_history.h"
+#include "admin/events/event_history.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

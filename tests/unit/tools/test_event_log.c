@@ -1,6 +1,6 @@
 /* The log lines about members: one per event, and a summary when there are many. */
-#include "tools/admin/events/event_log.h"
-#include "tools/admin/support/log.h"
+#include "admin/events/event_log.h"
+#include "admin/support/log.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

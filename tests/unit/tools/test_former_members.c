@@ -1,6 +1,6 @@
 /* The list of former members. */
-#include "tools/admin/events/former_members.h"
-#include "tools/common/json_tools.h"
+#include "admin/events/former_members.h"
+#include "admin/common/json_tools.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

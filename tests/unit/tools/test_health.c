@@ -1,6 +1,6 @@
 /* What the replies of a daemon say about its cluster, and how `henge` tells it. */
-#include "tools/common/health.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/health.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/verbs.h"
 

@@ -1,5 +1,5 @@
 /* A reader of the log that has stopped must not block the daemon. */
-#include "tools/admin/support/log.h"
+#include "admin/support/log.h"
 
 #include <criterion/criterion.h>
 #include <fcntl.h>

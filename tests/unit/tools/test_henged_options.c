@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-static struct henged_options options;
+static struct admin_options options;
 static char file_path[64];
 
 static void setup(void) {
@@ -225,7 +225,7 @@ static unsigned count_settings_in(const char *help_flag) {
 
 Test(henged_options, the_help_of_each_flag_stands_beside_it) {
     unsigned settings = 0;
-    while (henged_option_describe(settings) != NULL) {
+    while (admin_option_describe(settings) != NULL) {
         settings++;
     }
     cr_expect_eq(count_settings_in("--help-all"), settings);
@@ -251,7 +251,7 @@ Test(henged_options, printed_settings_can_be_read_again) {
                  HENGED_GO_ON, "%s", complaints());
     struct henge_config before = options.config;
     FILE *out = fopen(file_path, "w");
-    henged_options_print(&options, out);
+    admin_options_print(&options, out);
     fclose(out);
     cr_assert_eq(PARSE("--config", file_path), HENGED_GO_ON, "%s", complaints());
     cr_expect_str_eq(options.config.name, "n9");

@@ -1,6 +1,6 @@
 /* With --on a reply comes from another member, which may say anything. */
-#include "tools/common/health.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/health.h"
+#include "admin/common/json_tools.h"
 
 #include <criterion/criterion.h>
 

@@ -1,7 +1,7 @@
 /* The JSON documents have all documented keys. */
 #include "tests/unit/tools/fake_library.h"
-#include "tools/common/json_tools.h"
-#include "tools/admin/json/json_view.h"
+#include "admin/common/json_tools.h"
+#include "admin/json/json_view.h"
 
 #include <criterion/criterion.h>
 #include <math.h>

@@ -1,5 +1,5 @@
 /* The warning for a node on loopback with seeds on other hosts. */
-#include "tools/admin/support/background_join.h"
+#include "admin/support/background_join.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* What moves between two rings in files, and files that hold no ring. */
-#include "tools/common/json_tools.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/ring/ring_diff.h"
 
 #include <criterion/criterion.h>

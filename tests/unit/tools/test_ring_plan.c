@@ -1,6 +1,6 @@
 /* Plans of changes to the ring, and requests that are refused. */
-#include "tools/common/json_tools.h"
-#include "tools/admin/json/ring_plan.h"
+#include "admin/common/json_tools.h"
+#include "admin/json/ring_plan.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

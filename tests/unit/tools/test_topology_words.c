@@ -1,5 +1,5 @@
 /* The words in which the command and the web page describe a managed topology. */
-#include "tools/common/topology_words.h"
+#include "admin/common/topology_words.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

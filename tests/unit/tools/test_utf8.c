@@ -1,5 +1,5 @@
 /* Text from other programs becomes valid UTF-8 and safe to print. */
-#include "tools/common/utf8.h"
+#include "admin/common/utf8.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -1,10 +1,10 @@
 /* Requests that change the node, and joining in the background, both in the worker's thread. */
 #include "tests/unit/tools/fake_library.h"
-#include "tools/common/clock.h"
-#include "tools/admin/support/log.h"
-#include "tools/common/json_tools.h"
-#include "tools/admin/requests/node_changes.h"
-#include "tools/admin/support/worker.h"
+#include "admin/common/clock.h"
+#include "admin/support/log.h"
+#include "admin/common/json_tools.h"
+#include "admin/requests/node_changes.h"
+#include "admin/support/worker.h"
 
 #include <criterion/criterion.h>
 #include <poll.h>

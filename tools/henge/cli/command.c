@@ -1,6 +1,6 @@
 /* command.c - see command.h. */
 #include "tools/henge/cli/command.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/json_tools.h"
 
 #include <henge/config.h>
 

@@ -7,7 +7,7 @@
 #ifndef TOOLS_HENGE_CLI_COMMAND_H
 #define TOOLS_HENGE_CLI_COMMAND_H
 
-#include "tools/control/path.h"
+#include "admin/control/path.h"
 
 #include <argp.h>
 #include <jansson.h>
@@ -63,7 +63,7 @@ enum { COMMAND_ASK_MS = 10000 }; /* for requests that the daemon answers at once
  * error message. */
 json_t *command_ask(json_t *request, unsigned timeout_ms);
 
-/* status.c: asks for all that tools/common/health.h judges, and returns its document. NULL after an
+/* status.c: asks for all that admin/common/health.h judges, and returns its document. NULL after an
  * error message. */
 json_t *health_ask(bool with_ring, unsigned timeout_ms);
 

@@ -3,7 +3,7 @@
  * The socket is the one that was given, or the one of the daemon named after this host. If no
  * daemon listens there, /proc shows which henged processes run: one may just be starting, or the
  * only one may have another name. */
-#include "tools/common/clock.h"
+#include "admin/common/clock.h"
 #include "tools/henge/cli/command.h"
 
 #include <ctype.h>

@@ -1,7 +1,7 @@
 /* request.c - sends a command's request to the daemon and checks the reply; see command.h. */
-#include "tools/common/json_tools.h"
-#include "tools/common/utf8.h"
-#include "tools/control/client.h"
+#include "admin/common/json_tools.h"
+#include "admin/common/utf8.h"
+#include "admin/control/client.h"
 #include "tools/henge/cli/command.h"
 
 #include <inttypes.h>

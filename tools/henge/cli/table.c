@@ -1,7 +1,7 @@
 /* table.c - see table.h. */
 #include "tools/henge/cli/table.h"
-#include "tools/common/json_tools.h"
-#include "tools/common/utf8.h"
+#include "admin/common/json_tools.h"
+#include "admin/common/utf8.h"
 
 #include <stdarg.h>
 #include <stdlib.h>

@@ -15,8 +15,8 @@
 #ifndef TOOLS_HENGE_CLUSTER_CLUSTER_H
 #define TOOLS_HENGE_CLUSTER_CLUSTER_H
 
-#include "tools/common/reason.h"
-#include "tools/control/path.h"
+#include "admin/common/reason.h"
+#include "admin/control/path.h"
 #include "tools/henge/cli/verbs.h"
 
 #include <argp.h>

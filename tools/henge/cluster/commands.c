@@ -1,7 +1,7 @@
 /* commands.c - `henge cluster`: the table of its commands, and all of them except `up` (up.c). */
 #include "tools/henge/cluster/cluster.h"
-#include "tools/common/clock.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/clock.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/verbs.h"
 

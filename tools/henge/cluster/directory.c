@@ -1,7 +1,7 @@
 /* directory.c - the directory of a local cluster; see cluster.h. */
 #include "tools/henge/cluster/cluster.h"
-#include "tools/common/json_tools.h"
-#include "tools/common/atomic_file.h"
+#include "admin/common/json_tools.h"
+#include "admin/common/atomic_file.h"
 
 #include <dirent.h>
 #include <errno.h>

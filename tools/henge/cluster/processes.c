@@ -1,9 +1,9 @@
 /* processes.c - starts, finds and stops the daemons of a local cluster; see cluster.h. */
 #include "tools/henge/cluster/cluster.h"
 #include "tools/henge/cli/command.h"
-#include "tools/common/clock.h"
-#include "tools/common/json_tools.h"
-#include "tools/common/sibling.h"
+#include "admin/common/clock.h"
+#include "admin/common/json_tools.h"
+#include "admin/common/sibling.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,8 +1,8 @@
 /* status.c - asks the daemons of a local cluster what they see, and shows it; see cluster.h. */
 #include "tools/henge/cluster/cluster.h"
-#include "tools/common/clock.h"
-#include "tools/control/client.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/clock.h"
+#include "admin/control/client.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/table.h"
 
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 /* up.c - `henge cluster up`: starts N daemons and waits until they agree. */
 #include "tools/henge/cluster/cluster.h"
-#include "tools/common/clock.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/clock.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/keys/keygen.h"
 

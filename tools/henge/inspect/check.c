@@ -1,7 +1,7 @@
 /* check.c - `henge check`: one line and an exit code for monitors, as Nagios, Icinga, Sensu and
  * others expect of a plugin. */
-#include "tools/common/health.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/health.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/verbs.h"

@@ -1,8 +1,8 @@
 /* events.c - `henge events`: the latest events, or each event as it happens. */
-#include "tools/common/clock.h"
-#include "tools/common/json_tools.h"
-#include "tools/common/utf8.h"
-#include "tools/control/client.h"
+#include "admin/common/clock.h"
+#include "admin/common/json_tools.h"
+#include "admin/common/utf8.h"
+#include "admin/control/client.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/verbs.h"

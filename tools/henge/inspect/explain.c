@@ -1,6 +1,6 @@
 /* explain.c - `henge explain`: gathers the facts about a member or a key, and explains a key.
  * explain_member.c has the text for a member. */
-#include "tools/common/json_tools.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/verbs.h"

@@ -2,8 +2,8 @@
  *
  * What a member owns is always read from the published ring. Its record is cited as the reason only
  * where the two agree; where they do not, the text says what keeps the ring from following it. */
-#include "tools/common/json_tools.h"
-#include "tools/common/topology_words.h"
+#include "admin/common/json_tools.h"
+#include "admin/common/topology_words.h"
 #include "tools/henge/cli/show.h"
 
 #include <inttypes.h>

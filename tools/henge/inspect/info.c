@@ -1,5 +1,5 @@
 /* info.c - `henge info`: the daemon's own record, its ring, and its counters. */
-#include "tools/common/json_tools.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/verbs.h"

@@ -1,5 +1,5 @@
 /* lookup.c - `henge lookup`: the owners of a key. */
-#include "tools/common/json_tools.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/table.h"

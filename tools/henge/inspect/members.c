@@ -1,6 +1,6 @@
 /* members.c - `henge members`: who is in the cluster, and who has gone. */
-#include "tools/common/clock.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/clock.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/table.h"

@@ -1,6 +1,6 @@
 /* status.c - `henge status`: the cluster on one screen, and what is wrong with it. */
-#include "tools/common/health.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/health.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/labeled.h"
 #include "tools/henge/cli/show.h"

@@ -4,11 +4,11 @@
  * Only a few escape sequences are used, which all terminals of today know. The terminal is restored
  * by terminal_leave: at the end, and by a handler before a signal ends or stops the program. */
 #include "tools/henge/inspect/top.h"
-#include "tools/common/clock.h"
-#include "tools/common/health.h"
-#include "tools/common/json_tools.h"
-#include "tools/common/utf8.h"
-#include "tools/control/client.h"
+#include "admin/common/clock.h"
+#include "admin/common/health.h"
+#include "admin/common/json_tools.h"
+#include "admin/common/utf8.h"
+#include "admin/control/client.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/verbs.h"
 

@@ -10,7 +10,7 @@
 
 struct top {
     /* The daemon's answers; any may be NULL. */
-    json_t *health;    /* tools/common/health.h */
+    json_t *health;    /* admin/common/health.h */
     json_t *members;   /* the reply to `members` */
     json_t *ring;      /* the reply to `ring` */
     char problem[512]; /* why these are old, or the filter is not used; "": nothing */

@@ -1,5 +1,5 @@
 /* top_screen.c - see top.h. */
-#include "tools/common/json_tools.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/table.h"
 #include "tools/henge/inspect/top.h"

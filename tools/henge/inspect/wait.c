@@ -1,7 +1,7 @@
 /* wait.c - `henge wait`: blocks until the cluster reaches the state that a script needs. */
-#include "tools/common/clock.h"
-#include "tools/common/health.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/clock.h"
+#include "admin/common/health.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/verbs.h"
 

@@ -1,5 +1,5 @@
 /* keys.c - `henge keys`: the steps that replace the key of a running cluster. */
-#include "tools/common/json_tools.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/keys/keygen.h"
 #include "tools/henge/cli/verbs.h"

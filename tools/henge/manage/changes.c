@@ -1,7 +1,7 @@
 /* changes.c - the commands that change the daemon's node or its membership, or tell all members
  * something: join, leave, set-meta, set-weight, set-health, broadcast, drain and activate.
  * One row of the table says what each takes and tells. */
-#include "tools/common/json_tools.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/verbs.h"
 

@@ -1,6 +1,6 @@
 /* config.c - `henge config` and `henge reload`: the settings of the daemon, and how they change
  * without a restart. */
-#include "tools/common/json_tools.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/table.h"

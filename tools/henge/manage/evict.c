@@ -1,7 +1,7 @@
 /* evict.c - `henge evict`: removes a member from the cluster, after a warning if this node may be
  * on the minority side of a partition. */
-#include "tools/common/health.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/health.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/verbs.h"
 

@@ -1,6 +1,6 @@
 /* ring.c - `henge ring`: the daemon's ring, to look at or to keep in a file. */
-#include "tools/common/atomic_file.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/atomic_file.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/ring/ring_diff.h"
 #include "tools/henge/cli/show.h"

@@ -1,6 +1,6 @@
 /* ring_diff.c - `henge ring --diff FROM TO`: what moves between two rings saved in files. */
 #include "tools/henge/ring/ring_diff.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/table.h"

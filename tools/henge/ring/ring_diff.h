@@ -2,7 +2,7 @@
 #ifndef TOOLS_HENGE_RING_RING_DIFF_H
 #define TOOLS_HENGE_RING_RING_DIFF_H
 
-#include "tools/common/reason.h"
+#include "admin/common/reason.h"
 
 #include <jansson.h>
 #include <stddef.h>

@@ -1,5 +1,5 @@
 /* ring_plan.c - `henge ring plan`: what would move if the members changed. */
-#include "tools/common/json_tools.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/table.h"

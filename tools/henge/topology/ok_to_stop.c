@@ -1,8 +1,8 @@
 /* ok_to_stop.c - `henge topology ok-to-stop`: whether members can stop together without an outage.
  * admin/requests/stop_request.h describes the request. */
-#include "tools/common/clock.h"
-#include "tools/common/json_tools.h"
-#include "tools/control/protocol.h"
+#include "admin/common/clock.h"
+#include "admin/common/json_tools.h"
+#include "admin/control/protocol.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/labeled.h"
 #include "tools/henge/cli/table.h"

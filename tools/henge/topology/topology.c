@@ -1,8 +1,8 @@
 /* topology.c - `henge topology`: inspects and changes a managed topology. topology_show.c has the
  * output. */
-#include "tools/common/clock.h"
-#include "tools/common/json_tools.h"
-#include "tools/control/protocol.h"
+#include "admin/common/clock.h"
+#include "admin/common/json_tools.h"
+#include "admin/control/protocol.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/verbs.h"

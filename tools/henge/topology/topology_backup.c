@@ -1,6 +1,6 @@
 /* topology_backup.c - `henge topology export` and `import`: see docs/backup.md. */
-#include "tools/common/atomic_file.h"
-#include "tools/common/json_tools.h"
+#include "admin/common/atomic_file.h"
+#include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/keys/keygen.h"
 #include "tools/henge/cli/verbs.h"

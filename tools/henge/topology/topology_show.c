@@ -1,6 +1,6 @@
 /* topology_show.c - a managed topology as text, from the documents of json_topology.h. */
-#include "tools/common/json_tools.h"
-#include "tools/common/topology_words.h"
+#include "admin/common/json_tools.h"
+#include "admin/common/topology_words.h"
 #include "tools/henge/cli/labeled.h"
 #include "tools/henge/cli/show.h"
 #include "tools/henge/cli/table.h"

@@ -1,0 +1,86 @@
+# libhenge-admin (henge/admin.h). As in cmake/library.cmake, both the shared and the static library
+# export only henge_*. henged links the same objects, because it runs server.h on its main thread.
+function(henge_tool_settings target)
+    target_include_directories(${target} PUBLIC ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
+    target_compile_definitions(${target} PRIVATE HENGE_VERSION="${PROJECT_VERSION}")
+    target_link_libraries(${target} PUBLIC PkgConfig::JANSSON)
+endfunction()
+
+function(henge_tool_parts target)
+    add_library(${target} OBJECT ${ARGN})
+    henge_tool_settings(${target})
+endfunction()
+
+henge_tool_parts(tools_common
+    common/atomic_file.c common/clock.c common/health.c common/json_tools.c common/reason.c
+    common/legacy_conditions.c common/sibling.c common/topology_words.c
+    common/utf8.c control/path.c control/protocol.c)
+henge_tool_parts(control_client control/client.c)
+henge_tool_parts(ring_plan json/ring_load.c json/ring_plan.c)
+henge_tool_parts(admin_log support/log.c)
+henge_tool_parts(admin_settings
+    settings/handler_options.c settings/option.c settings/option_origin.c)
+# The unit tests run these on a fake libhenge.
+henge_tool_parts(admin_core
+    control/connection.c control/server.c event_feed.c
+    events/event_history.c events/event_log.c events/former_members.c events/handler_process.c
+    events/handlers.c json/json_info.c json/json_view.c requests/node_changes.c
+    support/background_join.c support/worker.c)
+henge_tool_parts(admin_requests
+    events/known_members.c json/json_conditions.c json/json_topology.c json/ring_report.c
+    requests/application.c requests/application_metrics.c requests/broadcast_request.c
+    requests/certificate_metric.c requests/export_request.c
+    requests/config_request.c requests/down_sample.c requests/key_requests.c requests/messages.c
+    requests/metrics_text.c requests/own_topology.c requests/reload.c requests/remote.c
+    requests/requests.c requests/stop_request.c support/callback.c)
+henge_tool_parts(admin_server support/listen.c server.c support/web_page.c)
+henge_tool_parts(admin_interface admin.c)
+set(HENGE_ADMIN_PARTS
+    admin_server admin_requests admin_core admin_settings admin_log ring_plan tools_common)
+set(HENGE_ADMIN_PARTS ${HENGE_ADMIN_PARTS} PARENT_SCOPE)
+# The libraries go next to henge-http, which they run.
+set(CMAKE_LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools)
+set(CMAKE_ARCHIVE_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools)
+
+set(admin_objects "")
+foreach(part admin_interface ${HENGE_ADMIN_PARTS})
+    list(APPEND admin_objects $<TARGET_OBJECTS:${part}>)
+endforeach()
+
+add_library(henge_admin_shared SHARED ${admin_objects})
+set_target_properties(henge_admin_shared PROPERTIES
+    OUTPUT_NAME henge-admin EXPORT_NAME admin LINKER_LANGUAGE C VERSION ${PROJECT_VERSION} SOVERSION 0
+    INSTALL_RPATH $ORIGIN)
+target_link_options(henge_admin_shared PRIVATE LINKER:--gc-sections)
+target_link_libraries(henge_admin_shared PUBLIC henge_shared
+    PRIVATE PkgConfig::JANSSON Threads::Threads ${CMAKE_DL_LIBS})
+
+if(HENGE_SANITIZE STREQUAL "" AND NOT HENGE_COVERAGE)
+    set(joined ${CMAKE_CURRENT_BINARY_DIR}/henge-admin.o)
+    add_custom_command(OUTPUT ${joined}
+        COMMAND ${CMAKE_LINKER} -r --unique -o ${joined} ${admin_objects}
+        COMMAND ${CMAKE_OBJCOPY} --wildcard "--keep-global-symbol=henge_admin_*"
+            "--remove-section=.gnu.lto_*" "--remove-section=.gnu.debuglto_*" ${joined}
+        DEPENDS ${admin_objects}
+        COMMAND_EXPAND_LISTS VERBATIM)
+    add_library(henge_admin_static STATIC ${joined})
+else()
+    add_library(henge_admin_static STATIC ${admin_objects})
+endif()
+set_target_properties(henge_admin_static PROPERTIES
+    OUTPUT_NAME henge-admin EXPORT_NAME admin_static LINKER_LANGUAGE C)
+add_dependencies(henge_admin_static admin_interface ${HENGE_ADMIN_PARTS})
+target_link_libraries(henge_admin_static INTERFACE henge_static ${CMAKE_DL_LIBS}
+    $<BUILD_INTERFACE:PkgConfig::JANSSON> $<INSTALL_INTERFACE:jansson>)
+
+add_library(henge::admin ALIAS henge_admin_shared)
+add_library(henge::admin_static ALIAS henge_admin_static)
+
+if(HENGE_INSTALL)
+    install(TARGETS henge_admin_shared henge_admin_static EXPORT hengeTargets
+        LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT admin NAMELINK_COMPONENT development
+        ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
+    configure_file(${PROJECT_SOURCE_DIR}/cmake/henge-admin.pc.in ${PROJECT_BINARY_DIR}/henge-admin.pc @ONLY)
+    install(FILES ${PROJECT_BINARY_DIR}/henge-admin.pc
+        DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
+endif()

@@ -1,0 +1,75 @@
+/* protocol.h - what `henge` and `henged` say to each other over the control socket.
+ *
+ * The socket is a Unix stream socket of mode 0600. Each connection carries one request, which is
+ * one line of JSON,
+ *
+ *     {"verb":"lookup","key":"user:17","count":3}\n
+ *
+ * and one reply, after which the daemon closes the connection:
+ *
+ *     {"ok":true,"key":"user:17",...}\n
+ *     {"error":"what is wrong","status":"not found"}\n
+ *
+ * Verbs, with their arguments ([] = optional):
+ *
+ *     members                                 what `henge members --json` prints
+ *     info        [brief true]                brief: without the topology and the application
+ *     lookup      key, [count 1..8], [explain true]
+ *                 [all_replicas true]         a managed topology's replicas take the place of count
+ *     ring        [ranges true], [saved true] saved: the bytes of henge_ring_save in hexadecimal;
+ *                                             left out if the reply would be too long
+ *                 [placement_of member]       see admin/json/ring_report.h
+ *     plan        [count], [add], [remove], [weights]: see admin/json/ring_plan.h
+ *     events      [count], [follow true]      the last ones. follow: {"ok":true,"following":true}
+ *                                             first, then one event per line until the client
+ *                                             closes the connection
+ *     metrics                                 {"text": Prometheus text}
+ *     join        addresses ["host:port",..], [timeout_ms]
+ *     leave       [timeout_ms]
+ *     set-meta    pairs {"key":"value"}       null instead of a value removes the pair
+ *     set-weight  weight 0..100
+ *     set-health  health "healthy" | "slow" | "failing"
+ *     evict       name
+ *     drain
+ *     activate
+ *     config                                  the settings in force, and where they came from
+ *     reload                                  reads the settings again: henged/reload.h
+ *     keys                                    the fingerprints of the keys
+ *     keys install  secret {key, [ring_salt]}, [timeout_ms]; "secret" is never logged
+ *     keys use, keys remove  fingerprint, [timeout_ms]
+ *     topology                                see admin/json/json_topology.h
+ *     topology history, topology export
+ *     topology plan, topology change  changes [{kind, [name], [new_name], [weight]}], [if_epoch],
+ *                 [timeout_ms]                the kinds are the commands of `henge topology`
+ *     topology ok-to-stop                     see admin/requests/stop_request.h
+ *     on          member, request, [timeout_ms]  the reply of that member: admin/requests/remote.h
+ *
+ * A reply may hold a "hint": a sentence that says why the answer may be out of date (this node is
+ * alone, cut off, or no longer a member), and what to do about it. */
+#ifndef ADMIN_CONTROL_PROTOCOL_H
+#define ADMIN_CONTROL_PROTOCOL_H
+
+#include <jansson.h>
+
+/* Limits. Reaching one is an ordinary result; server.h tells what happens then. */
+enum {
+    CONTROL_REQUEST_BYTES_MAX = 64 * 1024,
+    CONTROL_REPLY_BYTES_MAX = 64 * 1024 * 1024, /* a ring of some three million points */
+    CONTROL_CHANGES_MAX = 256,                  /* in one request to change the topology */
+    CONTROL_RANGES_MAX = 10000,                 /* in one reply to "topology ok-to-stop" */
+    CONTROL_REQUEST_MS = 5000,                  /* to send a request */
+    CONTROL_IDLE_MS = 10000,                    /* without progress in taking a reply */
+    /* Followers, 32 waiting jobs (WORKER_JOBS_MAX) and 16 calls to other members (REMOTE_CALLS_MAX)
+     * are never disconnected, and leave 8 connections for short requests such as probes. */
+    CONTROL_CLIENTS_MAX = 80,
+    CONTROL_FOLLOWERS_MAX = 24,
+    CONTROL_GIVE_WAY_MS = 100, /* a full server replaces a connection that is idle this long */
+    CONTROL_FOLLOW_BYTES_MAX = 256 * 1024, /* unsent events of one follower */
+    CONTROL_LOST_MAX = 65536               /* events that a follower may lose */
+};
+
+/* The reply {"error": message, "status": status}; `status` is a text of henge_status_text. */
+json_t *control_error(const char *status, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+#endif

@@ -1,0 +1,536 @@
+/* requests.c - answers the requests of `henge`; control/protocol.h has their format.
+ *
+ * A request that only reads is answered here, on the server's thread. One that changes the node may
+ * block: it goes to the worker's thread, which runs the function in node_changes.c, and server.c
+ * sends the reply to the client later. */
+#include "admin/common/clock.h"
+#include "admin/common/json_tools.h"
+#include "admin/requests/state.h"
+#include "admin/json/json_conditions.h"
+#include "admin/json/json_topology.h"
+#include "admin/json/json_view.h"
+#include "admin/requests/metrics_text.h"
+#include "admin/requests/node_changes.h"
+#include "admin/requests/stop_request.h"
+#include "admin/json/ring_load.h"
+#include "admin/json/ring_plan.h"
+#include "admin/json/ring_report.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* The ring's bytes take twice as many digits, which is three quarters of the longest reply. */
+enum { SAVED_BYTES_MAX = 24 * 1024 * 1024 };
+
+/* Answers a request inside a reader section: returns the reply, or a control_error. */
+typedef json_t *read_function(struct henge_admin *admin, const struct henge_view *view,
+                              const json_t *request);
+
+static read_function read_members, read_info, read_lookup, read_ring, read_plan, read_events,
+    read_metrics, evict_check;
+
+/* Adds to a reply what must not be waited for inside a section. */
+typedef void amend_function(struct henge_admin *admin, const json_t *request, json_t *reply);
+
+static amend_function info_amend, ring_amend, metrics_amend;
+
+/* These return NULL if the reply follows later. */
+static topology_function topology_show, topology_history, topology_plan;
+
+static const struct verb {
+    const char *name;
+    read_function *read;
+    amend_function *amend;
+    worker_function *change; /* runs if there is no `read`, or if that returns NULL */
+    topology_function *topology;
+    bool with_hint; /* the answer depends on whether this node is in contact */
+    bool acts;      /* its `read` or `topology` does more than read */
+    bool is_local;  /* never for other members */
+    bool needs_replicas;
+    bool needs_weights;   /* of the roster, if the placement is by partitions */
+    bool is_applications; /* an application's callback takes the place of `change` */
+} verbs[] = {
+    {"members", .read = read_members, .with_hint = true},
+    {"info", .read = read_info, .amend = info_amend, .with_hint = true},
+    {"lookup", .read = read_lookup, .with_hint = true, .needs_replicas = true},
+    {"ring", .read = read_ring, .amend = ring_amend, .with_hint = true, .needs_replicas = true,
+     .needs_weights = true},
+    {"plan", .read = read_plan},
+    {"events", .read = read_events},
+    {"metrics", .read = read_metrics, .amend = metrics_amend},
+    {"broadcast", .read = broadcast_request, .acts = true},
+    {"join", .change = change_join, .is_local = true}, /* a seed can name a program to run */
+    {"leave", .change = change_leave, .is_applications = true},
+    {"set-meta", .change = change_set_meta},
+    {"set-weight", .change = change_set_weight},
+    {"set-health", .change = change_set_health},
+    {"evict", .read = evict_check, .change = change_evict},
+    {"drain", .change = change_drain, .is_applications = true},
+    {"activate", .change = change_activate, .is_applications = true},
+    {"config", .read = config_request},
+    {"reload", .change = change_reload},
+    {"keys", .read = keys_request},
+    {"keys install", .change = change_keys, .is_local = true},
+    {"keys use", .change = change_keys, .is_local = true},
+    {"keys remove", .change = change_keys, .is_local = true},
+    {"topology", .topology = topology_show, .with_hint = true},
+    {"topology history", .topology = topology_history, .with_hint = true},
+    {"topology export", .read = export_request, .amend = export_amend, .with_hint = true},
+    {"topology plan", .topology = topology_plan},
+    {"topology ok-to-stop", .topology = stop_request, .with_hint = true},
+    {"topology change", .topology = own_topology_change, .acts = true},
+};
+
+static const struct verb *verb_find(const char *name) {
+    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
+        if (strcmp(verbs[i].name, name) == 0) {
+            return &verbs[i];
+        }
+    }
+    return NULL;
+}
+
+/* Why another member may not ask this; NULL: it may. */
+static json_t *remote_refusal(const struct henge_admin *admin, const struct verb *verb,
+                              const json_t *request) {
+    const char *refused = henge_status_text(HENGE_REFUSED);
+    const char *own = henge_node_name(admin->node);
+    const bool is_change = verb->change != NULL || verb->acts;
+    if (verb->is_local || json_flag(request, "follow")) {
+        return control_error(refused,
+                             "this command does not work with --on; run it on the host of %s", own);
+    }
+    if (admin->options->remote == REMOTE_NONE ||
+        (is_change && admin->options->remote != REMOTE_CHANGE)) {
+        return control_error(
+            refused, "%s does not allow this from other members; set 'remote = %s' there and %s",
+            own, is_change ? "change" : "read",
+            admin->options->is_embedded ? "restart it (an application reads HENGE_REMOTE)"
+                                        : "reload");
+    }
+    return NULL;
+}
+
+static bool is_managed(const struct henge_admin *admin) {
+    const struct henge_view *view;
+    henge_reader_begin(admin->reader, &view);
+    const bool has_epoch = henge_view_epoch(view) != 0;
+    henge_reader_end(admin->reader);
+    return has_epoch;
+}
+
+static bool is_partitioned(const struct henge_admin *admin) {
+    const struct henge_view *view;
+    henge_reader_begin(admin->reader, &view);
+    const bool has_partitions =
+        henge_ring_partitions(henge_view_ring(view, HENGE_RING_CURRENT)) != 0;
+    henge_reader_end(admin->reader);
+    return has_partitions;
+}
+
+static json_t *read_run(struct henge_admin *admin, const struct verb *verb, const json_t *request) {
+    const struct henge_view *view;
+    if (verb->needs_replicas && is_managed(admin)) {
+        own_topology_learn_replicas(&admin->topology);
+    }
+    if (verb->needs_weights && is_partitioned(admin)) {
+        own_topology_learn_weights(&admin->topology);
+    }
+    henge_reader_begin(admin->reader, &view);
+    json_t *reply = verb->read(admin, view, request);
+    henge_reader_end(admin->reader);
+    if (verb->amend != NULL && reply != NULL && json_object_get(reply, "error") == NULL) {
+        verb->amend(admin, request, reply);
+    }
+    return reply;
+}
+
+static enum control_next own_request_handle(struct henge_admin *admin, uint64_t client,
+                                            const json_t *request, json_t **reply_out) {
+    const char *name = json_text(request, "verb", "");
+    const struct verb *verb = verb_find(name);
+    if (verb == NULL) {
+        *reply_out = control_error("invalid", "henged %s does not support the command \"%.64s\"",
+                                   henge_version_text(), name);
+        return CONTROL_ANSWER;
+    }
+    json_t *reply = (client & REMOTE_CLIENT) != 0 ? remote_refusal(admin, verb, request) : NULL;
+    if (reply == NULL && verb->read != NULL) {
+        reply = read_run(admin, verb, request);
+    }
+    if (reply == NULL && verb->topology != NULL) {
+        own_topology_observe(&admin->topology);
+        reply = admin->topology.topology != NULL
+                    ? own_topology_run(&admin->topology, verb->topology, client, request)
+                    : control_error(henge_status_text(HENGE_SYSTEM),
+                                    "cannot observe the topology; see the daemon's log");
+        if (reply == NULL) {
+            return CONTROL_LATER;
+        }
+    }
+    if (reply == NULL && verb->change != NULL) {
+        const bool is_applications = verb->is_applications && admin->application != NULL;
+        if (worker_submit(admin->worker, client,
+                          is_applications ? application_command : verb->change, request)) {
+            return CONTROL_LATER;
+        }
+        reply =
+            control_error(henge_status_text(HENGE_FULL),
+                          "%d control calls are already pending; try again later", WORKER_JOBS_MAX);
+    }
+    if (json_object_get(reply, "error") == NULL) {
+        if (verb->with_hint) {
+            json_put_hint(reply, admin->node);
+        }
+        json_put_bool(reply, "ok", true);
+    }
+    *reply_out = reply;
+    return json_flag(reply, "following") ? CONTROL_FOLLOW : CONTROL_ANSWER;
+}
+
+enum control_next request_handle(void *context, uint64_t client, const json_t *request,
+                                 json_t **reply_out) {
+    enum { TIMEOUT_MS = 10000, TIMEOUT_MAX_MS = 120000 };
+    struct henge_admin *admin = context;
+    if ((client & REMOTE_CLIENT) != 0 || strcmp(json_text(request, "verb", ""), "on") != 0) {
+        return own_request_handle(admin, client, request, reply_out);
+    }
+    const char *member = json_text(request, "member", "");
+    const json_t *inner = json_object_get(request, "request");
+    const int64_t timeout_ms = json_number(request, "timeout_ms", TIMEOUT_MS);
+    if (!json_is_object(inner) || timeout_ms < 1 || timeout_ms > TIMEOUT_MAX_MS) {
+        *reply_out = control_error(
+            "invalid", "\"on\" requires a request and a timeout_ms from 1 to %d", TIMEOUT_MAX_MS);
+        return CONTROL_ANSWER;
+    }
+    if (strcmp(member, henge_node_name(admin->node)) == 0) {
+        return own_request_handle(admin, client, inner, reply_out);
+    }
+    *reply_out = remote_call(&admin->remote, client, member, inner, (unsigned)timeout_ms);
+    return *reply_out != NULL ? CONTROL_ANSWER : CONTROL_LATER;
+}
+
+/* ---- requests that only read ---- */
+
+static json_t *failed(const char *verb, enum henge_status status) {
+    const char *text = henge_status_text(status);
+    return control_error(text, "%s: %s", verb, text);
+}
+
+static json_t *read_members(struct henge_admin *admin, const struct henge_view *view,
+                            const json_t *request) {
+    const char *where = json_text(request, "where", NULL);
+    struct henge_selection selection;
+    char reason[HENGE_REASON_BYTES];
+    if (henge_selection_parse(where != NULL ? where : "", &selection, reason, sizeof(reason)) !=
+        HENGE_OK) {
+        return control_error("invalid", "--where: %s", reason);
+    }
+    json_t *document = json_members(view, &selection);
+    if (where != NULL) {
+        json_put_text(document, "where", where);
+    } else {
+        json_put(document, "former", former_members_json(&admin->former, time_now_ms()));
+    }
+    return document;
+}
+
+/* How long ago the last event was: agreement takes some seconds after a change. */
+static void unchanged_put(json_t *document, const struct event_history *history) {
+    const uint64_t now_ms = time_now_ms();
+    if (history->count > 0) {
+        const uint64_t last_ms = history->last_ms;
+        json_put_u64(document, "unchanged_ms", now_ms > last_ms ? now_ms - last_ms : 0);
+    }
+}
+
+static void handlers_put(json_t *document, const struct handlers *handlers) {
+    const struct handler_counts counts = handlers_counts(handlers);
+    json_put_u64(document, "handler_runs", counts.runs);
+    json_put_u64(document, "handler_failures", counts.failures);
+    json_put_u64(document, "handler_timeouts", counts.timeouts);
+    json_put_u64(document, "handler_events_dropped", counts.dropped);
+    json_put_u64(document, "handler_events_queued", counts.queued);
+}
+
+static json_t *read_info(struct henge_admin *admin, const struct henge_view *view,
+                         const json_t *request) {
+    (void)request;
+    struct henge_stats stats = {.size_bytes = sizeof(stats)};
+    enum henge_status status = henge_stats_get(admin->node, &stats);
+    if (status != HENGE_OK) {
+        return failed("info", status);
+    }
+    json_t *document = json_info(admin->node, view, &admin->options->config, &stats);
+    status = json_put_conditions(document, admin->node);
+    if (status != HENGE_OK) {
+        json_decref(document);
+        return failed("info", status);
+    }
+    unchanged_put(document, &admin->history);
+    handlers_put(document, &admin->handlers);
+    json_put_bool(document, "is_alone", henge_condition_is_active(admin->node, "not_joined"));
+    return document;
+}
+
+/* In gossip mode there is no "topology", unless the node has topology.store. */
+static void info_amend(struct henge_admin *admin, const json_t *request, json_t *reply) {
+    if (json_flag(request, "brief")) { /* a liveness probe must not wait for the application */
+        return;
+    }
+    const bool has_epoch = is_managed(admin);
+    if (has_epoch || admin->options->config.topology_store[0] != '\0') {
+        json_put(reply, "topology", own_topology_summary(&admin->topology, has_epoch));
+    } else {
+        own_topology_recheck(&admin->topology); /* an application may supply its own store */
+    }
+    if (admin->application != NULL) {
+        json_put_text(reply, "application", program_invocation_short_name);
+        application_put_condition(admin->application, own_topology_problem(&admin->topology),
+                                  reply);
+    }
+}
+
+static uint32_t replicas_of(const struct henge_admin *admin, const struct henge_view *view,
+                            uint32_t otherwise) {
+    const uint32_t replicas = admin->topology.replicas;
+    return henge_view_epoch(view) != 0 && replicas != 0 ? replicas : otherwise;
+}
+
+/* A replica with its own key hash advertises it, and all owners must have the same. */
+static bool uses_own_hash(const struct henge_view *view, const struct henge_route *route) {
+    struct henge_member owner;
+    for (uint32_t i = 0; i < route->owners_count; i++) {
+        if (henge_members_by_slot(view, route->owners[i].slot, &owner) == HENGE_OK &&
+            henge_member_metadata_get(&owner, "henge.hash") != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static json_t *read_lookup(struct henge_admin *admin, const struct henge_view *view,
+                           const json_t *request) {
+    const char *key = json_text(request, "key", NULL);
+    int64_t count = json_number(request, "count", 1);
+    if (json_flag(request, "all_replicas")) {
+        count = replicas_of(admin, view, (uint32_t)count);
+    }
+    if (key == NULL) {
+        return control_error("invalid", "the key to look up is missing or is not a string");
+    }
+    if (count < 1 || count > HENGE_ROUTE_OWNERS_MAX) {
+        return control_error("invalid", "the number of owners, %lld, is out of range: 1 to %d",
+                             (long long)count, HENGE_ROUTE_OWNERS_MAX);
+    }
+    uint64_t hash = henge_ring_hash(key, strlen(key));
+    struct henge_route route = {.hash = hash};
+    enum henge_status status = henge_view_route(view, hash, (size_t)count, &route);
+    if (status != HENGE_OK && status != HENGE_EMPTY) { /* EMPTY: the ring has no member */
+        return failed("lookup", status);
+    }
+    route.owners_count = status == HENGE_OK ? route.owners_count : 0;
+    if (uses_own_hash(view, &route)) {
+        return control_error(henge_status_text(HENGE_UNSUPPORTED),
+                             "the application hashes keys with its own function, so henge cannot "
+                             "tell who owns one; ask the application (in kv: PRIMARY key)");
+    }
+    json_t *document = json_lookup(view, key, hash, &route);
+    json_put_primary(document, view, hash);
+    if (json_flag(request, "explain")) {
+        json_put(document, "explain", json_explain(view, &route));
+        ring_report_key(document, view, &admin->options->config, hash, (size_t)count);
+    }
+    return document;
+}
+
+/* Adds the bytes of the saved ring, unless they are too many for a reply. */
+static void saved_put(json_t *document, const struct henge_ring *ring) {
+    const size_t bytes = henge_ring_saved_bytes(ring);
+    uint8_t *saved = bytes <= SAVED_BYTES_MAX ? malloc(bytes) : NULL;
+    if (saved != NULL && henge_ring_save(ring, NULL, saved, bytes) == HENGE_OK) {
+        json_put_bytes(document, "saved", saved, bytes);
+    }
+    free(saved);
+}
+
+static json_t *read_ring(struct henge_admin *admin, const struct henge_view *view,
+                         const json_t *request) {
+    enum henge_status status = HENGE_OK;
+    const char *member = json_text(request, "placement_of", NULL);
+    json_t *document = json_ring(view, json_flag(request, "ranges"), &status);
+    if (status == HENGE_OK &&
+        ring_report_load(document, view, replicas_of(admin, view, RING_LOAD_REPLICAS),
+                         admin->topology.weights) != HENGE_OK) {
+        json_decref(document);
+        return failed("ring", HENGE_NO_MEMORY);
+    }
+    if (status == HENGE_OK && member != NULL) {
+        json_put(document, "placement", ring_report_member(view, &admin->options->config, member));
+    }
+    if (status == HENGE_OK && henge_view_epoch(view) != 0 && admin->topology.topology != NULL) {
+        json_put_u64(document, "epoch", henge_view_epoch(view));
+    }
+    if (status == HENGE_OK && json_flag(request, "saved")) {
+        saved_put(document, henge_view_ring(view, HENGE_RING_CURRENT));
+    }
+    if (status == HENGE_FULL) {
+        return control_error(henge_status_text(status),
+                             "the ring has more than the %d ranges that a reply can list; omit "
+                             "--ranges, or use 'henge ring --save'",
+                             JSON_RANGES_MAX);
+    }
+    return status == HENGE_OK ? document : failed("ring", status);
+}
+
+static json_t *roster_put(struct own_topology *own, uint64_t client, const json_t *both) {
+    json_t *reply = json_object_get(both, "reply");
+    const char *member = json_text(both, "placement_of", NULL);
+    (void)client;
+    json_put_roster(reply, own->topology);
+    if (member != NULL) {
+        json_put(json_object_get(reply, "placement"), "roster",
+                 json_topology_member(own->topology, member));
+    }
+    return NULL;
+}
+
+static void ring_amend(struct henge_admin *admin, const json_t *request, json_t *reply) {
+    if (json_object_get(reply, "epoch") != NULL) {
+        json_t *both = json_pack("{sO sO*}", "reply", reply, "placement_of",
+                                 json_object_get(request, "placement_of"));
+        json_decref(own_topology_run(&admin->topology, roster_put, CONTROL_NOBODY, both));
+        json_decref(both);
+    }
+}
+
+/* True for members that own a part of the present or the next ring, or would with a weight. */
+static bool is_in_ring(const struct henge_view *view, const struct henge_member *member) {
+    return member->status <= HENGE_SUSPECT ||
+           henge_ring_name(henge_view_ring(view, HENGE_RING_CURRENT), member->slot) != NULL ||
+           henge_ring_name(henge_view_ring(view, HENGE_RING_NEXT), member->slot) != NULL;
+}
+
+static json_t *read_plan(struct henge_admin *admin, const struct henge_view *view,
+                         const json_t *request) {
+    struct reason reason = {""};
+    const struct henge_config *config = &admin->options->config;
+    struct henge_ring_parameters parameters = {.size_bytes = sizeof(parameters)};
+    memcpy(parameters.salt, config->ring_salt, sizeof(parameters.salt));
+    struct henge_ring_member *members = calloc(henge_members_count(view) + 1, sizeof(*members));
+    if (members == NULL) {
+        return control_error("invalid", "out of memory");
+    }
+    struct ring_plan plan = {
+        .parameters = &parameters, .members = members, .vnodes = (uint16_t)config->vnodes};
+    struct henge_member member;
+    for (size_t i = 0; henge_members_at(view, i, &member) == HENGE_OK; i++) {
+        if (is_in_ring(view, &member)) {
+            henge_ring_member_of(&member, &members[plan.count++]);
+        }
+    }
+    json_t *document = ring_plan_json(&plan, request, &reason);
+    free(members);
+    if (document != NULL && henge_view_epoch(view) != 0) {
+        json_put_text(document, "warning",
+                      "this preview starts from what the listed members advertise, which may "
+                      "differ from the managed topology; 'henge topology drain', 'out', 'weight' "
+                      "and 'replace' with --dry-run are exact");
+    }
+    return document != NULL ? document : control_error("invalid", "%s", reason.text);
+}
+
+static json_t *read_events(struct henge_admin *admin, const struct henge_view *view,
+                           const json_t *request) {
+    json_t *document = json_object();
+    (void)view;
+    if (json_flag(request, "follow")) {
+        json_put_bool(document, "following", true);
+        return document;
+    }
+    const struct event_history *history = &admin->history;
+    const int64_t asked = json_number(request, "count", HISTORY_EVENTS);
+    const size_t first =
+        asked >= 0 && (uint64_t)asked < history->count ? history->count - (size_t)asked : 0;
+    json_t *list = json_array();
+    for (size_t i = 0, offset = 0; i < history->count; i++) {
+        const struct henge_event event = event_history_read(history, &offset);
+        if (i >= first) {
+            (void)json_array_append_new(list, json_event(&event));
+        }
+    }
+    json_put(document, "events", list);
+    return document;
+}
+
+static json_t *read_metrics(struct henge_admin *admin, const struct henge_view *view,
+                            const json_t *request) {
+    (void)view;
+    (void)request;
+    char *text;
+    const enum henge_status status = metrics_text(admin->node, &text);
+    if (status != HENGE_OK) {
+        return failed("metrics", status);
+    }
+    json_t *document = json_object();
+    json_put_text(document, "text", text);
+    free(text);
+    return document;
+}
+
+static void metrics_amend(struct henge_admin *admin, const json_t *request, json_t *reply) {
+    char *all = NULL;
+    size_t bytes;
+    FILE *out = open_memstream(&all, &bytes);
+    (void)request;
+    if (out == NULL) {
+        return;
+    }
+    fputs(json_text(reply, "text", ""), out);
+    handlers_print_metrics(&admin->handlers, henge_node_name(admin->node), out);
+    certificate_metric_print(&admin->certificates, &admin->options->config, out);
+    if (admin->application != NULL) {
+        own_topology_recheck(&admin->topology);
+        application_print_metrics(admin->application, own_topology_problem(&admin->topology), out);
+    }
+    if (fclose(out) == 0 && all != NULL) {
+        json_put_text(reply, "text", all);
+    }
+    free(all);
+}
+
+/* Returns NULL if the worker may go on with the eviction. */
+static json_t *evict_check(struct henge_admin *admin, const struct henge_view *view,
+                           const json_t *request) {
+    struct henge_member self;
+    (void)request;
+    if (henge_members_by_slot(view, henge_view_self(view), &self) != HENGE_OK ||
+        self.status != HENGE_LEFT) {
+        return NULL;
+    }
+    return control_error(henge_status_text(HENGE_REFUSED),
+                         "%s is not a member of the cluster and cannot evict others; run this on "
+                         "a member, or run 'henge join HOST:PORT' first",
+                         henge_node_name(admin->node));
+}
+
+/* ---- the managed topology ---- */
+
+static json_t *topology_show(struct own_topology *own, uint64_t client, const json_t *request) {
+    (void)client;
+    (void)request;
+    return json_topology(own->topology);
+}
+
+static json_t *topology_history(struct own_topology *own, uint64_t client, const json_t *request) {
+    (void)client;
+    (void)request;
+    return json_topology_history(own->topology);
+}
+
+static json_t *topology_plan(struct own_topology *own, uint64_t client, const json_t *request) {
+    (void)client;
+    return own_topology_plan(own, request);
+}

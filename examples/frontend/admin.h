@@ -1,0 +1,27 @@
+/* admin.h - the operator interface (henge/admin.h) of kv and examples/rocks, which HENGE_CONTROL
+ * and HENGE_HTTP enable. Its callbacks run on other threads, so they use only the fields below. */
+#ifndef EXAMPLES_FRONTEND_ADMIN_H
+#define EXAMPLES_FRONTEND_ADMIN_H
+
+#include <henge/admin.h>
+#include <henge/replica.h>
+#include <stdatomic.h>
+
+struct server_admin {
+    struct henge_admin *handle; /* NULL: it is not configured, or could not be opened */
+    struct henge_node *node;
+    struct henge_replica *replica; /* NULL without a topology store */
+    atomic_bool is_serving;
+    _Atomic uint32_t replicas; /* 0 until admin_note_topology */
+    atomic_bool is_leaving;
+};
+
+/* A failure is reported on stderr, and the server runs without the interface. */
+void admin_open(struct server_admin *admin, struct henge_node *node,
+                const struct henge_config *config, struct henge_replica *replica);
+/* Reports that the server accepts clients, and prints the URL of the status page, if any. */
+void admin_note_serving(struct server_admin *admin);
+/* Reports that the cluster has a managed topology. Call it on the thread that polls shard 0. */
+void admin_note_topology(struct server_admin *admin);
+
+#endif

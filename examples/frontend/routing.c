@@ -1,0 +1,133 @@
+/* routing.c - decides whether a command on the cluster port is executed or redirected. */
+#include "examples/frontend/routing.h"
+
+#include <arpa/inet.h>
+#include <inttypes.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#define PORTS_KEY "kv.ports" /* the value is "PLAIN CLUSTER" */
+
+/* Members receive an epoch at different times. If the old primary redirected immediately, the new
+ * one could send the client straight back, until the client gave up. So for this long after a
+ * slot's primary has changed, its commands are forwarded instead. */
+enum { SPREAD_NS = 1000 * 1000000 };
+
+/* Commands on the cluster port for another member's keys, on all threads. */
+static atomic_uint_fast64_t redirected, forwarded;
+
+bool routing_configure(struct henge_config *config, uint16_t plain_port, uint16_t cluster_port,
+                       char *reason) {
+    char pair[32];
+    snprintf(pair, sizeof(pair), PORTS_KEY "=%u %u", plain_port, cluster_port);
+    if (config->topology_store[0] == '\0') {
+        snprintf(reason, HENGE_REASON_BYTES,
+                 "KV_CLUSTER_PORT needs a managed topology; set HENGE_TOPOLOGY_STORE");
+        return false;
+    }
+    return henge_config_set(config, "meta", pair, reason, HENGE_REASON_BYTES) == HENGE_OK;
+}
+
+const char *routing_advice(const char *reason) {
+    return strstr(reason, "key hash") != NULL ? ": set KV_CLUSTER_PORT on all members or on none"
+                                              : "";
+}
+
+void routing_set_hash(struct henge_replica_options *options) {
+    options->hash = slot_hash;
+    options->hash_id = SLOT_HASH_ID;
+    options->partitions_max = SLOTS;
+}
+
+bool routing_endpoint(const struct henge_view *view, uint32_t member, struct endpoint *out) {
+    struct henge_member found;
+    struct sockaddr_storage name;
+    const char *ports = henge_members_by_slot(view, member, &found) == HENGE_OK
+                            ? henge_member_metadata_get(&found, PORTS_KEY)
+                            : NULL;
+    if (ports == NULL) {
+        return false;
+    }
+    char *end;
+    out->name = found.name;
+    out->plain_port = (uint16_t)strtoul(ports, &end, 10);
+    out->cluster_port = (uint16_t)strtoul(end, NULL, 10);
+    henge_address_to_sockaddr(&found.address, &name);
+    const void *host = name.ss_family == AF_INET6
+                           ? (const void *)&((struct sockaddr_in6 *)&name)->sin6_addr
+                           : (const void *)&((struct sockaddr_in *)&name)->sin_addr;
+    return out->cluster_port != 0 &&
+           inet_ntop(name.ss_family, host, out->host, sizeof(out->host)) != NULL;
+}
+
+uint32_t routing_member(const struct henge_view *view, uint32_t slot, uint64_t *since_epoch_out) {
+    const uint32_t primary =
+        henge_view_primary(view, (uint64_t)slot << (64 - SLOT_BITS), since_epoch_out);
+    /* During a failover, a command that is accepted here waits for the new primary. */
+    return primary != HENGE_NO_SLOT && henge_view_is_up(view, primary) ? primary
+                                                                       : henge_view_self(view);
+}
+
+void routing_turn(struct routing *routing) {
+    const struct henge_view *view;
+    struct timespec time;
+    henge_reader_begin(routing->reader, &view);
+    const uint64_t epoch = henge_view_epoch(view);
+    henge_reader_end(routing->reader);
+    if (routing->stable_epoch == 0) { /* a process that has just started is not ahead of others */
+        routing->stable_epoch = routing->next_epoch = epoch;
+    }
+    if (epoch == routing->stable_epoch) {
+        return;
+    }
+    clock_gettime(CLOCK_MONOTONIC, &time);
+    const uint64_t now = (uint64_t)time.tv_sec * 1000000000 + (uint64_t)time.tv_nsec;
+    if (now >= routing->stable_ns) {
+        routing->stable_epoch = routing->next_epoch;
+        routing->stable_ns = epoch != routing->next_epoch ? now + SPREAD_NS : 0;
+        routing->next_epoch = epoch;
+    }
+}
+
+bool routing_redirect(struct session *session, const struct slice *keys, size_t count) {
+    struct routing *routing = session->clients->routing;
+    const uint32_t slot = slot_of(keys[0]);
+    const struct henge_view *view;
+    struct endpoint target;
+    uint64_t since_epoch = 0;
+    henge_reader_begin(routing->reader, &view);
+    const uint32_t member = routing_member(view, slot, &since_epoch);
+    bool is_local = member == henge_view_self(view);
+    bool is_one_slot = true;
+    for (size_t i = 1; i < count; i++) {
+        const uint32_t other = slot_of(keys[i]);
+        is_one_slot &= other == slot;
+        is_local &= routing_member(view, other, NULL) == member;
+    }
+    /* Each key is a separate operation, so keys of several slots can be forwarded. */
+    const bool redirects = !is_local && is_one_slot && since_epoch <= routing->stable_epoch &&
+                           routing_endpoint(view, member, &target);
+    henge_reader_end(routing->reader);
+    if (!is_local) {
+        atomic_fetch_add_explicit(redirects ? &redirected : &forwarded, 1, memory_order_relaxed);
+    }
+    if (redirects) {
+        char text[INET6_ADDRSTRLEN + 32];
+        snprintf(text, sizeof(text), "-MOVED %u %s:%u", slot, target.host, target.cluster_port);
+        resp_write_text(replies_now(&session->replies), text);
+    }
+    return redirects;
+}
+
+void routing_describe(struct buffer *text) {
+    enum { SECTION_BYTES = 128 };
+    text->end +=
+        (size_t)snprintf(buffer_reserve(text, SECTION_BYTES), SECTION_BYTES,
+                         "# Routing\r\ncluster_enabled:1\r\ncluster_redirected:%" PRIuFAST64
+                         "\r\ncluster_forwarded:%" PRIuFAST64 "\r\n",
+                         atomic_load_explicit(&redirected, memory_order_relaxed),
+                         atomic_load_explicit(&forwarded, memory_order_relaxed));
+}

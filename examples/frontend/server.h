@@ -1,0 +1,66 @@
+/* server.h - what kv and examples/rocks have in common as processes: the command line, the
+ * environment, signals, the client port, and the output of INFO. */
+#ifndef EXAMPLES_FRONTEND_SERVER_H
+#define EXAMPLES_FRONTEND_SERVER_H
+
+#include "examples/frontend/replicated.h"
+#include "examples/frontend/routing.h"
+
+#include <henge/henge.h>
+
+enum { SETTING_MAX = 1000000000 };
+
+/* A port of 0 is replaced by the one that the kernel assigns. */
+struct ports {
+    uint16_t plain, cluster;
+    bool has_cluster; /* KV_CLUSTER_PORT is set: see routing.h */
+};
+
+/* Parses PORT [MEMBERS]. */
+bool server_parse_arguments(int argc, char **argv, uint16_t *port_out, size_t *members_out);
+/* Reads henge's settings from the environment. `reason` has HENGE_REASON_BYTES. */
+bool server_configure(struct henge_config *config, char *reason);
+/* These read the server's own settings from the environment, and exit if one is invalid. */
+uint64_t server_setting(const char *name, uint64_t fallback, uint64_t max);
+uint32_t server_timeout_ms(void);
+uint64_t server_stream_rate(void); /* in bytes per second */
+bool server_sigterm_drains(void);
+bool server_allows_gossip_mode(void);
+void server_cluster_port(struct ports *ports);
+
+/* Returns a signalfd for SIGINT and SIGTERM. Call it before any thread is started. */
+int server_take_over_signals(void);
+/* These print the lines that scripts wait for. */
+void server_announce_node(struct henge_node *node);
+void server_announce_ports(const struct ports *ports);
+
+/* Several listeners of one process may share a port. The first one fails if the port is in use. */
+enum listener_kind { ONLY_LISTENER, FIRST_LISTENER, FURTHER_LISTENER };
+
+struct listeners {
+    int plain, cluster; /* the latter is -1 without a cluster port */
+};
+
+/* Listens on the same IP address as henge, and adds a cluster port to the metadata in `config`. */
+bool server_listen(struct henge_config *config, struct ports *ports, enum listener_kind kind,
+                   struct listeners *listeners_out, char *reason);
+bool server_watch(int epoll, int fd, uint32_t epoll_events);
+bool server_watch_listeners(int epoll, const struct listeners *listeners);
+/* Returns false if `listener` is some other descriptor. */
+bool server_accept(int epoll, const struct listeners *listeners, int listener,
+                   struct clients *clients, size_t clients_max);
+
+struct server_info {
+    const char *name;
+    size_t members; /* that own keys */
+    bool is_settled;
+    struct henge_topology_status topology; /* its strings are not used */
+    uint64_t keys, store_bytes;
+};
+
+/* These implement the functions of struct engine. `replica` is NULL without a topology store. */
+void server_describe(const struct server_info *info, const struct henge_replica *replica,
+                     struct buffer *text);
+void server_name_primary(struct henge_reader *reader, bool uses_slots, struct slice key,
+                         struct buffer *name);
+#endif
