@@ -1,13 +1,13 @@
 # The data oracle: a replicated store on real runtimes under random faults. See main.c.
 set(DATA_ORACLE_SOURCES
-    application.c data_dir.c faults.c liveness.c member.c network.c only.c safety.c
-    scenario.c tally.c trace.c view.c world.c writes.c)
+    application.c data_dir.c directed.c faults.c handoffs.c liveness.c member.c network.c only.c
+    safety.c scenario.c tally.c trace.c view.c world.c writes.c)
 foreach(name application disks epochs faults fetches gray gray_check history joiners liveness
         messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
-foreach(name application clients damage directed faults history leases orphans refills relays
-        repairs scenario silence stage storage)
+foreach(name application changes clients damage directed faults firewalls history leases orphans
+        refills relays repairs scenario silence stage storage)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 
@@ -46,10 +46,12 @@ henge_register_test(data_oracle_leases sim 600)
 add_test(NAME data_oracle_damage COMMAND data_oracle --damage --seeds ${seeds})
 henge_register_test(data_oracle_damage sim 600)
 # Without a mutant, every directed scenario must pass.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS replica/directed.c replica/leases.c)
-file(READ replica/directed.c scenarios)
-file(READ replica/leases.c lease_scenarios)
-string(APPEND scenarios "${lease_scenarios}")
+set(scenarios "")
+foreach(file handoffs.c replica/directed.c replica/leases.c)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+    file(READ ${file} text)
+    string(APPEND scenarios "${text}")
+endforeach()
 string(REGEX MATCHALL "SCENARIO\\([a-z_]+, [0-9]" scenarios "${scenarios}")
 list(TRANSFORM scenarios REPLACE "SCENARIO\\(([a-z_]+).*" "\\1")
 foreach(name ${scenarios})

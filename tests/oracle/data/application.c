@@ -10,6 +10,8 @@
 
 enum { SLOTS = 2 * FETCHES_MAX, RETRY_MS = 500, EVENTS_MAX = 10000 };
 
+enum stop application_drained_stop = STOP_LEAVE;
+
 static void prepare_data_dir(struct member *member) {
     const struct text path = member_data_dir(world.directory, member->index);
     const bool is_wiped = draw(DICE_APPLICATION, 100) < world.parameters.wipe_percent;
@@ -214,7 +216,7 @@ static void on_drained(struct member *member) {
     }
     member->is_retired = true;
     member->is_witness = false;
-    member_stop(member, STOP_LEAVE, NEVER);
+    member_stop(member, application_drained_stop, NEVER);
 }
 
 static void handle_events(struct member *member, uint64_t polled_view) {

@@ -6,9 +6,10 @@
 #ifndef TESTS_ORACLE_DATA_APPLICATION_H
 #define TESTS_ORACLE_DATA_APPLICATION_H
 
-#include "tests/oracle/data/world.h"
+#include "tests/oracle/data/member.h"
 
 extern const struct mode gossip_mode;
+extern enum stop application_drained_stop; /* how a member exits after DRAINED */
 
 uint32_t application_fetches(const struct member *member);
 

@@ -5,6 +5,7 @@
  *
  * Exit code 0: every seed passed. 1: a seed failed. 2: wrong usage or no temporary directory. */
 #include "tests/oracle/data/data_dir.h"
+#include "tests/oracle/data/directed.h"
 #include "tests/oracle/data/managed/model.h"
 #include "tests/oracle/data/managed/scenario.h"
 #include "tests/oracle/data/member.h"
@@ -28,9 +29,9 @@ static const char usage[] =
     "usage: data_oracle [OPTION]...\n"
     "  --managed      test the managed topology instead of gossip mode\n"
     "  --replica      test henge/replica.h on a managed topology\n"
-    "  --directed S   the same, with scenario S of replica/directed.c or replica/leases.c\n"
+    "  --directed S   run scenario S of handoffs.c, replica/directed.c or replica/leases.c\n"
     "                 instead of random faults\n"
-    "  --partitions   with either: initialize with partitions, or convert to them under faults\n"
+    "  --partitions   in a managed topology: start with partitions, or convert under faults\n"
     "  --leases       like --replica, with read leases and drifting clocks; may follow --directed\n"
     "  --damage       like --replica, with damaged copies in every seed; may follow --leases\n"
     "  --only NAME    inject only this fault, such as wipe_disk, or run only this check of\n"
@@ -113,9 +114,9 @@ static bool parse_options(int argc, char **argv, struct options *options) {
             options->run = option == 't' ? managed_scenario_run : replica_scenario_run;
             text_append(&options->mode, option == 't' ? " --managed" : " --replica");
         } else if (option == 'e') {
-            options->run = replica_scenario_run;
+            options->run = scenario_direct(optarg) ? scenario_run : replica_scenario_run;
             text_append(&options->mode, " --directed %s", optarg);
-            is_valid = replica_scenario_direct(optarg);
+            is_valid = options->run == scenario_run || replica_scenario_direct(optarg);
         } else if (option == 'p') {
             model.wants_partitions = true;
             text_append(&options->mode, " --partitions");
@@ -134,6 +135,7 @@ static bool parse_options(int argc, char **argv, struct options *options) {
             is_valid = parse_number(optarg, &key) && key < KEYS;
         } else if (option == 'm') {
             options->mutant = optarg;
+            directed_ignores_preconditions = true;
             is_valid = model_enable_mutant(optarg) || enable_mutant(optarg);
         } else {
             is_valid = option != '?';

@@ -253,9 +253,10 @@ static void run(struct member *member) {
     if (is_application_due(member)) {
         const uint64_t rounds = member->rounds;
         world.mode->run(member);
-        if (member->runtime != NULL) {
-            trace_view(member);
+        if (member->runtime == NULL) {
+            return;
         }
+        trace_view(member);
         if (world.mode->has_messengers) {
             return;
         }

@@ -1,6 +1,7 @@
 /* tests/oracle/data/scenario.c - see scenario.h. */
 #include "tests/oracle/data/scenario.h"
 #include "tests/oracle/data/application.h"
+#include "tests/oracle/data/directed.h"
 #include "tests/oracle/data/faults.h"
 #include "tests/oracle/data/liveness.h"
 #include "tests/oracle/data/member.h"
@@ -8,6 +9,13 @@
 #include "tests/oracle/data/writes.h"
 
 enum { SETTLED_QUIET_MS = 4000, FINAL_QUIET_MS = 10000 };
+
+static const struct directed *directed;
+
+bool scenario_direct(const char *name) {
+    directed = directed_find(handoff_scenarios, name);
+    return directed != NULL;
+}
 
 static uint32_t between(uint32_t low, uint32_t high) {
     return draw_between(DICE_SCHEDULE, low, high);
@@ -109,8 +117,35 @@ static bool run_round(uint32_t kinds, uint64_t quiet_ms) {
     return liveness_converge(quiet_ms);
 }
 
+static void run_directed(void) {
+    world.parameters = (struct parameters){.stores = directed->members,
+                                           .replicas = directed->replicas,
+                                           .vnodes = 16, /* so each member borders on every other */
+                                           .token_choices = 1,
+                                           .removal_delay_ms = directed->removal_delay_ms,
+                                           .dead_shown_s = 120,
+                                           .fetches_max = FETCHES_MAX,
+                                           .settle_ms = between(100, 1000),
+                                           .keep_ms = 500,
+                                           .copy_ms = 100,
+                                           .data_dir_percent = 100,
+                                           .awaits_data = true};
+    if (form_cluster()) {
+        settle();
+        world.takes_writes = false;
+        directed->run();
+        faults_end();
+        (void)liveness_converge(SETTLED_QUIET_MS);
+    }
+    member_stop_all();
+}
+
 void scenario_run(void) {
     world.mode = &gossip_mode;
+    if (directed != NULL) {
+        run_directed();
+        return;
+    }
     choose_parameters(&world.parameters);
     trace_parameters(&world.parameters);
     const uint32_t kinds = faults_choose_kinds(gossip_faults);

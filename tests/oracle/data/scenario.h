@@ -3,6 +3,10 @@
 #ifndef TESTS_ORACLE_DATA_SCENARIO_H
 #define TESTS_ORACLE_DATA_SCENARIO_H
 
+#include <stdbool.h>
+
+/* Selects a scenario of handoffs.c instead. Returns false if there is none of this name. */
+bool scenario_direct(const char *name);
 /* Records what fails in `failures` (trace.h). */
 void scenario_run(void);
 

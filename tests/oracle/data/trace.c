@@ -10,9 +10,9 @@
 struct trace_options tracing = {.key = KEYS};
 uint32_t failures;
 const char *const failure_names[FAILURE_COUNT] = {
-    "lost",   "incomplete", "sources", "api",     "rereplication", "membership",
-    "stuck",  "missing",    "surplus", "fetches", "history",       "fencing",
-    "epochs", "tokens",     "moved",   "outcome", "unavailable",   "aborted"};
+    "lost",    "incomplete", "sources",     "api",          "rereplication", "membership", "stuck",
+    "missing", "surplus",    "fetches",     "history",      "fencing",       "epochs",     "tokens",
+    "moved",   "outcome",    "unavailable", "precondition", "aborted"};
 
 #define APPEND_ARGUMENTS(text, format)                                                             \
     do {                                                                                           \

@@ -22,6 +22,7 @@ enum failure {
     FAILURE_MOVED,         /* managed: data moves needlessly */
     FAILURE_OUTCOME,       /* replica: an outcome is late, wrong or a needless failure */
     FAILURE_UNAVAILABLE,   /* managed: a fault that persists keeps keys unavailable */
+    FAILURE_PRECONDITION,  /* a directed scenario has missed the situation that it tests */
     FAILURE_ABORTED,       /* the process crashed or hung */
     FAILURE_COUNT
 };

@@ -68,6 +68,7 @@ struct volume {
     struct copy keys[MANAGED_KEYS];
     struct henge_storage_state states[SHARDS_MAX];
     uint64_t refill_epoch;
+    uint32_t hurt_keys;
 };
 
 static struct volume spare;
@@ -75,7 +76,8 @@ static struct volume spare;
 static struct volume volume_save(const struct member *member) {
     struct volume volume = {
         .files = data_dir_save(member_data_dir(world.directory, member->index).chars),
-        .refill_epoch = host_of(member)->refill_epoch};
+        .refill_epoch = host_of(member)->refill_epoch,
+        .hurt_keys = host_of(member)->hurt_keys};
     memcpy(volume.keys, host_of(member)->disk, sizeof(volume.keys));
     memcpy(volume.states, host_of(member)->states, sizeof(volume.states));
     return volume;
@@ -88,6 +90,7 @@ static void mount_spare(const struct member *member, uint64_t stale_epoch) {
     memcpy(host->disk, spare.keys, sizeof(host->disk));
     memcpy(host->states, spare.states, sizeof(host->states));
     host->refill_epoch = spare.refill_epoch;
+    host->hurt_keys |= spare.hurt_keys; /* the damage returns with its volume */
     host->stale_epoch = stale_epoch;
     spare = (struct volume){0};
 }

@@ -175,7 +175,7 @@ static bool prepare(struct trial *trial) {
         return false;
     }
     for (uint32_t i = 0; i < 3; i++) {
-        *roles[i] = pick_primary(excluded);
+        *roles[i] = *roles[i] != NULL ? *roles[i] : pick_primary(excluded);
         if (*roles[i] == NULL) {
             return false;
         }
@@ -219,8 +219,6 @@ bool gray_check(void) {
 
 /* --- Firewalls --- */
 
-enum rule { UDP_IN = 1, UDP_OUT = 2, SYN_IN = 4, SYN_OUT = 8, ALL_RULES = 15 };
-
 static void set_firewall(member_set victim, uint32_t rules) {
     world.deaf = (rules & UDP_IN) != 0 ? victim : 0;
     world.mute = (rules & UDP_OUT) != 0 ? victim : 0;
@@ -238,23 +236,34 @@ static void await_lasting_service(const struct trial *trial) {
     check_steady_service(trial, FAILOVER_MS);
 }
 
-static void add_second_fault(const struct trial *trial) {
-    const uint32_t choice = draw(DICE_SCHEDULE, 5);
-    if (choice <= GRAY_APPLICATION_HANGS) {
-        gray_begin(trial->victim, (enum gray_kind)choice, trial->other, NEVER);
+/* No failover is promised while the only coordinator is behind a firewall. */
+static bool has_other_coordinator(const struct member *victim) {
+    bool has_any = false;
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        has_any |= i != victim->index && set_has(operator_staying(), i) &&
+                   model_has_store(&world.members[i]);
+    }
+    return has_any;
+}
+
+static void add_second_fault(const struct trial *trial, enum second_fault fault) {
+    if (fault <= SECOND_APPLICATION_HANGS) {
+        gray_begin(trial->victim,
+                   fault == SECOND_DISK_HANGS ? GRAY_DISK_HANGS : GRAY_APPLICATION_HANGS,
+                   trial->other, NEVER);
         return;
     }
-    struct member *member = choice == 2 ? trial->victim : trial->third;
+    struct member *member = fault == SECOND_VICTIM_RESTARTS ? trial->victim : trial->third;
     trace(member, "FAULT crash and restart");
     member_stop(member, STOP_CRASH, world.now_ms);
     world_run(CALM_MS); /* in which it may be marked down */
 }
 
-bool gray_check_firewall(void) {
+bool gray_check_firewall(struct firewall *firewall) {
     char name[64];
-    struct trial trial = {.kind = GRAY_KINDS, .name = name};
-    const uint32_t rules = draw_between(DICE_SCHEDULE, 1, ALL_RULES);
-    if (!prepare(&trial)) {
+    struct trial trial = {.kind = GRAY_KINDS, .name = name, .victim = firewall->victim};
+    const uint32_t rules = firewall->rules;
+    if (!prepare(&trial) || !has_other_coordinator(trial.victim)) {
         return failures == 0;
     }
     snprintf(name, sizeof(name), "firewall:%s%s%s%s", (rules & UDP_IN) != 0 ? " UDP-in" : "",
@@ -263,18 +272,20 @@ bool gray_check_firewall(void) {
     trace(trial.victim, "FAULT %s", name);
     trial.unhealthy = trial.may_be_down = set_of(trial.victim->index);
     set_firewall(trial.unhealthy, rules);
-    if (draw_chance(DICE_SCHEDULE, 50)) {
+    if (firewall->resets_streams) {
         trace(trial.victim, "FAULT streams reset");
         network_reset_streams(trial.victim);
     }
     await_lasting_service(&trial);
-    if (draw_chance(DICE_SCHEDULE, 70)) {
-        add_second_fault(&trial);
+    if (firewall->second_fault != SECOND_NONE) {
+        add_second_fault(&trial, firewall->second_fault);
         await_lasting_service(&trial);
     }
     /* A victim that is still up may not have needed a new connection yet. */
     const bool is_up = model_roster_entry(trial.other, trial.victim).status == HENGE_ROSTER_UP;
     check_steady_service(&trial, is_up && rules >= SYN_IN ? FAILOVER_MS : SERVE_MS);
+    firewall->has_marked_down =
+        model_roster_entry(trial.other, trial.victim).status != HENGE_ROSTER_UP;
     tally("available while it persists", "firewall");
     set_firewall(0, 0);
     /* If it has been taken out, flap damping would delay this process's return for minutes. */

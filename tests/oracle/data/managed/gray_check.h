@@ -7,7 +7,26 @@
 #ifndef TESTS_ORACLE_DATA_MANAGED_GRAY_CHECK_H
 #define TESTS_ORACLE_DATA_MANAGED_GRAY_CHECK_H
 
-#include <stdbool.h>
+#include "tests/oracle/data/world.h"
+
+enum firewall_rule { UDP_IN = 1, UDP_OUT = 2, SYN_IN = 4, SYN_OUT = 8, ALL_RULES = 15 };
+
+enum second_fault {
+    SECOND_NONE = 0,
+    SECOND_DISK_HANGS,
+    SECOND_APPLICATION_HANGS,
+    SECOND_VICTIM_RESTARTS,
+    SECOND_OTHER_RESTARTS,
+    SECOND_KINDS
+};
+
+struct firewall {
+    uint32_t rules;
+    struct member *victim; /* NULL: any primary */
+    bool resets_streams;
+    enum second_fault second_fault;
+    bool has_marked_down; /* a result: the victim was not up at the end */
+};
 
 /* Injects one gray failure into a settled cluster, sometimes with a crash, checks the properties,
  * and waits for the cluster to settle again. */
@@ -16,7 +35,7 @@ bool gray_check(void);
 /* The same for a firewall that drops one member's datagrams or new connections, in any combination
  * of directions, often followed by a restart or a hang. Such a member may keep serving, so only
  * the first two properties apply. Needs --replica, whose requests use real streams. */
-bool gray_check_firewall(void);
+bool gray_check_firewall(struct firewall *firewall);
 /* The same for many failing links, which spare only those of one member. Every key must be
  * available through every member. Only with --replica. */
 bool gray_check_split(void);

@@ -26,9 +26,7 @@ struct process *process_of(const struct member *member) {
 }
 
 uint32_t process_shards(const struct member *member) {
-    const uint64_t identity[] = {world.seed, member->index};
-    return 1 +
-           (uint32_t)(henge_ring_hash(identity, sizeof(identity)) % replica_settings.shards_max);
+    return replica_settings.shards[member->index];
 }
 
 bool process_is_polling(const struct member *member, uint32_t shard) {

@@ -97,10 +97,9 @@ bool damage_is_restored(void) {
 /* --- Directed scenarios --- */
 
 void damage_key(const struct member *member, enum copy_damage kind) {
-    STAGE_AWAIT(!storage_is_dirty(member, STAGE_KEY));
-    if (!damage(member, kind, STAGE_KEY, STAGE_KEY)) {
-        fail(FAILURE_STUCK, "the scenario could not damage the copy on %s", member->name);
-    }
+    AWAIT(!storage_is_dirty(member, STAGE_KEY));
+    const bool is_damaged = damage(member, kind, STAGE_KEY, STAGE_KEY);
+    PRECONDITION(is_damaged);
 }
 
 /* Leaves a new value on the two other owners only. */
@@ -147,7 +146,7 @@ void damage_before_restart(void) {
     damage_key(stage.third, DAMAGE_VERSION);
     stage_pause_effects(stage.first, CALL_GET);
     stage_repair(stage.third);
-    STAGE_AWAIT(host_of(stage.third)->disk[STAGE_KEY].counter == 0);
+    AWAIT(host_of(stage.third)->disk[STAGE_KEY].counter == 0);
     member_stop(stage.first, STOP_CRASH, NEVER);
     stage_reboot(stage.third);
     world_run(4000);
@@ -160,7 +159,7 @@ void damaged_acknowledgment(void) {
     stage_hold_streams(stage.first, stage.third);
     stage_pause_effects(stage.first, CALL_MERGE);
     stage_begin(stage.first, ACTION_PUT, 0);
-    STAGE_AWAIT(copy_is_newer(host_of(stage.second)->disk[STAGE_KEY], stage.original));
+    AWAIT(copy_is_newer(host_of(stage.second)->disk[STAGE_KEY], stage.original));
     damage_key(stage.second, DAMAGE_VERSION);
     stage_repair(stage.second);
     world_run(1500);
@@ -172,7 +171,7 @@ void damaged_acknowledgment(void) {
 void unread_damage(void) {
     damage_key(stage.third, DAMAGE_VALUE);
     stage_repair(stage.third);
-    STAGE_AWAIT(damage_is_restored());
+    RUN_UNTIL(damage_is_restored(), AWAIT_MS);
     if (!damage_is_restored() ||
         copy_is_newer(stage.original, host_of(stage.third)->disk[STAGE_KEY])) {
         fail(FAILURE_MISSING, "a repair leaves a damaged value on %s", stage.third->name);

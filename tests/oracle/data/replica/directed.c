@@ -1,6 +1,5 @@
-/* tests/oracle/data/replica/directed.c - see directed.h. CMakeLists.txt names the mutants that each
- * scenario catches. */
-#include "tests/oracle/data/replica/directed.h"
+/* tests/oracle/data/replica/directed.c - the directed scenarios of --replica, which run on the
+ * stage of stage.h. CMakeLists.txt names the mutants that each one catches. */
 #include "tests/oracle/data/managed/disks.h"
 #include "tests/oracle/data/managed/gray.h"
 #include "tests/oracle/data/managed/operator.h"
@@ -8,8 +7,10 @@
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/application.h"
+#include "tests/oracle/data/replica/changes.h"
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/damage.h"
+#include "tests/oracle/data/replica/firewalls.h"
 #include "tests/oracle/data/replica/orphans.h"
 #include "tests/oracle/data/replica/refills.h"
 #include "tests/oracle/data/replica/relays.h"
@@ -34,7 +35,7 @@ static void resume_owners(void) {
 }
 
 static void expect_dropped(const struct member *member) {
-    STAGE_AWAIT(!stage_is_stored(member));
+    RUN_UNTIL(!stage_is_stored(member), AWAIT_MS);
     if (stage_is_stored(member) && !stage_is_owner(member, member)) {
         fail(FAILURE_SURPLUS, "%s keeps a key that it does not own", member->name);
     }
@@ -64,8 +65,8 @@ static void graceful_restart(void) {
 /* A write is on its way to the other owners when its primary is drained. */
 static void slow_handover(void) {
     stage_drain(stage.first);
-    STAGE_AWAIT(stage_is_stored(stage.outsider) && !stage_is_fetching(stage.second) &&
-                !stage_is_fetching(stage.third) && !stage_is_fetching(stage.outsider));
+    AWAIT(stage_is_stored(stage.outsider) && !stage_is_fetching(stage.second) &&
+          !stage_is_fetching(stage.third) && !stage_is_fetching(stage.outsider));
     stage_hold_streams(stage.first, stage.second);
     stage_hold_streams(stage.first, stage.third);
     clients_expect_success = true;
@@ -145,23 +146,26 @@ static void slow_write(void) {
     world_run(500);
 }
 
-/* The primary moves away and back while its round waits for one vote. */
+/* The primary moves away and back while its round waits for one vote. The vote is held up only
+ * just before the failover, because a link that is found to fail would prevent the return. */
 static void away_and_back(void) {
-    const bool is_swapped = draw_chance(DICE_SCHEDULE, 50);
-    struct member *slow = is_swapped ? stage.second : stage.third;
-    struct member *lost = is_swapped ? stage.third : stage.second;
+    struct member *slow = stage.third, *lost = stage.second;
+    stage_deafen();
+    world_run(1400);
     stage_hold_streams(slow, stage.first);
     stage_hold_streams(stage.first, lost);
-    stage_begin(stage.first, ACTION_APPEND, 30000);
+    const struct client_operation *append = stage_submit(stage.first, ACTION_APPEND, 30000);
+    world_run_ticks(4);
     network_reset_streams(lost);
     world.delayed[stage.first->index] = 0;
-    stage_depose_secretly();
+    AWAIT(stage_primary(stage.second) == stage.second);
     stage_execute(stage.second, ACTION_APPEND, 0);
     stage_execute(stage.second, ACTION_APPEND, 0);
+    PRECONDITION(append->ended == 0);
     stage_restore();
-    STAGE_AWAIT(stage_primary(stage.first) != stage.first);
-    slow->paused_until_ms = world.now_ms + draw(DICE_SCHEDULE, 2) * UINT64_C(2500);
-    STAGE_AWAIT(stage_primary(stage.first) == stage.first);
+    AWAIT(stage_primary(stage.first) != stage.first);
+    /* In about a quarter of the seeds, it cannot catch up without the slow owner. */
+    RUN_UNTIL(stage_primary(stage.first) == stage.first, 3000);
     world_run(draw(DICE_SCHEDULE, 2000));
 }
 
@@ -264,7 +268,7 @@ static void slow_copy(void) {
     stage_plant(stage.third, nothing);
     stage_pause_completions(stage.first, CALL_GET);
     stage_repair(stage.third);
-    STAGE_AWAIT(storage_postpone(stage.first, CALL_GET, 0) > 0);
+    AWAIT(storage_postpone(stage.first, CALL_GET, 0) > 0);
     world_run_ticks(2);
     (void)storage_postpone(stage.first, CALL_GET, 2400);
     stage_resume(stage.first);
@@ -279,9 +283,9 @@ static void slow_load(void) {
     stage_execute(stage.first, ACTION_DELETE, 0);
     const uint64_t expiry_ms = world.now_ms + replica_settings.tombstone_age_s * UINT64_C(1000);
     stage_reboot(stage.first);
-    STAGE_AWAIT(model_status(stage.first).is_settled && model_status(stage.first).is_ready);
+    AWAIT(model_status(stage.first).is_settled && model_status(stage.first).is_ready);
     stage_plant(stage.first, stage.original);
-    STAGE_AWAIT(world.now_ms >= expiry_ms);
+    AWAIT(world.now_ms >= expiry_ms);
     stage_pause_completions(stage.first, CALL_GET);
     stage_begin(stage.first, ACTION_GET, 0);
     stage_repair(stage.first);
@@ -296,9 +300,9 @@ static void refilled_tombstone(void) {
     member_stop(stage.second, STOP_CRASH, NEVER);
     disks_wipe(stage.second, true);
     stage_reboot(stage.second);
-    STAGE_AWAIT(model_status(stage.second).is_settled && model_status(stage.second).is_ready);
+    AWAIT(model_status(stage.second).is_settled && model_status(stage.second).is_ready);
     member_stop(stage.first, STOP_CRASH, NEVER);
-    STAGE_AWAIT(stage_primary(stage.second) == stage.second);
+    AWAIT(stage_primary(stage.second) == stage.second);
 }
 
 /* A backup has the deleted key, and the storage is slow to tell whether it is empty. */
@@ -309,7 +313,7 @@ static void restored_backup(void) {
     host_of(stage.third)->disk[STAGE_KEY] = stage.original;
     stage_pause_effects(stage.third, CALL_SCAN);
     stage_reboot(stage.third);
-    STAGE_AWAIT(model_status(stage.third).refill_epoch != 0);
+    AWAIT(model_status(stage.third).refill_epoch != 0);
     world_run(300);
     stage_hold_streams(stage.second, stage.first);
     stage_begin(stage.first, ACTION_GET, 0);
@@ -323,7 +327,7 @@ static void restored_backup(void) {
 /* --- Moving ranges --- */
 
 static void await_switch(void) {
-    STAGE_AWAIT(!stage_is_owner(stage.second, stage.third));
+    AWAIT(!stage_is_owner(stage.second, stage.third));
     world_run(AUDIT_MS);
 }
 
@@ -340,7 +344,7 @@ static void leftovers(void) {
         stage_release_streams();
     }
     stage_resume(stage.outsider);
-    STAGE_AWAIT(stage_is_owner(stage.outsider, stage.first));
+    AWAIT(stage_is_owner(stage.outsider, stage.first));
     stage_repair(stage.first);
     world_run(2000);
 }
@@ -356,7 +360,7 @@ static void write_before_drop(void) {
     network_reset_streams(stage.third);
     stage_release_streams();
     stage_resume(stage.outsider);
-    STAGE_AWAIT(!stage_is_fetching(stage.outsider));
+    AWAIT(!stage_is_fetching(stage.outsider));
     resume_owners();
     world_run_ticks(4);
     stage_pause_effects(stage.third, CALL_MERGE);
@@ -384,11 +388,11 @@ static void late_repair(void) {
     stage_plant(stage.third, nothing);
     stage_pause_completions(stage.first, CALL_GET);
     stage_repair(stage.third);
-    STAGE_AWAIT(storage_postpone(stage.first, CALL_GET, 0) > 0);
+    AWAIT(storage_postpone(stage.first, CALL_GET, 0) > 0);
     stage_hold_streams(stage.first, stage.third);
     stage_resume(stage.first);
     stage_resume(stage.outsider);
-    STAGE_AWAIT(!stage_is_owner(stage.third, stage.third));
+    AWAIT(!stage_is_owner(stage.third, stage.third));
     world_run(2000);
     stage_release_streams();
     world_run(500);
@@ -400,9 +404,9 @@ static void rolled_back_drop(void) {
     stage_plant(stage.outsider, stage.original);
     stage_pause_effects(stage.outsider, CALL_REMOVE);
     stage_reboot(stage.outsider);
-    STAGE_AWAIT(storage_postpone(stage.outsider, CALL_REMOVE, 0) > 0);
+    AWAIT(storage_postpone(stage.outsider, CALL_REMOVE, 0) > 0);
     stage_pause_effects(stage.outsider, CALL_SYNC);
-    STAGE_AWAIT(storage_is_dirty(stage.outsider, STAGE_KEY));
+    AWAIT(storage_is_dirty(stage.outsider, STAGE_KEY));
     world_run_ticks(4);
     storage_fail_syncs(stage.outsider);
     world_run(1000);
@@ -419,14 +423,14 @@ static void lagging_sources(void) {
     host_of(stage.second)->is_leaving = true;
     stage.second->should_drain = true;
     stage.second->poll_due_ns = 0;
-    STAGE_AWAIT(view_owners(stage.third, STAGE_KEY).next !=
-                view_owners(stage.first, STAGE_KEY).next);
+    AWAIT(view_owners(stage.third, STAGE_KEY).next != view_owners(stage.first, STAGE_KEY).next);
     world_run(1600);
     stage_execute(stage.first, ACTION_PUT, SHORT_TIMEOUT_MS);
     for (uint32_t i = 0; i < world.stores_used; i++) {
         stage_pause_effects(&world.members[i], CALL_MERGE);
     }
-    await_switch();
+    RUN_UNTIL(!stage_is_owner(stage.second, stage.third), 8000); /* which must wait for them */
+    world_run(AUDIT_MS);
 }
 
 static void incomplete_source(void) {
@@ -459,8 +463,29 @@ static void missed_creation(void) {
     stage_execute(stage.second, ACTION_APPEND, 0);
 }
 
+static uint64_t rounds_of(const struct member *member) {
+    return process_stats(member).read_rounds + process_stats(member).write_rounds;
+}
+
+/* One batch creates and deletes the key. The creation expires during the batch's second round, but
+ * the deletion has seen its value. */
+static void transient_key(void) {
+    stage_erase();
+    pause_owners(stage_pause_effects, CALL_MERGE);
+    storage_faults[stage.third->index].paused_effects |= set_of(CALL_GET);
+    const uint64_t rounds = rounds_of(stage.first);
+    const struct client_operation *create = stage_submit(stage.first, ACTION_CREATE, 800);
+    const struct client_operation *take = stage_submit(stage.first, ACTION_TAKE, 0);
+    AWAIT(rounds_of(stage.first) >= rounds + 2);
+    stage.first->stalled_until_ms = create->begun_ms + 800;
+    AWAIT(create->ended != 0);
+    resume_owners();
+    AWAIT(take->ended != 0);
+    PRECONDITION(create->outcome != HENGE_DONE && take->outcome == HENGE_DONE && take->seen != 0);
+}
+
 #define SCENARIO(name, members, tombstone_age_s)                                                   \
-    { #name, members, tombstone_age_s, name, 3 }
+    { #name, name, members, 3, tombstone_age_s, 0 }
 
 const struct directed directed_scenarios[] = {
     SCENARIO(graceful_restart, 3, 1),
@@ -502,12 +527,15 @@ const struct directed directed_scenarios[] = {
     SCENARIO(repeated_drain, 4, 1),
     SCENARIO(cached_refill, 3, 1),
     SCENARIO(unsaved_identity, 3, 1),
+    SCENARIO(unsynced_identity, 3, 1),
+    SCENARIO(refill_among_sweeps, 3, 1),
     SCENARIO(rolled_back_refill, 3, 1),
     SCENARIO(empty_majority, 3, 1),
     SCENARIO(rolled_back_voter, 3, 1),
     SCENARIO(mismatched_storage, 3, 1),
     SCENARIO(outdated_storage, 3, 1),
     SCENARIO(missed_creation, 3, 1),
+    SCENARIO(transient_key, 3, 1),
     SCENARIO(outdated_copy, 3, 1),
     SCENARIO(unknown_copy, 3, 1),
     SCENARIO(small_budget, 3, 1),
@@ -523,5 +551,14 @@ const struct directed directed_scenarios[] = {
     SCENARIO(damaged_acknowledgment, 3, 1),
     SCENARIO(damaged_own_vote, 4, 1),
     SCENARIO(unread_damage, 3, 1),
-    {NULL, 0, 0, NULL, 0},
+    SCENARIO(stalled_drain, 4, 1),
+    SCENARIO(stalled_drain_with_request, 5, 1),
+    SCENARIO(restore_during_partition, 3, 1),
+    SCENARIO(unreachable_joiners, 3, 1),
+    SCENARIO(refused_connections, 3, 1),
+    SCENARIO(blocked_connects, 3, 1),
+    SCENARIO(returning_victim, 3, 1),
+    SCENARIO(firewalled_coordinator, 3, 1),
+    SCENARIO(failing_probes, 3, 1),
+    {.name = NULL},
 };

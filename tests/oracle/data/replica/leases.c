@@ -123,7 +123,7 @@ static void lease_paused(void) {
     acquire();
     stage_deafen();
     stage.first->paused_until_ms = NEVER;
-    STAGE_AWAIT(stage_primary(stage.second) == stage.second);
+    AWAIT(stage_primary(stage.second) == stage.second);
     stage_execute(stage.second, ACTION_PUT, 0);
     stage.first->paused_until_ms = 0;
     read_for(500);
@@ -172,7 +172,7 @@ static void lease_short_grant(void) {
     restart_with(stage.second, SHORT_MS);
     restart_with(stage.third, draw(DICE_SCHEDULE, 2) * SHORT_MS);
     world_run(3000);
-    STAGE_AWAIT(model_status(stage.first).is_settled);
+    AWAIT(model_status(stage.first).is_settled);
     lease_deposed();
 }
 
@@ -188,7 +188,7 @@ static void lease_released(void) {
     read_for(200);
     const uint64_t epoch = model_status(stage.first).epoch;
     operator_request(HENGE_CHANGE_HOLD, NULL, NULL, 0);
-    STAGE_AWAIT(model_status(stage.first).epoch > epoch);
+    AWAIT(model_status(stage.first).epoch > epoch);
     world_run_ticks(2);
     stop_renewals();
     depose_while_reading();
@@ -212,7 +212,7 @@ static void lease_minority(void) {
 static void repair(struct member *member) {
     stage_repair(member);
     for (int i = 0; i < 4; i++) {
-        STAGE_AWAIT(process_stats(member).repairs_pending == 0);
+        AWAIT(process_stats(member).repairs_pending == 0);
     }
     world_run_ticks(4);
 }
@@ -221,7 +221,7 @@ static void repair(struct member *member) {
 static void fail_over_without_key(void) {
     stage_plant(stage.second, (struct copy){0});
     member_stop(stage.first, STOP_CRASH, NEVER);
-    STAGE_AWAIT(stage_primary(stage.second) == stage.second);
+    AWAIT(stage_primary(stage.second) == stage.second);
     world_run(CONTEST_MS);
 }
 
@@ -281,9 +281,8 @@ static void lease_renewal(void) {
 static void lease_handover(void) {
     acquire();
     process_stop(stage.first, 3000);
-    STAGE_AWAIT(stage_primary(stage.second) == stage.second &&
-                stage_primary(stage.third) == stage.second &&
-                stage_primary(stage.first) == stage.second);
+    AWAIT(stage_primary(stage.second) == stage.second &&
+          stage_primary(stage.third) == stage.second && stage_primary(stage.first) == stage.second);
     const uint64_t moved_ms = world.now_ms;
     stage_execute(stage.second, ACTION_PUT, 0);
     if (world.now_ms > moved_ms + 700) {
@@ -292,7 +291,7 @@ static void lease_handover(void) {
 }
 
 #define SCENARIO(name, members)                                                                    \
-    { #name, members, 1, name, members }
+    { #name, name, members, members, 1, 0 }
 
 const struct directed lease_scenarios[] = {
     SCENARIO(lease_deposed, 3),
@@ -309,5 +308,5 @@ const struct directed lease_scenarios[] = {
     SCENARIO(absent_after_failover, 3),
     SCENARIO(absent_after_lone_repair, 3),
     SCENARIO(absent_during_repair, 3),
-    {NULL, 0, 0, NULL, 0},
+    {.name = NULL},
 };

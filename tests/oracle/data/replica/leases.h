@@ -3,10 +3,8 @@
 #ifndef TESTS_ORACLE_DATA_REPLICA_LEASES_H
 #define TESTS_ORACLE_DATA_REPLICA_LEASES_H
 
-#include "tests/oracle/data/replica/directed.h"
 #include <stdbool.h>
-
-extern const struct directed lease_scenarios[];
+#include <stdint.h>
 
 /* Turns leases on. Every process gets its own duration, which may be 0, and every host a clock that
  * is up to 10% fast or slow. In a directed scenario they are all alike. */

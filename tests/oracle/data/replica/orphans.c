@@ -76,14 +76,12 @@ void orphan_tombstone(void) {
     member_stop(stage.first, STOP_CRASH, NEVER);
     world_run(12000); /* until the others are healthy again */
     has_orphans &= write_to_minority(stage.second, stage.second, STAGE_KEY, ACTION_APPEND);
-    if (!has_orphans) {
-        fail(FAILURE_STUCK, "the scenario could not leave its two failed writes");
-    }
+    PRECONDITION(has_orphans);
     member_stop(stage.second, STOP_CRASH, NEVER);
     stage_reboot(stage.first);
     world_run(12000);
     stage_reboot(stage.second);
-    STAGE_AWAIT(!stage_is_stored(stage.first));
+    AWAIT(!stage_is_stored(stage.first) || host_of(stage.first)->disk[STAGE_KEY].value != 0);
     stage_pause_effects(stage.second, CALL_GET);
     stage_execute(stage.first, ACTION_GET, 0);
     stage_resume(stage.second);
@@ -95,17 +93,20 @@ void orphan_tombstone(void) {
  * the tombstone, and fails only after a sweep has examined that. */
 void orphan_during_collection(void) {
     store_faults.down_until_ms = NEVER;
-    if (!write_to_minority(stage.first, stage.second, STAGE_KEY, ACTION_DELETE)) {
-        fail(FAILURE_STUCK, "the scenario could not leave its failed deletion");
-    }
+    const bool has_orphan = write_to_minority(stage.first, stage.second, STAGE_KEY, ACTION_DELETE);
+    PRECONDITION(has_orphan);
+    /* An owner that is still copying the tombstone would refuse to purge it. */
+    stage_plant(stage.third, host_of(stage.second)->disk[STAGE_KEY]);
     stage_pause_completions(stage.first, CALL_GET);
     const struct client_operation *update = stage_submit(stage.first, ACTION_APPEND, 30000);
     world_run_ticks(4);
     stage_repair(stage.first);
     world_run(14000); /* until all owners are healthy again, and a sweep has run */
+    PRECONDITION(update->ended == 0 && stage_is_stored(stage.first) &&
+                 host_of(stage.first)->disk[STAGE_KEY].value == 0);
     storage_faults[stage.first->index] = storage_faults[stage.third->index] =
         (struct storage_faults){.unwritable_keys = set_of(STAGE_KEY)};
-    STAGE_AWAIT(update->ended != 0);
+    AWAIT(update->ended != 0);
     world_run(500);
     stage_resume(stage.first);
     stage_resume(stage.third);

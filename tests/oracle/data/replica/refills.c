@@ -16,7 +16,7 @@ static void wipe_second(void) {
     disks_wipe(stage.second, true);
     stage_pause_effects(stage.first, CALL_SCAN);
     stage_reboot(stage.second);
-    STAGE_AWAIT(stage_is_fetching(stage.second));
+    AWAIT(stage_is_fetching(stage.second));
     world_run(300);
 }
 
@@ -25,23 +25,79 @@ void cached_refill(void) {
     wipe_second();
     stage_pause_effects(stage.second, CALL_SYNC);
     stage_resume(stage.first);
-    STAGE_AWAIT(storage_is_dirty(stage.second, STAGE_KEY));
+    AWAIT(storage_is_dirty(stage.second, STAGE_KEY));
     process_of(stage.second)->cache_fate = CACHE_KEPT;
     stage_reboot(stage.second);
     stage_resume(stage.second);
     world_run(4000 + AUDIT_MS);
 }
 
-/* A new member restarts while only one of its shards has saved the disk's identity. */
-void unsaved_identity(void) {
+/* Adds a member with two shards, whose syncs hang. */
+static struct member *add_joiner(void) {
     faults_join(NULL);
     struct member *joiner = &world.members[world.stores_used - 1];
+    replica_settings.shards[joiner->index] = 2;
     stage_pause_effects(joiner, CALL_SYNC);
+    return joiner;
+}
+
+/* A new member restarts while only one of its shards has saved the disk's identity. */
+void unsaved_identity(void) {
+    struct member *joiner = add_joiner();
     storage_faults[joiner->index].unpaused_shards = set_of(1);
     world_run(3000);
+    PRECONDITION(host_of(joiner)->states[0].disk_id == 0 &&
+                 host_of(joiner)->states[1].disk_id != 0);
     stage_reboot(joiner);
     stage_resume(joiner);
     world_run(4000 + AUDIT_MS);
+}
+
+/* The same, after an earlier process has left the identity in the page cache of both shards. */
+void unsynced_identity(void) {
+    struct member *joiner = add_joiner();
+    const struct henge_storage_state *states = host_of(joiner)->states;
+    AWAIT(storage_postpone(joiner, CALL_SYNC, 0) == 2);
+    process_of(joiner)->cache_fate = CACHE_KEPT;
+    stage_reboot(joiner);
+    storage_faults[joiner->index].unpaused_shards = set_of(1);
+    world_run(3000);
+    PRECONDITION(states[0].disk_id == 0 && states[1].disk_id != 0);
+    process_of(joiner)->cache_fate = CACHE_LOST;
+    stage_reboot(joiner);
+    stage_resume(joiner);
+}
+
+static bool has_tombstone(const struct member *member) {
+    bool has_any = false;
+    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
+        has_any |= host_of(member)->disk[key].counter != 0 && host_of(member)->disk[key].value == 0;
+    }
+    return has_any;
+}
+
+/* Frequent sweeps for tombstones, which cannot be collected yet, share a small budget with a
+ * refill. */
+void refill_among_sweeps(void) {
+    struct member *member = stage.third;
+    member_stop(member, STOP_CRASH, NEVER);
+    disks_wipe(member, true);
+    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
+        (void)clients_submit(stage.first, 0, key, ACTION_PUT, 0);
+        (void)clients_submit(stage.first, 0, key, ACTION_DELETE, 0);
+    }
+    AWAIT(clients_in_flight() == 0);
+    replica_settings.stream_bytes_per_s = 24000; /* the sweeps would use twice that */
+    replica_settings.shards[member->index] = world.parameters.fetches_max = 1;
+    stage_reboot(member);
+    AWAIT(has_tombstone(member));
+    PRECONDITION(model_status(member).refill_epoch != 0);
+    RUN_UNTIL(model_status(member).refill_epoch == 0, 240000);
+    if (model_status(member).refill_epoch != 0) {
+        fail(FAILURE_STUCK, "the sweeps of %s starve its refill", member->name);
+    }
+    (void)process_enter(member, 0);
+    henge_replica_set_stream_rate(process_of(member)->replica, 0);
 }
 
 /* A fetch finds a newer version that is not synced, and which the storage then rolls back. */
@@ -56,9 +112,9 @@ void rolled_back_refill(void) {
     stage_resume(stage.second);
     world_run_ticks(2);
     stage_resume(stage.first);
-    STAGE_AWAIT(!stage_is_fetching(stage.second));
+    AWAIT(!stage_is_fetching(stage.second));
     stage_pause_effects(stage.second, CALL_MERGE); /* a repair would hide the loss */
-    STAGE_AWAIT(model_status(stage.second).refill_epoch == 0);
+    AWAIT(model_status(stage.second).refill_epoch == 0);
     world_run(AUDIT_MS);
 }
 

@@ -4,6 +4,8 @@
 
 void cached_refill(void);
 void unsaved_identity(void);
+void unsynced_identity(void);
+void refill_among_sweeps(void);
 void rolled_back_refill(void);
 void empty_majority(void);
 void rolled_back_voter(void);

@@ -33,7 +33,7 @@ static void deliver_write(void) {
     stage_release_streams();
     world_run(1000);
     const struct client_operation *get = stage_submit(stage.first, ACTION_GET, 0);
-    STAGE_AWAIT(get->ended != 0);
+    AWAIT(get->ended != 0);
     if (get->outcome == HENGE_DONE && get->seen != 0) {
         fail(FAILURE_SURPLUS, "a relayed write brings back a deleted key");
     }
@@ -69,12 +69,12 @@ void damaged_own_vote(void) {
     force_relays();
     stage_hold_streams(stage.first, stage.outsider);
     stage_begin(stage.first, ACTION_PUT, 30000);
-    STAGE_AWAIT(copy_is_newer(host_of(stage.first)->disk[STAGE_KEY], stage.original));
+    AWAIT(copy_is_newer(host_of(stage.first)->disk[STAGE_KEY], stage.original));
     world.severed[stage.first->index] = 0;
     network_changed();
     damage_key(stage.first, DAMAGE_VERSION);
     stage_repair(stage.first);
-    STAGE_AWAIT(damage_is_restored());
+    AWAIT(damage_is_restored());
     stage_pause_effects(stage.third, CALL_MERGE);
     stage_release_streams();
     world_run(AUDIT_MS + 1500);

@@ -12,7 +12,7 @@ void outdated_copy(void) {
     world_run(500);
     stage_plant(stage.third, stage.original);
     stage_repair(stage.third);
-    STAGE_AWAIT(copy_is_newer(host_of(stage.third)->disk[STAGE_KEY], stage.original));
+    RUN_UNTIL(copy_is_newer(host_of(stage.third)->disk[STAGE_KEY], stage.original), AWAIT_MS);
     if (!copy_is_newer(host_of(stage.third)->disk[STAGE_KEY], stage.original)) {
         fail(FAILURE_MISSING, "a repair leaves the old version on %s", stage.third->name);
     }

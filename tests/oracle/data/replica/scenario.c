@@ -13,14 +13,12 @@
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/replica/damage.h"
-#include "tests/oracle/data/replica/directed.h"
 #include "tests/oracle/data/replica/faults.h"
 #include "tests/oracle/data/replica/leases.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
-#include <string.h>
 
 enum { PATIENCE_MS = 60000, CHECK_MS = 250, REPAIRS_MAX = 3, SKEW_MS_MAX = 8000 };
 
@@ -31,19 +29,11 @@ static uint32_t roll(uint32_t limit) {
     return draw(DICE_SCHEDULE, limit);
 }
 
-static bool select_from(const struct directed *table, const char *name) {
-    for (directed = table; directed->name != NULL; directed++) {
-        if (strcmp(directed->name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool replica_scenario_direct(const char *name) {
-    const bool is_about_leases = select_from(lease_scenarios, name);
-    has_leases |= is_about_leases;
-    return is_about_leases || select_from(directed_scenarios, name);
+    directed = directed_find(lease_scenarios, name);
+    has_leases |= directed != NULL;
+    directed = directed != NULL ? directed : directed_find(directed_scenarios, name);
+    return directed != NULL;
 }
 
 void replica_scenario_use_leases(void) {
@@ -57,7 +47,9 @@ void replica_scenario_use_damage(void) {
 static void choose_settings(void) {
     struct replica_settings *chosen = &replica_settings;
     managed_choose_parameters();
-    chosen->shards_max = roll(3) == 0 ? SHARDS_MAX : 2;
+    for (uint32_t i = 0, shards_max = roll(3) == 0 ? SHARDS_MAX : 2; i < STORES_MAX; i++) {
+        chosen->shards[i] = 1 + roll(shards_max);
+    }
     chosen->tombstone_age_s = 1 + roll(5);
     /* Only a periodic pass finds the damage that no client reads. */
     has_damage |= directed == NULL && !only_is_set() && roll(3) == 0;
@@ -284,6 +276,14 @@ static void check_quiescence(void) {
     (void)await(is_idle, PATIENCE_MS);
 }
 
+static bool survives_firewall(void) {
+    struct firewall firewall = {.rules = 1 + roll(ALL_RULES)};
+    firewall.resets_streams = roll(2) == 0;
+    firewall.second_fault =
+        roll(4) == 0 ? SECOND_OTHER_RESTARTS : (enum second_fault)roll(SECOND_KINDS);
+    return gray_check_firewall(&firewall);
+}
+
 static bool survives_random_schedule(void) {
     if (!survives_faults()) {
         return false;
@@ -295,7 +295,7 @@ static bool survives_random_schedule(void) {
            (!(only_is_set() || (kind >= 9 && kind < 14)) || mistakes_are_survived()) &&
            (!only_selects("dead_joiners", kind == 14) || managed_survives_dead_joiners()) &&
            (!only_selects("gray_check", kind >= 15) || gray_check()) &&
-           (!only_selects("firewall_check", roll(4) == 0) || gray_check_firewall()) &&
+           (!only_selects("firewall_check", roll(4) == 0) || survives_firewall()) &&
            (!only_selects("split_check", roll(4) == 0) || gray_check_split());
 }
 

@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-/* Selects a scenario of directed.h or leases.h. Returns false if there is none of this name. */
+/* Selects a scenario of directed.c or leases.c. Returns false if there is none of this name. */
 bool replica_scenario_direct(const char *name);
 /* Turns on read leases, which the scenarios of leases.h always have. */
 void replica_scenario_use_leases(void);

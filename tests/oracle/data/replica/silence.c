@@ -104,7 +104,7 @@ void deposed_by_a_pause(void) {
     revive(stage.first);
     world_run(200);
     stage_restore();
-    STAGE_AWAIT(later->ended != 0);
+    AWAIT(later->ended != 0);
     expect_done(stuck);
     expect_done(later);
 }
@@ -120,9 +120,9 @@ void withdrawn_write(void) {
     const struct client_operation *write = stage_submit(stage.first, ACTION_PUT, 0);
     world_run(100);
     stage_restore();
-    STAGE_AWAIT(stage_primary(stage.first) != stage.first);
+    AWAIT(stage_primary(stage.first) != stage.first);
     stage_resume(stage.first);
-    STAGE_AWAIT(write->ended != 0);
+    AWAIT(write->ended != 0);
     expect_done(write);
 }
 
@@ -139,7 +139,7 @@ void requeued_write(void) {
     }
     world_run(1500); /* in which a sweep queues the tombstone again */
     stage_release_streams();
-    STAGE_AWAIT(deletion->ended != 0);
+    AWAIT(deletion->ended != 0);
     stage_resume(stage.first);
     stage_restore();
     stage_repair(stage.second);
@@ -161,8 +161,8 @@ void late_forward(void) {
     stage_execute(client, ACTION_PUT, 0);
     expect_done(superseded);
     revive(stage.first);
-    STAGE_AWAIT(stage_primary(stage.first) != stage.first);
-    STAGE_AWAIT(stage_primary(stage.first) == stage.first);
+    AWAIT(stage_primary(stage.first) != stage.first);
+    AWAIT(stage_primary(stage.first) == stage.first);
     stage_execute(stage.first, ACTION_GET, 0);
     stage_release_streams();
     world_run(500);
@@ -182,7 +182,7 @@ void brief_pauses(void) {
     const uint64_t epoch = model_status(stage.second).epoch;
     for (uint32_t i = 0; i < 10; i++) {
         stage.first->paused_until_ms = world.now_ms + draw_between(DICE_SCHEDULE, 100, 700);
-        STAGE_AWAIT(stage.first->paused_until_ms <= world.now_ms);
+        AWAIT(stage.first->paused_until_ms <= world.now_ms);
         write_for(stage.first, 600);
     }
     if (model_roster_entry(stage.second, stage.first).status_epoch > epoch) {
@@ -202,7 +202,7 @@ void pauses_in_turn(void) {
         write_all_keys(&world.members[(turn + 2) % 3]);
         await_mark(victim, observer, FIRM_MARK_MS);
         revive(victim);
-        STAGE_AWAIT(model_roster_entry(observer, victim).status == HENGE_ROSTER_UP);
+        AWAIT(model_roster_entry(observer, victim).status == HENGE_ROSTER_UP);
         world_run(1000);
     }
 }

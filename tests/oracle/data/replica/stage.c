@@ -26,7 +26,7 @@ void stage_begin(struct member *member, enum action action, uint32_t timeout_ms)
 
 void stage_execute(struct member *member, enum action action, uint32_t timeout_ms) {
     const struct client_operation *operation = stage_submit(member, action, timeout_ms);
-    STAGE_AWAIT(operation == NULL || operation->ended != 0);
+    AWAIT(operation == NULL || operation->ended != 0);
 }
 
 void stage_keep_writing(struct member *member) {
@@ -41,12 +41,12 @@ bool stage_is_stored(const struct member *member) {
 
 void stage_erase(void) {
     stage_execute(stage_primary(stage.second), ACTION_DELETE, 0);
-    STAGE_AWAIT(!stage_is_stored(stage.first) && !stage_is_stored(stage.second) &&
-                !stage_is_stored(stage.third));
+    AWAIT(!stage_is_stored(stage.first) && !stage_is_stored(stage.second) &&
+          !stage_is_stored(stage.third));
 }
 
 void stage_plant(const struct member *member, struct copy copy) {
-    STAGE_AWAIT(!storage_is_dirty(member, STAGE_KEY));
+    AWAIT(!storage_is_dirty(member, STAGE_KEY));
     trace(member, "FAULT has value %u of key %d", copy.value, STAGE_KEY);
     host_of(member)->disk[STAGE_KEY] = copy;
 }
@@ -77,12 +77,12 @@ void stage_deafen(void) {
 
 void stage_depose_secretly(void) {
     stage_deafen();
-    STAGE_AWAIT(stage_primary(stage.second) == stage.second);
+    AWAIT(stage_primary(stage.second) == stage.second);
 }
 
 void stage_await_successor(void) {
-    STAGE_AWAIT(stage_primary(stage.second) == stage.second &&
-                stage_primary(stage.third) == stage.second);
+    AWAIT(stage_primary(stage.second) == stage.second &&
+          stage_primary(stage.third) == stage.second);
     world_run_ticks(2); /* until both are ready in that epoch */
 }
 
@@ -96,7 +96,7 @@ void stage_restore(void) {
 void stage_drain(struct member *member) {
     host_of(member)->is_leaving = true;
     operator_request(HENGE_CHANGE_DRAIN, member, NULL, 0);
-    STAGE_AWAIT(view_is_replica(stage.outsider, STAGE_KEY));
+    AWAIT(view_is_replica(stage.outsider, STAGE_KEY));
 }
 
 bool stage_is_owner(const struct member *member, const struct member *observer) {
@@ -113,7 +113,7 @@ void stage_reboot(struct member *member) {
         member_stop(member, STOP_CRASH, NEVER);
     }
     member->start_ms = world.now_ms;
-    STAGE_AWAIT(member->is_open);
+    AWAIT(member->is_open);
 }
 
 void stage_repair(struct member *member) {
@@ -177,7 +177,7 @@ void stage_play(void (*scenario)(void)) {
     for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
         (void)clients_submit(stage.first, 0, key, key == STAGE_KEY ? ACTION_PUT : ACTION_DELETE, 0);
     }
-    STAGE_AWAIT(clients_in_flight() == 0 && is_bare());
+    AWAIT(clients_in_flight() == 0 && is_bare());
     stage.original = host_of(stage.first)->disk[STAGE_KEY];
     trace(NULL, "STAGE: key %d is on %s, %s and %s", STAGE_KEY, stage.first->name,
           stage.second->name, stage.third->name);
@@ -185,7 +185,7 @@ void stage_play(void (*scenario)(void)) {
     stage_release_streams();
     memset(storage_faults, 0, sizeof(storage_faults));
     stage_restore();
-    STAGE_AWAIT(clients_in_flight() == 0);
+    AWAIT(clients_in_flight() == 0);
     for (uint32_t i = 0; i < world.stores_used; i++) {
         stage_execute(&world.members[i], ACTION_GET, 0);
     }

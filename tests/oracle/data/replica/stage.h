@@ -4,6 +4,7 @@
 #ifndef TESTS_ORACLE_DATA_REPLICA_STAGE_H
 #define TESTS_ORACLE_DATA_REPLICA_STAGE_H
 
+#include "tests/oracle/data/directed.h"
 #include "tests/oracle/data/replica/storage.h"
 
 enum { AUDIT_MS = MANAGED_KEYS * TICK_MS }; /* in which every key's durability is checked */
@@ -20,12 +21,6 @@ extern struct stage stage;
 
 /* Deletes all other keys, runs the scenario, ends its faults and reads the key on every member. */
 void stage_play(void (*scenario)(void));
-
-/* A scenario that has missed its moment goes on, and merely tests something else. */
-#define STAGE_AWAIT(condition)                                                                     \
-    for (uint32_t waited_ms = 0; waited_ms < 15000 && !(condition); waited_ms += TICK_MS) {        \
-        world_run(TICK_MS);                                                                        \
-    }
 
 /* Submits an operation on the key. Returns NULL if the member is not serving. */
 const struct client_operation *stage_submit(struct member *member, enum action action,
