@@ -80,7 +80,7 @@ static inline bool quorum_can_lead(const struct topology_member *member, uint8_t
 }
 
 /* `states` has an enum owner_state for each member of the roster; NULL means that all are serving.
- * `owners` is indexed by enum henge_ring_which, and both lists are equal unless the range is moving.
+ * `owners` is indexed by enum henge_ring_which. The lists differ only if the range is moving.
  * O(replicas). */
 struct range_service quorum_evaluate(const struct topology_record *record, const uint8_t *states,
                                      const struct owner_list owners[2]);

@@ -1,7 +1,6 @@
 /* services/topology/assessment.c - gathers the facts from which advice.c chooses the next step, and
  * measures what declaring members lost would discard. */
 #include "base/hash.h"
-#include "services/topology/affected_ranges.h"
 #include "services/topology/coordinator/restore.h"
 #include "services/topology/topology_internal.h"
 
@@ -42,8 +41,7 @@ static uint32_t marks_of(const struct henge_topology *topology, uint32_t index) 
     const struct topology_member *member = &topology->record->members[index];
     const struct presence presence = presence_of(topology, index);
     const bool is_down = member->status == TOPOLOGY_DOWN;
-    const bool is_gone = presence.kind == HENGE_PRESENCE_GONE ||
-                         (is_down && presence.kind == HENGE_PRESENCE_SUSPECT);
+    const bool is_gone = presence_is_gone(presence.kind, member);
     if (member->weight == 0 && member->next_weight == 0) {
         return member_is_excluded(member) && !is_gone && !is_down ? MEMBER_REMOVED : 0;
     }
@@ -235,7 +233,7 @@ static bool may_be_outdated(const struct henge_topology *topology, enum henge_st
     }
     for (uint32_t i = 0; i < record->members_count; i++) {
         const struct topology_member *member = &record->members[i];
-        if (member->weight != 0 && !member_is_lost(member)) {
+        if (member_is_elector(member)) {
             const struct topology_report report = presence_of(topology, i).report;
             const uint64_t original =
                 member_is_empty(member) ? member->former_disk_id : member->disk_id;
@@ -245,7 +243,8 @@ static bool may_be_outdated(const struct henge_topology *topology, enum henge_st
                                !disk_is_volatile(original) && !report.has_no_data;
         }
     }
-    return 2 * disks <= electors && (is_disk_missing || may_be_rolled_back(topology, store));
+    return disks < quorum_majority(electors) &&
+           (is_disk_missing || may_be_rolled_back(topology, store));
 }
 
 /* A backup is taken under a hold, so a restore lasts from the import until the release. */
@@ -282,7 +281,7 @@ static const char *find_last_copy(const struct henge_topology *topology, const u
  * have found each other are not the cluster. */
 static bool is_in_touch(const struct henge_topology *topology) {
     const struct attendance attendance = availability_attendance(topology);
-    return 2 * attendance.running > attendance.electors ||
+    return attendance.running >= quorum_majority(attendance.electors) ||
            (attendance.witnesses > 0 && henge_members_count(topology->view) > 1);
 }
 
@@ -301,61 +300,60 @@ bool assessment_track_contact(struct henge_topology *topology) {
 /* --- Ranges --- */
 
 struct tally {
-    const struct topology_record *record;
     uint32_t *marks;
-    bool is_next_ring;
-    bool only_with_gone; /* count only the loss in ranges that have a MEMBER_GONE */
-    bool lacks_quorum;
+    bool only_with_gone;  /* count only the loss in ranges that have a MEMBER_GONE */
+    bool lacks_quorum[2]; /* by ring */
     struct loss loss;
 };
 
-static bool is_missing(const void *context, uint32_t index) {
-    return (((const struct tally *)context)->marks[index] & MISSING) != 0;
-}
-
-/* Mirrors sources_of in fetches.c: a copy needs enough sources to overlap every write quorum, or,
- * once the loss has been accepted, all that are left. */
-static void tally_range(void *context, const struct affected_range *range) {
-    struct tally *tally = context;
-    uint32_t present = 0, sources = 0, all_marks = 0;
-    bool has_unrecorded_loss = false; /* which no earlier declaration covers */
-    for (uint32_t i = 0; i < range->owners_count; i++) {
-        const uint32_t marks = tally->marks[range->owners[i]];
-        const struct topology_member *owner = &tally->record->members[range->owners[i]];
-        has_unrecorded_loss |= (marks & MEMBER_EMPTY) != 0 && owner->disk == TOPOLOGY_DISK_INTACT;
-        present += (marks & MISSING) == 0;
-        sources += (marks & MEMBER_EMPTY) == 0 && !member_is_lost(owner);
-        all_marks |= marks;
+static void tally_loss(struct tally *tally, const struct topology_record *record,
+                       const struct owned_range *range, enum range_loss loss) {
+    const struct owner_list *owners = &range->owners[HENGE_RING_CURRENT];
+    uint32_t all_marks = 0;
+    for (uint32_t i = 0; i < owners->count; i++) {
+        all_marks |= tally->marks[owners->indexes[i]];
     }
-    const uint32_t quorum = range->owners_count / 2 + 1;
-    const uint32_t overlap = range->owners_count - quorum + 1;
-    const bool needs_fewer =
-        sources < overlap && !has_unrecorded_loss &&
-        topology_record_accepts_loss(tally->record, range->owners, range->owners_count);
-    tally->lacks_quorum |= present < quorum;
-    if (tally->is_next_ring || present >= (needs_fewer ? sources : overlap) ||
-        (tally->only_with_gone && (all_marks & MEMBER_GONE) == 0)) {
+    if (loss == LOSS_NONE || (tally->only_with_gone && (all_marks & MEMBER_GONE) == 0)) {
         return;
     }
     tally->loss.latest_writes += range->share;
-    tally->loss.all_data += present == 0 ? range->share : 0;
-    for (uint32_t i = 0; i < range->owners_count; i++) {
-        const uint32_t index = range->owners[i];
-        if (is_missing(tally, index) && !member_is_lost(&tally->record->members[index])) {
+    tally->loss.all_data += loss == LOSS_ALL_DATA ? range->share : 0;
+    for (uint32_t i = 0; i < owners->count; i++) {
+        const uint32_t index = owners->indexes[i];
+        if ((tally->marks[index] & MISSING) != 0 && !member_is_lost(&record->members[index])) {
             tally->marks[index] |= MEMBER_NEEDED;
         }
     }
 }
 
-static void tally_ring(const struct henge_topology *topology, struct tally *tally) {
-    for (uint32_t i = 0; i < tally->record->members_count; i++) {
-        if (is_missing(tally, i)) {
-            affected_ranges_visit(topology->view,
-                                  tally->is_next_ring ? HENGE_RING_NEXT : HENGE_RING_CURRENT,
-                                  is_missing, tally_range, tally);
-            return;
-        }
+/* Quorums depend on the members that answer now, as in the status. Loss depends only on those that
+ * are MISSING, because a member that is running with its disk can be repaired. */
+static bool tally_ranges(struct henge_topology *topology, struct tally *tally) {
+    const struct topology_record *record = topology->record;
+    const size_t count = record->members_count;
+    uint8_t *answering = memory_alloc_array(&topology->memory, 3, count, HENGE_MEMORY_CORE);
+    if (answering == NULL) {
+        return false;
     }
+    uint8_t *remaining = answering + count, *examined = remaining + count;
+    availability_states(topology, answering);
+    for (uint32_t i = 0; i < count; i++) {
+        remaining[i] = (tally->marks[i] & MISSING) != 0 ? OWNER_ABSENT : OWNER_SERVING;
+        examined[i] = answering[i] == OWNER_ABSENT ? OWNER_ABSENT : remaining[i];
+    }
+    const struct record_rings rings = rings_of(topology->view);
+    struct range_walk walk;
+    struct owned_range range;
+    range_walk_begin(&walk, &rings, examined);
+    while (range_walk_next(&walk, &range)) {
+        const struct range_service service = quorum_evaluate(record, answering, range.owners);
+        for (int which = HENGE_RING_CURRENT; which <= HENGE_RING_NEXT; which++) {
+            tally->lacks_quorum[which] |= service.spare_votes[which] < 0;
+        }
+        tally_loss(tally, record, &range, quorum_evaluate(record, remaining, range.owners).loss);
+    }
+    memory_release(&topology->memory, answering, 3 * count, HENGE_MEMORY_CORE);
+    return true;
 }
 
 /* A recovery keeps one version of a forked or outdated topology. The other one is unknown, and may
@@ -375,34 +373,28 @@ static void marks_release(struct henge_topology *topology, uint32_t *marks) {
                    HENGE_MEMORY_CORE);
 }
 
-bool assessment_advise(struct henge_topology *topology, enum henge_store_health store,
-                       char remedy_out[HENGE_CONDITION_TEXT_BYTES]) {
+bool assessment_gather(struct henge_topology *topology, enum henge_store_health store,
+                       uint32_t *marks, struct advice_facts *facts_out) {
     const struct topology_record *record = topology->record;
-    uint32_t *marks = marks_create(topology);
-    if (marks == NULL) {
-        return false;
-    }
     for (uint32_t i = 0; i < record->members_count; i++) {
         marks[i] = marks_of(topology, i);
     }
     const struct attendance attendance = availability_attendance(topology);
-    if (store != HENGE_STORE_OK || 2 * attendance.witnesses <= attendance.electors) {
+    if (store != HENGE_STORE_OK || attendance.witnesses < quorum_majority(attendance.electors)) {
         mark_unrecorded_disks(topology, marks);
     }
     mark_unreached(topology, marks);
     mark_queued_removals(record, marks);
-    struct tally current = {.record = record, .marks = marks};
-    struct tally next = {.record = record, .marks = marks, .is_next_ring = true};
-    tally_ring(topology, &current);
-    if (record->change_epoch != 0) {
-        tally_ring(topology, &next);
+    struct tally tally = {.marks = marks};
+    if (!tally_ranges(topology, &tally)) {
+        return false;
     }
     const char *last_copy = find_last_copy(topology, marks);
     const struct coordinator_cluster cluster = steering_cluster(topology);
     const char *foreign = store == HENGE_STORE_BEHIND ? find_foreign(topology) : NULL;
     const bool is_only_holder = store == HENGE_STORE_BEHIND && !does_a_coordinator_follow(topology);
     topology->advice.is_forked = store == HENGE_STORE_BEHIND && is_forked(topology);
-    const struct advice_facts facts = {
+    *facts_out = (struct advice_facts){
         .record = record,
         .marks = marks,
         .store = store,
@@ -417,12 +409,23 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
         .may_be_rolled_back = may_be_rolled_back(topology, store),
         .may_be_outdated = may_be_outdated(topology, store),
         .is_restoring = is_restoring(record),
-        .lacks_quorum = current.lacks_quorum,
-        .next_lacks_quorum = next.lacks_quorum,
+        .lacks_quorum = tally.lacks_quorum[HENGE_RING_CURRENT],
+        .next_lacks_quorum = record->change_epoch != 0 && tally.lacks_quorum[HENGE_RING_NEXT],
         .is_change_stalled = topology->advice.is_change_stalled,
         .is_udp_blocked = topology->advice.is_udp_blocked,
         .replacement = find_waiting_replacement(topology),
-        .loss = loss_with_fork(current.loss, topology->advice.is_forked)};
+        .loss = loss_with_fork(tally.loss, topology->advice.is_forked)};
+    return true;
+}
+
+bool assessment_advise(struct henge_topology *topology, enum henge_store_health store,
+                       char remedy_out[HENGE_CONDITION_TEXT_BYTES]) {
+    uint32_t *marks = marks_create(topology);
+    struct advice_facts facts;
+    if (marks == NULL || !assessment_gather(topology, store, marks, &facts)) {
+        marks_release(topology, marks);
+        return false;
+    }
     remedy_out[0] = '\0';
     if (advice_write(&facts, topology->advice.text, sizeof(topology->advice.text))) {
         (void)advice_write(&facts, remedy_out, HENGE_CONDITION_TEXT_BYTES);
@@ -457,8 +460,8 @@ bool assessment_loss(struct henge_topology *topology, const struct henge_change 
             (uint32_t)((member_is_lost(member) ? MEMBER_LOST : 0) | (is_empty ? MEMBER_EMPTY : 0) |
                        (is_empty && names_empty ? MEMBER_GONE : 0));
     }
-    struct tally tally = {.record = record, .marks = marks, .only_with_gone = true};
-    tally_ring(topology, &tally);
+    struct tally tally = {.marks = marks, .only_with_gone = true};
+    const bool has_memory = tally_ranges(topology, &tally);
     const struct coordinator_cluster cluster = steering_cluster(topology);
     struct topology_report acting;
     const enum henge_store_health store =
@@ -469,5 +472,5 @@ bool assessment_loss(struct henge_topology *topology, const struct henge_change 
     plan->loses_all_data = loss.all_data;
     plan->may_be_rolled_back = is_recovery && may_be_rolled_back(topology, store);
     marks_release(topology, marks);
-    return true;
+    return has_memory;
 }

@@ -4,8 +4,8 @@
  * There are three jobs (enum job_kind). Each is identified by the epoch that created it, and loses
  * its progress when that changes.
  *
- * With n owners, an acknowledged write is on q = n/2 + 1 of them. Any n - q + 1 owners therefore
- * include one that has it, and a member that has kept its disk counts as one of those.
+ * A fetch reads enough sources to overlap every write quorum (ring/quorum.h). A member that is
+ * catching up counts as one of those itself.
  *
  * Only fetches_max fetches are open at a time. One that waits for dead sources would keep its place
  * forever, so it is started last and yields to any fetch that can make progress. */
@@ -32,30 +32,34 @@ static const struct topology_member *roster_member(const struct henge_topology *
 
 static struct sources sources_of(const struct henge_topology *topology, enum job_kind kind,
                                  uint64_t hash) {
+    const struct topology_record *record = topology->record;
     const struct henge_ring *ring = henge_view_ring(topology->view, HENGE_RING_CURRENT);
-    struct sources sources = {.count = 0};
-    struct henge_route route;
-    uint16_t owners[HENGE_ROUTE_OWNERS_MAX];
-    if (henge_ring_owners(ring, hash, topology->record->replicas, &route) != HENGE_OK) {
-        return sources;
+    uint16_t slots[HENGE_ROUTE_OWNERS_MAX];
+    struct owner_list owners = {.count =
+                                    (uint32_t)henge_ring_walk(ring, hash, record->replicas, slots)};
+    for (uint32_t i = 0; i < owners.count; i++) {
+        owners.indexes[i] = (uint16_t)view_topology_index(topology->view->topology, slots[i]);
     }
-    for (uint32_t i = 0; i < route.owners_count; i++) {
-        const struct topology_member *owner = roster_member(topology, route.owners[i].slot);
-        owners[i] = (uint16_t)(owner - topology->record->members);
-        if (owner != topology->self && owner->disk == TOPOLOGY_DISK_INTACT) {
-            sources.slots[sources.count++] = route.owners[i].slot;
+    const struct range_service service =
+        quorum_evaluate(record, NULL, (const struct owner_list[]){owners, owners});
+    struct sources sources = {.needed = service.sources_needed};
+    bool is_own_source = false;
+    for (uint32_t i = 0; i < owners.count; i++) {
+        const struct topology_member *owner = &record->members[owners.indexes[i]];
+        const bool is_source = (service.sources >> i & 1) != 0;
+        is_own_source |= is_source && owner == topology->self;
+        if (is_source && owner != topology->self) {
+            sources.slots[sources.count++] = slots[i];
             sources.digest += hash64_pair(hash64_text(owner->name), owner->disk_epoch);
         }
     }
-    const uint32_t quorum = route.owners_count / 2 + 1;
-    sources.needed = route.owners_count - quorum + (kind != JOB_CATCH_UP);
-    if (MUTANT(TOO_FEW_SOURCES) && sources.needed > 1) {
+    /* An empty member has refilled the range by now, so its copy also counts toward an overlap. */
+    if (kind == JOB_CATCH_UP && sources.needed > 0 &&
+        (is_own_source || sources.needed == quorum_overlap(owners.count))) {
         sources.needed--;
     }
-    /* An operator has accepted the loss of the writes that the remaining sources lack. */
-    if (sources.needed > sources.count &&
-        topology_record_accepts_loss(topology->record, owners, route.owners_count)) {
-        sources.needed = sources.count;
+    if (MUTANT(TOO_FEW_SOURCES) && sources.needed > 1) {
+        sources.needed--;
     }
     sources.digest += sources.needed;
     return sources;

@@ -133,8 +133,8 @@ static uint64_t remaining_ms_of(const struct survey *survey, uint64_t wall_ms) {
  * Callers rely on seeing them as empty before they declare them lost. */
 static bool are_empty_disks_withheld(const struct henge_topology *topology) {
     const struct attendance attendance = availability_attendance(topology);
-    return 2 * attendance.running > attendance.electors &&
-           2 * attendance.witnesses <= attendance.electors;
+    const uint32_t majority = quorum_majority(attendance.electors);
+    return attendance.running >= majority && attendance.witnesses < majority;
 }
 
 static void roster_survey(const struct henge_topology *topology,

@@ -45,33 +45,44 @@ static void candidates_sort(struct candidate *candidates, uint32_t count) {
 struct range_index {
     size_t *starts;   /* by slot: its first index in `ranges`, plus an end entry */
     uint32_t *ranges; /* indexes into `spare` */
-    int8_t *spare;    /* see stop_set_spare_owners */
+    int8_t *spare;    /* votes in excess of a quorum; a moving range has an entry for each ring */
     size_t entries_count, ranges_count;
 };
 
 /* The first pass counts each member's ranges. The second fills each member's part of the array
  * backward, so that its end index becomes its start index. */
-static void index_pass(struct range_index *index, const struct stop_set *set) {
-    struct henge_ring_diff_cursor cursor;
-    struct henge_ring_move move;
-    uint32_t range = 0;
-    for (enum henge_ring_which which = HENGE_RING_CURRENT; which <= HENGE_RING_NEXT; which++) {
-        stop_set_walk(set, which, &cursor);
-        for (; henge_ring_diff_next(&cursor, &move) == HENGE_OK; range++) {
-            for (uint32_t i = 0; i < move.new_count; i++) {
-                if (index->ranges == NULL) {
-                    index->starts[move.new_slots[i]]++;
-                } else {
-                    index->ranges[--index->starts[move.new_slots[i]]] = range;
-                }
-            }
-            if (index->ranges != NULL) {
-                index->spare[range] =
-                    (int8_t)stop_set_spare_owners(set, move.new_slots, move.new_count, true);
-            }
+static void index_add(struct range_index *index, const struct stop_set *set,
+                      const struct owner_list *owners, int spare_votes) {
+    for (uint32_t i = 0; i < owners->count; i++) {
+        size_t *start = &index->starts[view_topology_slot(set->view->topology, owners->indexes[i])];
+        if (index->ranges == NULL) {
+            ++*start;
+        } else {
+            index->ranges[--*start] = (uint32_t)index->ranges_count;
         }
     }
-    index->ranges_count = range;
+    if (index->ranges != NULL) {
+        index->spare[index->ranges_count] = (int8_t)spare_votes;
+    }
+    index->ranges_count++;
+}
+
+/* Covers the ranges of the candidates, which are still marked as stopping. */
+static void index_pass(struct range_index *index, const struct stop_set *set) {
+    struct range_walk walk;
+    struct owned_range range;
+    index->ranges_count = 0;
+    stop_set_walk(set, &walk);
+    while (range_walk_next(&walk, &range)) {
+        const struct owner_list *current = &range.owners[HENGE_RING_CURRENT];
+        const struct owner_list *next = &range.owners[HENGE_RING_NEXT];
+        const struct range_service service =
+            quorum_evaluate(set->rings.record, set->before, range.owners);
+        index_add(index, set, current, service.spare_votes[HENGE_RING_CURRENT]);
+        if (memcmp(current, next, sizeof(*next)) != 0) {
+            index_add(index, set, next, service.spare_votes[HENGE_RING_NEXT]);
+        }
+    }
 }
 
 static bool index_build(struct range_index *index, const struct stop_set *set) {

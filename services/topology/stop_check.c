@@ -9,56 +9,43 @@
 
 /* --- Quorums --- */
 
+/* A range without a quorum in both rings is reported once, for the current ring. */
 static void range_report(const struct stop_set *set, const struct henge_stop_query *query,
-                         enum henge_ring_which which, const struct henge_ring_move *move) {
-    struct henge_stop_range range = {.size_bytes = sizeof(range),
-                                     .after = move->after,
-                                     .until = move->until,
-                                     .ring = which,
-                                     .owners_count = move->new_count};
-    for (uint32_t i = 0; i < move->new_count; i++) {
-        range.owners[i] = set->members[move->new_slots[i]].name;
+                         const struct owned_range *range, const struct range_service *service) {
+    const enum henge_ring_which which =
+        service->spare_votes[HENGE_RING_CURRENT] < 0 ? HENGE_RING_CURRENT : HENGE_RING_NEXT;
+    struct henge_stop_range reported = {.size_bytes = sizeof(reported),
+                                        .after = range->after,
+                                        .until = range->until,
+                                        .ring = which,
+                                        .owners_count = range->owners[which].count};
+    for (uint32_t i = 0; i < reported.owners_count; i++) {
+        reported.owners[i] = stop_set_member(set, range->owners[which].indexes[i])->name;
     }
-    query->on_range(query->context, &range);
-}
-
-/* A range without a quorum in both rings counts once, for the current ring. */
-static bool lacks_quorum(const struct stop_set *set, const struct henge_ring_move *move,
-                         bool is_before_stop) {
-    return stop_set_spare_owners(set, move->new_slots, move->new_count, is_before_stop) < 0 &&
-           (move->old_count == 0 ||
-            stop_set_spare_owners(set, move->old_slots, move->old_count, is_before_stop) >= 0);
-}
-
-static bool is_primary_stopping(const struct stop_set *set, const struct henge_ring_move *move) {
-    bool is_any_stopping = false;
-    for (uint32_t i = 0; i < move->new_count; i++) {
-        is_any_stopping |= set->members[move->new_slots[i]].is_stopping;
-    }
-    const uint32_t primary =
-        is_any_stopping ? henge_view_primary(set->view, move->until, NULL) : HENGE_NO_SLOT;
-    return primary != HENGE_NO_SLOT && set->members[primary].is_stopping;
+    query->on_range(query->context, &reported);
 }
 
 static void quorums_count(const struct stop_set *set, const struct henge_stop_query *query,
-                          enum henge_ring_which which, struct henge_stop_report *report) {
-    struct henge_ring_diff_cursor cursor;
-    struct henge_ring_move move;
-    stop_set_walk(set, which, &cursor);
-    while (henge_ring_diff_next(&cursor, &move) == HENGE_OK) {
-        const double share = ((double)(move.until - move.after - 1) + 1) / 0x1p64;
-        if (which == HENGE_RING_CURRENT && is_primary_stopping(set, &move)) {
-            report->failing_over += share;
+                          struct henge_stop_report *report) {
+    const struct topology_record *record = set->rings.record;
+    struct range_walk walk;
+    struct owned_range range;
+    stop_set_walk(set, &walk);
+    while (range_walk_next(&walk, &range)) {
+        const struct range_service after = quorum_evaluate(record, set->after, range.owners);
+        if (after.primary != HENGE_NO_SLOT && stop_set_member(set, after.primary)->is_stopping) {
+            report->failing_over += range.share;
         }
-        if (lacks_quorum(set, &move, true)) {
-            report->already_without_quorum += share;
+        if (after.has_quorum) {
+            continue;
         }
-        if (lacks_quorum(set, &move, false)) {
-            report->without_quorum += share;
-            report->ranges++;
-            if (query->on_range != NULL) {
-                range_report(set, query, which, &move);
-            }
+        report->ranges++;
+        report->without_quorum += range.share;
+        if (!quorum_evaluate(record, set->before, range.owners).has_quorum) {
+            report->already_without_quorum += range.share;
+        }
+        if (query->on_range != NULL) {
+            range_report(set, query, &range, &after);
         }
     }
 }
@@ -111,7 +98,7 @@ static enum henge_stop_result evaluate(const struct henge_topology *topology,
                                        const struct stop_set *set,
                                        const struct henge_stop_report *report, const char *failing,
                                        char *reason) {
-    const struct roll_call_result *roll_call = &topology->roll_call.finished;
+    const struct roll_call_result *roll_call = set->roll_call;
     const struct failover_margin margin = stop_set_margin(set);
     if (roll_call->latest_epoch > report->epoch || roll_call->has_fork) {
         (void)snprintf(reason, HENGE_REASON_BYTES,
@@ -147,18 +134,11 @@ static enum henge_stop_result evaluate(const struct henge_topology *topology,
     return HENGE_STOP_SAFE;
 }
 
-static enum henge_status check(struct henge_topology *topology,
-                               const struct henge_stop_query *query, uint64_t *ticket,
-                               struct henge_stop_report *report, char *reason) {
-    if (topology->record == NULL) {
-        (void)snprintf(reason, HENGE_REASON_BYTES,
-                       "the cluster has no managed topology, so its keys have no quorums to check");
-        return HENGE_UNSUPPORTED;
-    }
-    const struct roll_call_result *roll_call = roll_call_request(topology, ticket);
-    if (roll_call == NULL) {
-        return HENGE_BUSY;
-    }
+enum henge_status stop_check_run(struct henge_topology *topology,
+                                 const struct roll_call_result *roll_call,
+                                 const struct henge_stop_query *query,
+                                 struct henge_stop_report *report,
+                                 char reason[HENGE_REASON_BYTES]) {
     struct stop_set set;
     enum henge_status status = stop_set_survey(&set, topology, roll_call)
                                    ? stop_set_select(&set, query, reason)
@@ -168,8 +148,7 @@ static enum henge_status check(struct henge_topology *topology,
     }
     if (status == HENGE_OK) {
         const char *failing = members_report(&set, query, report);
-        quorums_count(&set, query, HENGE_RING_CURRENT, report);
-        quorums_count(&set, query, HENGE_RING_NEXT, report);
+        quorums_count(&set, query, report);
         report->epoch = topology->record->epoch;
         report->result = evaluate(topology, &set, report, failing, reason);
     }
@@ -178,6 +157,19 @@ static enum henge_status check(struct henge_topology *topology,
 }
 
 /* --- The call --- */
+
+static enum henge_status check(struct henge_topology *topology,
+                               const struct henge_stop_query *query, uint64_t *ticket,
+                               struct henge_stop_report *report, char *reason) {
+    if (topology->record == NULL) {
+        (void)snprintf(reason, HENGE_REASON_BYTES,
+                       "the cluster has no managed topology, so its keys have no quorums to check");
+        return HENGE_UNSUPPORTED;
+    }
+    const struct roll_call_result *roll_call = roll_call_request(topology, ticket);
+    return roll_call == NULL ? HENGE_BUSY
+                             : stop_check_run(topology, roll_call, query, report, reason);
+}
 
 static bool are_names(const char *const *names, size_t count) {
     for (size_t i = 0; i < count; i++) {

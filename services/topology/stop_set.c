@@ -19,8 +19,7 @@ static uint32_t slots_count(const struct henge_topology *topology) {
 }
 
 /* Adds the members that gossip lists, and collects the ends of failing links in `blamed`. */
-static bool peers_survey(struct stop_set *set, const struct roll_call_result *roll_call,
-                         struct map *blamed) {
+static bool peers_survey(struct stop_set *set, struct map *blamed) {
     struct henge_member peer;
     struct topology_report report;
     bool has_memory = true;
@@ -29,7 +28,7 @@ static bool peers_survey(struct stop_set *set, const struct roll_call_result *ro
             fault_report_read(henge_member_metadata_get(&peer, FAULT_REPORT_KEY));
         const char *zone = peer.zone != NULL ? peer.zone : "";
         const bool is_present = peer.status == HENGE_ALIVE &&
-                                map_find(&roll_call->present, hash64_text(peer.name)) != NULL;
+                                map_find(&set->roll_call->present, hash64_text(peer.name)) != NULL;
         (void)topology_report_read(henge_member_metadata_get(&peer, TOPOLOGY_REPORT_KEY), &report);
         set->members[peer.slot] = (struct stop_member){
             .name = peer.name,
@@ -91,7 +90,7 @@ static void roster_survey(struct stop_set *set, const struct henge_topology *top
                           const struct map *blamed) {
     for (uint32_t i = 0; i < topology->record->members_count; i++) {
         const struct topology_member *recorded = &topology->record->members[i];
-        struct stop_member *member = &set->members[view_topology_slot(set->view->topology, i)];
+        struct stop_member *member = stop_set_member(set, i);
         member->name = recorded->name;
         member->zone = recorded->zone;
         if (member->advertised_zone == NULL) {
@@ -102,8 +101,7 @@ static void roster_survey(struct stop_set *set, const struct henge_topology *top
             const bool is_blamed =
                 map_find(blamed, fault_peer_id(hash64_text(recorded->name))) != NULL;
             member->is_owner = true;
-            member->is_elector = recorded->weight != 0 &&
-                                 !(member_is_lost(recorded) && recorded->status == TOPOLOGY_DOWN);
+            member->is_elector = member_is_elector(recorded);
             member->has_gray_failure =
                 presence.kind != HENGE_PRESENCE_GONE &&
                 (presence.is_failing || is_blamed ||
@@ -117,24 +115,29 @@ static void roster_survey(struct stop_set *set, const struct henge_topology *top
 
 bool stop_set_survey(struct stop_set *set, struct henge_topology *topology,
                      const struct roll_call_result *roll_call) {
-    const struct ring_parameters parameters = {.version = 0};
-    *set = (struct stop_set){
-        .memory = &topology->memory, .view = topology->view, .slots = slots_count(topology)};
+    const uint32_t count = topology->record->members_count;
+    *set = (struct stop_set){.memory = &topology->memory,
+                             .view = topology->view,
+                             .roll_call = roll_call,
+                             .rings = rings_of(topology->view),
+                             .slots = slots_count(topology)};
     set->members =
         memory_alloc_array(set->memory, set->slots, sizeof(*set->members), HENGE_MEMORY_CORE);
-    if (set->members == NULL ||
-        ring_build(set->memory, &parameters, NULL, 0, &set->empty_ring) != HENGE_OK) {
+    set->before = memory_alloc(set->memory, count, HENGE_MEMORY_CORE);
+    set->after = memory_alloc(set->memory, count, HENGE_MEMORY_CORE);
+    if (set->members == NULL || set->before == NULL || set->after == NULL) {
         return false;
     }
     struct map blamed = map_of(set->memory, HENGE_MEMORY_CORE);
-    const bool has_memory = peers_survey(set, roll_call, &blamed);
+    const bool has_memory = peers_survey(set, &blamed);
     roster_survey(set, topology, &blamed);
     map_deinit(&blamed);
     return has_memory;
 }
 
 void stop_set_release(struct stop_set *set) {
-    ring_destroy(set->memory, set->empty_ring);
+    memory_release(set->memory, set->before, set->rings.record->members_count, HENGE_MEMORY_CORE);
+    memory_release(set->memory, set->after, set->rings.record->members_count, HENGE_MEMORY_CORE);
     memory_release(set->memory, set->members, set->slots * sizeof(*set->members),
                    HENGE_MEMORY_CORE);
 }
@@ -194,19 +197,13 @@ enum henge_status stop_set_select(struct stop_set *set, const struct henge_stop_
 
 /* --- What remains --- */
 
-/* A diff maintains the owners incrementally, which is much faster than a lookup for each range. */
-void stop_set_walk(const struct stop_set *set, enum henge_ring_which which,
-                   struct henge_ring_diff_cursor *cursor_out) {
-    const struct topology_record *record = &set->view->topology->record;
-    const struct henge_ring *from = set->empty_ring, *to = set->empty_ring;
-    if (which == HENGE_RING_CURRENT) {
-        to = henge_view_ring(set->view, HENGE_RING_CURRENT);
-    } else if (record->change_epoch != 0) {
-        from = henge_view_ring(set->view, HENGE_RING_CURRENT);
-        to = henge_view_ring(set->view, HENGE_RING_NEXT);
+void stop_set_walk(const struct stop_set *set, struct range_walk *walk_out) {
+    for (uint32_t i = 0; i < set->rings.record->members_count; i++) {
+        const struct stop_member *member = stop_set_member(set, i);
+        set->before[i] = member->problem == NULL ? OWNER_SERVING : OWNER_ABSENT;
+        set->after[i] = member->is_stopping ? OWNER_ABSENT : set->before[i];
     }
-    const enum henge_status status = henge_ring_diff_begin(from, to, record->replicas, cursor_out);
-    ASSERT(status == HENGE_OK);
+    range_walk_begin(walk_out, &set->rings, set->after);
 }
 
 /* Half of the electors are enough for a running coordinator, but not for one that has to
@@ -220,6 +217,6 @@ struct failover_margin stop_set_margin(const struct stop_set *set) {
         margin.electors += member->is_elector && member->is_present && !member->is_stopping;
         margin.coordinators += member->is_coordinator && !member->is_stopping;
     }
-    margin.needed_electors = all / 2 + 1;
+    margin.needed_electors = quorum_majority(all);
     return margin;
 }

@@ -11,7 +11,7 @@ struct stop_member {
     const char *zone, *advertised_zone;
     const char *problem; /* why an owner does not count toward a quorum, or NULL */
     bool is_owner;       /* in either ring */
-    bool is_elector;     /* as in coordinator/election.h */
+    bool is_elector;     /* see member_is_elector */
     bool is_present;     /* alive, and it has answered the roll call */
     bool is_coordinator; /* present, and able to record an epoch */
     bool has_gray_failure;
@@ -21,9 +21,12 @@ struct stop_member {
 struct stop_set {
     struct memory *memory;
     const struct henge_view *view;
-    struct henge_ring *empty_ring;
+    const struct roll_call_result *roll_call;
+    struct record_rings rings;
     struct stop_member *members; /* by slot */
     uint32_t slots;
+    /* By roster index: each member's enum owner_state now, and once the chosen ones have stopped. */
+    uint8_t *before, *after;
 };
 
 /* Returns false if out of memory. Call stop_set_release in either case. */
@@ -36,21 +39,12 @@ void stop_set_release(struct stop_set *set);
 enum henge_status stop_set_select(struct stop_set *set, const struct henge_stop_query *query,
                                   char reason[HENGE_REASON_BYTES]);
 
-/* Starts a walk whose moves have the owners in `new_slots`: for every range of the current ring, or
- * for those ranges of the next ring that differ from it. */
-void stop_set_walk(const struct stop_set *set, enum henge_ring_which which,
-                   struct henge_ring_diff_cursor *cursor_out);
+/* Starts a walk over the ranges of the members that are stopping or have a problem, and brings
+ * `before` and `after` up to date. */
+void stop_set_walk(const struct stop_set *set, struct range_walk *walk_out);
 
-/* Returns how many of these owners are healthy in excess of a quorum, which is negative if there is
- * no quorum. Owners that are stopping count only if `is_before_stop`. */
-static inline int stop_set_spare_owners(const struct stop_set *set, const uint16_t *slots,
-                                        uint32_t count, bool is_before_stop) {
-    int spare = -(int)(count / 2 + 1);
-    for (uint32_t i = 0; i < count; i++) {
-        const struct stop_member *member = &set->members[slots[i]];
-        spare += member->problem == NULL && (is_before_stop || !member->is_stopping);
-    }
-    return spare;
+static inline struct stop_member *stop_set_member(const struct stop_set *set, uint32_t index) {
+    return &set->members[view_topology_slot(set->view->topology, index)];
 }
 
 /* The margin that remains for a failover once the members have stopped. */
@@ -64,5 +58,12 @@ struct failover_margin stop_set_margin(const struct stop_set *set);
 /* stop_batch.c: reduces the stopping members to at most `batch_max` that can stop together or, if
  * none can, to the first one. Returns false if out of memory. */
 bool stop_batch_choose(struct stop_set *set, uint32_t batch_max);
+
+/* stop_check.c: henge_topology_check_stop, once the roll call has ended. The view has been entered,
+ * and the report is zeroed. */
+enum henge_status stop_check_run(struct henge_topology *topology,
+                                 const struct roll_call_result *roll_call,
+                                 const struct henge_stop_query *query,
+                                 struct henge_stop_report *report, char reason[HENGE_REASON_BYTES]);
 
 #endif

@@ -42,6 +42,7 @@
 #include "core/runtime/subscriptions.h"
 #include "henge/health.h"
 #include "ring/fault_report.h"
+#include "ring/range_walk.h"
 #include "services/topology/advice.h"
 #include "services/topology/coordinator/interface.h"
 #include "services/topology/extensions.h"
@@ -317,6 +318,16 @@ static inline void view_leave(struct henge_topology *topology) {
     topology->self = NULL;
 }
 
+/* The view must have a managed topology. */
+static inline struct record_rings rings_of(const struct henge_view *view) {
+    const struct view_topology *managed = view->topology;
+    const bool has_change = managed->record.change_epoch != 0;
+    return (struct record_rings){.record = &managed->record,
+                                 .current = henge_view_ring(view, HENGE_RING_CURRENT),
+                                 .next = has_change ? henge_view_ring(view, HENGE_RING_NEXT) : NULL,
+                                 .index_by_slot = managed->primaries.index_by_slot};
+}
+
 static inline bool has_recorded_disk(const struct henge_topology *topology) {
     return topology->self != NULL &&
            topology->self->disk_id == topology->readiness.identity.disk_id;
@@ -491,8 +502,18 @@ struct attendance availability_attendance(const struct henge_topology *topology)
 /* Returns a live member that is in neither ring and reports a failing link, or NULL. Such a member
  * still forwards requests. */
 const char *availability_unanswered_client(const struct henge_topology *topology);
+/* Writes each member's enum owner_state according to gossip. A failing member may still serve, so it
+ * gets the benefit of the doubt. */
+void availability_states(const struct henge_topology *topology, uint8_t *states_out);
 /* O(members) while all are healthy, otherwise O(virtual nodes). */
 bool availability_measure(struct henge_topology *topology, struct availability *result_out);
+
+/* A suspect counts as gone once a coordinator has marked it down. */
+static inline bool presence_is_gone(enum henge_presence presence,
+                                    const struct topology_member *member) {
+    return presence == HENGE_PRESENCE_GONE ||
+           (presence == HENGE_PRESENCE_SUSPECT && member->status == TOPOLOGY_DOWN);
+}
 
 /* Returns true if the member has failed or restarted, and the epoch does not reflect that. */
 static inline bool presence_is_unrecorded(enum henge_presence presence,
@@ -508,6 +529,9 @@ void survey_clear(struct survey *survey, struct memory *memory);
 /* assessment.c; these need a record. */
 /* Updates topology->advice.contact, and returns whether it has changed. */
 bool assessment_track_contact(struct henge_topology *topology);
+/* `marks` needs an entry for each member of the roster. The facts point to it. */
+bool assessment_gather(struct henge_topology *topology, enum henge_store_health store,
+                       uint32_t *marks, struct advice_facts *facts_out);
 /* Updates topology->advice.text. `remedy_out` is the same, or "" if the step is optional. */
 bool assessment_advise(struct henge_topology *topology, enum henge_store_health store,
                        char remedy_out[HENGE_CONDITION_TEXT_BYTES]);

@@ -2,6 +2,7 @@
  * fences of the previous epoch. */
 #include "services/topology/coordinator/fences.h"
 #include "base/mutant.h"
+#include "ring/range_walk.h"
 #include "services/topology/coordinator/ring_pair.h"
 #include <stdlib.h>
 
@@ -68,16 +69,18 @@ static bool add_new_disks(struct spans *spans, const struct topology_record *bas
     const struct survey *survey = spans->survey;
     struct henge_ring *ring =
         topology_record_ring(survey->memory, record, survey->cluster->salt, which);
-    bool is_ok = ring != NULL;
-    struct henge_ring_range range;
-    for (size_t i = 0; is_ok && henge_ring_range_at(ring, i, &range) == HENGE_OK; i++) {
-        uint16_t owners[HENGE_ROUTE_OWNERS_MAX];
-        const bool has_hashes = i == 0 || range.after != range.until;
-        const size_t count =
-            has_hashes ? henge_ring_walk(ring, range.until, record->replicas, owners) : 0;
+    if (ring == NULL) {
+        return false;
+    }
+    struct range_walk walk;
+    struct owned_range range;
+    bool is_ok = true;
+    range_walk_begin(&walk, &(struct record_rings){.record = record, .current = ring}, NULL);
+    while (is_ok && range_walk_next(&walk, &range)) {
+        const struct owner_list *owners = &range.owners[HENGE_RING_CURRENT];
         bool is_affected = false;
-        for (size_t k = 0; k < count; k++) {
-            is_affected |= has_new_disk(base, record, owners[k]);
+        for (uint32_t i = 0; i < owners->count; i++) {
+            is_affected |= has_new_disk(base, record, owners->indexes[i]);
         }
         is_ok = !is_affected || add_range(spans, range.after, range.until);
     }

@@ -1,141 +1,20 @@
-/* services/topology/coordinator/quorums.c - checks what a change would cost individual ranges.
- *
- * During a change, a quorum needs a majority of the current and of the next owners. If a range with
- * owners {a, b, c} moves to {a, d, e}, and d and e fail, it is unavailable although all of its data
- * is on healthy members. Removing a member that is down never has that effect by itself. */
+/* services/topology/coordinator/quorums.c - checks what a draft would cost individual ranges,
+ * according to ring/quorum.h. */
 #include "base/hash.h"
+#include "ring/range_walk.h"
 #include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/ring_pair.h"
 #include "services/topology/coordinator/transitions.h"
 
-enum standing {
-    STANDING_ABSENT = 0, /* it cannot be counted on to vote */
-    STANDING_DOUBTFUL,   /* it votes, but has recently failed while it was gaining ranges */
-    STANDING_RELIABLE,
-    STANDING_ASIDE,     /* it votes, but is marked down */
-    STANDING_CANDIDATE, /* it is about to be marked down; only for quorums_strand_a_range */
-    STANDING_WITNESS,   /* only for quorums_lack_witnesses, like the next */
-    STANDING_MISSING,   /* it has data according to the record, but is not a witness */
-    STANDINGS
-};
-
-static enum standing standing_of(const struct draft *draft, const struct topology_member *member,
-                                 bool is_cautious) {
-    const struct peer *peer = survey_find(draft->situation->survey, member->name);
-    /* A change issues new tokens, which a member with a pinned view rejects. */
-    if (member->status == TOPOLOGY_DOWN || member_is_empty(member) ||
-        (peer != NULL && (peer->gossip.is_failing || peer->blame == BLAME_PINNED ||
-                          peer->blame >= BLAME_ISOLATED))) {
-        return STANDING_ABSENT;
-    }
-    const struct watch *watch = watches_find(draft->situation->watches, member->name);
-    return is_cautious && watch != NULL && !draft_is_due(draft, watch_reliable_ns(watch))
-               ? STANDING_DOUBTFUL
-               : STANDING_RELIABLE;
+/* Returns `copies` arrays with a zero for each member, or NULL. */
+static uint8_t *states_create(const struct draft *draft, size_t copies) {
+    return memory_alloc_array(draft->situation->survey->memory, copies, draft->record.members_count,
+                              HENGE_MEMORY_RING);
 }
 
-static bool is_aside_for_links(const struct draft *draft, const struct topology_member *member) {
-    const struct peer *peer = survey_find(draft->situation->survey, member->name);
-    return member->status == TOPOLOGY_DOWN && !member_is_empty(member) && peer_is_live(peer) &&
-           (peer->blame == BLAME_ONE_LINK || peer->blame == BLAME_LINKS);
-}
-
-/* A joiner's failing links can get owners set aside too. Those still vote, so their ranges would
- * have a quorum without the join. */
-static void count_owners_aside(const struct draft *draft, uint8_t *standings) {
-    const struct topology_member *members = draft->record.members;
-    bool has_joiner = false;
-    for (uint32_t i = 0; i < draft->record.members_count; i++) {
-        has_joiner |= members[i].weight == 0 && members[i].next_weight != 0 &&
-                      is_aside_for_links(draft, &members[i]);
-    }
-    for (uint32_t i = 0; i < draft->record.members_count && has_joiner; i++) {
-        if (is_aside_for_links(draft, &members[i])) {
-            standings[i] = STANDING_ASIDE;
-        }
-    }
-}
-
-/* Returns a new owner that keeps the range from having a quorum, or HENGE_NO_SLOT. */
-static uint32_t blocker_of_move(const struct henge_ring_move *move, const uint8_t *standings) {
-    uint32_t voters = 0, next_voters = 0, blocker = HENGE_NO_SLOT;
-    for (uint32_t i = 0; i < move->old_count; i++) {
-        voters += standings[move->old_slots[i]] != STANDING_ABSENT;
-    }
-    for (uint32_t i = 0; i < move->new_count; i++) {
-        if (standings[move->new_slots[i]] == STANDING_RELIABLE) {
-            next_voters++;
-        } else if ((move->gained >> i & 1) != 0) {
-            blocker = move->new_slots[i];
-        }
-    }
-    const bool is_lost = 2 * voters > move->old_count && 2 * next_voters <= move->new_count;
-    return is_lost ? blocker : (uint32_t)HENGE_NO_SLOT;
-}
-
-static bool find_blocker(const struct draft *draft, const struct topology_record *record,
-                         const void *standings, uint32_t *blocker_out) {
-    struct ring_pair pair;
-    struct henge_ring_move move;
-    if (!ring_pair_of(&pair, draft->situation->survey, record)) {
-        return false;
-    }
-    *blocker_out = HENGE_NO_SLOT;
-    while (*blocker_out == HENGE_NO_SLOT && henge_ring_diff_next(&pair.moves, &move) == HENGE_OK) {
-        *blocker_out = blocker_of_move(&move, standings);
-    }
-    ring_pair_release(&pair);
-    return true;
-}
-
-/* Finds the first owner of a current range that `matches`, given its owners in each standing. */
-static bool find_range(const struct draft *draft, const struct topology_record *record,
-                       const uint8_t *standings, bool (*matches)(const uint32_t *, uint32_t),
-                       uint32_t *owner_out) {
-    const struct survey *survey = draft->situation->survey;
-    struct henge_ring *ring =
-        topology_record_ring(survey->memory, record, survey->cluster->salt, HENGE_RING_CURRENT);
-    struct henge_ring_range range;
-    if (ring == NULL) {
-        return false;
-    }
-    *owner_out = HENGE_NO_SLOT;
-    for (size_t i = 0; henge_ring_range_at(ring, i, &range) == HENGE_OK; i++) {
-        uint16_t owners[HENGE_ROUTE_OWNERS_MAX];
-        const uint32_t count =
-            (uint32_t)henge_ring_walk(ring, range.until, record->replicas, owners);
-        uint32_t counts[STANDINGS] = {0};
-        for (uint32_t j = 0; j < count; j++) {
-            counts[standings[owners[j]]]++;
-        }
-        if (matches(counts, count)) {
-            *owner_out = owners[0];
-            break;
-        }
-    }
-    ring_destroy(survey->memory, ring);
-    return true;
-}
-
-/* The candidate is the last primary of a range that has a quorum. */
-static bool is_stranded(const uint32_t *counts, uint32_t owners) {
-    return counts[STANDING_CANDIDATE] > 0 && counts[STANDING_RELIABLE] == 0 &&
-           2 * counts[STANDING_ABSENT] < owners;
-}
-
-static bool find_stranded(const struct draft *draft, const struct topology_record *record,
-                          const void *standings, uint32_t *owner_out) {
-    return find_range(draft, record, standings, is_stranded, owner_out);
-}
-
-/* Half of the owners overlap every quorum. */
-static bool is_unwitnessed(const uint32_t *counts, uint32_t owners) {
-    return counts[STANDING_MISSING] > 0 && 2 * counts[STANDING_WITNESS] < owners;
-}
-
-static bool find_unwitnessed(const struct draft *draft, const struct topology_record *record,
-                             const void *standings, uint32_t *owner_out) {
-    return find_range(draft, record, standings, is_unwitnessed, owner_out);
+static void states_release(const struct draft *draft, uint8_t *states, size_t copies) {
+    memory_release(draft->situation->survey->memory, states, copies * draft->record.members_count,
+                   HENGE_MEMORY_RING);
 }
 
 bool ranges_find_cached(const struct draft *draft, const void *input, size_t input_bytes,
@@ -146,13 +25,15 @@ bool ranges_find_cached(const struct draft *draft, const void *input, size_t inp
         return false;
     }
     uint64_t digest =
-        hash64_pair(hash64(input, input_bytes),
+        hash64_pair(hash64_pair(hash64(input, input_bytes), (uintptr_t)find),
                     hash64_pair(topology_record_table_hash(&record, HENGE_RING_CURRENT),
                                 topology_record_table_hash(&record, HENGE_RING_NEXT)));
     for (uint32_t i = 0; i < draft->record.members_count; i++) {
         const struct topology_member *member = &draft->record.members[i];
         const struct ring_member current = topology_ring_member(member, HENGE_RING_CURRENT);
-        digest = hash64_pair(hash64_pair(digest, ring_member_hash(&current)), member->next_weight);
+        const uint64_t state =
+            (uint64_t)member->next_weight << 16 | (uint64_t)member->status << 8 | member->disk;
+        digest = hash64_pair(hash64_pair(digest, ring_member_hash(&current)), state);
     }
     for (uint32_t i = 0; i < BLOCKERS_MAX; i++) {
         if (watches->blockers[i].digest == digest) {
@@ -168,83 +49,233 @@ bool ranges_find_cached(const struct draft *draft, const void *input, size_t inp
     return true;
 }
 
-static enum henge_status check(const struct draft *draft, bool is_cautious) {
-    const struct topology_record *record = &draft->record;
-    struct memory *memory = draft->situation->survey->memory;
-    uint8_t *standings = memory_alloc_array(memory, record->members_count, 1, HENGE_MEMORY_RING);
-    if (standings == NULL) {
+/* --- Changes ---
+ *
+ * If a range with owners {a, b, c} moves to {a, d, e}, and d and e fail, it is unavailable although
+ * all of its data is on healthy members. Removing a member that is down never has that effect by
+ * itself.
+ *
+ * The check uses two sets of states. The current ring is judged by the members that are voting, and
+ * the next ring only by those that can be relied on to keep doing so. */
+
+static bool is_voting(const struct draft *draft, const struct topology_member *member) {
+    const struct peer *peer = survey_find(draft->situation->survey, member->name);
+    /* A change issues new tokens, which a member with a pinned view rejects. */
+    return member->status != TOPOLOGY_DOWN && !member_is_empty(member) &&
+           (peer == NULL || (!peer->gossip.is_failing && peer->blame != BLAME_PINNED &&
+                             peer->blame < BLAME_ISOLATED));
+}
+
+static bool has_recent_setback(const struct draft *draft, const struct topology_member *member) {
+    const struct watch *watch = watches_find(draft->situation->watches, member->name);
+    return watch != NULL && !draft_is_due(draft, watch_reliable_ns(watch));
+}
+
+static bool is_aside_for_links(const struct draft *draft, const struct topology_member *member) {
+    const struct peer *peer = survey_find(draft->situation->survey, member->name);
+    return member->status == TOPOLOGY_DOWN && !member_is_empty(member) && peer_is_live(peer) &&
+           (peer->blame == BLAME_ONE_LINK || peer->blame == BLAME_LINKS);
+}
+
+/* A joiner's failing links can get owners set aside too. Those still vote, so their ranges would
+ * have a quorum without the join. */
+static void count_owners_aside(const struct draft *draft, uint8_t *voting) {
+    const struct topology_member *members = draft->record.members;
+    bool has_joiner = false;
+    for (uint32_t i = 0; i < draft->record.members_count; i++) {
+        has_joiner |= member_role(&members[i]) == TOPOLOGY_ROLE_JOINING &&
+                      is_aside_for_links(draft, &members[i]);
+    }
+    for (uint32_t i = 0; i < draft->record.members_count && has_joiner; i++) {
+        if (is_aside_for_links(draft, &members[i])) {
+            voting[i] = OWNER_VOTING;
+        }
+    }
+}
+
+/* Returns an owner that gains the range and is absent, or HENGE_NO_SLOT. */
+static uint32_t find_absent_gainer(const struct owner_list owners[2], const uint8_t *states) {
+    const struct owner_list *current = &owners[HENGE_RING_CURRENT];
+    for (uint32_t i = owners[HENGE_RING_NEXT].count; i-- > 0;) {
+        const uint32_t index = owners[HENGE_RING_NEXT].indexes[i];
+        if (states[index] == OWNER_ABSENT && owner_list_find(current, index) == current->count) {
+            return index;
+        }
+    }
+    return HENGE_NO_SLOT;
+}
+
+/* Finds a new owner that keeps a range from having a quorum. */
+static bool find_blocker(const struct draft *draft, const struct topology_record *record,
+                         const void *input, uint32_t *blocker_out) {
+    const uint8_t *voting = input, *reliable = voting + record->members_count;
+    struct ring_pair pair;
+    if (!ring_pair_of(&pair, draft->situation->survey, record)) {
+        return false;
+    }
+    const struct record_rings rings = {
+        .record = record, .current = pair.before, .next = pair.after};
+    struct range_walk walk;
+    struct owned_range range;
+    range_walk_begin(&walk, &rings, reliable);
+    *blocker_out = HENGE_NO_SLOT;
+    while (*blocker_out == HENGE_NO_SLOT && range_walk_next(&walk, &range)) {
+        const uint32_t gainer = find_absent_gainer(range.owners, reliable);
+        if (gainer != HENGE_NO_SLOT &&
+            quorum_evaluate(record, reliable, range.owners).spare_votes[HENGE_RING_NEXT] < 0 &&
+            quorum_evaluate(record, voting, range.owners).spare_votes[HENGE_RING_CURRENT] >= 0) {
+            *blocker_out = gainer;
+        }
+    }
+    ring_pair_release(&pair);
+    return true;
+}
+
+static enum henge_status refuse_blocker(const struct draft *draft, const uint8_t *states) {
+    uint32_t blocker;
+    if (!ranges_find_cached(draft, states, 2 * (size_t)draft->record.members_count, find_blocker,
+                            &blocker)) {
         return HENGE_NO_MEMORY;
     }
-    uint32_t owners = 0, unreliable = 0, blocker = HENGE_NO_SLOT;
-    for (uint32_t i = 0; i < record->members_count; i++) {
-        standings[i] = (uint8_t)standing_of(draft, &record->members[i], is_cautious);
-        owners += record->members[i].next_weight != 0;
-        unreliable += record->members[i].next_weight != 0 && standings[i] != STANDING_RELIABLE;
-    }
-    count_owners_aside(draft, standings);
-    /* With too few failures to outvote the other owners of any range, there is no need to examine
-     * the ranges. */
-    const bool has_memory =
-        2 * unreliable < (owners < record->replicas ? owners : record->replicas) ||
-        ranges_find_cached(draft, standings, record->members_count, find_blocker, &blocker);
-    memory_release(memory, standings, record->members_count, HENGE_MEMORY_RING);
-    if (!has_memory || blocker == HENGE_NO_SLOT) {
-        return has_memory ? HENGE_OK : HENGE_NO_MEMORY;
+    if (blocker == HENGE_NO_SLOT) {
+        return HENGE_OK;
     }
     return draft_refuse(draft, HENGE_BUSY,
                         "a change has to wait, because it would leave keys without a quorum: %s "
                         "would gain them, but is down, failing or empty, or has recently failed. "
                         "`henge topology show` has the next step",
-                        record->members[blocker].name);
+                        draft->record.members[blocker].name);
+}
+
+static enum henge_status check_change(const struct draft *draft, bool is_cautious) {
+    const struct topology_record *record = &draft->record;
+    uint8_t *voting = states_create(draft, 2);
+    if (voting == NULL) {
+        return HENGE_NO_MEMORY;
+    }
+    uint8_t *reliable = voting + record->members_count;
+    uint32_t owners = 0, unreliable = 0;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        const struct topology_member *member = &record->members[i];
+        voting[i] = reliable[i] = is_voting(draft, member) ? OWNER_SERVING : OWNER_ABSENT;
+        if (is_cautious && voting[i] == OWNER_SERVING && has_recent_setback(draft, member)) {
+            reliable[i] = OWNER_ABSENT;
+        }
+        owners += member->next_weight != 0;
+        unreliable += member->next_weight != 0 && reliable[i] == OWNER_ABSENT;
+    }
+    count_owners_aside(draft, voting);
+    const uint32_t replicas = owners < record->replicas ? owners : record->replicas;
+    /* With too few failures to cost any range its quorum, there is no need to build the rings. */
+    const enum henge_status status =
+        unreliable < quorum_overlap(replicas) ? HENGE_OK : refuse_blocker(draft, voting);
+    states_release(draft, voting, 2);
+    return status;
 }
 
 enum henge_status quorums_check_running(const struct draft *draft) {
-    return check(draft, false);
+    return check_change(draft, false);
 }
 
 enum henge_status quorums_check_starting(const struct draft *draft) {
-    return check(draft, true);
+    return check_change(draft, true);
+}
+
+/* --- Witnesses --- */
+
+/* Returns true if the range has too few witnesses to overlap every quorum, and another owner may
+ * have data. A witness vouches for epochs, not for keys, so an empty member can be one. */
+static bool is_unwitnessed(const struct topology_record *record, const uint8_t *states,
+                           const struct owner_list owners[2]) {
+    const struct owner_list *current = &owners[HENGE_RING_CURRENT];
+    uint32_t witnesses = 0;
+    for (uint32_t i = 0; i < current->count; i++) {
+        witnesses |= states[current->indexes[i]] != OWNER_ABSENT ? 1u << i : 0;
+    }
+    return (uint32_t)__builtin_popcount(witnesses) < quorum_overlap(current->count) &&
+           (quorum_evaluate(record, states, owners).sources & ~witnesses) != 0;
+}
+
+static bool find_unwitnessed(const struct draft *draft, const struct topology_record *record,
+                             const void *states, uint32_t *owner_out) {
+    const struct survey *survey = draft->situation->survey;
+    struct henge_ring *ring =
+        topology_record_ring(survey->memory, record, survey->cluster->salt, HENGE_RING_CURRENT);
+    if (ring == NULL) {
+        return false;
+    }
+    struct range_walk walk;
+    struct owned_range range;
+    range_walk_begin(&walk, &(struct record_rings){.record = record, .current = ring}, states);
+    *owner_out = HENGE_NO_SLOT;
+    while (*owner_out == HENGE_NO_SLOT && range_walk_next(&walk, &range)) {
+        if (is_unwitnessed(record, states, range.owners)) {
+            *owner_out = range.owners[HENGE_RING_CURRENT].indexes[0];
+        }
+    }
+    ring_destroy(survey->memory, ring);
+    return true;
+}
+
+bool quorums_lack_witnesses(const struct draft *draft) {
+    const uint32_t count = draft->record.members_count;
+    uint8_t *states = states_create(draft, 1);
+    uint32_t owner = HENGE_NO_SLOT;
+    if (states == NULL) {
+        return true;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        states[i] = draft->situation->watches->all[i].is_witness ? OWNER_SERVING : OWNER_ABSENT;
+    }
+    const bool has_memory = ranges_find_cached(draft, states, count, find_unwitnessed, &owner);
+    states_release(draft, states, 1);
+    return !has_memory || owner != HENGE_NO_SLOT;
+}
+
+/* --- Primaries --- */
+
+/* The candidate is OWNER_VOTING, and no other member is. */
+static bool find_stranded(const struct draft *draft, const struct topology_record *record,
+                          const void *input, uint32_t *owner_out) {
+    const struct survey *survey = draft->situation->survey;
+    const uint8_t *states = input;
+    struct henge_ring *ring =
+        topology_record_ring(survey->memory, record, survey->cluster->salt, HENGE_RING_CURRENT);
+    if (ring == NULL) {
+        return false;
+    }
+    struct range_walk walk;
+    struct owned_range range;
+    range_walk_begin(&walk, &(struct record_rings){.record = record, .current = ring}, states);
+    *owner_out = HENGE_NO_SLOT;
+    while (*owner_out == HENGE_NO_SLOT && range_walk_next(&walk, &range)) {
+        const struct owner_list *owners = &range.owners[HENGE_RING_CURRENT];
+        const struct range_service service = quorum_evaluate(record, states, range.owners);
+        for (uint32_t i = 0; i < owners->count && service.has_quorum && service.candidates == 0;
+             i++) {
+            *owner_out =
+                states[owners->indexes[i]] == OWNER_VOTING ? owners->indexes[i] : *owner_out;
+        }
+    }
+    ring_destroy(survey->memory, ring);
+    return true;
 }
 
 bool quorums_strand_a_range(const struct draft *draft, const struct topology_member *member,
                             bool (*votes)(const struct draft *, const struct topology_member *)) {
-    const struct topology_record *record = &draft->record;
-    struct memory *memory = draft->situation->survey->memory;
-    uint8_t *standings = memory_alloc_array(memory, record->members_count, 1, HENGE_MEMORY_RING);
-    uint32_t blocker = HENGE_NO_SLOT;
-    if (standings == NULL) {
-        return true;
-    }
-    for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct topology_member *other = &record->members[i];
-        standings[i] = other == member                  ? STANDING_CANDIDATE
-                       : !votes(draft, other)           ? STANDING_ABSENT
-                       : other->status == TOPOLOGY_DOWN ? STANDING_ASIDE
-                                                        : STANDING_RELIABLE;
-    }
-    const bool has_memory =
-        ranges_find_cached(draft, standings, record->members_count, find_stranded, &blocker);
-    memory_release(memory, standings, record->members_count, HENGE_MEMORY_RING);
-    return !has_memory || blocker != HENGE_NO_SLOT;
-}
-
-bool quorums_lack_witnesses(const struct draft *draft) {
-    const struct topology_record *record = &draft->record;
-    struct memory *memory = draft->situation->survey->memory;
-    uint8_t *standings = memory_alloc_array(memory, record->members_count, 1, HENGE_MEMORY_RING);
+    const uint32_t count = draft->record.members_count;
+    uint8_t *states = states_create(draft, 1);
     uint32_t owner = HENGE_NO_SLOT;
-    if (standings == NULL) {
+    if (states == NULL) {
         return true;
     }
-    for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct topology_member *member = &record->members[i];
-        const bool has_data = member->disk == TOPOLOGY_DISK_INTACT;
-        standings[i] = draft->situation->watches->all[i].is_witness ? STANDING_WITNESS
-                       : has_data                                   ? STANDING_MISSING
-                                                                    : STANDING_ABSENT;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct topology_member *other = &draft->record.members[i];
+        states[i] = other == member       ? OWNER_VOTING
+                    : votes(draft, other) ? OWNER_SERVING
+                                          : OWNER_ABSENT;
     }
-    const bool has_memory =
-        ranges_find_cached(draft, standings, record->members_count, find_unwitnessed, &owner);
-    memory_release(memory, standings, record->members_count, HENGE_MEMORY_RING);
+    const bool has_memory = ranges_find_cached(draft, states, count, find_stranded, &owner);
+    states_release(draft, states, 1);
     return !has_memory || owner != HENGE_NO_SLOT;
 }

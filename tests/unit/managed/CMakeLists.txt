@@ -5,3 +5,7 @@ henge_unit_test(test_managed
         test_partitions.c ../transfers/failing_allocator.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
     LINK topology stores sessions messenger)
+henge_unit_test(test_agreement
+    SOURCES test_agreement.c bare_coordinator.c brute_force.c random_cluster.c
+        ${PROJECT_SOURCE_DIR}/tests/support/sample_record.c
+    LINK topology)
