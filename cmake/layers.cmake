@@ -6,7 +6,8 @@
 # Runs at the end of configuring; a forbidden link stops it.
 set(HENGE_ROOMS base ring membership io config node runtime messenger sessions connections transfers)
 list(APPEND HENGE_ROOMS stores)
-list(APPEND HENGE_ROOMS coordinator topology replica)
+list(APPEND HENGE_ROOMS coordinator topology simulation replica)
+set(HENGE_LINKS_simulation base)
 set(HENGE_LINKS_coordinator base ring)
 set(HENGE_LINKS_base "")
 set(HENGE_LINKS_stores base)
@@ -21,7 +22,7 @@ set(HENGE_LINKS_sessions base node runtime)
 set(HENGE_LINKS_connections base membership node runtime)
 set(HENGE_LINKS_transfers base runtime)
 set(HENGE_LINKS_topology base ring io node runtime transfers coordinator)
-set(HENGE_LINKS_replica base ring io node runtime messenger topology)
+set(HENGE_LINKS_replica base ring io node runtime messenger topology simulation)
 
 function(henge_check_links)
     if(HENGE_LIBRARY_ONLY) # these names may belong to the embedding project

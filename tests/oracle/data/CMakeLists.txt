@@ -6,7 +6,7 @@ foreach(name application disks epochs faults fetches gray gray_check history joi
         messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
-foreach(name application changes clients damage directed faults firewalls history leases orphans
+foreach(name application changes clients damage directed faults firewalls leases orphans
         refills relays repairs scenario silence stage storage)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
@@ -14,6 +14,7 @@ endforeach()
 add_library(data_oracle_objects OBJECT ${DATA_ORACLE_SOURCES})
 target_include_directories(data_oracle_objects
     PUBLIC ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/include)
+target_link_libraries(data_oracle_objects PUBLIC operations)
 add_executable(data_oracle main.c)
 target_link_libraries(data_oracle PRIVATE data_oracle_objects henge_static)
 add_dependencies(sim_tests data_oracle)

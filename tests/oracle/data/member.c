@@ -251,7 +251,7 @@ static void run(struct member *member) {
         check_descriptors(member);
     }
     if (is_application_due(member)) {
-        const uint64_t rounds = member->rounds;
+        const uint64_t polls = network_polls(member);
         world.mode->run(member);
         if (member->runtime == NULL) {
             return;
@@ -262,7 +262,7 @@ static void run(struct member *member) {
         }
         check_descriptors(member);
         /* A blocking call has run the runtime, which may now be due earlier. */
-        if (member->rounds != rounds) {
+        if (network_polls(member) != polls) {
             member->runtime_due_ns = 0;
         }
     }

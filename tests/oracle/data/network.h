@@ -1,15 +1,18 @@
-/* tests/oracle/data/network.h - an in-memory network whose links can fail in either direction.
+/* tests/oracle/data/network.h - the simulated network, with the faults in struct world.
  *
- * Datagrams take one tick and can be lost. Streams behave like TCP: they stall unless the link
- * works in both directions, and resume when it does. Single-threaded. */
+ * Datagrams take one tick. Streams deliver immediately, unless they are slow or rate-limited. */
 #ifndef TESTS_ORACLE_DATA_NETWORK_H
 #define TESTS_ORACLE_DATA_NETWORK_H
 
+#include "services/simulation/network.h"
 #include "tests/oracle/data/world.h"
 
-enum { NETWORK_FIRST_PORT = 7000 };
+enum { NETWORK_FIRST_PORT = SIMNET_FIRST_PORT };
 
-struct henge_transport_adapter network_adapter(struct member *member);
+void network_tick(void);
+struct henge_transport_adapter network_adapter(const struct member *member);
+/* How often the member's runtime has polled the network. */
+uint64_t network_polls(const struct member *member);
 /* Whether a request and its response can travel between two members. */
 bool network_connects(const struct member *one, const struct member *other);
 bool network_has_input(const struct member *member);

@@ -3,6 +3,7 @@
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/trace.h"
+#include "tests/support/operations.h"
 #include <string.h>
 
 struct world world;
@@ -51,6 +52,8 @@ static void heal_network(void) {
 void world_run(uint64_t ms) {
     for (const uint64_t end_ms = world.now_ms + ms; world.now_ms < end_ms;) {
         world.now_ms += TICK_MS;
+        operations_now_ms = world.now_ms;
+        network_tick();
         if (world.network_heals_ms <= world.now_ms) {
             heal_network();
         }

@@ -81,7 +81,7 @@ struct member {
     char name[8];
     enum member_state state;
     uint32_t weight; /* in its configuration */
-    uint32_t starts, extra_endpoints;
+    uint32_t starts;
     uint32_t clock_ahead_ms; /* of its wall clock */
     uint32_t lease_ms;       /* in its configuration */
     bool has_data_dir;
@@ -98,7 +98,6 @@ struct member {
     uint64_t misconfigured_until_ms; /* a process that starts before then has other settings */
     /* On henge's clock. */
     uint64_t runtime_due_ns, poll_due_ns;
-    uint64_t rounds; /* how often its runtime has looked for new connections */
 
     struct henge_runtime *runtime;
     struct henge_node *node;
@@ -156,6 +155,8 @@ struct world {
     member_set delayed[MEMBERS_MAX]; /* destinations for which a member's streams are held up */
     uint32_t loss_percent;
     uint32_t slow_streams_percent; /* of the writes to an idle stream are delayed */
+    uint64_t link_bytes_per_s;     /* of each host's streams, in each direction; 0: unlimited */
+    uint32_t stream_window_bytes;  /* 0: 16 KiB. Fixed once time has begun to pass */
     uint64_t network_heals_ms;
 
     struct member members[MEMBERS_MAX];

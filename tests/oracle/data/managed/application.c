@@ -244,8 +244,9 @@ const struct mode managed_mode = {.prepare = disks_prepare,
                                   .tick = tick};
 
 static struct copy preload(uint32_t key) {
-    const struct copy copy = {.counter = 1, .value = history_append(0)};
-    history_respond(&world.members[0], key, 0, copy.value);
+    struct client_operation *operation = operations_begin(key, ACTION_APPEND);
+    const struct copy copy = {.counter = 1, .value = values_make(operation, 0)};
+    history_respond(operation, 0, copy.value);
     return copy;
 }
 

@@ -4,45 +4,31 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { VALUES_MAX = 1 << 17 };
-
 struct term {
     uint64_t token;
     uint32_t primary, start;
 };
 
-static uint32_t parents[VALUES_MAX], values_count = 1;
 static uint32_t latest[MANAGED_KEYS];
 static uint64_t promises[STORES_MAX][MANAGED_KEYS];
 static struct term terms[MANAGED_KEYS]; /* with the highest token */
 
-uint32_t history_append(uint32_t parent) {
-    require(values_count < VALUES_MAX ? HENGE_OK : HENGE_FULL, "history_append");
-    parents[values_count] = parent;
-    return values_count++;
+void operations_check(uint32_t key) {
+    const char *violation = operations_violation(key);
+    if (violation != NULL) {
+        fail(FAILURE_HISTORY, "%s", violation);
+    }
+}
+
+void history_respond(struct client_operation *operation, uint32_t seen, uint32_t result) {
+    operations_end(operation, HENGE_DONE, seen);
+    if (values_descend(result, latest[operation->key])) {
+        latest[operation->key] = result;
+    }
 }
 
 uint32_t history_latest(uint32_t key) {
     return latest[key];
-}
-
-bool history_contains(uint32_t value, uint32_t ancestor) {
-    while (value > ancestor) {
-        value = parents[value];
-    }
-    return value == ancestor;
-}
-
-void history_respond(const struct member *primary, uint32_t key, uint32_t floor, uint32_t result) {
-    if (!history_contains(result, floor)) {
-        fail(FAILURE_HISTORY, "%s returns value %u of key %u, which lacks the earlier result %u",
-             primary->name, result, key, floor);
-    } else if (history_contains(result, latest[key])) {
-        latest[key] = result;
-    } else if (!history_contains(latest[key], result)) {
-        fail(FAILURE_HISTORY, "%s returns value %u of key %u, which diverges from the result %u",
-             primary->name, result, key, latest[key]);
-    }
 }
 
 void history_audit(uint32_t key, member_set owners, member_set voters) {
@@ -56,7 +42,7 @@ void history_audit(uint32_t key, member_set owners, member_set voters) {
         for (member_set rest = quorum; rest != 0; rest &= rest - 1) {
             copy_merge(&newest, model.hosts[__builtin_ctz(rest)].disk[key]);
         }
-        if (!history_contains(newest.value, latest[key])) {
+        if (!values_descend(newest.value, latest[key])) {
             fail(FAILURE_LOST, "the quorum %s has value %u of key %u, which lacks the result %u",
                  text_of_set(quorum).chars, newest.value, key, latest[key]);
         }

@@ -1,20 +1,20 @@
 /* tests/oracle/data/managed/history.h - checks on what clients and replicas do.
  *
- * A key's values form a tree, in which each write is a child of the value that it has extended. The
- * operations are linearizable if and only if all results lie on one path from the root, and none is
- * an ancestor of a result that was returned before its operation began. */
+ * Besides checking linearizability at the end, the oracle tracks the newest value that any client
+ * has seen, to check all along that every quorum could recover it. */
 #ifndef TESTS_ORACLE_DATA_MANAGED_HISTORY_H
 #define TESTS_ORACLE_DATA_MANAGED_HISTORY_H
 
 #include "tests/oracle/data/managed/model.h"
+#include "tests/support/operations.h"
 
-/* Returns a new value. */
-uint32_t history_append(uint32_t parent);
+/* Checks that the operations on the key are linearizable. None may begin afterwards. */
+void operations_check(uint32_t key);
+
+/* Records that a get or an append, which are all that the managed store has, returns `result`. */
+void history_respond(struct client_operation *operation, uint32_t seen, uint32_t result);
 /* Returns the newest value that any client has seen. */
 uint32_t history_latest(uint32_t key);
-bool history_contains(uint32_t value, uint32_t ancestor);
-/* An operation returns `result`. `floor` is what history_latest was when it began. */
-void history_respond(const struct member *primary, uint32_t key, uint32_t floor, uint32_t result);
 /* Checks that every majority of the owners that consists of voters would recover history_latest. */
 void history_audit(uint32_t key, member_set owners, member_set voters);
 

@@ -10,7 +10,8 @@
 struct operation {
     bool is_running, is_write;
     uint64_t began_ms, timeout_ms;
-    uint32_t floor;
+    struct client_operation *client;
+    uint32_t replaced; /* the value that a write has extended */
     enum message_type round;
     uint64_t id;
     uint64_t read_token; /* of a recovery whose second round has not succeeded, or 0 */
@@ -51,7 +52,9 @@ static void respond(const struct member *member, uint32_t key, struct operation 
     operation->is_running = false;
     operation->cached = operation->copy;
     operation->read_token = 0;
-    history_respond(member, key, operation->floor, operation->copy.value);
+    history_respond(operation->client,
+                    operation->is_write ? operation->replaced : operation->copy.value,
+                    operation->copy.value);
     epochs_audit(key);
 }
 
@@ -64,8 +67,10 @@ static void send_round(struct member *member, const struct henge_view *view, uin
         operation->cached = (struct copy){0}; /* the key is in doubt until the round succeeds */
         operation->copy.epoch = operation->quorum.epoch;
         operation->copy.counter = ++process->counter;
-        operation->copy.value =
-            operation->is_write ? history_append(operation->copy.value) : operation->copy.value;
+        if (operation->is_write) {
+            operation->replaced = operation->copy.value;
+            operation->copy.value = values_make(operation->client, operation->replaced);
+        }
     }
     operation->round = round;
     operation->replied = 0;
@@ -95,7 +100,8 @@ static void start(struct member *member, const struct henge_view *view, uint32_t
     operation->is_running = true;
     operation->is_write = is_write;
     operation->began_ms = world.now_ms;
-    operation->floor = history_latest(key);
+    operation->client = operations_begin(key, is_write ? ACTION_APPEND : ACTION_GET);
+    operation->client->member = member->index;
     if (model.mutant == APPLICATION_RECOVERY_SPANS_TOKENS && operation->read_token != 0 &&
         operation->read_token != operation->quorum.since_epoch) {
         send_round(member, view, key, MESSAGE_WRITE);

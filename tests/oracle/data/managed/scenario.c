@@ -107,7 +107,7 @@ static bool reboots(struct member *member) {
     }
     for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
         if (view_is_replica(member, key) &&
-            !history_contains(host_of(member)->disk[key].value, missed[key])) {
+            !values_descend(host_of(member)->disk[key].value, missed[key])) {
             fail(FAILURE_MISSING, "%s has not caught up on key %u", member->name, key);
         }
     }
@@ -290,5 +290,8 @@ void managed_scenario_run(void) {
         (void)gray_check();
     }
     member_stop_all();
+    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
+        operations_check(key);
+    }
     store_reset();
 }

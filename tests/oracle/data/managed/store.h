@@ -1,7 +1,4 @@
-/* tests/oracle/data/managed/store.h - a compare-and-swap register that fails like a real one.
- *
- * An operation takes effect some time after it begins. A swap that times out has been applied, has
- * not been applied, or is applied later, even after its proposer has exited. */
+/* tests/oracle/data/managed/store.h - the simulated topology store, with the oracle's faults. */
 #ifndef TESTS_ORACLE_DATA_MANAGED_STORE_H
 #define TESTS_ORACLE_DATA_MANAGED_STORE_H
 

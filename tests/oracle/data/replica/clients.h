@@ -2,7 +2,7 @@
 #ifndef TESTS_ORACLE_DATA_REPLICA_CLIENTS_H
 #define TESTS_ORACLE_DATA_REPLICA_CLIENTS_H
 
-#include "tests/oracle/data/replica/history.h"
+#include "tests/oracle/data/managed/history.h"
 
 extern bool clients_expect_success; /* of the operations that begin now */
 

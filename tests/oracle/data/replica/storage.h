@@ -7,7 +7,7 @@
 #ifndef TESTS_ORACLE_DATA_REPLICA_STORAGE_H
 #define TESTS_ORACLE_DATA_REPLICA_STORAGE_H
 
-#include "tests/oracle/data/replica/history.h"
+#include "tests/oracle/data/managed/history.h"
 
 enum { VALUE_BYTES_MAX = 3000, DISK_BYTES = 100000 };
 
