@@ -2,6 +2,7 @@
 #include "henge/primary.h"
 #include "base/mutant.h"
 #include "core/node/view.h"
+#include "ring/quorum.h"
 
 /* Acquire: pairs with node_topology_set_ready_epoch. */
 static uint64_t ready_epoch_of(const struct henge_view *view) {
@@ -86,7 +87,7 @@ static void add_owners(const struct henge_view *view, uint64_t hash, enum henge_
         }
         counted += !MUTANT(DOWN_OWNERS_NOT_COUNTED) || henge_view_is_up(view, slot);
     }
-    quorum->needed[which] = (uint16_t)(counted / 2 + 1);
+    quorum->needed[which] = (uint16_t)quorum_majority(counted);
 }
 
 enum henge_status henge_quorum_begin(const struct henge_view *view, uint64_t hash,

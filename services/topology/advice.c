@@ -6,6 +6,7 @@
  *     contact --> store --> majority --> data --> links --> missing members --> waiting
  */
 #include "services/topology/advice.h"
+#include "ring/quorum.h"
 
 static const struct member_group nobody = {.all = 0};
 static const struct member_group gone = {.all = MEMBER_GONE};
@@ -191,7 +192,7 @@ static void advise_majority(const struct advice_facts *facts, struct advice *adv
             suspects += (facts->marks[i] & MEMBER_SUSPECT) != 0;
         }
     }
-    if (2 * present > electors || electors == 0) {
+    if (present >= quorum_majority(electors) || electors == 0) {
         return;
     }
     if (suspects > 0) {

@@ -25,7 +25,7 @@ struct stop_set {
     struct record_rings rings;
     struct stop_member *members; /* by slot */
     uint32_t slots;
-    /* By roster index: each member's enum owner_state now, and once the chosen ones have stopped. */
+    /* By roster index: enum owner_state now, and once the chosen members have stopped. */
     uint8_t *before, *after;
 };
 

@@ -502,8 +502,8 @@ struct attendance availability_attendance(const struct henge_topology *topology)
 /* Returns a live member that is in neither ring and reports a failing link, or NULL. Such a member
  * still forwards requests. */
 const char *availability_unanswered_client(const struct henge_topology *topology);
-/* Writes each member's enum owner_state according to gossip. A failing member may still serve, so it
- * gets the benefit of the doubt. */
+/* Writes each member's enum owner_state according to gossip. A failing member may still serve, so
+ * it gets the benefit of the doubt. */
 void availability_states(const struct henge_topology *topology, uint8_t *states_out);
 /* O(members) while all are healthy, otherwise O(virtual nodes). */
 bool availability_measure(struct henge_topology *topology, struct availability *result_out);

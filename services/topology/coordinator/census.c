@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/mutant.h"
+#include "ring/quorum.h"
 #include "services/topology/coordinator/election.h"
 #include <string.h>
 
@@ -57,7 +58,8 @@ static void count_witnesses(struct census *census, const struct situation *situa
         answered += member_is_elector(member) && situation->watches->all[i].is_witness;
         unheard += !situation->watches->all[i].is_witness && is_witness(situation, member);
     }
-    census->is_witnessed = 2 * answered > electors || electors == 0 || MUTANT(CENSUS_SKIPPED);
+    census->is_witnessed =
+        answered >= quorum_majority(electors) || electors == 0 || MUTANT(CENSUS_SKIPPED);
     if (!census->is_witnessed && unheard > 0 &&
         (answered + unheard > census->witnesses_asked ||
          situation->now_ns >= census->began_ns + CONFIRMATION_NS)) {
@@ -98,7 +100,8 @@ const char *census_advance(struct census *census, struct situation *situation,
             missing = member->name;
         }
     }
-    const bool has_enough = missing == NULL || (recovery == NULL && 2 * answers > electors);
+    const bool has_enough =
+        missing == NULL || (recovery == NULL && answers >= quorum_majority(electors));
     const uint64_t wait_ns = !has_enough ? RESTART_NS : has_stragglers ? STRAGGLERS_NS : 0;
     if (situation->now_ns >= census->began_ns + wait_ns || MUTANT(CENSUS_SKIPPED)) {
         census->stage = CENSUS_ANSWERED;

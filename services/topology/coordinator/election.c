@@ -1,5 +1,6 @@
 /* services/topology/coordinator/election.c - elects coordinators by name. */
 #include "services/topology/coordinator/election.h"
+#include "ring/quorum.h"
 #include <string.h>
 
 /* A coordinator runs on its application's thread and syncs each epoch to disk, so it hangs if
@@ -108,11 +109,11 @@ uint32_t reach_shortfall(const struct reach *reach, const struct topology_record
         return 0;
     }
     const struct topology_member *own = topology_record_find(record, self);
-    const uint32_t of_majority = shortfall(reach->reached, reach->electors / 2 + 1);
-    const uint32_t of_up = shortfall(reach->up_reached, (reach->up + 1) / 2);
+    const uint32_t of_majority = shortfall(reach->reached, quorum_majority(reach->electors));
+    const uint32_t of_up = shortfall(reach->up_reached, quorum_overlap(reach->up));
     /* Any half of the electors overlaps every majority, so an epoch that a majority holds is never
      * reused. */
-    const uint32_t of_all = shortfall(reach->reached, (reach->electors + 1) / 2);
+    const uint32_t of_all = shortfall(reach->reached, quorum_overlap(reach->electors));
     const uint32_t of_half = of_up > of_all ? of_up : of_all;
     const bool is_up = own != NULL && own->status != TOPOLOGY_DOWN;
     return is_up && of_half < of_majority ? of_half : of_majority;
