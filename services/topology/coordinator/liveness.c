@@ -150,16 +150,12 @@ static void update_member(struct draft *draft, struct topology_member *member) {
  * is missing may only be unmounted, so only an operator may give up on it. */
 static void give_up_if_all_empty(struct draft *draft) {
     const struct topology_record *record = &draft->record;
-    bool is_known = true;
+    uint32_t owners[TOPOLOGY_DISK_LOST_EMPTY + 1] = {0}; /* by the state of their disks */
     for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct topology_member *member = &record->members[i];
-        if (member->weight != 0 &&
-            (member->disk == TOPOLOGY_DISK_INTACT || member->disk == TOPOLOGY_DISK_MISSING)) {
-            return;
-        }
-        is_known &= member->weight == 0 || member_is_lost(member);
+        owners[record->members[i].disk] += record->members[i].weight != 0;
     }
-    if (is_known) {
+    if (owners[TOPOLOGY_DISK_WIPED] == 0 || owners[TOPOLOGY_DISK_INTACT] > 0 ||
+        owners[TOPOLOGY_DISK_MISSING] > 0) {
         return;
     }
     for (uint32_t i = 0; i < record->members_count; i++) {

@@ -180,7 +180,8 @@ static enum henge_status replace(struct draft *draft, struct topology_member *le
     struct topology_member *member = topology_record_find(&draft->record, new_name);
     if (member == NULL) {
         member = draft_add(draft, new_name);
-        member->status = peer_follows(peer, draft->base) ? TOPOLOGY_UP : TOPOLOGY_DOWN;
+        member_change_status(member, peer_follows(peer, draft->base) ? TOPOLOGY_UP : TOPOLOGY_DOWN,
+                             draft->record.epoch, 0);
     }
     member->region = old.region;
     member->role = old.role;

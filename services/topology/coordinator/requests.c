@@ -294,7 +294,7 @@ static void recover(struct draft *draft) {
     record->change_epoch = record->change_epoch != 0 ? record->epoch : 0;
     for (uint32_t i = 0; i < record->members_count; i++) {
         if (record->members[i].status == TOPOLOGY_CATCHING_UP) {
-            record->members[i].status_epoch = record->epoch;
+            member_change_status(&record->members[i], TOPOLOGY_CATCHING_UP, record->epoch, 0);
         }
     }
     draft_note(draft, "recover", NULL);
