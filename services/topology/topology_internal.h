@@ -46,7 +46,7 @@
 #include "services/topology/advice.h"
 #include "services/topology/coordinator/interface.h"
 #include "services/topology/extensions.h"
-#include "services/topology/readiness.h"
+#include "services/topology/readiness_state.h"
 #include "services/transfers/ranges.h"
 #include <string.h>
 

@@ -1,10 +1,10 @@
-/* services/topology/readiness.h - whether this member may answer requests, and in which epoch. Only
+/* services/topology/readiness_state.h - whether this member may answer requests, and in which epoch. Only
  * the thread that polls the topology uses it.
  *
  * The roster says what the cluster knows about a member. Readiness is the member's own side of it:
  * whether that entry really describes this process and this disk. */
-#ifndef SERVICES_TOPOLOGY_READINESS_H
-#define SERVICES_TOPOLOGY_READINESS_H
+#ifndef SERVICES_TOPOLOGY_READINESS_STATE_H
+#define SERVICES_TOPOLOGY_READINESS_STATE_H
 
 #include "base/log_pace.h"
 #include "services/topology/member_file.h"
