@@ -31,34 +31,48 @@ static uint64_t point_ahead(const struct henge_ring_diff_side *side, uint32_t of
     return side->ring->points[index < count ? index : index - count];
 }
 
-/* Returns how many tokens lie between the walk and one ring's next impaired range.
+static bool is_healthy_ahead(const struct range_walk *walk, const struct henge_ring_diff_side *side,
+                             uint32_t offset) {
+    const uint64_t hash = last_hash_of(point_token(point_ahead(side, offset)));
+    uint16_t slots[HENGE_ROUTE_OWNERS_MAX];
+    return !has_impaired(walk, slots, henge_ring_walk(side->ring, hash, side->count, slots));
+}
+
+/* Returns how many of one ring's ranges lie between the walk and the next impaired one.
  *
  * A member's ranges lie directly before its virtual nodes. So it is enough to find the next virtual
  * node of an impaired member, and to look up owners backward from there until a range is healthy.
  * Partitions have no such order. */
-static uint64_t healthy_tokens(const struct range_walk *walk,
+static uint32_t healthy_ranges(const struct range_walk *walk,
                                const struct henge_ring_diff_side *side) {
-    const struct henge_ring *ring = side->ring;
+    const uint32_t count = side->ring->points_count;
     uint32_t healthy = 0;
-    if (ring->partitions != 0) {
-        return 0;
+    if (side->ring->partitions != 0) {
+        while (healthy < count && is_healthy_ahead(walk, side, healthy)) {
+            healthy++;
+        }
+        return healthy;
     }
-    while (healthy < ring->points_count &&
+    while (healthy < count &&
            !is_impaired(walk, index_of(walk, point_slot(point_ahead(side, healthy))))) {
         healthy++;
     }
-    if (healthy == ring->points_count) {
+    while (healthy > 0 && healthy < count && !is_healthy_ahead(walk, side, healthy - 1)) {
+        healthy--;
+    }
+    return healthy;
+}
+
+/* The same distance in tokens. */
+static uint64_t healthy_tokens(const struct range_walk *walk,
+                               const struct henge_ring_diff_side *side) {
+    const uint32_t healthy = healthy_ranges(walk, side);
+    if (healthy == side->ring->points_count) {
         return walk->cursor.left;
     }
-    for (; healthy > 0; healthy--) {
-        const uint64_t token = point_token(point_ahead(side, healthy - 1));
-        uint16_t slots[HENGE_ROUTE_OWNERS_MAX];
-        const size_t count = henge_ring_walk(ring, last_hash_of(token), side->count, slots);
-        if (!has_impaired(walk, slots, count)) {
-            return (token - walk->cursor.at) & ((UINT64_C(1) << TOKEN_BITS) - 1);
-        }
-    }
-    return 0;
+    const uint64_t end =
+        healthy > 0 ? point_token(point_ahead(side, healthy - 1)) : walk->cursor.at;
+    return (end - walk->cursor.at) & ((UINT64_C(1) << TOKEN_BITS) - 1);
 }
 
 static void skip_healthy(struct range_walk *walk) {
