@@ -12,12 +12,14 @@ henge_room(runtime
         health/condition_advice.c health/condition_replica.c health/condition_limits.c
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
         health/condition_topology.c health/conditions.c health/down_members.c health/health_report.c
-        health/condition_faults.c health/fault_detector.c health/condition_transfers.c health/zone_balance.c
+        health/condition_faults.c health/condition_transfers.c health/zone_balance.c
         runtime/address_watch.c runtime/broadcasts.c runtime/control.c runtime/inbox.c
         runtime/io_admission.c runtime/maintenance.c runtime/node_event.c runtime/node_log.c
         runtime/registry.c runtime/role_queues.c runtime/seed_names.c runtime/subscriptions.c
         runtime/versions.c runtime/view_holders.c runtime/node_census.c runtime/node_hints.c
-        runtime/node_topology.c runtime/evidence.c
+        runtime/node_topology.c runtime/evidence.c runtime/link_table.c
+        faults/fault_detector.c faults/link_report.c faults/probe_evidence.c faults/stalls.c
+        faults/suppression.c
         discovery/resolve.c discovery/seed_query.c discovery/seed_source.c discovery/seed_srv.c
         storage/data_file.c storage/installed_file.c storage/key_set.c storage/keys_file.c
         storage/node_files.c storage/ring_tally.c

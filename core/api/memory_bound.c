@@ -21,8 +21,8 @@
 enum {
     /* The header, a pointer to each key and value, the encoding, and the strings. */
     RECORD_BYTES = 256 + 2 * HENGE_METADATA_PAIRS_MAX * 8 + 2 * RECORD_ENCODED_BYTES_MAX,
-    /* Table entry, indexes, suspicion, gossip entry, detector peer, live status, broadcast
-     * window. */
+    /* Table entry, indexes, suspicion, gossip entry, detector peer, live status, link,
+     * broadcast window. */
     MEMBER_BYTES = 1024,
     DOWN_MEMBER_BYTES = 1024, /* entry, list, index, and three published copies */
     VIEW_MEMBER_BYTES = 64,

@@ -88,7 +88,7 @@ static enum henge_status node_allocate(struct henge_runtime *runtime,
         return HENGE_NO_MEMORY;
     }
     node->live_status.clock = &runtime->loop.clock;
-    evidence_init(&node->evidence, &runtime->loop.clock, node->config.topology_stall_ms);
+    evidence_init(&node->evidence, &runtime->loop.clock, &node->config);
     *node_out = node;
     return HENGE_OK;
 }

@@ -1,7 +1,7 @@
 /* core/health/condition_faults.c - see condition_faults.h. */
 #include "core/health/condition_faults.h"
 #include "core/health/condition_text.h"
-#include "core/health/fault_detector.h"
+#include "core/faults/fault_detector.h"
 #include <string.h>
 
 enum { ITEMS_SHOWN = 6 };

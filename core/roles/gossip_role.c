@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "core/health/conditions.h"
-#include "core/health/fault_detector.h"
+#include "core/faults/fault_detector.h"
 #include "core/roles/store_link.h"
 #include "core/runtime/subscriptions.h"
 #include "core/roles/placement_writer.h"

@@ -1,18 +1,13 @@
-/* core/runtime/fault_state.h - the state of core/health/fault_detector.h. Gossip thread. */
+/* core/runtime/fault_state.h - the state of core/faults/fault_detector.h. Gossip thread. */
 #ifndef CORE_RUNTIME_FAULT_STATE_H
 #define CORE_RUNTIME_FAULT_STATE_H
 
 #include "core/runtime/evidence.h"
+#include "membership/state/record.h"
 #include "ring/fault_report.h"
 
-/* What the detector knows about one entry of evidence.links. */
-struct link_watch {
-    uint32_t series;
-    uint16_t slot;
-    bool is_active;
-    bool has_contact; /* another member has answered since the series began */
-    bool is_reported;
-};
+#define FAULT_SAMPLE_NS (250 * NS_PER_MS) /* the interval while a fault is suspected */
+#define TOPOLOGY_POLL_NS NS_PER_S         /* how often a topology asks to be polled */
 
 /* The last REPORT_PEER_SILENT, while it still applies. */
 struct silent_peer {
@@ -41,7 +36,9 @@ struct fault_detector {
         oldest_ns;          /* of the views that are held, and since when it is outdated */
     uint64_t many_links_ns; /* until when FAULT_MANY_LINKS applies */
     uint64_t operations_ns; /* since when the replica's operations have kept failing; 0: not now */
-    struct link_watch links[EVIDENCE_LINKS];
+    /* When has_contact in the link table was last cleared, and last cleared before an answer. */
+    uint64_t cleared_ns, contact_ns;
+    struct fault_report failing, lagging; /* the links that the last sample found worth reporting */
     uint16_t lossy_slots[FAULT_PEERS_MAX]; /* the members behind FAULT_LOSSY_LINKS */
     uint32_t lossy_count;
     struct silent_peer silent;
@@ -49,5 +46,9 @@ struct fault_detector {
     struct fault_report report;
     bool is_unpublished; /* the node's metadata has no space for the report */
 };
+
+static inline struct fault_report fault_report_of(const struct record *record) {
+    return fault_report_read(record_metadata_get(record, FAULT_REPORT_KEY));
+}
 
 #endif

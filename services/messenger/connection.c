@@ -55,9 +55,7 @@ static struct connection *make(struct henge_messenger *messenger) {
     list_init(&connection->writable);
     list_init(&connection->requests);
     list_init(&connection->overdue);
-    if (messenger->live_count++ == 0) {
-        messenger->tick_ns = now_of(messenger) + UPKEEP_TICK_NS;
-    }
+    messenger->live_count++;
     inbox_set_open_count(messenger->inbox, messenger->live_count);
     list_insert_last(&messenger->live, &connection->live);
     return connection;
@@ -115,7 +113,7 @@ static bool attempt_begin(struct henge_messenger *messenger, struct connection *
     }
     connection->state = CONNECTION_CONNECTING;
     connection->attempt_ns = now_of(messenger);
-    connection->quiet_ticks = 0;
+    connection->quiet_ns = 0;
     connection->hello_bytes = connection->hello_written = 0;
     connection->in_start = connection->in_end = 0;
     connection->is_reading = connection->is_writing = connection->cannot_write = false;

@@ -15,7 +15,7 @@ enum henge_status messenger_request_to_service(struct henge_messenger *messenger
  * to connect, and a failure counts against the link as it would for a request (links.c). */
 bool messenger_reaches(struct henge_messenger *messenger, uint32_t slot, uint16_t service);
 
-/* From now on, a member whose traffic stops is checked for silence (silence.c), and one that
+/* From now on, a member whose traffic stops is checked for silence (sampler.c), and one that
  * does not answer pings has a failing link (links.c). */
 void messenger_watch_silence(struct henge_messenger *messenger);
 

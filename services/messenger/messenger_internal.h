@@ -6,10 +6,11 @@
  *   polling.c      poll, wait, and the transport's callbacks
  *   receiving.c    turns received messages into events
  *   redirects.c    resends returned messages, and throttles the connections that return them
- *   links.c        reports and probes members that do not answer
+ *   sampler.c      walks the connections periodically, and notices those that wait for input
+ *   links.c        records what the connections show about the links to members
+ *   probes.c       tests the links that have symptoms
  *   sending.c      the public send calls: resolves the target and selects its connection
  *   upkeep.c       closes connections that are idle, broken, or whose member is gone
- *   hints.c        notifies the failure detector of members that may have failed
  *   connection.c   the connection lifecycle: connect, accept, retry, close
  *   handshake.c    the exchange of hellos, and session key derivation
  *   requests.c     the requests in flight, their deadlines and completion
@@ -40,6 +41,7 @@
 #include "base/map.h"
 #include "services/messenger/extensions.h"
 #include "services/messenger/message.h"
+#include "services/messenger/sampler_state.h"
 #include "core/runtime/inbox.h"
 #include "core/runtime/runtime_internal.h"
 #include "henge/messenger.h"
@@ -171,35 +173,15 @@ struct connection {
     uint64_t large_wanted;
 
     /* upkeep.c */
-    uint32_t quiet_ticks;
-    uint64_t blocks_seen; /* blocks_made at the last tick */
+    uint64_t quiet_ns;
+    uint64_t blocks_seen; /* blocks_made at the last check */
     uint64_t ping_block;  /* the block of the outstanding ping; 0 = none */
     bool was_unresponsive;
-    bool was_stalled;      /* at the last links_tick */
     bool has_expired;      /* it has been idle for too long, and the next pong may close it */
     bool is_authenticated; /* a record from the peer has been decrypted */
 
-    /* links.c */
+    struct connection_monitor monitor;
     uint16_t tried_service; /* that a trial asks for */
-    uint32_t waiting_ticks; /* in a row, at which it awaited input and had received none */
-    uint32_t failing_ticks; /* since its last input, at which its link counted as failing */
-    bool was_failing;       /* at the last tick */
-    uint64_t received_at_check, received_at_failing;
-    uint64_t id_at_check;                 /* messenger.last_id */
-    uint64_t ping_at_check, ping_seen_ns; /* ping_block, and when it last changed */
-    uint64_t received_at_ping;
-    struct backlog backlog, previous_backlog; /* by the current ping, and the one just before it */
-
-    /* hints.c */
-    uint64_t received_at_tick;
-    uint32_t silent_ticks;
-    bool has_timed_out; /* a request has timed out since the last input or hint */
-
-    /* silence.c */
-    uint64_t received_at_sample;
-    uint8_t input_history;  /* one bit per sample, set if it had input; bit 0 is the latest */
-    uint8_t missed_samples; /* in a row without input, while some was expected */
-    bool is_check_due;
 
     /* Requests that have timed out or were cancelled, and may still be answered: requests.c. */
     uint64_t abandoned_count;
@@ -280,15 +262,8 @@ struct henge_messenger {
     struct list_link unattended;
     bool is_managed;      /* the view of view_number has an epoch */
     bool is_reconnecting; /* see polling.c */
-    uint64_t tick_ns;     /* of upkeep.c; meaningful while there are live connections */
-    uint64_t hints_ns;    /* the next tick of hints.c; 0: none */
-    uint64_t silence_ns;  /* the next sample of silence.c; 0: none */
-    bool watches_silence; /* messenger_watch_silence */
-    bool has_unsampled_input;
-    uint64_t links_ns;       /* the next tick of links.c */
-    uint64_t probing_ns;     /* probe until this time, after a failure; 0 = not probing */
-    uint16_t probed_service; /* of the connection that failed last */
-    uint64_t input_bytes;    /* of the receive buffers above INPUT_BYTES_MIN */
+    struct sampler sampler;
+    uint64_t input_bytes; /* of the receive buffers above INPUT_BYTES_MIN */
 
     /* A pool of full-size blocks. It keeps enough for a full queue, because faulting in new pages
      * costs more than copying a block. */
@@ -386,18 +361,16 @@ enum handshake_result handshake_receive(struct henge_messenger *messenger,
 bool input_read(struct henge_messenger *messenger, struct connection *connection);
 void input_free(struct henge_messenger *messenger, struct connection *connection);
 
-/* hints.c */
+/* sampler.c */
+/* Samples or checks the connections, if that is due. */
+void sampler_step(struct henge_messenger *messenger, uint64_t now_ns);
+uint64_t sampler_deadline(const struct henge_messenger *messenger);
 /* Called when the peer has closed, reset or refused the connection. */
-void hints_connection_failed(struct henge_messenger *messenger,
-                             const struct connection *connection);
-void hints_tick(struct henge_messenger *messenger, uint64_t now_ns);
+void sampler_connection_failed(struct henge_messenger *messenger,
+                               const struct connection *connection);
 
-/* silence.c */
-void silence_tick(struct henge_messenger *messenger, uint64_t now_ns);
-
-/* links.c */
-#define LINKS_PROBING_NS (10 * NS_PER_S)
-enum { LINKS_WAITING_TICKS = 2 }; /* without input, after which replies count as missing */
+/* probes.c */
+#define PROBING_NS (10 * NS_PER_S) /* after the last failure */
 /* A trial connection only tests the path to a member. It is filed under a service that a watched
  * messenger never uses. Its hello also has a different messenger ID, so that the server closes the
  * previous trial, whose FIN may never arrive, and not the messenger's regular connection. */
@@ -409,11 +382,23 @@ static inline bool link_is_trial(const struct henge_messenger *messenger,
            messenger->settings.service != LINKS_TRIAL_SERVICE;
 }
 
-void links_tick(struct henge_messenger *messenger, uint64_t now_ns);
+/* Call both inside a read-side critical section. A trial that is in progress is not repeated. */
+void probes_send(struct henge_messenger *messenger, const struct henge_view *view);
+void trial_begin(struct henge_messenger *messenger, const struct henge_view *view, uint32_t slot);
+/* Both may close the trial. Call the first after connection_received. */
+void trial_received(struct henge_messenger *messenger, struct connection *trial);
+void trial_check(struct henge_messenger *messenger, struct connection *trial, uint64_t now_ns);
+
+/* links.c */
+/* May close the connection. Call it inside a read-side critical section. */
+void links_check(struct henge_messenger *messenger, const struct henge_view *view,
+                 struct connection *connection, uint64_t now_ns);
 void links_connected(struct henge_messenger *messenger, const struct connection *connection);
 void links_connect_failed(struct henge_messenger *messenger, const struct connection *connection);
-/* Call it after connection_received. May close the trial. */
-void links_trial_received(struct henge_messenger *messenger, struct connection *trial);
+
+static inline struct link_table *links_of(const struct henge_messenger *messenger) {
+    return &messenger->node->evidence.links;
+}
 
 static inline bool links_are_watched(const struct henge_messenger *messenger) {
     const struct evidence *evidence = &messenger->node->evidence;
@@ -424,28 +409,45 @@ static inline bool links_are_watched(const struct henge_messenger *messenger) {
 static inline void link_answered(struct henge_messenger *messenger,
                                  const struct connection *connection) {
     if (messenger->is_managed && !connection->is_server) {
-        evidence_answered(&messenger->node->evidence, connection->slot);
+        link_got_answer(links_of(messenger), connection->slot);
         /* Other connections to the member prove nothing, because only large replies may be lost. */
-        if (connection->waiting_ticks >= LINKS_WAITING_TICKS) {
-            evidence_record(&messenger->node->evidence, LINK_NO_REPLIES, connection->slot, false);
+        if (connection->monitor.flow == FLOW_UNANSWERED) {
+            link_symptom_gone(links_of(messenger), connection->slot, SYMPTOM_NO_REPLIES);
         }
     }
+}
+
+static inline void link_keep_probing(struct henge_messenger *messenger,
+                                     const struct connection *connection) {
+    messenger->sampler.probing_ns = runtime_now_ns(messenger->node->runtime) + PROBING_NS;
+    if (!link_is_trial(messenger, connection)) {
+        messenger->sampler.probed_service = connection->service;
+    }
+}
+
+static inline void link_note_failure(struct henge_messenger *messenger,
+                                     const struct connection *connection,
+                                     enum link_symptom symptom) {
+    link_symptom_seen(links_of(messenger), connection->slot, symptom);
+    link_keep_probing(messenger, connection);
 }
 
 static inline void link_failed(struct henge_messenger *messenger,
                                const struct connection *connection) {
     if (links_are_watched(messenger) && !connection->is_server &&
         !link_is_trial(messenger, connection)) {
-        evidence_failed(&messenger->node->evidence, connection->slot);
-        messenger->probing_ns = runtime_now_ns(messenger->node->runtime) + LINKS_PROBING_NS;
-        messenger->probed_service = connection->service;
+        link_note_failure(messenger, connection, SYMPTOM_UNANSWERED);
     }
 }
 
 /* upkeep.c */
-#define UPKEEP_TICK_NS NS_PER_S
-/* Closes connections that are idle or broken, if a tick is due. */
-void connections_tick(struct henge_messenger *messenger, uint64_t now_ns);
+/* Closes the connection if it is idle or broken. `elapsed_ns` is the time since the last check. */
+void upkeep_check(struct henge_messenger *messenger, struct connection *connection,
+                  uint64_t elapsed_ns);
+/* A handshake is as good as a ping. */
+static inline bool connection_awaits_pong(const struct connection *connection) {
+    return connection->ping_block != 0 || connection->state == CONNECTION_HANDSHAKING;
+}
 /* Pings the server of an open connection, unless a ping is outstanding or it is too old. */
 void connection_ping(struct henge_messenger *messenger, struct connection *connection);
 /* The server has answered a ping. */

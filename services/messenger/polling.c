@@ -25,7 +25,7 @@ static void on_connected(void *context, uint32_t stream, int error) {
     struct henge_messenger *messenger = context;
     struct connection *connection = connection_find(messenger, stream);
     if (connection != NULL && error != 0) {
-        hints_connection_failed(messenger, connection);
+        sampler_connection_failed(messenger, connection);
         links_connect_failed(messenger, connection);
         connection_closed(messenger, connection);
     } else if (connection != NULL) {
@@ -40,13 +40,13 @@ static void on_read(void *context, uint32_t stream, int32_t bytes) {
     struct connection *connection = connection_find(messenger, stream);
     if (connection != NULL && bytes > 0) {
         link_answered(messenger, connection);
-        messenger->has_unsampled_input = true;
+        messenger->sampler.has_traffic |= messenger->sampler.watches_silence;
         connection_received(messenger, connection, (uint32_t)bytes);
         if (link_is_trial(messenger, connection)) {
-            links_trial_received(messenger, connection);
+            trial_received(messenger, connection);
         }
     } else if (connection != NULL) {
-        hints_connection_failed(messenger, connection);
+        sampler_connection_failed(messenger, connection);
         connection_lost(messenger, connection);
     }
     notify_loop(messenger);
@@ -134,29 +134,17 @@ static void process_inbox(struct henge_messenger *messenger) {
 }
 
 static uint64_t deadline(const struct henge_messenger *messenger) {
-    uint64_t deadline_ns =
-        time_earlier(requests_deadline(messenger), connections_retry_deadline(messenger));
-    if (messenger->hints_ns != 0) {
-        deadline_ns = time_earlier(deadline_ns, messenger->hints_ns);
-    }
-    if (messenger->silence_ns != 0) {
-        deadline_ns = time_earlier(deadline_ns, messenger->silence_ns);
-    }
-    if (messenger->probing_ns != 0) {
-        deadline_ns = time_earlier(deadline_ns, messenger->links_ns);
-    }
-    return messenger->live_count > 0 ? time_earlier(deadline_ns, messenger->tick_ns) : deadline_ns;
+    return time_earlier(
+        time_earlier(requests_deadline(messenger), connections_retry_deadline(messenger)),
+        sampler_deadline(messenger));
 }
 
 static void poll_once(struct henge_messenger *messenger, uint64_t now_ns, uint64_t until_ns) {
     process_inbox(messenger);
-    hints_tick(messenger, now_ns);
-    silence_tick(messenger, now_ns);
+    sampler_step(messenger, now_ns);
     requests_expire(messenger, now_ns);
     receive_unattended(messenger);
     connections_retry(messenger, now_ns);
-    connections_tick(messenger, now_ns);
-    links_tick(messenger, now_ns);
     while (!list_is_empty(&messenger->sending)) {
         struct connection *connection =
             LIST_ITEM(messenger->sending.next, struct connection, sending);

@@ -189,7 +189,7 @@ void requests_end_all(struct henge_messenger *messenger, struct connection *conn
 
 static void time_out(struct henge_messenger *messenger, struct request *request) {
     const bool in_doubt = may_be_delivered(request);
-    request->connection->has_timed_out = true;
+    request->connection->monitor.has_timed_out = true;
     link_failed(messenger, request->connection);
     if (in_doubt) {
         request_abandon(messenger, request);

@@ -1,8 +1,7 @@
 /* services/messenger/upkeep.c - closes connections that are idle or broken, or whose member is
  * gone.
  *
- * Time limits are counted in ticks. A tick happens at most once a second and only while the
- * application polls, so a late poll counts as one tick and cannot expire a healthy connection.
+ * Time passes only in the sampler's checks, so a late poll cannot expire a healthy connection.
  *
  * Only the client closes an idle connection, and only after the server has answered a ping. The
  * pong proves that the server's application has taken every earlier message and that every
@@ -11,11 +10,9 @@
 #include "services/messenger/messenger_internal.h"
 #include <string.h>
 
-enum {
-    CONNECT_TICKS = 5, /* TCP retransmits its SYN after 1 and 3 s */
-    IDLE_TICKS = 30,
-    UNAUTHENTICATED_TICKS = 60
-};
+#define CONNECT_NS (5 * NS_PER_S) /* TCP retransmits its SYN after 1 and 3 s */
+#define IDLE_NS (30 * NS_PER_S)
+#define UNAUTHENTICATED_NS (60 * NS_PER_S)
 
 /* Closing a throttled connection would lift its throttle. */
 static bool is_idle(const struct connection *connection) {
@@ -26,7 +23,7 @@ static bool is_idle(const struct connection *connection) {
 void connection_ponged(struct henge_messenger *messenger, struct connection *connection) {
     const bool is_acknowledged =
         connection->ping_block != 0 && connection->ping_block == connection->blocks_made;
-    /* A link probe (links.c) leaves the connection open, as reconnecting is slow under loss. */
+    /* A link probe (probes.c) leaves the connection open, as reconnecting is slow under loss. */
     const bool has_expired = connection->has_expired;
     connection->ping_block = 0;
     connection->has_expired = false;
@@ -55,26 +52,32 @@ static void close_idle(struct henge_messenger *messenger, struct connection *con
     }
 }
 
-static void client_tick(struct henge_messenger *messenger, struct connection *connection) {
+static void client_check(struct henge_messenger *messenger, struct connection *connection,
+                         uint64_t elapsed_ns) {
+    connection->quiet_ns += elapsed_ns;
     if (connection->state == CONNECTION_CONNECTING) {
         /* A transport that is behind may not have reported the result yet. */
-        if (++connection->quiet_ticks >= CONNECT_TICKS &&
-            !transport_is_behind(messenger->transport)) {
+        if (connection->quiet_ns >= CONNECT_NS && !transport_is_behind(messenger->transport)) {
             connection_close(messenger, connection, HENGE_GONE);
         }
     } else if (!is_idle(connection) || connection->blocks_seen != connection->blocks_made) {
         connection->blocks_seen = connection->blocks_made;
-        connection->quiet_ticks = 0;
-    } else if (++connection->quiet_ticks >= IDLE_TICKS) {
+        connection->quiet_ns = 0;
+    } else if (connection->quiet_ns >= IDLE_NS) {
         close_idle(messenger, connection);
     }
 }
 
 /* A member's connection stays open while the member is alive, however late it polls. A client that
  * is not in the view must send a record to prove that it has the cluster key. */
-static void server_tick(struct henge_messenger *messenger, struct connection *connection) {
-    if (!connection->is_authenticated && connection->slot == HENGE_NO_SLOT &&
-        connection->is_reading && ++connection->quiet_ticks >= UNAUTHENTICATED_TICKS) {
+static void server_check(struct henge_messenger *messenger, struct connection *connection,
+                         uint64_t elapsed_ns) {
+    if (connection->is_authenticated || connection->slot != HENGE_NO_SLOT ||
+        !connection->is_reading) {
+        return;
+    }
+    connection->quiet_ns += elapsed_ns;
+    if (connection->quiet_ns >= UNAUTHENTICATED_NS) {
         connection_close(messenger, connection, HENGE_GONE);
     }
 }
@@ -87,26 +90,19 @@ static bool is_broken(struct henge_messenger *messenger, struct connection *conn
     return was_unresponsive && connection->was_unresponsive;
 }
 
-void connections_tick(struct henge_messenger *messenger, uint64_t now_ns) {
-    if (now_ns < messenger->tick_ns) {
-        return;
-    }
-    messenger->tick_ns = now_ns + UPKEEP_TICK_NS;
-    for (struct list_link *link = messenger->live.next; link != &messenger->live;) {
-        struct connection *connection = LIST_ITEM(link, struct connection, live);
-        link = link->next;
-        if (is_broken(messenger, connection)) {
-            log_write(&messenger->node->runtime->log, HENGE_LOG_WARN,
-                      "%s: closing a messenger connection with %s: its packets are no longer "
-                      "acknowledged; a firewall or NAT may have dropped it",
-                      messenger->node->config.name, connection->name);
-            stream_reset_on_close(messenger->transport, connection->stream);
-            connection_close(messenger, connection, HENGE_GONE);
-        } else if (connection->is_server) {
-            server_tick(messenger, connection);
-        } else {
-            client_tick(messenger, connection);
-        }
+void upkeep_check(struct henge_messenger *messenger, struct connection *connection,
+                  uint64_t elapsed_ns) {
+    if (is_broken(messenger, connection)) {
+        log_write(&messenger->node->runtime->log, HENGE_LOG_WARN,
+                  "%s: closing a messenger connection with %s: its packets are no longer "
+                  "acknowledged; a firewall or NAT may have dropped it",
+                  messenger->node->config.name, connection->name);
+        stream_reset_on_close(messenger->transport, connection->stream);
+        connection_close(messenger, connection, HENGE_GONE);
+    } else if (connection->is_server) {
+        server_check(messenger, connection, elapsed_ns);
+    } else {
+        client_check(messenger, connection, elapsed_ns);
     }
 }
 

@@ -52,7 +52,7 @@ static bool has_begun_to_lag(struct henge_shard *shard, const struct peer_link *
                              const struct evidence *evidence, struct backlog backlog) {
     const uint64_t timeout_ns = shard->replica->options.timeout_ms * NS_PER_MS;
     return link->lag.since_ns != 0 &&
-           shard->now_ns >= link->lag.since_ns + evidence_link_ns(evidence) &&
+           shard->now_ns >= link->lag.since_ns + evidence->links.failing_ns &&
            backlog.wait_ns >= time_earlier(evidence->stall_ns, timeout_ns / 2) &&
            has_surplus(shard, link, backlog.input_bytes);
 }
@@ -72,11 +72,11 @@ static void link_step(struct henge_shard *shard, struct peer_link *link,
     }
     if (is_behind && (lag->until_ns != 0 || has_begun_to_lag(shard, link, evidence, backlog))) {
         lag->until_ns = shard->now_ns + evidence->stall_ns;
-        evidence_record(evidence, LINK_LAGGING, link->slot, true);
+        link_symptom_seen(&evidence->links, link->slot, SYMPTOM_BACKLOG);
     } else if (lag->until_ns != 0 && shard->now_ns >= lag->until_ns) {
         lag->until_ns = 0;
-        evidence_record(evidence, LINK_LAGGING, link->slot, false);
-        evidence_record(evidence, LINK_LOSSY, link->slot, false); /* the same backlog */
+        link_symptom_gone(&evidence->links, link->slot, SYMPTOM_BACKLOG);
+        link_symptom_gone(&evidence->links, link->slot, SYMPTOM_LOSSY); /* the same backlog */
     }
 }
 

@@ -7,7 +7,6 @@
 #include "core/runtime/runtime_internal.h"
 #include <stdio.h>
 
-#define LINK_CHECK_NS (50 * NS_PER_MS)
 #define TEST_PERIOD_NS (250 * NS_PER_MS)
 enum { TEST_MS = 1000 }; /* the timeout of a test, and how long its success counts */
 enum { HOP_MS = 250 };   /* added to the sender's timeout, so that the relay's expires first */
@@ -42,20 +41,9 @@ void relay_free(struct henge_shard *shard) {
 }
 
 bool link_is_failing(struct henge_shard *shard, uint32_t slot) {
-    struct relaying *relaying = &shard->relaying;
-    struct evidence *evidence = &shard->replica->node->evidence;
-    if (shard->now_ns >= relaying->check_ns) {
-        relaying->check_ns = shard->now_ns + LINK_CHECK_NS;
-        relaying->has_failures = evidence_has_link_failures(evidence);
-    }
-    if (peer_at(shard, slot)->loses_replies) {
-        return true;
-    }
-    if (!relaying->has_failures || slot == shard->self) {
-        return false;
-    }
-    return evidence_link_is_failing(evidence, slot) ||
-           evidence_has_series(evidence, LINK_LAGGING, slot);
+    struct link_table *links = &shard->replica->node->evidence.links;
+    return peer_at(shard, slot)->loses_replies ||
+           (slot != shard->self && link_state_of(links, slot) >= LINK_LAGGING);
 }
 
 static bool may_answer(struct henge_shard *shard, uint32_t slot) {

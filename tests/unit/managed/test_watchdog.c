@@ -146,6 +146,31 @@ Test(watchdog, a_link_that_answers_sometimes_is_not_failing) {
     fleet_destroy(fleet);
 }
 
+Test(watchdog, every_link_of_a_large_cluster_has_a_state_of_its_own) {
+    enum { MEMBERS = 1000, RECOVERS = 65 };
+    struct runtime_clock clock = {.is_simulated = true};
+    struct link_table links = {.clock = &clock, .failing_ns = 2 * NS_PER_S, .slots_max = MEMBERS};
+    struct memory memory;
+    memory_init(&memory, NULL);
+    link_table_grow(&links, &memory, MEMBERS);
+    /* The series span the moment at which 32 bits of milliseconds wrap around. */
+    const uint64_t start_ns = (UINT32_MAX - UINT64_C(500)) * NS_PER_MS;
+    for (uint64_t second = 0; second <= 2; second++) {
+        runtime_clock_set(&clock, start_ns + second * NS_PER_S);
+        for (uint32_t slot = 0; slot < MEMBERS; slot++) {
+            link_symptom_seen(&links, slot, SYMPTOM_UNANSWERED);
+            cr_assert_eq(link_state_of(&links, slot), second < 2 ? LINK_PROBING : LINK_FAILING);
+        }
+    }
+    link_got_answer(&links, RECOVERS);
+    for (uint32_t slot = 0; slot < MEMBERS; slot++) {
+        cr_assert_eq(link_state_of(&links, slot), slot == RECOVERS ? LINK_HEALTHY : LINK_FAILING);
+    }
+    runtime_clock_set(&clock, start_ns + 13 * NS_PER_S);
+    cr_expect_eq(link_state_of(&links, MEMBERS - 1), LINK_HEALTHY);
+    link_table_deinit(&links, &memory);
+}
+
 Test(watchdog, a_failing_link_between_the_last_two_owners_is_an_outage) {
     struct fleet *fleet = fleet_settled(3);
     struct henge_watchdog *watchdogs[] = {watchdog_of(fleet, 0), watchdog_of(fleet, 1)};
@@ -200,19 +225,19 @@ Test(watchdog, a_failing_link_of_a_member_without_keys_is_not_settled) {
 /* tests/integration/durability/black_hole.py covers the messenger's part. */
 Test(watchdog, small_answers_do_not_hide_links_that_drop_large_packets) {
     struct fleet *fleet = fleet_settled(3);
-    struct evidence *evidence = &fleet->members[2].node->evidence;
+    struct link_table *links = &fleet->members[2].node->evidence.links;
     for (int i = 0; i < 20; i++) {
         for (uint32_t peer = 0; peer < 2; peer++) {
-            evidence_record(evidence, LINK_BLACK_HOLE, slot_of(fleet, peer), true);
-            evidence_answered(evidence, slot_of(fleet, peer));
+            link_symptom_seen(links, slot_of(fleet, peer), SYMPTOM_BLACK_HOLE);
+            link_got_answer(links, slot_of(fleet, peer));
         }
         fleet_run(fleet, 500);
         cr_assert(!is_down(fleet, 0) && !is_down(fleet, 1));
     }
     cr_expect(is_down(fleet, 2) && is_raised(fleet, "links_failing"));
     cr_expect(strstr(fleet_status(fleet, 0).advice, "requests from or to m2;") != NULL);
-    evidence_record(evidence, LINK_BLACK_HOLE, slot_of(fleet, 0), false);
-    evidence_record(evidence, LINK_BLACK_HOLE, slot_of(fleet, 1), false);
+    link_symptom_gone(links, slot_of(fleet, 0), SYMPTOM_BLACK_HOLE);
+    link_symptom_gone(links, slot_of(fleet, 1), SYMPTOM_BLACK_HOLE);
     fleet_run(fleet, 3000); /* long before the evidence would expire */
     cr_expect_not(is_raised(fleet, "links_failing"));
     fleet_settle(fleet, 3);
@@ -221,10 +246,10 @@ Test(watchdog, small_answers_do_not_hide_links_that_drop_large_packets) {
 
 Test(watchdog, both_ends_of_a_link_that_drops_large_packets_one_way_are_set_aside) {
     struct fleet *fleet = fleet_settled(3);
-    struct evidence *evidence = &fleet->members[2].node->evidence;
+    struct link_table *links = &fleet->members[2].node->evidence.links;
     for (int i = 0; i < 60; i++) {
-        evidence_record(evidence, LINK_BLACK_HOLE, slot_of(fleet, 1), true);
-        evidence_answered(evidence, slot_of(fleet, 0));
+        link_symptom_seen(links, slot_of(fleet, 1), SYMPTOM_BLACK_HOLE);
+        link_got_answer(links, slot_of(fleet, 0));
         fleet_run(fleet, 500);
         cr_assert(!is_down(fleet, 0) && (i < 20 || (is_down(fleet, 1) && is_down(fleet, 2))));
     }
@@ -233,12 +258,12 @@ Test(watchdog, both_ends_of_a_link_that_drops_large_packets_one_way_are_set_asid
 
 Test(watchdog, lossy_links_are_reported_and_delay_the_blame_for_one_of_them) {
     struct fleet *fleet = fleet_settled(3);
-    struct evidence *evidence = &fleet->members[2].node->evidence;
+    struct link_table *links = &fleet->members[2].node->evidence.links;
     for (int i = 0; i < 40; i++) {
-        evidence_record(evidence, LINK_LOSSY, slot_of(fleet, 0), true);
-        evidence_record(evidence, LINK_LOSSY, slot_of(fleet, 1), true);
-        evidence_answered(evidence, slot_of(fleet, 0));
-        evidence_failed(evidence, slot_of(fleet, 1));
+        link_symptom_seen(links, slot_of(fleet, 0), SYMPTOM_LOSSY);
+        link_symptom_seen(links, slot_of(fleet, 1), SYMPTOM_LOSSY);
+        link_got_answer(links, slot_of(fleet, 0));
+        link_symptom_seen(links, slot_of(fleet, 1), SYMPTOM_UNANSWERED);
         fleet_run(fleet, 500);
         cr_assert(i > 20 || !is_down(fleet, 1));
     }

@@ -52,7 +52,7 @@ static uint32_t hints_in(uint32_t periods) {
 Test(messenger_hints, an_idle_connection_gives_none_and_needs_no_timer) {
     round_trip();
     cr_expect(hints_in(4) == 0);
-    cr_expect(world.messengers[CLIENT]->hints_ns == 0);
+    cr_expect(world.messengers[CLIENT]->sampler.sample_ns == 0);
 }
 
 Test(messenger_hints, an_unanswered_request_gives_them_at_growing_intervals) {
@@ -75,7 +75,7 @@ Test(messenger_hints, timeouts_count_although_no_request_is_left) {
     request(1);
     request(1);
     cr_expect(hints_in(8) == 1);
-    cr_expect(world.messengers[CLIENT]->hints_ns == 0);
+    cr_expect(world.messengers[CLIENT]->sampler.sample_ns == 0);
 }
 
 Test(messenger_hints, a_closed_connection_makes_the_detector_probe) {

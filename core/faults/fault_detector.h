@@ -1,10 +1,10 @@
-/* core/health/fault_detector.h - turns a node's evidence (core/runtime/evidence.h) into its fault
+/* core/faults/fault_detector.h - turns a node's evidence (core/runtime/evidence.h) into its fault
  * report (ring/fault_report.h), and advertises that.
  *
  * It runs on the gossip thread, which keeps working when the application's threads hang. A healthy
  * node is sampled on the tick of its conditions, and so causes no additional wake-ups. */
-#ifndef CORE_HEALTH_FAULT_DETECTOR_H
-#define CORE_HEALTH_FAULT_DETECTOR_H
+#ifndef CORE_FAULTS_FAULT_DETECTOR_H
+#define CORE_FAULTS_FAULT_DETECTOR_H
 
 #include "core/runtime/runtime_internal.h"
 
@@ -21,10 +21,6 @@ void fault_detector_unexpected_ping(struct henge_node *node, const struct detect
 
 static inline uint64_t fault_detector_deadline(const struct henge_node *node) {
     return node->faults.due_ns != 0 ? node->faults.due_ns : TIME_NEVER;
-}
-
-static inline struct fault_report fault_report_of(const struct record *record) {
-    return fault_report_read(record_metadata_get(record, FAULT_REPORT_KEY));
 }
 
 #endif

@@ -1,0 +1,29 @@
+/* core/faults/observations.h - the parts of a fault report, which fault_detector.c puts together.
+ *
+ * Each sets faults.due_ns if it needs another sample soon. Gossip thread. */
+#ifndef CORE_FAULTS_OBSERVATIONS_H
+#define CORE_FAULTS_OBSERVATIONS_H
+
+#include "core/runtime/runtime_internal.h"
+
+/* stalls.c: the node's own threads and disk. */
+uint32_t stalls_sample(struct henge_node *node, uint64_t now_ns);
+/* Returns whether a state that began at since_ns has lasted for topology.stall_ms. Time during
+ * which the whole process was paused does not count. */
+bool has_stalled(struct henge_node *node, uint64_t since_ns, uint64_t now_ns);
+
+/* link_report.c: adds the failing or lagging links, and the flags that describe them. */
+void link_report_sample(struct henge_node *node, struct fault_report *report, uint64_t now_ns);
+
+/* probe_evidence.c: what the membership's failure detector has noticed. */
+void missed_owners_sample(struct henge_node *node, struct fault_report *report, uint64_t now_ns);
+void silence_sample(struct henge_node *node, struct fault_report *report, uint64_t now_ns);
+
+/* suppression.c: keeps a large cluster from reporting the same thing many times. */
+/* Returns how long this node waits before it reports something about `peer`. */
+uint64_t suppression_ns(const struct henge_node *node, const struct record *peer, uint64_t step_ns);
+/* Returns whether enough other members have a report for which `names` holds. */
+bool has_enough_reporters(const struct henge_node *node, const struct record *peer,
+                          bool (*names)(const struct fault_report *, uint32_t peer_id));
+
+#endif

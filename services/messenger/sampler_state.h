@@ -1,0 +1,60 @@
+/* services/messenger/sampler_state.h - what a messenger observes about its connections.
+ *
+ * One timer drives one walk over the connections, so observing adds no work per message. A *sample*
+ * only compares a byte count. It runs several times per probe period, but only while input is
+ * expected. A *check* also asks the kernel, and runs once or twice a second.
+ *
+ *     sample   how long has input been awaited?       -> hints and silence checks (sampler.c)
+ *     check    is the connection idle or broken?      -> closes it (upkeep.c)
+ *              is it stalled, or not getting replies? -> the node's link table (links.c)
+ *
+ * Both count a late poll as one interval, so that it cannot make a healthy peer look silent. Only
+ * the messenger's thread uses this state. */
+#ifndef SERVICES_MESSENGER_SAMPLER_STATE_H
+#define SERVICES_MESSENGER_SAMPLER_STATE_H
+
+#include "base/clock.h"
+#include "services/messenger/extensions.h"
+
+#define LINK_CHECK_NS (500 * NS_PER_MS) /* the interval of checks while links are watched */
+#define IDLE_CHECK_NS NS_PER_S          /* their interval otherwise, and the longest sleep */
+
+struct sampler {
+    uint64_t sample_ns; /* when the next sample is due; 0: no input is expected */
+    uint64_t sampled_ns, checked_ns;
+    bool has_traffic;        /* since the last sample */
+    bool watches_silence;    /* messenger_watch_silence */
+    uint64_t probing_ns;     /* probes.c runs until this time, after a failure; 0: not now */
+    uint16_t probed_service; /* of the connection that failed last */
+};
+
+/* What the last check found. */
+enum flow {
+    FLOW_NORMAL = 0,
+    FLOW_QUIET,      /* replies are awaited, and nothing has arrived; the peer has been pinged */
+    FLOW_UNANSWERED, /* that ping has not been answered either */
+    FLOW_STALLED     /* TCP is retransmitting */
+};
+
+struct connection_monitor {
+    /* Samples. */
+    uint64_t sampled_bytes; /* received_bytes at the last one */
+    uint64_t waited_ns;     /* without input, while is_waiting */
+    uint8_t input_history;  /* one bit per sample, set if it had input; bit 0 is the latest */
+    bool is_waiting;
+    bool has_timed_out; /* a request has timed out since the last input or hint */
+    bool needs_silence_check;
+
+    /* Checks. */
+    bool has_input; /* since the last one */
+    bool was_link_failing;
+    enum flow flow;
+    uint32_t failing_checks; /* since its last input, at which its link was failing */
+
+    /* The wait of a ping, which measures the queue. */
+    uint64_t id_at_check;                     /* messenger.last_id */
+    uint64_t timed_ping, timed_ping_ns;       /* ping_block, and when a check first saw it */
+    struct backlog backlog, previous_backlog; /* by that ping, and the one just before it */
+};
+
+#endif
