@@ -1,6 +1,5 @@
 /* tests/oracle/data/replica/changes.c - see changes.h. */
 #include "tests/oracle/data/replica/changes.h"
-#include "tests/oracle/data/managed/epochs.h"
 #include "tests/oracle/data/managed/faults.h"
 #include "tests/oracle/data/managed/gray.h"
 #include "tests/oracle/data/managed/liveness.h"
@@ -81,14 +80,12 @@ void unreachable_joiners(void) {
     }
     world.takes_writes = true;
     AWAIT(model_status(stage.first).change_epoch == 0);
-    const uint64_t epoch = epochs_latest();
-    world_run(AWAIT_MS);
+    RUN_UNTIL(model_status(stage.first).change_epoch != 0, AWAIT_MS);
     world.takes_writes = false;
     PRECONDITION(view_statuses(stage.first).alive == world_roster() &&
                  entry_of(joiners).weight == 0);
-    /* Each may still be marked down, and a checkpoint follows. */
-    if (epochs_latest() > epoch + JOINERS + 1) {
-        fail(FAILURE_STUCK, "the topology keeps changing while the joiners are unreachable");
+    if (model_status(stage.first).change_epoch != 0) {
+        fail(FAILURE_STUCK, "a member joins again while it is unreachable");
     }
     gray_end_all();
 }
