@@ -1,5 +1,5 @@
 """Delays the packets between members, on kernels without netem. Each member reaches the others
-through a TUN device, and a child process relays the packets. Clients and etcd are not delayed."""
+through a TUN device, and a child process forwards the packets. Clients and etcd are not delayed."""
 import collections
 import fcntl
 import os
@@ -8,7 +8,7 @@ import socket
 import struct
 import time
 
-from namespaces import shell
+from harness.namespaces import shell
 
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
 MEMBERS = "10.0.0.0/28"
@@ -23,7 +23,7 @@ def create_device(namespace: str, address: str) -> int:
     return fd
 
 
-def relay(devices: dict[bytes, int], delay_s: float) -> None:
+def forward(devices: dict[bytes, int], delay_s: float) -> None:
     queue: collections.deque[tuple[float, bytes]] = collections.deque()
     while True:
         timeout = max(0, queue[0][0] - time.monotonic()) if queue else None
@@ -36,11 +36,11 @@ def relay(devices: dict[bytes, int], delay_s: float) -> None:
 
 
 def delay_links(hosts: dict[str, str], round_trip_ms: float) -> None:
-    """`hosts` maps namespaces to addresses. The relay ends with the PID namespace."""
+    """`hosts` maps namespaces to addresses. The child ends with the PID namespace."""
     devices = {socket.inet_aton(address): create_device(name, address)
                for name, address in hosts.items()}
     if os.fork() == 0:
         try:
-            relay(devices, round_trip_ms / 2000)
+            forward(devices, round_trip_ms / 2000)
         finally:
             os._exit(1)

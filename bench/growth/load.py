@@ -5,12 +5,15 @@ import dataclasses
 import random
 import threading
 import time
-from typing import Any, Callable, Optional
+from collections.abc import Callable
+from typing import Any
 
-from cluster import PATIENCE_S, Connection
+from harness.bridged import CLIENT_PORT
+from harness.resp import Client, Error
+from harness.waiting import until
 
 # Returns a command, and a function that checks its reply.
-Commands = Callable[[random.Random], tuple[str, Callable[[Optional[str]], bool]]]
+Commands = Callable[[random.Random], tuple[str, Callable[[Any], bool]]]
 
 
 @dataclasses.dataclass
@@ -19,7 +22,7 @@ class Sample:
     seconds: float
     outcome: str  # "ok", "failed", "in_doubt" or "wrong"
     command: str  # its first two words
-    reply: Optional[str]
+    reply: str
 
 
 class Data:
@@ -35,29 +38,29 @@ class Data:
         value = f"key{number}:{self.noise[start:start + self.value_bytes]}"
         return f"SET key{number} {value[:self.value_bytes]}"
 
-    def command(self, dice: random.Random) -> tuple[str, Callable[[Optional[str]], bool]]:
+    def command(self, dice: random.Random) -> tuple[str, Callable[[Any], bool]]:
         number = dice.randrange(self.count)
         if dice.random() < 0.5:
             return self.set(dice, number), lambda reply: reply == "OK"
         return f"GET key{number}", lambda reply: (reply or "").startswith(f"key{number}:")
 
-    def pipeline(self, host: str, command: Callable[[int], str], expected: str) -> int:
+    def pipeline(self, host: str, command: Callable[[int], str], expected: object) -> int:
         """Sends a command for every key, and returns the number of unexpected replies."""
-        connection, unexpected = Connection(host, PATIENCE_S), 0
+        connection, unexpected = Client(CLIENT_PORT, host), 0
         for first in range(0, self.count, 256):
             numbers = range(first, min(first + 256, self.count))
-            connection.socket.sendall("".join(command(n) + "\r\n" for n in numbers).encode())
-            unexpected += sum(connection.line() != expected for _ in numbers)
+            connection.send(map(command, numbers))
+            unexpected += sum(connection.reply() != expected for _ in numbers)
         connection.close()
         return unexpected
 
     def store(self, host: str) -> None:
         dice = random.Random(0)
-        errors = self.pipeline(host, lambda number: self.set(dice, number), "+OK")
+        errors = self.pipeline(host, lambda number: self.set(dice, number), "OK")
         assert errors == 0, f"{errors} writes failed while loading the data"
 
     def missing(self, host: str) -> int:
-        return self.pipeline(host, lambda number: f"EXISTS key{number}", ":1")
+        return self.pipeline(host, lambda number: f"EXISTS key{number}", 1)
 
 
 class Load:
@@ -77,10 +80,9 @@ class Load:
     def route(self, hosts: list[str]) -> None:
         """Like a load balancer, moves the clients to these hosts between two commands."""
         self.hosts = hosts
-        end = time.monotonic() + PATIENCE_S
-        while len(self.connected) < len(self.threads) or set(self.connected.values()) - set(hosts):
-            assert time.monotonic() < end, "a client is stuck"
-            time.sleep(0.01)
+        until(lambda: (len(self.connected) < len(self.threads)
+                       or set(self.connected.values()) - set(hosts)) and "a client is stuck",
+              interval_s=0.01)
 
     def stop(self) -> None:
         self.stopping.set()
@@ -100,17 +102,17 @@ class Load:
             try:
                 if connection is None or host != self.connected[number]:
                     self.connected[number], connection = host, None
-                    connection = Connection(host, 60)
-                kind, reply = connection.ask(command)
+                    connection = Client(CLIENT_PORT, host, 60)
+                reply = connection.inline(command)
             except OSError as error:
-                kind, reply, connection = "-", str(error), None
-            if kind == "-":
-                outcome = "failed" if reply.endswith("nothing was changed") else "in_doubt"
+                reply, connection = Error(f"-{error}"), None
+            if isinstance(reply, Error):
+                outcome = "failed" if reply.is_definite else "in_doubt"
             else:
                 outcome = "ok" if is_right(reply) else "wrong"
             now = time.monotonic()
             self.samples.append(Sample(started, now - started, outcome,
-                                       " ".join(command.split()[:2]), reply and reply[:100]))
+                                       " ".join(command.split()[:2]), str(reply)[:100]))
             due += self.interval
             is_late = now > due
 

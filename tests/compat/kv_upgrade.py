@@ -15,12 +15,16 @@ import sys
 import tempfile
 import threading
 import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.kv import KvCluster  # noqa: E402
+from harness.linearizability import violations  # noqa: E402
+from harness.resp import Client, Error  # noqa: E402
+from harness.waiting import until  # noqa: E402
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "integration", "kv"), os.path.join(HERE, "..", "nemesis")]
 
-from kv_cluster import Client, Cluster, until  # noqa: E402
-from linearizability import violations  # noqa: E402
 
 CLIENTS, HOT_KEYS = 4, 4
 COMMANDS = {"get": "get {}", "set": "set {} {}", "setnx": "set {} {} nx", "del": "del {}",
@@ -49,9 +53,9 @@ class Load:
         reply = client(*COMMANDS[name].format(key, argument).split())
         operation.update(end=time.monotonic_ns(),
                          result=int(reply) if str(reply).isdigit() else reply)
-        if not str(reply).startswith("-"):
+        if not isinstance(reply, Error):
             operation["outcome"] = "ok"
-        elif reply.endswith("nothing was changed"):
+        elif reply.is_definite:
             operation["outcome"] = "failed"
         return operation["outcome"]
 
@@ -66,7 +70,7 @@ class Load:
             try:
                 clients[port] = clients.get(port) or Client(port)
                 self.perform(clients[port], name, key)
-            except (OSError, AssertionError):  # the member has stopped
+            except OSError:  # the member has stopped
                 clients.pop(port, None)
 
     def await_progress(self):
@@ -144,7 +148,7 @@ UPGRADES = {"e68fd72": from_own_protocol, "be3b84a": from_replica_layer}
 
 
 def main(directory):
-    with Cluster(OLD, directory) as cluster:
+    with KvCluster(OLD, directory) as cluster:
         first, second, third = cluster.members
         # Enough for a checkpoint, so that both kv.lmdb and kv.log have records.
         values = {f"small{number}": str(number) for number in range(1000)}

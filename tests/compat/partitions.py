@@ -8,11 +8,13 @@ import signal
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.kv import KvCluster  # noqa: E402
+from harness.waiting import until  # noqa: E402
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "integration", "kv"))
-
-from kv_cluster import Cluster, until  # noqa: E402
 
 
 def await_text(cluster, text, *arguments):
@@ -24,7 +26,7 @@ def await_text(cluster, text, *arguments):
 
 def main(directory):
     values = {f"key{number}": "value" for number in range(200)}
-    with Cluster(NEW, directory, 4) as cluster:
+    with KvCluster(NEW, directory, 4) as cluster:
         first, second = cluster.members[:2]
         first.ask.write(values)
         cluster.start_daemon()
@@ -52,7 +54,7 @@ def main(directory):
         await_text(cluster, "a-old cannot join because it runs a", "topology", "in", "a-old")
 
         # Failover goes on, and an owner cannot be downgraded.
-        second.stop()
+        second.kill()
         until(lambda: first.info()["down"] != 1 and "kv-1 is not down")
         first.ask.check(values)
         done = subprocess.run(

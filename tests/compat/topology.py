@@ -9,11 +9,13 @@ import signal
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.kv import KvCluster  # noqa: E402
+from harness.waiting import until  # noqa: E402
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "integration", "kv"))
-
-from kv_cluster import Cluster, until  # noqa: E402
 
 
 class Upgrade:
@@ -68,7 +70,7 @@ class Upgrade:
 
 
 def main(directory):
-    with Cluster(OLD, directory) as cluster:
+    with KvCluster(OLD, directory) as cluster:
         upgrade = Upgrade(cluster)
         first, second, third = cluster.members
         upgrade.write()
@@ -90,23 +92,15 @@ def main(directory):
 def changed_salt(directory):
     """Another salt is rejected, even in the restart that upgrades the cluster."""
     values = {f"key{number}": "value" for number in range(300)}
-    with Cluster(OLD, directory, 5) as cluster:
+    with KvCluster(OLD, directory, 5) as cluster:
         first = cluster.members[0]
         first.ask.write(values)
         cluster.program = NEW
         for evidence in ("sampled keys", "differs from the topology's"):
-            for member in cluster.members:
-                member.process.send_signal(signal.SIGSTOP)
-            for member in cluster.members:
-                member.stop()
-            done = subprocess.run(first.command(), capture_output=True, text=True, timeout=120,
-                                  env=first.environment() | {"HENGE_RING_SALT": "1" * 32})
+            cluster.crash()
+            done = first.run_to_exit(HENGE_RING_SALT="1" * 32)
             assert done.returncode == 1 and evidence in done.stderr, done
-            for member in cluster.members:
-                member.spawn()
-            for member in cluster.members:
-                member.read_address()
-                member.connect()
+            cluster.restart(cluster.members)
             cluster.settle()
             first.ask.check(values)
 

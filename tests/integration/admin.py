@@ -4,7 +4,6 @@
 Instead of measuring delays, the tests check that the application makes progress while a callback or
 a client is still stuck.
 """
-import http.client
 import json
 import os
 import re
@@ -14,29 +13,27 @@ import socket
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(os.path.join(sys.path[0], "kv"))
-from kv_cluster import PATIENCE_S, TOOLS, Cluster, until  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness import ROOT, web  # noqa: E402
+from harness.daemons import henge  # noqa: E402
+from harness.kv import KvCluster  # noqa: E402
+from harness.process import Process, henge_variables  # noqa: E402
+from harness.waiting import PATIENCE_S, until  # noqa: E402
 
 APPLICATION, KV = map(os.path.abspath, sys.argv[1:3])
-MANIFEST = (Path(__file__).parents[2] / "examples/kv/deploy/kubernetes.yaml").read_text()
+MANIFEST = (ROOT / "examples/kv/deploy/kubernetes.yaml").read_text()
 PROBE = re.search(r'readinessProbe:\s+httpGet: {path: "(.*?)"', MANIFEST)[1]
 
 
 def get(port, path):
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)
-    connection.request("GET", path)
-    response = connection.getresponse()
-    return f"{response.status} {response.read().decode()}"
+    return "%d %s" % web.fetch("127.0.0.1", port, path)
 
 
 def expect(pattern, function, *arguments):
     def problem():
-        time.sleep(0.05)
         text = function(*arguments)
         return not re.search(pattern, text) and f"{pattern!r} is not in {text[-1500:]!r}"
     until(problem)
@@ -49,20 +46,18 @@ class Case(unittest.TestCase):
         self.directory = Path(directory.name)
 
     def henge(self, *words):
-        return subprocess.run([f"{TOOLS}/henge", "-s", self.directory / "a.sock", *words],
-                              text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
+        done = henge("-s", self.directory / "a.sock", *words)
+        return done.stdout + done.stderr
 
 
 class Application(Case):
     def spawn(self, name, **settings):
         settings = {"name": name, "bind": "127.0.0.1:0", "insecure": "yes", "threads": 1} | settings
-        with open(self.directory / f"{name}.log", "w") as log:
-            process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", APPLICATION], cwd=self.directory, stderr=log,
-                env=os.environ | {f"HENGE_{k.upper()}": str(v) for k, v in settings.items()})
-        self.addCleanup(process.wait)
-        self.addCleanup(process.kill)
-        return process
+        process = Process(name, f"{self.directory}/{name}.log")
+        Path(process.log_path).write_text("")
+        self.addCleanup(process.close)
+        return process.launch([APPLICATION], cwd=self.directory,
+                              env=os.environ | henge_variables(settings))
 
     def log(self, name="a"):
         return (self.directory / f"{name}.log").read_text()
@@ -220,9 +215,9 @@ class Kv(Case):
     def test_clients_do_not_hold_up_the_data_path(self):
         """All members are given the same socket, so that two of them have to do without."""
         control = str(self.directory / "a.sock")
-        with Cluster(KV, str(self.directory), CONTROL=control, HTTP=0, THREADS=1) as cluster:
+        with KvCluster(KV, str(self.directory), CONTROL=control, HTTP=0, THREADS=1) as cluster:
             first = cluster.members[0]
-            port = int(first.process.stdout.readline().split(":")[2].strip("/\n"))
+            port = first.read_http_port()
             for number in range(300):
                 text = [b"", b"GET /metrics HTTP/1.1\r\nHo", b"\0\xff" * 500,
                         b"GET /page.js HTTP/1.1\r\nHost: localhost\r\n\r\n" * 5][number % 4]
@@ -242,23 +237,23 @@ class Kv(Case):
 
             self.assertIn("too few members would remain", self.henge("drain"))
             self.assertIn("kv-0 has left", self.henge("leave"))
-            self.assertEqual(first.process.wait(PATIENCE_S), 0)
+            first.await_exit()
             cluster.members[1].ask.check({"a": "1", "kv-0": "2"})
 
     def test_the_manifests_probe_fails_only_in_a_minority(self):
-        with Cluster(KV, str(self.directory), CONTROL=self.directory / "a.sock", HTTP=0, THREADS=1,
-                     PRESET="local", TOPOLOGY_REPLICAS=1) as cluster:
-            port = int(cluster.members[0].process.stdout.readline().split(":")[2].strip("/\n"))
-            cluster.members[2].stop()
+        with KvCluster(KV, str(self.directory), CONTROL=self.directory / "a.sock", HTTP=0,
+                       THREADS=1, PRESET="local", TOPOLOGY_REPLICAS=1) as cluster:
+            port = cluster.members[0].read_http_port()
+            cluster.members[2].kill()
             expect("^200 ready\nkeys_unavailable", get, port, PROBE)
-            cluster.members[1].stop()
+            cluster.members[1].kill()
             expect("^503 no_majority", get, port, PROBE)
 
     def test_a_store_outage_blocks_evictions_but_not_clients(self):
         script = re.search(r"(?s)- \|\n(.*?)\n +periodSeconds", MANIFEST)[1]
-        with Cluster(KV, str(self.directory), 1, HTTP=0, CONTROL=self.directory / "a.sock",
-                     THREADS=1, TOPOLOGY_REPLICAS=1) as cluster:
-            port = int(cluster.members[0].process.stdout.readline().split(":")[2].strip("/\n"))
+        with KvCluster(KV, str(self.directory), 1, HTTP=0, CONTROL=self.directory / "a.sock",
+                       THREADS=1, TOPOLOGY_REPLICAS=1) as cluster:
+            port = cluster.members[0].read_http_port()
             command = ["bash", "-ec", script.replace("kv-status/7980", f"127.0.0.1/{port}")]
 
             def guard():
@@ -274,13 +269,12 @@ class Kv(Case):
     def test_drain(self):
         for mode in ({}, {"TOPOLOGY_STORE": "", "TOPOLOGY_INIT_MEMBERS": 0}):
             directory = tempfile.mkdtemp(dir=self.directory)
-            with Cluster(KV, directory, 4, CONTROL=self.directory / "a.sock", THREADS=1, VNODES=16,
-                         **mode) as cluster:
+            with KvCluster(KV, directory, 4, CONTROL=self.directory / "a.sock", THREADS=1,
+                           VNODES=16, **mode) as cluster:
                 values = {f"key{number}": "1" for number in range(50)}
                 cluster.members[0].ask.write(values)
                 self.assertIn("kv-0 is draining", self.henge("drain"))
-                self.assertEqual(cluster.members[0].process.wait(PATIENCE_S), 0)
-                cluster.members[0].process = None
+                cluster.members[0].await_exit()
                 cluster.settle()
                 cluster.members[1].ask.check(values)
 

@@ -13,11 +13,14 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 import unittest
 from pathlib import Path
 
-BIN = Path(os.environ["HENGE_BIN"]).resolve()
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness import TOOLS  # noqa: E402
+from harness.waiting import until  # noqa: E402
+
+BIN = Path(TOOLS)
 DEADLINE_S = 120
 DOMAIN = "default.svc.cluster.test"
 SRV, A = 33, 1
@@ -106,10 +109,9 @@ class Case(unittest.TestCase):
         return daemon
 
     def wait_for_log(self, name, text):
-        log, until = self.dir / f"{name}.log", time.monotonic() + DEADLINE_S
-        while text not in log.read_text() and time.monotonic() < until:
-            time.sleep(0.05)
-        self.assertIn(text, log.read_text())
+        log = self.dir / f"{name}.log"
+        until(lambda: text not in log.read_text() and f"no {text!r} in {log.read_text()}",
+              DEADLINE_S, 0.05)
 
     def henge(self, name, *words):
         return subprocess.run([BIN / "henge", "-s", self.dir / f"{name}.sock", *words],
@@ -207,10 +209,8 @@ class Seeds(Case):
         for seed, cause in [(f"file:{self.dir}/none", "cannot open the file: No such file"),
                             ("srv:_other._udp.n3", "DNS has no such name"),
                             ("unknown", "unknown:7946 cannot be resolved")]:
-            said, until = "", time.monotonic() + DEADLINE_S
-            while cause not in said and time.monotonic() < until:
-                said = self.henge("n", "join", seed, "--timeout", "1s").stderr
-            self.assertIn(cause, said)
+            join = ("join", seed, "--timeout", "1s")
+            until(lambda: cause not in (done := self.henge("n", *join)).stderr and done, DEADLINE_S)
 
 
 class Validation(Case):

@@ -5,16 +5,21 @@ import os
 import pty
 import signal
 import subprocess
+import sys
 import tempfile
-import time
+from pathlib import Path
 
-HENGE = os.path.join(os.environ["HENGE_BIN"], "henge")
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness import TOOLS  # noqa: E402
+from harness.daemons import henge  # noqa: E402
+from harness.waiting import until  # noqa: E402
+
+HENGE = f"{TOOLS}/henge"
 WARNING = "cannot reach a majority"
 
 
-def henge(work, node, *arguments):
-    return subprocess.run([HENGE, "-s", f"{work}/{node}.sock", *arguments], text=True, timeout=90,
-                          stdin=subprocess.DEVNULL, capture_output=True, check=False)
+def on_node(work, node, *arguments):
+    return henge("-s", f"{work}/{node}.sock", *arguments)
 
 
 def on_terminal(work, typed, *arguments):
@@ -35,13 +40,11 @@ def on_terminal(work, typed, *arguments):
 
 
 def await_health(work, node, dead, conditions):
-    deadline = time.monotonic() + 90
-    while True:
-        health = json.loads(henge(work, node, "check", "--json").stdout)
-        if health["dead"] == dead and [c["name"] for c in health["conditions"]] == conditions:
-            return
-        assert time.monotonic() < deadline, (node, health["dead"], health["conditions"])
-        time.sleep(0.1)
+    def problem():
+        health = json.loads(on_node(work, node, "check", "--json").stdout)
+        found = health["dead"], [condition["name"] for condition in health["conditions"]]
+        return found != (dead, conditions) and f"{node} has {found}"
+    until(problem)
 
 
 def crash(work, node):
@@ -57,7 +60,7 @@ def with_majority(work):
     assert code == 0 and WARNING not in output, output
     for node in "n1", "n2":
         await_health(work, node, 0, [])
-    former = json.loads(henge(work, "n2", "members", "--json").stdout)["former"]
+    former = json.loads(on_node(work, "n2", "members", "--json").stdout)["former"]
     assert [(m["name"], m["status"]) for m in former] == [("n6", "EVICTED")], former
 
 
@@ -65,17 +68,17 @@ def without_majority(work):
     for node in "n2", "n3", "n4", "n5":
         crash(work, node)
     await_health(work, "n1", 4, ["no_majority", "members_down"])
-    assert "evict" not in henge(work, "n1", "status").stdout
-    waited = henge(work, "n1", "wait", "--stable", "-t", "3")
+    assert "evict" not in on_node(work, "n1", "status").stdout
+    waited = on_node(work, "n1", "wait", "--stable", "-t", "3")
     assert waited.returncode == 1 and "[no_majority]" in waited.stderr, waited
 
     code, output = on_terminal(work, "\x04", "evict", "n2")  # a script must not be asked
     assert code == 0 and WARNING in output and "[y/N]" not in output, output
     code, output = on_terminal(work, "", "evict", "--yes", "n3")
     assert code == 0 and WARNING in output and "[y/N]" not in output, output
-    script = henge(work, "n1", "evict", "n4")
+    script = on_node(work, "n1", "evict", "n4")
     assert script.returncode == 0 and WARNING in script.stderr, script
-    assert json.loads(henge(work, "n1", "evict", "n5", "--json").stdout)["name"] == "n1"
+    assert json.loads(on_node(work, "n1", "evict", "n5", "--json").stdout)["name"] == "n1"
     await_health(work, "n1", 0, [])
 
 

@@ -6,14 +6,15 @@ Exit codes: 0 passed, 1 failed.
 import subprocess
 import sys
 import unittest
+from pathlib import Path
 
-sys.dont_write_bytecode = True
-from local_cluster import ClusterTest  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.daemons import DaemonTest  # noqa: E402
 
 INSTALLER = sys.argv.pop(1)
 
 
-class Explain(ClusterTest):
+class Explain(DaemonTest):
     def expect(self, words, *texts, without=()):
         """Waits until n1 prints all the texts, and checks that it then prints none of `without`."""
         def printed():

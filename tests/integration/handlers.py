@@ -7,9 +7,10 @@ import subprocess
 import sys
 import time
 import unittest
+from pathlib import Path
 
-sys.dont_write_bytecode = True
-from local_cluster import DEADLINE_S, ClusterTest  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
 
 
 def process_state(pid):
@@ -25,7 +26,7 @@ def pgrep(*arguments):
     return subprocess.run(["pgrep", *arguments], capture_output=True, text=True).stdout.strip()
 
 
-class Handlers(ClusterTest):
+class Handlers(DaemonTest):
     def tearDown(self):
         """A daemon that is killed would leave the children of its handler behind."""
         if "n1" in self.daemons:

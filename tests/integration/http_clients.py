@@ -13,9 +13,11 @@ import select
 import socket
 import sys
 import unittest
+from pathlib import Path
 
-sys.dont_write_bytecode = True
-from local_cluster import BIN, DEADLINE_S, ClusterTest  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness import TOOLS  # noqa: E402
+from harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
 
 CLIENTS = 320  # more than the server keeps
 REQUEST = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n"
@@ -27,7 +29,7 @@ def is_closed(client):
     return bool(watch.poll(0))
 
 
-class HttpClients(ClusterTest):
+class HttpClients(DaemonTest):
     def serve(self, **popen):
         self.start("n1", "--http", "0", **popen)
         self.port = int(re.search(r"http://127.0.0.1:(\d+)/", self.read("n1.log"))[1])
@@ -87,6 +89,6 @@ class HttpClients(ClusterTest):
 
 
 if __name__ == "__main__":
-    if not os.access(BIN + "/henge-http", os.X_OK):
+    if not os.access(TOOLS + "/henge-http", os.X_OK):
         sys.exit(77)
     unittest.main()

@@ -7,9 +7,11 @@ import signal
 import subprocess
 import sys
 import unittest
+from pathlib import Path
 
-sys.dont_write_bytecode = True
-from local_cluster import BIN, DEADLINE_S, ClusterTest  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness import TOOLS  # noqa: E402
+from harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
 
 MANUAL = os.path.join(os.path.dirname(__file__), "../../docs/operations.md")
 # Restarts a local daemon. `henge cluster` handles one at a time.
@@ -22,10 +24,10 @@ echo "$1"
 """
 
 
-class OkToStopTest(ClusterTest):
+class OkToStopTest(DaemonTest):
     def check(self, *words, node="n1"):
         self.last_seen = subprocess.run(
-            [BIN + "/henge", "-s", self.path(node + ".sock"), "topology", "ok-to-stop", *words],
+            [TOOLS + "/henge", "-s", self.path(node + ".sock"), "topology", "ok-to-stop", *words],
             capture_output=True, text=True, timeout=2 * DEADLINE_S, check=False)
         return self.last_seen
 
@@ -95,12 +97,12 @@ class OkToStopTest(ClusterTest):
         with open(MANUAL) as file:
             script = re.search(r"```bash\n(.*?ok-to-stop.*?)```", file.read(), re.S)[1]
         directory = self.path("cluster")
-        environment = dict(os.environ, PATH=f"{self.work}:{BIN}:{os.environ['PATH']}",
+        environment = dict(os.environ, PATH=f"{self.work}:{TOOLS}:{os.environ['PATH']}",
                            CLUSTER=directory, HENGE_CONTROL=directory + "/n1.sock")
         with open(self.path("ssh"), "w") as file:
             file.write(FAKE_SSH)
         os.chmod(self.path("ssh"), 0o755)
-        self.addCleanup(subprocess.run, [BIN + "/henge", "cluster", "down", "--dir", directory],
+        self.addCleanup(subprocess.run, [TOOLS + "/henge", "cluster", "down", "--dir", directory],
                         capture_output=True, check=False)
         unreachable = subprocess.run(["bash", "-c", script], env=environment, capture_output=True,
                                      timeout=DEADLINE_S, check=False)

@@ -7,12 +7,16 @@ import os
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 
-from namespaces import SKIPPED, isolated
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness import ROOT, TOOLS  # noqa: E402
+from harness.daemons import Daemon  # noqa: E402
+from harness.namespaces import enter_namespaces  # noqa: E402
+from harness.process import Process  # noqa: E402
+from harness.waiting import until  # noqa: E402
 
-BIN = Path(os.environ["HENGE_BIN"])
+BIN = Path(TOOLS)
 PYTHON = """import henge, os, sys
 keys = "name zone bind join key_file data_dir".split()
 settings = {key: os.environ["HENGE_" + key.upper()] for key in keys}
@@ -28,10 +32,10 @@ def henge(*arguments):
 
 
 def await_members(zone, count):
-    deadline = time.monotonic() + 45  # less than the period at which a joined node refreshes names
-    while len(json.loads(henge("members", "--json", "--where", f"zone={zone}"))["members"]) < count:
-        assert time.monotonic() < deadline, henge("members").decode()
-        time.sleep(0.2)
+    def problem():
+        members = json.loads(henge("members", "--json", "--where", f"zone={zone}"))["members"]
+        return len(members) < count and f"zone {zone} has only {members}"
+    until(problem, 45, 0.2)  # less than the period at which a joined node refreshes names
 
 
 def start(command, name, seeds, zone):
@@ -40,23 +44,22 @@ def start(command, name, seeds, zone):
         **os.environ, "HENGE_NAME": name, "HENGE_BIND": "127.0.0.1:0", "HENGE_JOIN": seeds,
         "HENGE_ZONE": zone, "HENGE_KEY_FILE": "old", "HENGE_DATA_DIR": name,
         "PYTHONDONTWRITEBYTECODE": "1",
-        "PYTHONPATH": str(Path(__file__).resolve().parents[2] / "bindings/python"),
+        "PYTHONPATH": str(ROOT / "bindings/python"),
         "HENGE_LIBRARY": str(BIN.parent / "libhenge.so.0")}
-    process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                               env=environment)
+    process = Process(name).launch(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                   text=True, env=environment)
     assert process.stdout.readline() == "open\n", name
     return process
 
 
 def run(program):
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     for name, text in (("hosts", "127.0.0.1 localhost\n"), ("nsswitch.conf", "hosts: files\n")):
         Path(name).write_text(text)
         subprocess.run(["mount", "--bind", name, f"/etc/{name}"], check=True)
     henge("keygen", "old")
     henge("keygen", "--like", "old", "new")
-    subprocess.Popen([BIN / "henged", "--name", "seed", "--bind", "127.0.0.1:7946",
-                      "--key-file", "old", "--control", "seed.sock"])
+    Daemon("seed").start("--name", "seed", "--bind", "127.0.0.1:7946", "--key-file", "old",
+                         stderr=None)
     applications = {
         "c": ([program], "seed.test:7946"),
         "python": ([sys.executable, "-c", PYTHON], "seed.test:7946"),
@@ -84,11 +87,7 @@ def run(program):
 
 
 def main():
-    if os.getpid() != 1:
-        os.environ["PATH"] += ":/usr/sbin"
-        if subprocess.run(isolated("true")).returncode != 0:
-            sys.exit(SKIPPED)
-        os.execvp("unshare", isolated(sys.executable, *sys.argv))
+    enter_namespaces()
     program = os.path.abspath(sys.argv[1])
     with tempfile.TemporaryDirectory(prefix="henge-open.") as directory:
         os.chdir(directory)

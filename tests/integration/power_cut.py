@@ -10,22 +10,25 @@ import struct
 import subprocess
 import sys
 import threading
+from pathlib import Path
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "nemesis"))
-
-from cluster import CLIENT_PORT, PATIENCE_S, Connection, engine, until  # noqa: E402
-from namespaces import SKIPPED, isolated, require_namespaces, shell  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness import SKIPPED  # noqa: E402
+from harness.bridged import CLIENT_PORT, engine  # noqa: E402
+from harness.namespaces import enter_namespaces, shell  # noqa: E402
+from harness.process import Process, henge_variables  # noqa: E402
+from harness.resp import Client, Error  # noqa: E402
+from harness.waiting import until  # noqa: E402
 
 FS_IOC_SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2
 WRITERS, KEYS, WRITES = 4, 25, 300
 MOUNT = "mount -o loop,data=writeback pool/image disk"
 
 
-class Member:
+class Server(Process):
     def __init__(self, program):
+        super().__init__("n1")
         self.program, self.variables = engine(program)
-        self.process = None
         self.allowed = {}  # for each key, the acknowledged value and those in doubt since
         self.acknowledged = 0
         self.lost_unsynced = 0
@@ -34,38 +37,28 @@ class Member:
         settings = {"NAME": "n1", "INSECURE": "yes", "BIND": "127.0.0.1:7946",
                     "DATA_DIR": "/run/disk/data", "TOPOLOGY_STORE": "file:///run/topology",
                     "TOPOLOGY_INIT_MEMBERS": "1", "TOPOLOGY_REPLICAS": "1"}
-        environment = {"HENGE_" + name: value for name, value in settings.items()}
-        self.process = subprocess.Popen([self.program, str(CLIENT_PORT), "1"],
-                                        env=os.environ | environment | self.variables)
+        self.launch([self.program, CLIENT_PORT, 1],
+                    env=os.environ | henge_variables(settings) | self.variables)
 
         def problem():
-            assert self.process.poll() is None, "the member does not start"
+            self.check()
             return not self.write("probe", "1") and "the member accepts no writes"
 
         until(problem)
-
-    def kill(self):
-        assert self.process.poll() is None, f"the member exited with {self.process.returncode}"
-        self.process.kill()
-        self.process.wait()
 
     def write(self, key, value):
         """Deletes the key if the value is None. Returns whether that was acknowledged."""
         words = ["DEL", key] if value is None else ["SET", key, value]
         self.allowed.setdefault(key, {None}).add(value)
         try:
-            connection = Connection("127.0.0.1", PATIENCE_S)
-            try:
-                kind, _ = connection.ask(
-                    f"*{len(words)}" + "".join(f"\r\n${len(word)}\r\n{word}" for word in words))
-            finally:
-                connection.close()
+            with Client(CLIENT_PORT) as client:
+                is_acknowledged = not isinstance(client(*words), Error)
         except OSError:
             return False
-        if kind != "-":
+        if is_acknowledged:
             self.allowed[key] = {value}
             self.acknowledged += 1
-        return kind != "-"
+        return is_acknowledged
 
     def cut_power(self):
         """Stops the file system without writing its cache or its journal."""
@@ -74,8 +67,7 @@ class Member:
         directory = os.open("disk", os.O_RDONLY)
         fcntl.ioctl(directory, FS_IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
         os.close(directory)
-        self.process.kill()
-        self.process.wait()
+        self.close()
 
     def reboot(self):
         shell(f"umount disk && {MOUNT}")
@@ -83,10 +75,10 @@ class Member:
                                              shell=True).returncode != 0
         shell("rm -f disk/unsynced")
         self.start()
-        connection = Connection("127.0.0.1", PATIENCE_S)
+        connection = Client(CLIENT_PORT)
         for key, values in self.allowed.items():
-            until(lambda: connection.ask(f"GET {key}")[0] != "$" and f"{key} is unavailable")
-            value = connection.ask(f"GET {key}")[1]
+            until(lambda: isinstance(connection("GET", key), Error) and f"{key} is unavailable")
+            value = connection("GET", key)
             assert value in values, f"{key} has lost a write, and is {str(value)[:40]}"
             self.allowed[key] = {value}
         connection.close()
@@ -153,11 +145,9 @@ def failed_sync_then_restart_then_cut(member):
 
 
 def main():
-    member = Member(sys.argv[1])
-    if os.getpid() != 1:
-        require_namespaces()
-        os.execvp("unshare", isolated(sys.executable, *sys.argv))
-    shell("ip link set lo up && mount -t tmpfs none /run")
+    member = Server(sys.argv[1])
+    enter_namespaces()
+    shell("mount -t tmpfs none /run")
     os.chdir("/run")
     setup = f"""mkdir pool disk && mount -t tmpfs -o size=136m none pool &&
         truncate -s 128M pool/image && mkfs.ext4 -q -b 4096 -E lazy_itable_init=0 pool/image &&

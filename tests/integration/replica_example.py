@@ -9,8 +9,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).parents[1] / "support"))
-from ports import free_port  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.ports import free_port  # noqa: E402
+from harness.process import Process, henge_variables  # noqa: E402
 
 EXAMPLE = sys.argv[1]
 KEYS = [f"key{i}" for i in range(30)]
@@ -22,9 +23,8 @@ def start(root, ports, name):
                     INSECURE="yes", JOIN=",".join(f"127.0.0.1:{port}" for port in ports.values()),
                     TOPOLOGY_STORE=f"file://{root}/topology", TOPOLOGY_INIT_MEMBERS=3,
                     TOPOLOGY_STALL_MS=60000)  # a pause on a busy machine causes no failover
-    environment = os.environ | {f"HENGE_{key}": str(value) for key, value in settings.items()}
-    return subprocess.Popen([EXAMPLE], env=environment, stdin=subprocess.PIPE,
-                            stdout=subprocess.PIPE, text=True)
+    return Process(name).launch([EXAMPLE], env=os.environ | henge_variables(settings),
+                                stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
 def ask_once(process, command):

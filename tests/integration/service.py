@@ -12,12 +12,14 @@ import socket
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 from pathlib import Path
 
-PACKAGING = Path(__file__).resolve().parents[2] / "packaging"
-BIN = os.environ["HENGE_BIN"]
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness import ROOT, TOOLS  # noqa: E402
+from harness.waiting import wait_for  # noqa: E402
+
+PACKAGING = ROOT / "packaging"
 PATIENCE_S = 60
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 WAIT_ALL = 0x40000000  # __WALL
@@ -61,7 +63,7 @@ class Instance:
         test.assertTrue(self.receives("READY=1"), self.log())
 
     def command(self, name):
-        line = directive(name)[0].replace("%t", str(self.root)).replace("/usr/bin", BIN)
+        line = directive(name)[0].replace("%t", str(self.root)).replace("/usr/bin", TOOLS)
         return shlex.split(line.replace("/etc/henge", str(self.root)))
 
     def reload(self, wrapper=()):
@@ -69,7 +71,7 @@ class Instance:
                               capture_output=True, text=True, timeout=PATIENCE_S)
 
     def henge(self, *arguments):
-        subprocess.run([f"{BIN}/henge", "-s", self.control, *arguments], check=True,
+        subprocess.run([f"{TOOLS}/henge", "-s", self.control, *arguments], check=True,
                        stdout=subprocess.DEVNULL, timeout=PATIENCE_S)
 
     def receives(self, message, timeout_s=PATIENCE_S):
@@ -92,12 +94,6 @@ class Instance:
 
 
 class Service(unittest.TestCase):
-    def wait_until(self, condition):
-        deadline = time.monotonic() + PATIENCE_S
-        while not condition():
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.05)
-
     def test_a_name_conflict_is_not_restarted(self):
         holder = Instance(self, "name = twin\nbind = 127.0.0.1:7001\n")
         other = Instance(self, "name = other\nbind = 127.0.0.1:7002\njoin = 127.0.0.1:7001\n")
@@ -144,7 +140,7 @@ class Service(unittest.TestCase):
                 try:
                     ptrace(PTRACE_INTERRUPT, task, 0, 0)
                     os.waitpid(task, WAIT_ALL)
-                    self.wait_until(lambda: instance.log().count("has stalled") > stalls)
+                    wait_for(lambda: instance.log().count("has stalled") > stalls, "a stall report")
                     instance.discard_notifications()
                     self.assertFalse(instance.receives("WATCHDOG=1", 0.5))
                 finally:

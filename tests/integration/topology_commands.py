@@ -7,9 +7,11 @@ import shutil
 import subprocess
 import sys
 import unittest
+from pathlib import Path
 
-sys.dont_write_bytecode = True
-from local_cluster import BIN, DEADLINE_S, ClusterTest  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness import TOOLS  # noqa: E402
+from harness.daemons import DEADLINE_S, DaemonTest  # noqa: E402
 
 
 def run(*words):
@@ -17,7 +19,7 @@ def run(*words):
                           stdin=subprocess.DEVNULL)
 
 
-class TopologyTest(ClusterTest):
+class TopologyTest(DaemonTest):
     def member(self, name, *flags, store=None):
         os.makedirs(self.path(name), exist_ok=True)
         self.start(name, "--data-dir", self.path(name), "--topology-store",
@@ -50,7 +52,7 @@ class TopologyTest(ClusterTest):
         return {member["name"] for member in self.request("n1", verb="ring")["members"]}
 
     def fails(self, name, *words, code=1):
-        done = run(BIN + "/henge", "-s", self.path(name + ".sock"), *words)
+        done = run(TOOLS + "/henge", "-s", self.path(name + ".sock"), *words)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stderr
 
@@ -177,7 +179,7 @@ class TopologyTest(ClusterTest):
         master, terminal = pty.openpty()
         self.addCleanup(os.close, master)
         self.addCleanup(os.close, terminal)
-        lost = [BIN + "/henge", "-s", self.path("n1.sock"), "topology", "lost", "n5"]
+        lost = [TOOLS + "/henge", "-s", self.path("n1.sock"), "topology", "lost", "n5"]
         os.write(master, b"n\n")
         self.assertEqual(subprocess.call(lost, stdin=terminal, stderr=terminal,
                                          timeout=DEADLINE_S), 1)
@@ -189,7 +191,7 @@ class TopologyTest(ClusterTest):
         self.assertFalse(self.entry("n5")["is_lost"])
         subprocess.run(lost + ["--yes"], stdin=terminal, stdout=terminal, stderr=terminal,
                        timeout=DEADLINE_S, check=True)
-        with subprocess.Popen([BIN + "/henge", "-s", self.path("n1.sock"), "topology", "show",
+        with subprocess.Popen([TOOLS + "/henge", "-s", self.path("n1.sock"), "topology", "show",
                                "--watch", "--json"], stdout=subprocess.PIPE, text=True) as watch:
             self.addCleanup(watch.kill)
             self.until("n5 is lost", lambda: '"is_lost": true' in watch.stdout.readline())
@@ -211,7 +213,7 @@ class TopologyTest(ClusterTest):
         def shows(text):
             shown.extend(screen.read() or b"")
             return text in shown
-        lost = subprocess.Popen([BIN + "/henge", "-s", self.path("n1.sock"), "topology", "lost",
+        lost = subprocess.Popen([TOOLS + "/henge", "-s", self.path("n1.sock"), "topology", "lost",
                                  "n5"], stdin=terminal, stderr=terminal)
         self.addCleanup(lost.kill)
         self.until("the question", lambda: shows(b"Declare them lost?"))
@@ -276,11 +278,11 @@ class TopologyTest(ClusterTest):
 
     def test_damaged_stores_and_recovery(self):
         other = self.path("other")
-        self.addCleanup(run, BIN + "/henge", "cluster", "down", "--dir", other)
-        done = run(BIN + "/henge", "cluster", "up", "--managed", "-n", "1", "--dir", other)
+        self.addCleanup(run, TOOLS + "/henge", "cluster", "down", "--dir", other)
+        done = run(TOOLS + "/henge", "cluster", "up", "--managed", "-n", "1", "--dir", other)
         self.assertEqual(done.returncode, 0, done.stderr)
         foreign = self.store_read("other/topology")
-        run(BIN + "/henge", "cluster", "down", "--dir", other)
+        run(TOOLS + "/henge", "cluster", "down", "--dir", other)
         self.assertFalse(os.path.exists(other))
 
         self.form(3)

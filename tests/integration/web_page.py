@@ -25,7 +25,9 @@ import time
 import urllib.error
 import urllib.request
 
-from kv import kv_cluster
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
+from harness.kv import KvCluster
+from harness.waiting import wait_for
 
 BIN = os.environ["HENGE_BIN"]
 DEADLINE_S = 60
@@ -41,13 +43,7 @@ MEMBERS = 1000 if OPTIONS.crowd else 5
 
 def until(what, condition):
     """The first true value of condition()."""
-    end = time.monotonic() + DEADLINE_S
-    while time.monotonic() < end:
-        value = condition()
-        if value:
-            return value
-        time.sleep(0.1)
-    sys.exit(f"web_page: not within {DEADLINE_S} s: {what}")
+    return wait_for(condition, what, DEADLINE_S)
 
 
 class Browser:
@@ -188,7 +184,7 @@ def check_failure(browser, cluster):
     assert not browser.run("return document.getElementById('change').checkVisibility()")
     check_planning(browser)
     browser.picture("storage-healthy")
-    cluster.members[2].stop()
+    cluster.members[2].kill()
     until("the failover", lambda: has_statuses(browser, "up", "up", "down"))
     assert roster(browser)["kv-2"][2] == "100.0%", "a member that is down keeps its ranges"
     until("its history", lambda: "kv-2 was marked down; its primaries moved" in browser.text("epochs"))
@@ -204,7 +200,7 @@ def check_failure(browser, cluster):
 def check_frozen(browser, cluster):
     """Without the store, the record still says that a dead member is up."""
     os.remove(cluster.directory + "/topology")
-    cluster.members[2].stop()
+    cluster.members[2].kill()
     until("the unrecorded failure", lambda: roster(browser)["kv-2"][::3] == ("unreachable", "not marked down yet"))
     until("its count", lambda: "unrecorded failures" in browser.text("topology"))
 
@@ -250,8 +246,8 @@ def check_join(browser, cluster):
 
 def check_storage(browser, directory):
     os.environ["XDG_RUNTIME_DIR"] = directory  # for the members' control sockets
-    with kv_cluster.Cluster(OPTIONS.kv, directory, HTTP=0) as cluster:
-        browser.open(cluster.members[0].process.stdout.readline().removeprefix("page ").strip())
+    with KvCluster(OPTIONS.kv, directory, HTTP=0) as cluster:
+        browser.open(cluster.members[0].await_line("page")[1])
         browser.set("setDeviceMetricsOverride", width=1280, height=900, deviceScaleFactor=1, mobile=False)
         check_failure(browser, cluster)
         check_join(browser, cluster)

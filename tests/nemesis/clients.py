@@ -5,7 +5,7 @@ import random
 import threading
 import time
 
-from cluster import Connection
+from harness.resp import Error
 
 HOT_KEYS = 10
 # The checker's cost doubles with each operation whose outcome is unknown.
@@ -63,22 +63,21 @@ class Workload:
         with self.lock:
             self.history.append(operation)
         try:
-            kind, text = connection.ask(COMMANDS[name].format(key, argument))
+            result = connection.inline(COMMANDS[name].format(key, argument))
+            is_connected, outcome = True, "ok"
         except OSError:
-            kind = text = None
+            result, is_connected, outcome = None, False, "unknown"
         end = time.monotonic_ns()
-        if kind == "-":
-            outcome = "failed" if text.endswith("nothing was changed") else "unknown"
-        else:
-            outcome = "ok" if kind else "unknown"
+        if isinstance(result, Error):
+            outcome = "failed" if result.is_definite else "unknown"
         with self.lock:
             operation.update(end=end, outcome=outcome,
-                             result=int(text) if text and text.isdigit() else text)
+                             result=int(result) if str(result).isdigit() else result)
             self.retire_if_worn(operation)
-        return kind and outcome
+        return outcome if is_connected else None
 
 
-class Client(threading.Thread):
+class ClientThread(threading.Thread):
     """There is one for each process and hot key, so that paused and partitioned processes get
     commands too, and a key that is unavailable does not hold up the others."""
 
@@ -96,7 +95,7 @@ class Client(threading.Thread):
         while not self.stopping.wait(0.2):
             member = self.member()
             try:
-                connection = Connection(member.host, 10)
+                connection = member.client(10)
             except OSError:
                 continue
             while not self.stopping.wait(self.dice.uniform(0, 0.15)) and member is self.member():

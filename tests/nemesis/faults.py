@@ -1,13 +1,12 @@
 """The faults. Each is a generator that injects the fault, yields a description, and undoes it."""
-import contextlib
 import itertools
 import signal
 import time
 
+from harness.namespaces import drop, heal
+from harness.waiting import until
 import gray
 import mistakes
-from cluster import Connection, until
-from namespaces import drop, heal
 
 
 def links(senders, receivers):
@@ -34,7 +33,7 @@ def partition(cluster, dice):
            "random": [link for link in links(members, members) if dice.random() < 0.4]}[shape]
     reach = dice.choice(["both sides", "both sides", "the large side", "the small side", "neither"])
     cut += both_ways({"both sides": [], "the large side": small, "the small side": large,
-                      "neither": members}[reach], cluster.etcds)
+                      "neither": members}[reach], cluster.etcd.members)
     drop(*(f'iifname "{one.name}" oifname "{other.name}"' for one, other in cut))
     yield f"{shape}, etcd reachable from {reach}"
     heal()
@@ -73,7 +72,7 @@ def graceful_stop(cluster, dice):
         for victim in victims:
             victim.signal(signal.SIGKILL)
     for victim in victims:
-        victim.await_exit(may_be_killed=is_interrupted)
+        victim.await_exit(-signal.SIGKILL if is_interrupted else 0)
     is_quick = dice.random() < 0.5
     for victim in victims if is_quick else []:
         victim.start()
@@ -88,7 +87,7 @@ def pause(cluster, dice):
         victim.signal(signal.SIGSTOP)
     yield "SIGSTOP"
     for victim in victims:
-        victim.signal(signal.SIGCONT)
+        victim.resume()
 
 
 def wipe(cluster, dice):
@@ -102,14 +101,13 @@ def wipe(cluster, dice):
 
 def cold_start(cluster, dice):
     has_store = dice.random() < 0.5
-    for process in cluster.members + ([] if has_store else cluster.etcds):
+    for process in cluster.members + ([] if has_store else cluster.etcd.members):
         process.kill()
     for member in dice.sample(cluster.members, len(cluster.members)):
         member.start()
         time.sleep(dice.uniform(0, 0.6))
     yield "with etcd" if has_store else "without etcd"
-    for etcd in cluster.etcds:
-        etcd.start()
+    cluster.etcd.spawn()
 
 
 def resize(cluster, dice):
@@ -124,48 +122,40 @@ def dead_joiners(cluster, dice):
     """New members crash before their first fetch, and never return. No key may need them."""
     is_held = dice.random() < 0.5
     if is_held:
-        cluster.operator.request("hold")
+        cluster.change("hold")
     joiners = [cluster.create() for _ in range(dice.choice([2, 3]))]
-    for etcd in cluster.etcds:  # so that the join begins only once it cannot finish
-        etcd.kill()
+    cluster.etcd.kill()  # so that the join begins only once it cannot finish
     for joiner in joiners:
         joiner.start()
-    until(lambda: any(joiner.info().get("epoch", "0") == "0" for joiner in joiners)
+    until(lambda: any(not joiner.info().get("epoch") for joiner in joiners)
           and "the joiners have not received the topology")
     drop(*(f'iifname "{joiner.name}" ip protocol tcp' for joiner in joiners))
-    epoch = max(int(process.info().get("epoch", 0)) for process in cluster.members + joiners)
-    for etcd in cluster.etcds:
-        etcd.start()
-    until(lambda: int(cluster.members[0].info().get("epoch", 0)) <= epoch
+    epoch = max(process.info().get("epoch", 0) for process in cluster.members + joiners)
+    cluster.etcd.spawn()
+    until(lambda: cluster.members[0].info().get("epoch", 0) <= epoch
           and "the join has not begun")
     for joiner in joiners:
         joiner.kill()
     heal()
     cluster.await_availability()
     if is_held:
-        cluster.operator.request("release")
+        cluster.change("release")
     yield "under a hold" if is_held else "without a hold"
 
 
 def store_failure(cluster, dice):
     is_outage = dice.random() < 0.5
-    leaders = [etcd for etcd in cluster.etcds if not is_outage and etcd.is_leader()]
-    for etcd in leaders or cluster.etcds:
+    leaders = [etcd for etcd in cluster.etcd.members if not is_outage and etcd.is_leader()]
+    for etcd in leaders or cluster.etcd.members:
         etcd.kill()
     yield "etcd leader loss" if leaders else "etcd outage"
-    for etcd in cluster.etcds:
-        etcd.start()
+    cluster.etcd.spawn()
 
 
 def unwritable(gateways, keys):
     """Returns the first key that cannot be written through one of the members, or None."""
     for gateway, key in itertools.product(gateways, keys):
-        try:
-            with contextlib.closing(Connection(gateway.host, 10)) as connection:
-                reply = connection.ask(f"SET {key} 1")
-        except OSError as error:
-            reply = error
-        if reply != ("+", "OK"):
+        if (reply := gateway.try_command(f"SET {key} 1", 10)) != "OK":
             return f"{key} cannot be written through {gateway.name}: {reply}"
     return None
 

@@ -6,8 +6,8 @@ import contextlib
 import os
 import threading
 
-from cluster import PATIENCE_S, Connection, until
-from namespaces import drop, heal, shell
+from harness.namespaces import drop, heal, shell
+from harness.waiting import until
 
 TCP = "ip protocol tcp"
 LARGE_VALUE = "x" * 4000
@@ -50,7 +50,7 @@ def tcp_blocked(victim, other):
 
 
 def reaches_one(victim, other):
-    """It reaches etcd and one member, which relays its probes."""
+    """It reaches etcd and one member, which probes it on behalf of the others."""
     return cut([victim], *(match for member in victim.cluster.members if member is not other
                            for match in between(victim.name, member.name)))
 
@@ -88,9 +88,9 @@ def racks_split(victim, other):
 
 def racks_split_without_udp(victim, other):
     """The same, but that member reaches one group only over TCP."""
-    left, right, relay = racks(victim, other)
+    left, right, last = racks(victim, other)
     return cut(left + right, *between_groups(left, right),
-               *between_groups([relay], right, "ip protocol udp"))
+               *between_groups([last], right, "ip protocol udp"))
 
 
 @contextlib.contextmanager
@@ -99,9 +99,9 @@ def background_load(commands):
     is_done = threading.Event()
 
     def repeat(member, command):
-        with contextlib.closing(Connection(member.host, PATIENCE_S)) as client:
+        with member.client() as client:
             while not is_done.wait(0.005):
-                client.ask(command)
+                client.inline(command)
     for pair in commands:
         threading.Thread(target=repeat, args=pair, daemon=True).start()
     yield
@@ -110,17 +110,17 @@ def background_load(commands):
 
 def keys_of(member, count):
     """Returns keys for large values, of which the member is the primary."""
-    with contextlib.closing(Connection(member.host, PATIENCE_S)) as client:
+    with member.client() as client:
         return [key for key in (f"large{number}" for number in range(200))
-                if client.ask(f"PRIMARY {key}")[1] == member.name][:count]
+                if client.inline(f"PRIMARY {key}") == member.name][:count]
 
 
 @contextlib.contextmanager
 def large_replies_dropped(victim, other):
     """The other member's large reads from the victim get no reply. Small packets pass."""
     key, = keys_of(victim, 1)
-    with contextlib.closing(Connection(victim.host, PATIENCE_S)) as client:
-        until(lambda: client.ask(f"SET {key} {LARGE_VALUE}")[0] != "+" and "a write fails")
+    with victim.client() as client:
+        until(lambda: client.inline(f"SET {key} {LARGE_VALUE}") != "OK" and "a write fails")
     with background_load([(other, f"GET {key}")]), \
             cut([victim, other], f'iifname "{victim.name}" oifname "{other.name}" '
                                  "tcp sport 7946 meta length > 1400") as at_fault:

@@ -10,12 +10,14 @@ import subprocess
 import sys
 import threading
 import time
+from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "integration"))
-
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.bridged import BridgedCluster, Monitor  # noqa: E402
+from harness.namespaces import create_bridge, isolated, require_namespaces  # noqa: E402
+from harness.process import logs_on_failure  # noqa: E402
+from harness.waiting import until  # noqa: E402
 import gray  # noqa: E402
-from cluster import Cluster, Connection, Monitor, until  # noqa: E402
-from namespaces import create_bridge, isolated, require_namespaces  # noqa: E402
 
 RESUME_TARGET_S, NAMED_TARGET_S = 10, 30
 FAULTS = {fault.__name__: fault for fault in gray.FAULTS + gray.STANDALONE}
@@ -55,22 +57,22 @@ class Writer(threading.Thread):
         connection = None
         while True:
             try:
-                connection = connection or Connection(self.gateway.host, self.timeout_s)
-                is_ok = connection.ask(f"INCR {self.key}")[0] == ":"
+                connection = connection or self.gateway.client(self.timeout_s)
+                is_ok = isinstance(connection.inline(f"INCR {self.key}"), int)
             except OSError:
                 connection, is_ok = None, False
             self.resumed = (self.resumed or time.monotonic()) if is_ok else None
             time.sleep(0.2)
 
 
-def names_cause(verdict, fault, victim):
+def names_cause(health, fault, victim):
     if fault in CAUSES:
-        return CAUSES[fault].format(victim.name) in verdict
-    return "get no answer" in verdict and f"to {victim.name}" in verdict
+        return CAUSES[fault].format(victim.name) in health
+    return "get no answer" in health and f"to {victim.name}" in health
 
 
 def measure(options, fault):
-    cluster = Cluster(f"{options.build}/examples/example_kv", f"{options.build}/tools", 5, "lan")
+    cluster = BridgedCluster.of_build(options.build, 5)
     cluster.variables = {"LD_PRELOAD": f"{options.build}/tests/nemesis/libhangs.so"}
     if options.no_targets:  # a healthy member may then pause for a second without a down mark
         cluster.variables["HENGE_PROBE_TIMEOUT_MIN_MS"] = "200"
@@ -89,16 +91,16 @@ def measure(options, fault):
         return max(start, *(writer.resumed or now for writer in writers))
 
     with fault(victim, other) as at_fault:
-        until(lambda: not names_cause(verdict := monitor.verdict(), fault, victim) and verdict)
+        until(lambda: not names_cause(health := monitor.health(), fault, victim) and health)
         named_s = time.monotonic() - start
-        verdict = monitor.verdict()
+        health = monitor.health()
         until(lambda: time.monotonic() < resumed() + options.steady and "writes keep failing")
         resumed_s = resumed() - start
-        until(lambda: "keys_unavailable" in (later := monitor.verdict()) and later)
+        until(lambda: "keys_unavailable" in (later := monitor.health()) and later)
     cluster.settle()
     marks = monitor.down_marks(since)
     print(f"{fault.__name__:28} resumed {resumed_s:4.1f} s, named {named_s:4.1f} s, "
-          f"marked down: {', '.join(marks) or 'none'}\n    {verdict.split(' | ')[0]}", flush=True)
+          f"marked down: {', '.join(marks) or 'none'}\n    {health.split(' | ')[0]}", flush=True)
     assert set(marks) <= {member.name for member in at_fault}, "a healthy member was marked down"
     return options.no_targets or (resumed_s <= RESUME_TARGET_S and named_s <= NAMED_TARGET_S)
 
@@ -107,11 +109,8 @@ def main():
     options = parse_arguments()
     if os.getpid() == 1:
         create_bridge()
-        try:
+        with logs_on_failure("[mn]*.log", 25):
             return 0 if measure(options, FAULTS[os.environ["GRAY_FAULT"]]) else 1
-        except AssertionError:
-            subprocess.run("tail -n 25 n?.log monitor.log >&2", shell=True)
-            raise
     require_namespaces()
     failed = [name for name in options.faults or FAULTS
               if subprocess.run(isolated(sys.executable, *sys.argv),

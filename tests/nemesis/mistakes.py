@@ -2,10 +2,9 @@
 because of them, and the operator then does what its message says."""
 import os
 import shutil
-import signal
 import time
 
-from cluster import until
+from harness.waiting import until
 
 CHECKPOINT_S = 20  # at most, for the coordinator to record that a member has synced an epoch
 
@@ -32,14 +31,13 @@ def swap_disks(cluster, dice):
 def roll_back(cluster, dice):
     """The writes that `absent` misses are on the victim and one other member, which may fail."""
     victim, absent, *others = dice.sample(cluster.members, len(cluster.members))
-    victim.signal(signal.SIGSTOP)
-    until(lambda: not victim.is_stopped() and "the victim is still running")
+    victim.pause()
     shutil.copytree(victim.name, "snapshot")
-    victim.signal(signal.SIGCONT)
+    victim.resume()
     cluster.settle()
     absent.kill()
     end = time.monotonic() + CHECKPOINT_S
-    until(lambda: int(victim.info().get("epoch", 0)) < cluster.epoch + 2 and time.monotonic() < end)
+    until(lambda: victim.info().get("epoch", 0) < cluster.epoch + 2 and time.monotonic() < end)
     time.sleep(3)
     is_cold = dice.random() < 0.5
     for member in [victim] + (others if is_cold else others[:1]):

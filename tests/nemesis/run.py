@@ -10,17 +10,18 @@ import json
 import os
 import random
 import shutil
-import subprocess
 import sys
 import time
+from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "integration"))
-
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.bridged import BridgedCluster, engine  # noqa: E402
+from harness.linearizability import violations  # noqa: E402
+from harness.namespaces import enter_bridged_network  # noqa: E402
+from harness.process import logs_on_failure  # noqa: E402
+from harness.waiting import until  # noqa: E402
 import faults  # noqa: E402
-from clients import HOT_KEYS, Client, Workload  # noqa: E402
-from cluster import Cluster, Connection, engine, until  # noqa: E402
-from linearizability import violations  # noqa: E402
-from namespaces import create_bridge, isolated, require_namespaces  # noqa: E402
+from clients import HOT_KEYS, ClientThread, Workload  # noqa: E402
 
 
 def parse_arguments():
@@ -86,7 +87,7 @@ def inject_faults(cluster, workload, options):
 
 def read_everything(cluster, workload):
     """A lost write makes one of these reads a violation."""
-    connections = [Connection(member.host, 60) for member in cluster.members]
+    connections = [member.client(60) for member in cluster.members]
     for number, key in enumerate(list(workload.keys)):
         connection = connections[number % len(connections)]
         until(lambda: workload.perform("final", connection, "get", key, None) != "ok"
@@ -94,7 +95,7 @@ def read_everything(cluster, workload):
 
 
 def run(options, workload):
-    cluster = Cluster(options.engines, options.tools, options.members, options.preset)
+    cluster = BridgedCluster(options.engines, options.members, options.tools, options.preset)
     if options.hangs:
         cluster.variables["LD_PRELOAD"] = options.hangs
     if options.leases:
@@ -105,7 +106,7 @@ def run(options, workload):
     for member in cluster.members:
         print(f"{member.name}: {os.path.basename(member.program)}, "
               f"shards: {member.info().get('shards', 1)}", flush=True)
-    clients = [Client(number, options.seed, cluster, workload)
+    clients = [ClientThread(number, options.seed, cluster, workload)
                for number in range(HOT_KEYS * options.members)]
     for client in clients:
         client.start()
@@ -117,7 +118,7 @@ def run(options, workload):
         client.join()
     read_everything(cluster, workload)
     # A restart resets a member's count, so this is a lower bound.
-    leased = sum(int(member.info().get("leased_reads", 0)) for member in cluster.members)
+    leased = sum(member.info().get("leased_reads", 0) for member in cluster.members)
     return {"epochs": cluster.epoch, "leased_reads": leased, "faults": dict(sorted(counts.items()))}
 
 
@@ -131,17 +132,11 @@ def save(directory, history):
 
 def main():
     options = parse_arguments()
-    if os.getpid() != 1:
-        require_namespaces()
-        os.execvp("unshare", isolated(sys.executable, *sys.argv))
-    create_bridge()
+    enter_bridged_network()
     workload = Workload()
     try:
-        summary = run(options, workload)
-    except BaseException:
-        subprocess.run(["tail", "-n", "15", *sorted(glob.glob("n*.log"))],
-                       stdin=subprocess.DEVNULL, stdout=sys.stderr)
-        raise
+        with logs_on_failure():
+            summary = run(options, workload)
     finally:
         if options.output:
             save(options.output, workload.snapshot())

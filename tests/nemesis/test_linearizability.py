@@ -2,9 +2,12 @@
 """Tests the checker on known histories, and against an exhaustive search on random ones."""
 import itertools
 import random
+import sys
 import unittest
+from pathlib import Path
 
-from linearizability import execute, first_violation
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.linearizability import execute, first_violation  # noqa: E402
 
 
 def op(name, argument, result, start, end, outcome="ok"):

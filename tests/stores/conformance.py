@@ -7,8 +7,8 @@ import re
 import subprocess
 import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests/support"))
+from harness import ROOT
+
 STATUSES = re.findall(r"^    HENGE_(\w+)", (ROOT / "include/henge/status.h").read_text(), re.M)
 RECORD_BYTES_MAX = 1000000
 TIMEOUT_MS = 60000

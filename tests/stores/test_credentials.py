@@ -8,10 +8,12 @@ import subprocess
 import sys
 import tempfile
 import textwrap
+from pathlib import Path
 
-from conformance import SECRET, Driver, expect, write_file
-from etcd_cluster import Certificates
-from stub_server import StubServer
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.etcd import Certificates  # noqa: E402
+from conformance import SECRET, Driver, expect, write_file  # noqa: E402
+from stub_server import StubServer  # noqa: E402
 
 ENCODINGS = (lambda text: text.strip().encode(), lambda text: text.encode("utf-8-sig"),
              lambda text: text.replace("\n", "\r\n").encode("utf-16"),

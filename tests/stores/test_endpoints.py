@@ -6,10 +6,13 @@ import socket
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
 
-from conformance import Driver, expect, write_file
-from etcd_cluster import Certificates, wait_until
-from stub_server import StubServer
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.etcd import Certificates  # noqa: E402
+from harness.waiting import wait_for  # noqa: E402
+from conformance import Driver, expect, write_file  # noqa: E402
+from stub_server import StubServer  # noqa: E402
 
 NAMESPACES = ["unshare", "--map-root-user", "--net", "--mount"]
 
@@ -49,8 +52,8 @@ def silent_name_server(driver, tls, files):
         store = driver.open(f"kubernetes://slow.test,{server.address}/default/henge", **files)
         expect(store.read(), "NOT_FOUND")
         alone = driver.open("etcd://slow.test")
-        wait_until(lambda: "cannot resolve slow.test" in alone.read(timeout_ms=400).reason,
-                   "the reason")
+        wait_for(lambda: "cannot resolve slow.test" in alone.read(timeout_ms=400).reason,
+                 "the reason")
 
         # A name follows its server, and keeps the address when the name server stops answering.
         store = driver.open(f"kubernetes://store.test:{server.server_port}/default/henge", **files)

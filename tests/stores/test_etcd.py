@@ -3,11 +3,14 @@
 import shutil
 import sys
 import tempfile
+from pathlib import Path
 
-from conformance import (SECRET, Driver, check_conformance, check_corruption, expect, race, replace,
-                         write_file)
-from etcd_cluster import Certificates, EtcdCluster, wait_until
-from relay import Relay, check_traffic
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.etcd import Certificates, EtcdCluster  # noqa: E402
+from harness.waiting import wait_for  # noqa: E402
+from conformance import (  # noqa: E402
+    SECRET, Driver, check_conformance, check_corruption, expect, race, replace, write_file)
+from proxy import Proxy, check_traffic  # noqa: E402
 
 
 def failures(driver, etcd):
@@ -60,19 +63,19 @@ def single(driver, directory):
         assert store.read(old).record == b"new history"
         expect(store.swap(new, bytes(300000)), "FULL", "max-request-bytes")
 
-        relay = Relay(etcd.members[0].address)
-        proxy = {name: f"http://{relay.address}" for name in ("http_proxy", "all_proxy")}
-        with Driver(environment=proxy) as proxied:
+        proxy = Proxy(etcd.members[0].address)
+        variables = {name: f"http://{proxy.address}" for name in ("http_proxy", "all_proxy")}
+        with Driver(environment=variables) as proxied:
             expect(proxied.open(etcd.url()).read(), "OK")
-        assert relay.connections == 0, "the proxy was used"
-        store = driver.open(f"http://{relay.address}")
-        check_traffic(relay, store)
+        assert proxy.connections == 0, "the proxy variables were obeyed"
+        store = driver.open(f"http://{proxy.address}")
+        check_traffic(proxy, store)
 
         # A password is harmless until authentication is enabled.
         password = write_file(f"{directory}/early", f"user:{SECRET}")
         early = driver.open(etcd.url(), password=password)
         revision = expect(early.read(), "OK").revision
-        relay.after_next_write = lambda: etcd.require_password("user", SECRET, "henge/")
+        proxy.after_next_write = lambda: etcd.require_password("user", SECRET, "henge/")
         expect(store.swap(revision, b"applied"), "TIMEOUT", "may have been applied")
         expect(store.read(), "REFUSED", "password_file")
         assert early.read().record == b"applied"
@@ -98,7 +101,7 @@ def secure(driver, directory):
         revision = replace(store, b"kept")
         # Changing the password invalidates the token.
         etcd.control("user", "passwd", "user", "--interactive=false", data=f"{SECRET}2\n".encode())
-        wait_until(lambda: store.read().status == "REFUSED", "the token to be rejected")
+        wait_for(lambda: store.read().status == "REFUSED", "the token to be rejected")
         expect(store.doomed_swap(revision, b"rejected"), "REFUSED", "password_file")
         write_file(good["password"], f"user:{SECRET}2")
         assert store.read()[:3] == ("OK", revision, b"kept")

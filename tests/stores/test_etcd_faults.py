@@ -2,40 +2,37 @@
 """test_etcd_faults.py DRIVER: a restored, full or misconfigured etcd, and what henged says."""
 import contextlib
 import os
-import pathlib
 import shutil
-import subprocess
 import sys
 import tempfile
+from pathlib import Path
 
-from conformance import SECRET, Driver, expect, replace, write_file
-from etcd_cluster import Certificates, EtcdCluster, wait_until
-from relay import Relay
-
-BIN = os.environ["HENGE_BIN"]
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.daemons import Daemon  # noqa: E402
+from harness.etcd import Certificates, EtcdCluster  # noqa: E402
+from harness.waiting import wait_for  # noqa: E402
+from conformance import SECRET, Driver, expect, replace, write_file  # noqa: E402
+from proxy import Proxy  # noqa: E402
 
 
 @contextlib.contextmanager
 def diagnosis(directory, url, words, remedy, *flags):
     """Runs a henged until its log, `check` and `status` all name the cause."""
-    control, log = f"{directory}/n.sock", pathlib.Path(directory, "henged.log")
-
     def henge(*arguments):
-        done = subprocess.run([f"{BIN}/henge", "-s", control, *arguments], capture_output=True,
-                              text=True)
+        done = daemon.henge(*arguments)
         return " ".join((done.stdout + done.stderr).split())
 
-    daemon = subprocess.Popen(
-        [f"{BIN}/henged", "--name=n", "--bind=127.0.0.1:0", "--insecure", f"--control={control}",
-         f"--topology-store={url}", "--topology-replicas=1", *flags], stderr=log.open("w"))
+    daemon = Daemon("n", directory)
+    open(daemon.log_path, "w").close()
+    daemon.start("--name=n", "--bind=127.0.0.1:0", "--insecure", f"--topology-store={url}",
+                 "--topology-replicas=1", *flags)
     try:
-        wait_until(lambda: words in henge("check"), f"`henge check` to say {words!r}")
-        wait_until(lambda: remedy in henge("status"), f"`henge status` to say {remedy!r}")
-        wait_until(lambda: remedy in log.read_text(), f"the log to say {remedy!r}")
+        wait_for(lambda: words in henge("check"), f"`henge check` to say {words!r}")
+        wait_for(lambda: remedy in henge("status"), f"`henge status` to say {remedy!r}")
+        wait_for(lambda: remedy in daemon.log(), f"the log to say {remedy!r}")
         yield henge
     finally:
-        daemon.kill()
-        daemon.wait()
+        daemon.close()
 
 
 def restore(driver, directory):
@@ -54,7 +51,7 @@ def restore(driver, directory):
         os.rename(f"{directory}/restored", member.path)
         member.start()
         # Nothing else may use etcd meanwhile, because each login advances its index.
-        wait_until(lambda: store.read(timeout_ms=1000).record == b"saved", "the restored record")
+        wait_for(lambda: store.read(timeout_ms=1000).record == b"saved", "the restored record")
 
         etcd.control("user", "passwd", "user", "--interactive=false", data=f'"{SECRET}"\n'.encode())
         write_file(password, f'user:"{SECRET}"')
@@ -65,9 +62,9 @@ def quota(driver, directory):
     with EtcdCluster(directory, size=1, options=["--quota-backend-bytes=1000000"]) as etcd:
         store = driver.open(etcd.url())
         revision = replace(store, b"first")
-        relay = Relay(etcd.url().split("/")[2])
-        relay.forbidden_path = "/v3/maintenance/status"  # as in etcd 3.5.28 and 3.6.0
-        restricted = f"etcd://{relay.address}/other"
+        proxy = Proxy(etcd.url().split("/")[2])
+        proxy.forbidden_path = "/v3/maintenance/status"  # as in etcd 3.5.28 and 3.6.0
+        restricted = f"etcd://{proxy.address}/other"
         expect(driver.open(restricted).read(), "NOT_FOUND")
         assert not etcd.control("get", "other").stdout, "the trial write was applied"
 
@@ -77,7 +74,7 @@ def quota(driver, directory):
             revision = result.revision or revision
             return result.status == "FULL" and result
 
-        expect(wait_until(fill, "the quota"), "FULL", "space exceeded")
+        expect(wait_for(fill, "the quota"), "FULL", "space exceeded")
         stored = etcd.control("get", "henge/topology", "--print-value-only").stdout
         assert revision[:32].encode() in stored, "a write that was reported as rejected was applied"
         expect(driver.open(etcd.url("other")).read(), "FULL", "space exceeded")
@@ -103,8 +100,8 @@ def gateway(driver, directory):
     server_only = tls.issue(f"{directory}/server.pem", "extendedKeyUsage=serverAuth")
     with EtcdCluster(directory, size=1, tls=tls, options=["--cert-file", server_only]) as etcd:
         store = driver.open(etcd.url(), ca=tls.ca, cert=tls.cert, key=tls.key)
-        result = wait_until(lambda: (result := store.read(timeout_ms=500)).status != "TIMEOUT"
-                            and result, "a response")
+        result = wait_for(lambda: (result := store.read(timeout_ms=500)).status != "TIMEOUT"
+                          and result, "a response")
         expect(result, "UNSUPPORTED", "clientAuth")
 
         with diagnosis(directory, etcd.url(), "credential files", "key_file",

@@ -10,14 +10,18 @@ import ssl
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
 
 import yaml
 
-from conformance import (ROOT, SECRET, Driver, check_conformance, check_corruption, expect, replace,
-                         write_file)
-from etcd_cluster import Certificates, EtcdCluster, wait_until
-from ports import free_port
-from relay import Relay, check_traffic
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness import ROOT  # noqa: E402
+from harness.etcd import Certificates, EtcdCluster  # noqa: E402
+from harness.ports import free_port  # noqa: E402
+from harness.waiting import wait_for  # noqa: E402
+from conformance import (  # noqa: E402
+    SECRET, Driver, check_conformance, check_corruption, expect, replace, write_file)
+from proxy import Proxy, check_traffic  # noqa: E402
 
 ADMIN = f"{SECRET}-admin"
 CORE = "/api/v1/namespaces/default"
@@ -85,7 +89,7 @@ def apply_manifest(api):
         api.create(item)
     pod = next(item for item in items if item["kind"] == "StatefulSet")["spec"]["template"]["spec"]
     token = api.token(pod["serviceAccountName"])
-    wait_until(lambda: api.call("GET", MAP, token=token)[0] == 200, "the Role to take effect")
+    wait_for(lambda: api.call("GET", MAP, token=token)[0] == 200, "the Role to take effect")
 
     api.create({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "nobody"}})
     for namespace, expected in (("kube-system", []), ("default", [{
@@ -106,8 +110,8 @@ def check_kv_manifest(api):
     settings = {entry["name"]: entry.get("value") for entry in pod["containers"][0]["env"]}
     path = f"{CORE}/configmaps/" + settings["HENGE_TOPOLOGY_STORE"].removeprefix("kubernetes:///")
     token = api.token(pod["serviceAccountName"])
-    wait_until(lambda: api.call("PUT", path, api.must("GET", path), token=token)[0] == 200,
-               "kv's Role to take effect")
+    wait_for(lambda: api.call("PUT", path, api.must("GET", path), token=token)[0] == 200,
+             "kv's Role to take effect")
     # Pods are validated more strictly than their template.
     pod["volumes"].append({"name": "data", "persistentVolumeClaim": {"claimName": "data-kv-0"}})
     api.create({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "kv-0"}, "spec": pod})
@@ -141,9 +145,9 @@ def check_store(api, driver, directory):
     good = {"ca": api.tls.ca, "password": write_file(f"{directory}/token", token)}
     check_conformance(lambda: driver.open(f"{base}/henge-topology", **good))
     in_a_pod(api, directory, pod_url, token)
-    relay = Relay(api.address, api.tls)
-    check_traffic(relay,
-                  driver.open(f"kubernetes://{relay.address}/default/henge-topology", **good))
+    proxy = Proxy(api.address, api.tls)
+    check_traffic(proxy,
+                  driver.open(f"kubernetes://{proxy.address}/default/henge-topology", **good))
 
     def put_raw(value):
         item = api.must("GET", MAP)
@@ -187,7 +191,7 @@ def check_store(api, driver, directory):
         api.call("DELETE", f"{CORE}/configmaps/limited")
         return limited.swap("", b"x").status == "FULL"
 
-    wait_until(is_limited, "the quota to be reported")
+    wait_for(is_limited, "the quota to be reported")
     api.process.kill()
     api.process.wait()
     expect(store.read(timeout_ms=300), "TIMEOUT")
@@ -199,7 +203,7 @@ if not all(map(shutil.which, ("kube-apiserver", "etcd", "etcdctl", "openssl"))):
 with tempfile.TemporaryDirectory() as scratch, EtcdCluster(scratch, size=1) as backing:
     server = ApiServer(scratch, backing)
     try:
-        wait_until(server.is_ready, "kube-apiserver")
+        wait_for(server.is_ready, "kube-apiserver")
         check_kv_manifest(server)
         with Driver() as store_driver:
             check_store(server, store_driver, scratch)

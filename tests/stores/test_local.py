@@ -6,8 +6,11 @@ import pathlib
 import signal
 import sys
 import tempfile
+from pathlib import Path
 
-from conformance import SECRET, Driver, check_conformance, check_corruption, expect, replace
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from conformance import (  # noqa: E402
+    SECRET, Driver, check_conformance, check_corruption, expect, replace)
 
 
 def stalled_lock_holder(store, path):

@@ -9,13 +9,15 @@ import json
 import os
 import subprocess
 import sys
+from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(os.path.dirname(sys.path[0]))
-from members import Kv, until  # noqa: E402
-from namespaces import create_bridge, drop, heal, isolated, require_namespaces  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness.daemons import henge  # noqa: E402
+from harness.namespaces import drop, enter_bridged_network, heal  # noqa: E402
+from harness.process import logs_on_failure  # noqa: E402
+from harness.waiting import until  # noqa: E402
+from members import Kv  # noqa: E402
 
-HENGE = os.path.abspath(os.environ.get("HENGE_BIN", "build/release/tools")) + "/henge"
 LARGE_WRITES = [f"set key{number} {'x' * 4000}" for number in range(12)]
 RESET_AFTER_HANDSHAKE = """add table ip resets
     add chain ip resets input { type filter hook input priority 0; }
@@ -23,14 +25,14 @@ RESET_AFTER_HANDSHAKE = """add table ip resets
 
 
 def down_members():
-    shown = subprocess.run([HENGE, "-s", "n2.sock", "topology", "show", "--json"],
-                           capture_output=True, text=True, check=True)
+    shown = henge("-s", "n2.sock", "topology", "show", "--json")
+    assert shown.returncode == 0, shown
     return [entry["name"] for entry in json.loads(shown.stdout)["members"]
             if entry["status"] == "DOWN"]
 
 
 def settle(members):
-    until(lambda: any(member.info()["settled"] != "1" for member in members) and "not settled")
+    until(lambda: any(member.info()["settled"] != 1 for member in members) and "not settled")
 
 
 def run(program):
@@ -49,34 +51,28 @@ def run(program):
     def problem():
         replies = set(members[1].ask(LARGE_WRITES))
         down = down_members()
-        return (down != ["n1"] or replies != {"+OK"}) and f"{down} are down; replies: {replies}"
-    until(problem)
+        return (down != ["n1"] or replies != {"OK"}) and f"{down} are down; replies: {replies}"
+    until(problem, interval_s=0.2)
 
     heal()
     settle(members)
 
     drop('iifname "n1" tcp dport 7946 meta length > 64')  # only TCP's own packets pass
-    until(problem)
+    until(problem, interval_s=0.2)
     heal()
     settle(members)
 
-    subprocess.run(["ip", "netns", "exec", "n1", "nft", RESET_AFTER_HANDSHAKE], check=True)
-    until(problem)
+    subprocess.run(members[0].wrap(["nft", RESET_AFTER_HANDSHAKE]), check=True)
+    until(problem, interval_s=0.2)
 
 
 def main():
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    if os.getpid() != 1:
-        require_namespaces()
-        os.execvp("unshare", isolated(sys.executable, *sys.argv))
     program = os.path.abspath(sys.argv[1])
-    create_bridge()
-    try:
+    enter_bridged_network()
+    with logs_on_failure():
         run(program)
-    except BaseException:
-        subprocess.run(["tail", "-n", "15", "n1.log", "n2.log", "n3.log"], stdout=sys.stderr)
-        raise
     print("passed")
 
 

@@ -10,17 +10,16 @@ Timers are short. With HENGE_TEST_DEFAULT_TIMERS=1 they have their defaults,
 which an unmodified examples/kv needs.
 Exit codes: 0 passed, 1 failed, 77 namespaces or nftables are not available here.
 """
-import glob
 import os
-import subprocess
 import sys
 import time
+from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(os.path.dirname(sys.path[0]))
-from members import FileStore, Kv, until  # noqa: E402
-from namespaces import (  # noqa: E402
-    create_bridge, heal, isolated, partition, require_namespaces)
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness.namespaces import enter_bridged_network, heal, partition  # noqa: E402
+from harness.process import logs_on_failure  # noqa: E402
+from harness.waiting import until  # noqa: E402
+from members import FileStore, Kv  # noqa: E402
 
 if os.environ.get("HENGE_TEST_DEFAULT_TIMERS"):
     KEEP_MS, SETTINGS = 60000, {}
@@ -55,7 +54,7 @@ def wait_for_ring(members, settled=True):
     def problem():
         infos = [(member.name, member.info()) for member in members]
         return [(name, info["members"], info["settled"]) for name, info in infos
-                if int(info["members"]) != len(members) or (settled and info["settled"] != "1")]
+                if info["members"] != len(members) or (settled and info["settled"] != 1)]
     until(lambda: (found := problem()) and f"(name, ring size, settled) is {found}")
 
 
@@ -101,9 +100,9 @@ def placement_problem(members, allows_extra_copies):
 
 def check_disks(members, allows_extra_copies=False):
     wait_for_ring(members)
-    until(lambda: placement_problem(members, allows_extra_copies))
+    until(lambda: placement_problem(members, allows_extra_copies), interval_s=0.2)
     wait_for_deletes()
-    until(lambda: placement_problem(members, allows_extra_copies))
+    until(lambda: placement_problem(members, allows_extra_copies), interval_s=0.2)
 
 
 def check_kv(members):
@@ -128,7 +127,7 @@ def run_partition(kind, check, program, majority, minority):
     start(members, members[:1])
     wait_for_ring(members)
     write(members[0], range(400), 1)
-    partition(smaller)
+    partition(member.name for member in smaller)
     wait_for_ring(larger, settled=False)
     wait_for_ring(smaller, settled=False)
     write(members[0], range(200, 800), 2)
@@ -176,7 +175,7 @@ def run_upgrade(program, released_program):
     write(members[0], range(400), 1)
     for member in members[:2]:
         upgrade(member, program, members)
-    assert members[0].info()["weight"] == "2", \
+    assert members[0].info()["weight"] == 2, \
         "the weight that the release saved in data_dir is lost"
 
     # One member of each version joins, then one of each drains, with writes during each change.
@@ -195,7 +194,7 @@ def run_upgrade(program, released_program):
     for value, member in enumerate(members[1:3], 4):
         member.start_drain()
         write(members[0], range(100 * value, 100 * value + 400), value, copies=2)
-        member.wait_for_exit()
+        member.await_exit()
         members.remove(member)
         wait_for_ring(members)
     check_disks(members, allows_extra_copies=True)
@@ -210,23 +209,15 @@ def run_upgrade(program, released_program):
 def main():
     if len(sys.argv) < 3:
         sys.exit(__doc__)
-    if os.getpid() != 1:
-        require_namespaces()
-        os.execvp("unshare", isolated(sys.executable, *sys.argv))
     scenario = {"kv-partition": lambda *arguments: run_partition(Kv, check_kv, *arguments),
                 "partition": lambda *arguments: run_partition(FileStore, check_disks, *arguments),
                 "cold-start": run_cold_start, "upgrade": run_upgrade}[sys.argv[1]]
     arguments = [os.path.abspath(word) if "/" in word else word for word in sys.argv[2:]]
-    create_bridge()
-    try:
+    enter_bridged_network()
+    with logs_on_failure():
         scenario(*arguments)
         for member in created:
-            if member.process.returncode is None:
-                member.kill()
-    except BaseException:
-        subprocess.run(["tail", "-n", "15", *sorted(glob.glob("*.log"))],
-                       stdin=subprocess.DEVNULL, stdout=sys.stderr)
-        raise
+            member.kill()
     print(f"passed: none of {len(acknowledged)} acknowledged keys is lost or misplaced")
 
 

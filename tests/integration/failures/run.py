@@ -9,22 +9,22 @@ Exit codes: 0 every cell is right, 1 not, 77 network namespaces are not availabl
 """
 import argparse
 import concurrent.futures
-import glob
 import json
-import os
 import re
 import subprocess
 import sys
 import time
+from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(os.path.dirname(sys.path[0]))
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness.namespaces import isolated, require_namespaces  # noqa: E402
+from harness.process import print_logs  # noqa: E402
 import alerts  # noqa: E402
-from cluster import PATIENCE_S, Cluster  # noqa: E402
-from namespaces import isolated, require_namespaces  # noqa: E402
 from scenarios import READY, SCENARIOS, UNHARMED, UNREADY, UNREADY_ON_REQUEST  # noqa: E402
+from testbed import Testbed  # noqa: E402
 
 COLUMNS = ["check", "/readyz", "log", "alerts"]
+PATIENCE_S = 120  # for a failure to be reported
 SCRAPE_S = 3
 LOOP_S = 12  # the final part of a recording, which is looped
 SETTLE_S = LOOP_S + 2 * SCRAPE_S
@@ -107,7 +107,7 @@ def alerts_cell(scenario, recording, injected_s):
 
 def run_scenario(scenario, size, options):
     """Returns the cells of one row."""
-    cluster = Cluster(size)
+    cluster = Testbed(size)
     steps = scenario.steps(cluster)
     next(steps)
     recording = alerts.Recording(cluster.nodes, SCRAPE_S)
@@ -150,8 +150,7 @@ def run_inside(name, size, options):
         print(json.dumps(cells))
     finally:
         if cells is None or not is_right(cells):
-            subprocess.run(["tail", "-n", "12", *sorted(glob.glob("n*.log"))],
-                           stdin=subprocess.DEVNULL, stdout=sys.stderr)
+            print_logs(lines=12)
 
 
 def run_isolated(name, size):
@@ -183,9 +182,6 @@ def parse_options():
     options = parser.parse_args()
     if unknown := set(options.names) - set(SCENARIOS):
         parser.error(f"unknown scenario {unknown.pop()}; choose from {', '.join(SCENARIOS)}")
-    if "HENGE_BIN" not in os.environ:
-        parser.error("set HENGE_BIN to the directory that contains henged")
-    os.environ["HENGE_BIN"] = os.path.abspath(os.environ["HENGE_BIN"])
     options.sizes = [options.size] if options.size else [3, 5, 10] if options.full else [5]
     options.deadline = 30 if options.full else PATIENCE_S
     options.patience = 60 if options.full else PATIENCE_S

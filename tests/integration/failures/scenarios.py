@@ -9,8 +9,8 @@ import shutil
 import signal
 import time
 
-from cluster import create_key, until
-from namespaces import drop, heal, partition, shell
+from harness.namespaces import drop, heal, partition, shell
+from testbed import await_condition, create_key
 
 SCENARIOS = {}
 READY, UNREADY = 200, 503
@@ -49,7 +49,7 @@ SPLIT_ALERTS = ["HengeCutOff", "HengeSplitBrain", "HengeMemberDead"]
 def split(cluster, count, side, **settings):
     nodes = cluster.form(count, **settings)
     yield
-    partition(nodes[-side:])
+    partition(node.name for node in nodes[-side:])
     yield nodes[-1]
 
 
@@ -87,7 +87,7 @@ def crashed_member(cluster):
     """dead_shown_s is short for the same reason as in even_split."""
     nodes = cluster.form(dead_shown_s=2)
     yield
-    nodes[1].stop(signal.SIGKILL)
+    nodes[1].kill()
     yield nodes[0]
 
 
@@ -97,8 +97,9 @@ def dead_member_evicted(cluster):
     nodes = cluster.form()
     dead = nodes.pop()
     dead.is_scraped = False
-    dead.stop(signal.SIGKILL)
-    until(lambda: all(node.info().get("members_dead") == 1 for node in nodes), "the death")
+    dead.kill()
+    await_condition(lambda: all(node.info().get("members_dead") == 1 for node in nodes),
+                    "the death")
     yield
     nodes[0].run("evict", dead.name)
     yield nodes[-1]
@@ -118,7 +119,7 @@ def live_member_evicted(cluster):
 def udp_blocked(cluster):
     node = cluster.form()[-1]
     yield
-    drop(f"ip daddr {node.address} ip protocol udp")
+    drop(f"ip daddr {node.host} ip protocol udp")
     yield node
 
 
@@ -126,7 +127,7 @@ def udp_blocked(cluster):
 def lost_address(cluster):
     node = cluster.form()[-1]
     yield
-    shell(f"ip -n {node.name} address del {node.address}/24 dev wire")
+    shell(f"ip -n {node.name} address del {node.host}/24 dev wire")
     yield node
 
 
@@ -143,7 +144,7 @@ def obstructed_join(cluster, match):
     """Large metadata makes the member list take one datagram per member."""
     cluster.form(cluster.size - 1, meta=[f"{key}={'x' * 240}" for key in "abcd"])
     node = cluster.add()
-    drop(f"ip saddr {node.address} {match}", f"ip daddr {node.address} {match}")
+    drop(f"ip saddr {node.host} {match}", f"ip daddr {node.host} {match}")
     return node
 
 
@@ -157,7 +158,7 @@ def join_tcp_blocked(cluster):
     def is_complete():
         return node.info().get("members_alive") == cluster.size
 
-    until(lambda: is_complete() or "condition join_incomplete" in node.log(), "the join")
+    await_condition(lambda: is_complete() or "condition join_incomplete" in node.log(), "the join")
     cluster.is_unharmed = is_complete()
     yield node
 
@@ -190,9 +191,9 @@ def rings_differ(cluster):
     """One node keeps a crashed member in its ring, while the others remove it."""
     nodes = odd_one_out(cluster, **{"ring.removal_delay_ms": "1h"})
     nodes[-1].start()
-    until(lambda: all(node.is_in_sync(len(nodes)) for node in nodes), "the join")
+    await_condition(lambda: all(node.is_in_sync(len(nodes)) for node in nodes), "the join")
     yield
-    nodes[1].stop(signal.SIGKILL)
+    nodes[1].kill()
     yield nodes[0]
 
 
@@ -257,9 +258,9 @@ def stalling_host(cluster):
     node = cluster.form()[-1]
 
     def stall():
-        node.process.send_signal(signal.SIGSTOP)
+        node.signal(signal.SIGSTOP)
         time.sleep(1.2)
-        node.process.send_signal(signal.SIGCONT)
+        node.signal(signal.SIGCONT)
         time.sleep(0.3)
 
     yield
@@ -274,11 +275,12 @@ def slow_propagation(cluster):
     first, second = cluster.form(2, **{"probe.period_ms": 5000})
 
     def change():
-        partition([first])
+        partition([first.name])
         first.run("set-meta", f"time={time.monotonic()}")
         time.sleep(3)
         heal()
-        until(lambda: first.info()["fingerprint"] == second.info()["fingerprint"], "convergence")
+        await_condition(lambda: first.info()["fingerprint"] == second.info()["fingerprint"],
+                        "convergence")
         time.sleep(5)
 
     yield
@@ -299,7 +301,8 @@ def managed(cluster, stores=3):
     for node in nodes[stores:]:
         node.settings["topology.store"] = "none"
     cluster.start(nodes)
-    until(lambda: all(node.info()["topology"]["is_settled"] for node in nodes), "the topology")
+    await_condition(lambda: all(node.info()["topology"]["is_settled"] for node in nodes),
+                    "the topology")
     return nodes
 
 
@@ -310,7 +313,7 @@ def replacement_never_starts(cluster):
     nodes = managed(cluster)
     nodes[-1].is_scraped = False
     yield
-    nodes[-1].stop()
+    nodes[-1].stop(signal.SIGTERM)
     nodes[0].run("topology", "replace", nodes[-1].name, "n9")
     yield nodes[1]
 
@@ -322,7 +325,7 @@ def only_coordinator_stopped(cluster):
     nodes = managed(cluster, stores=1)
     nodes[0].is_scraped = False
     yield
-    nodes[0].stop()
+    nodes[0].stop(signal.SIGTERM)
     yield nodes[-1]
 
 
@@ -352,7 +355,7 @@ def rolling_restart(cluster):
     nodes = cluster.form()
     yield
     for node in nodes:
-        node.stop()
+        node.stop(signal.SIGTERM)
         time.sleep(3)
         node.start()
         cluster.wait_until_healthy(nodes)

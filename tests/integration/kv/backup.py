@@ -3,13 +3,15 @@
 import os
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import threading
 from pathlib import Path
 
-from kv_cluster import TOOLS, Client, Cluster, until
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness.daemons import henge  # noqa: E402
+from harness.kv import KvCluster  # noqa: E402
+from harness.waiting import until  # noqa: E402
 
 
 class Writer(threading.Thread):
@@ -17,7 +19,7 @@ class Writer(threading.Thread):
 
     def __init__(self, member):
         super().__init__(daemon=True)
-        self.client, self.acknowledged, self.count = Client(member.port), {}, 0
+        self.client, self.acknowledged, self.count = member.client(), {}, 0
         self.stopping = threading.Event()
         self.start()
 
@@ -37,10 +39,6 @@ class Writer(threading.Thread):
         self.join()
 
 
-def henge(*arguments):
-    return subprocess.run([f"{TOOLS}/henge", *arguments], capture_output=True, text=True)
-
-
 def expect(done, complaint=None):
     assert done.returncode == (1 if complaint else 0) and (complaint or "") in done.stderr, done
 
@@ -49,7 +47,7 @@ def snapshot(member, target):
     """Like a snapshot of the volume, a copy of a paused process is of a single moment."""
     member.pause()
     shutil.copytree(member.directory, f"{target}/{member.name}")
-    member.process.send_signal(signal.SIGCONT)
+    member.resume()
 
 
 def spawn(members, **environment):
@@ -78,18 +76,16 @@ class Site:
 
     def cluster(self, name):
         os.mkdir(f"{self.directory}/{name}")
-        cluster = Cluster(self.program, f"{self.directory}/{name}", size=5, INSECURE="no",
-                          KEY_FILE=self.key)
-        first, environment = cluster.members[0], cluster.members[0].environment
-        first.environment = lambda: environment() | {
-            "HENGE_CONTROL": f"{cluster.directory}/admin.sock"}
+        cluster = KvCluster(self.program, f"{self.directory}/{name}", size=5, INSECURE="no",
+                            KEY_FILE=self.key)
+        cluster.members[0].variables["HENGE_CONTROL"] = cluster.daemon.control
         return cluster
 
     def begin_backup(self, cluster):
         """Leaves writes on bare quorums: one member misses them, and has only just caught up."""
         first, *_, last = cluster.members
         first.ask.write(self.values)
-        last.stop()
+        last.kill()
         changes = {f"key{number}": "changed" for number in range(0, 1000, 3)}
         sets = [("set", key, value) for key, value in changes.items()]
         until(lambda: set(first.ask.pipeline(sets)) != {"OK"} and "the crash is unnoticed")
@@ -149,7 +145,7 @@ def failures(site):
         for member, victim in ((a, b), (b, c), (c, e)):
             epochs.append(member.info()["epoch"])
             snapshot(member, site.vault)
-            victim.stop()
+            victim.kill()
             old.await_down(1)
             site.writer.await_progress()
             victim.start()
@@ -177,10 +173,10 @@ def failures(site):
         store.unlink()
         site.recover_and_check(new)
         assert new.members[0].info()["epoch"] > last_epoch
-        new.members[0].stop()
+        new.members[0].kill()
         expect(site.import_into(new.members[0].directory), "already run")
     finally:
-        new.__exit__()
+        new.close()
     check_rehearsals(site, store)
 
 
@@ -194,7 +190,7 @@ def check_rehearsals(site, store):
             site.restore(cluster, [member.name for member in cluster.members], restore_id)
             await_output(cluster, complaint, "topology", "recover")
         finally:
-            cluster.__exit__()
+            cluster.close()
         assert store.read_bytes() == record
 
 
@@ -208,7 +204,7 @@ def check_undetectable_rollback(site):
         await_output(cluster, "make sure that no member was started from a backup", "status")
         await_output(cluster, "it discards all later writes", "topology", "recover", "--dry-run")
     finally:
-        cluster.__exit__()
+        cluster.close()
 
 
 def mistakes(site):
@@ -232,7 +228,7 @@ def mistakes(site):
             await_output(new, "henge topology import", "topology", "recover")
             assert not Path(new.directory, "topology").exists()
             for member in new.members:
-                member.stop()
+                member.kill()
         *older, last = new.members
         expect(site.import_into(older[0].directory), "without an import")
         expect(site.import_into("--force", *(member.directory for member in older)))
@@ -242,12 +238,12 @@ def mistakes(site):
         until(lambda: new.henge("join", *(member.address for member in new.members[1:])).returncode
               and "not joined")
         await_output(new, "stop kv-4, which holds the topology of another cluster", "status")
-        last.stop()
+        last.kill()
         expect(site.import_into(last.directory))
         spawn([last])
         site.recover_and_check(new)
     finally:
-        new.__exit__()
+        new.close()
 
 
 def ring_changes(site):
@@ -275,7 +271,7 @@ def ring_changes(site):
         site.restore(new, [member.name for member in (a, b, c, d)])
         site.recover_and_check(new)
     finally:
-        new.__exit__()
+        new.close()
 
 
 def check_rejections(site, old, early):

@@ -11,14 +11,15 @@ contents of the files also depend on timing."""
 import collections
 import os
 import random
-import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
-from kv_cluster import PATIENCE_S, Client, Cluster, until
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness.kv import KvCluster  # noqa: E402
+from harness.resp import parse_info  # noqa: E402
+from harness.waiting import PATIENCE_S, until  # noqa: E402
 
 KEYS, CHANGES = 1000, 100
 SIZES = [10] * 60 + [100] * 30 + [1000] * 8 + [5000, 20000]
@@ -50,7 +51,7 @@ class Experiment:
     def __init__(self, cluster, seed):
         self.cluster, self.dice = cluster, random.Random(seed)
         self.victim, self.second, self.third = cluster.members
-        self.errors = Path(cluster.directory, "errors")
+        self.victim.log_path = f"{cluster.directory}/errors"
         self.values, self.flipped, self.refills = {}, None, 0
         self.change(range(KEYS))
         self.victim.stop(signal.SIGINT)
@@ -83,39 +84,30 @@ class Experiment:
         return path.suffix or path.name.split("-")[0]
 
     def start_victim(self):
-        with open(self.errors, "w") as errors:
-            self.victim.process = subprocess.Popen(
-                self.victim.command(), stdout=subprocess.PIPE, stderr=errors, text=True,
-                env=self.victim.environment())
+        open(self.victim.log_path, "w").close()  # so that it shows only this start's advice
+        self.victim.spawn()
         self.victim.ask = None
 
-    def connect_victim(self):
-        """Returns False if it has exited."""
-        while not self.victim.ask and (words := self.victim.process.stdout.readline().split()):
-            if words[0] == "pid":
-                self.victim.ask = Client(int(words[3]))
-        return self.victim.ask is not None
-
     def refill(self):
-        code, text = self.victim.process.wait(PATIENCE_S), self.errors.read_text()
+        code, text = self.victim.wait(), self.victim.log()
         assert code == 1 and "aside" in text, f"exit code {code}: {text}"
         assert self.refills == 0, f"it exits again: {text}"
         self.refills += 1
-        shutil.rmtree(self.victim.directory)
-        os.mkdir(self.victim.directory)
+        self.victim.wipe()
         self.start_victim()
 
     def ask_victim(self, *words):
         while True:  # refill limits the attempts
             try:
-                if self.connect_victim():
-                    return self.victim.ask(*words)
-            except (AssertionError, ConnectionError):
+                if not self.victim.ask:
+                    self.victim.connect()
+                return self.victim.ask(*words)
+            except ConnectionError:  # it has exited
                 pass
             self.refill()
 
     def victim_info(self):
-        return dict(line.split(":", 1) for line in self.ask_victim("info").split() if ":" in line)
+        return parse_info(self.ask_victim("info"))
 
     def read(self, member, keys):
         """Returns the keys whose reads have failed."""
@@ -131,7 +123,7 @@ class Experiment:
             infos = [self.victim_info(), self.second.info(), self.third.info()]
             fields = ("settled", "members", "down", "catching_up", "ranges_damaged",
                       "repairs_pending")
-            states = {tuple(int(info[field]) for field in fields) for info in infos}
+            states = {tuple(info[field] for field in fields) for info in infos}
             return states != {(1, 3, 0, 0, 0, 0)} and f"{fields} are {states}"
 
         def unread():
@@ -153,7 +145,7 @@ class Experiment:
         """A witness is the only running member that has the latest writes, so that the others
         cannot hide a record that it has lost. Returns the kind of file and the outcome."""
         stop = self.dice.choice([signal.SIGINT, signal.SIGKILL] + [None] * (not is_witness))
-        self.refills, reports = 0, 0 if stop else int(self.victim_info()["damage_reports"])
+        self.refills, reports = 0, 0 if stop else self.victim_info()["damage_reports"]
         if is_witness:
             self.third.stop(signal.SIGINT)
         numbers = self.dice.sample(range(KEYS), KEYS if is_witness else CHANGES)
@@ -161,19 +153,19 @@ class Experiment:
         self.victim.stop(stop) if stop else self.victim.pause()
         kind = self.flip()
         if is_witness:
-            self.second.stop()
+            self.second.kill()
             self.third.spawn()
-        self.start_victim() if stop else self.victim.process.send_signal(signal.SIGCONT)
+        self.start_victim() if stop else self.victim.resume()
         if is_witness:
             self.read_from_witness()
             self.second.start()
         self.recover()
-        reports = int(self.victim_info()["damage_reports"]) - reports
+        reports = self.victim_info()["damage_reports"] - reports
         if not stop:  # a file that is read only at startup must not spoil a later flip
-            self.victim.process.send_signal(signal.SIGINT)
+            self.victim.signal(signal.SIGINT)
             self.refill() if self.victim.process.wait(PATIENCE_S) else self.start_victim()
             self.recover()
-            reports += int(self.victim_info()["damage_reports"])
+            reports += self.victim_info()["damage_reports"]
         return kind, "refilled" if self.refills else "repaired" if reports else "harmless"
 
     def read_from_witness(self):
@@ -190,13 +182,13 @@ def main(program, flips=200, seed=1):
     os.environ.update(KV_MODE="managed", KV_TIMEOUT_MS="1000")
     outcomes = collections.defaultdict(collections.Counter)
     with tempfile.TemporaryDirectory(prefix="henge-flips.") as directory, \
-            Cluster(os.path.abspath(program), directory) as cluster:
+            KvCluster(os.path.abspath(program), directory) as cluster:
         experiment = Experiment(cluster, int(seed))
         for number in range(int(flips)):
             try:
                 kind, outcome = experiment.run(is_witness=number % 4 == 3)
             except BaseException:
-                print(f"flip {number}, {experiment.flipped}:\n{experiment.errors.read_text()}")
+                print(f"flip {number}, {experiment.flipped}:\n{experiment.victim.log()}")
                 raise
             print(f"flip {number}, {experiment.flipped}: {outcome}", flush=True)
             outcomes[kind][outcome] += 1

@@ -7,8 +7,12 @@ import re
 import socket
 import sys
 import tempfile
+from pathlib import Path
 
-from kv_cluster import PATIENCE_S, Cluster
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness.kv import KvCluster  # noqa: E402
+from harness.resp import encode  # noqa: E402
+from harness.waiting import PATIENCE_S  # noqa: E402
 
 OK, QUEUED, ERROR = rb"\+OK", rb"\+QUEUED", rb"-ERR [^\r]*"
 PROPERTIES = rb"\r\n(\$\d+\r\n[^\r]*\r\n)+\$5\r\nproto\r\n:%d\r\n.*?modules\r\n\*0"
@@ -24,14 +28,9 @@ def send(member, data):
         return connection.makefile("rb").read()
 
 
-def encode(command):
-    words = command.encode().split()
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words)
-
-
 def expect(member, *steps):
     """Pipelines (command, pattern of the reply) pairs. A command of type bytes is sent as is."""
-    rest = send(member, b"".join(encode(each) if isinstance(each, str) else each
+    rest = send(member, b"".join(encode(each.split()) if isinstance(each, str) else each
                                  for each, _ in steps))
     for command, pattern in steps:
         match = re.match(pattern + b"\r\n", rest, re.DOTALL)
@@ -99,7 +98,7 @@ def http(member):
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="henge-kv.") as scratch, \
-            Cluster(os.path.abspath(sys.argv[1]), scratch, DATA_DIR="") as cluster:
+            KvCluster(os.path.abspath(sys.argv[1]), scratch, DATA_DIR="") as cluster:
         for check in (handshakes, nulls, increments, transactions, bulk_load, http):
             for process in cluster.members:  # on the primary, and forwarded to it
                 check(process)

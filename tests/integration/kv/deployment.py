@@ -14,19 +14,18 @@ import subprocess
 import sys
 import tempfile
 import time
-import urllib.error
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[3]
-sys.path.insert(0, str(ROOT / "tests/integration"))
-
-from kv_cluster import PATIENCE_S, STALL_MS, TOOLS, Client, Load, until  # noqa: E402
-from namespaces import SKIPPED, isolated  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness import ROOT, TOOLS, web  # noqa: E402
+from harness.kv import STALL_MS, KvProcess, Load  # noqa: E402
+from harness.namespaces import enter_namespaces  # noqa: E402
+from harness.process import Process  # noqa: E402
+from harness.waiting import PATIENCE_S, until  # noqa: E402
 
 DEPLOY = ROOT / "examples/kv/deploy"
-BASE = {"PATH": f"{os.path.abspath(TOOLS)}:{os.environ['PATH']}"} | {
+BASE = {"PATH": f"{TOOLS}:{os.environ['PATH']}"} | {
     key: value for key, value in os.environ.items() if key.endswith("SAN_OPTIONS")}
 ETCD_HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
 EXPIRY = "henge_store_certificate_expiry_timestamp_seconds"
@@ -46,17 +45,17 @@ def must(*command, **environment):
     return done.stdout
 
 
-def get(url):
-    try:
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url) as response:
-            return response.read().decode()
-    except (urllib.error.URLError, ConnectionError):
-        return None
+def get(address, path):
+    """Returns the body, or None unless the status is 200."""
+    host, port = address.split(":")
+    status, body = web.get(host, int(port), path)
+    return body if status == 200 else None
 
 
-class Machine:
+class Machine(KvProcess):
     def __init__(self, program, number):
-        self.program, self.number, self.name = program, number, f"kv{number}"
+        super().__init__(f"kv{number}")
+        self.program, self.number = program, number
         self.host, self.port, self.root = f"10.0.0.{number}", 6379, Path(self.name).absolute()
         must("ip", "address", "add", f"{self.host}/32", "dev", "lo")
         for name in ("kv", "etcd"):
@@ -65,12 +64,12 @@ class Machine:
         (self.root / "run" / directive("RuntimeDirectory")[0]).mkdir(parents=True)
         assert directive("EnvironmentFile") == ["/etc/kv/kv.env"]
         words = shlex.split(self.localize(" ".join(directive("Environment"))))
-        self.environment = dict(word.split("=", 1) for word in words) | self.settings("kv.env")
-        self.environment["HENGE_TOPOLOGY_STALL_MS"] = str(STALL_MS)
+        self.variables = dict(word.split("=", 1) for word in words) | self.settings("kv.env")
+        self.variables["HENGE_TOPOLOGY_STALL_MS"] = str(STALL_MS)
 
     def localize(self, text):
         text = re.sub(r"(?<==)/(etc|var|run)/", rf"{self.root}/\1/", text).replace("%H", self.name)
-        text = text.replace("/usr/bin/henge", os.path.abspath(f"{TOOLS}/henge"))
+        text = text.replace("/usr/bin/henge", f"{TOOLS}/henge")
         return text.replace("/usr/local/bin/kv", self.program)
 
     def settings(self, name):
@@ -81,30 +80,30 @@ class Machine:
         return dict(re.findall(r"^(\w+)=(.*)$", f"{own}\n{shared}", re.MULTILINE))
 
     def start_etcd(self):
-        with open(self.root / "etcd.log", "w") as log:
-            subprocess.Popen(["etcd", "--bcrypt-cost=4"], stderr=log,
-                             env=BASE | self.settings("etcd.env"))
+        """Its settings are under test, so EtcdCluster cannot be used."""
+        Process("etcd", f"{self.root}/etcd.log").launch(["etcd", "--bcrypt-cost=4"],
+                                                        env=BASE | self.settings("etcd.env"))
 
     def start(self):
-        self.process = subprocess.Popen(shlex.split(self.localize(directive("ExecStart")[0])),
-                                        env=BASE | self.environment)
+        self.launch(shlex.split(self.localize(directive("ExecStart")[0])),
+                    env=BASE | self.variables)
 
     def finish_start(self):
         command = shlex.split(self.localize(directive("ExecStartPost")[0].removeprefix("-")))
-        must(*command, **self.environment)
-        self.ask = Client(self.port, self.host)
+        must(*command, **self.variables)
+        self.ask = self.client()
 
-    def stop(self):
+    def stop_service(self):
         assert "etcd.service" in directive("After")[0].split(), "etcd would stop at the same time"
         assert not directive("ExecStop") and not directive("KillSignal")
         self.process.send_signal(signal.SIGTERM)
         assert self.process.wait(int(directive("TimeoutStopSec")[0])) == 0
 
     def henge(self, *arguments):
-        return json.loads(must("henge", "--json", *arguments, **self.environment))
+        return json.loads(must("henge", "--json", *arguments, **self.variables))
 
     def get(self, path):
-        return get(f"http://{self.environment['HENGE_HTTP']}{path}")
+        return get(self.variables["HENGE_HTTP"], path)
 
     def expiries(self):
         """Returns the days that each certificate has left."""
@@ -123,7 +122,6 @@ def etcdctl(*arguments):
 
 
 def deploy(program):
-    must("ip", "link", "set", "lo", "up")
     must(DEPLOY / "make-secrets", "secrets", *ETCD_HOSTS)
     machines = [Machine(program, number) for number in range(1, 6)]
     for machine in machines[:3]:
@@ -151,7 +149,7 @@ def restart(machines):
     before = first.henge("info")
     for machine, other in zip(machines, machines[1:] + [first]):
         load = Load(other, pause_s=0.004)
-        machine.stop()
+        machine.stop_service()
         load.await_progress()
         machine.start()
         until(lambda: machine.get("/readyz") is None and "not ready")
@@ -174,7 +172,7 @@ def restart(machines):
 def alerts(machines):
     """One member crashes, another has a certificate that is about to expire, and a hold is set."""
     def active(state):
-        reply = get("http://127.0.0.1:9090/api/v1/alerts")
+        reply = get("127.0.0.1:9090", "/api/v1/alerts")
         return {each["labels"]["alertname"] + " " + each["labels"].get("instance", ""): each
                 for each in json.loads(reply)["data"]["alerts"] if each["state"] == state}
 
@@ -191,10 +189,11 @@ def alerts(machines):
         "global": {"scrape_interval": "5s", "evaluation_interval": "5s"},
         "rule_files": [str(ROOT / "packaging/prometheus/alerts.yml")],
         "scrape_configs": [{"job_name": "henge", "static_configs": [
-            {"targets": [each.environment["HENGE_HTTP"] for each in machines]}]}]}))
-    subprocess.Popen(["prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb",
-                      "--web.listen-address=127.0.0.1:9090", "--log.level=warn"], env=BASE)
-    until(lambda: '"5"]' not in (get("http://127.0.0.1:9090/api/v1/query?query=sum(up)") or "")
+            {"targets": [each.variables["HENGE_HTTP"] for each in machines]}]}]}))
+    Process("prometheus").launch([
+        "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb",
+        "--web.listen-address=127.0.0.1:9090", "--log.level=warn"], env=BASE)
+    until(lambda: '"5"]' not in (get("127.0.0.1:9090", "/api/v1/query?query=sum(up)") or "")
           and "not all members are scraped")
     load = Load(machines[0], pause_s=0.02)
     assert not active("firing")
@@ -216,12 +215,7 @@ def alerts(machines):
 
 
 if __name__ == "__main__":
-    if os.getpid() != 1:
-        os.environ["PATH"] += ":/usr/sbin"
-        if subprocess.run(isolated("true")).returncode != 0:
-            sys.exit(SKIPPED)
-        os.environ["HENGE_BIN"] = os.path.abspath(TOOLS)
-        os.execvp("unshare", isolated(sys.executable, *sys.argv))
+    enter_namespaces()
     kv = os.path.abspath(sys.argv[1])
     with tempfile.TemporaryDirectory(prefix="henge-kv.", ignore_cleanup_errors=True) as scratch:
         os.chdir(scratch)

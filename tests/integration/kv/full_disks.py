@@ -6,35 +6,23 @@ work, also while a member is down, and deleting half of the keys must let puts r
 that are almost as large as the reserve must not use it up either."""
 import base64
 import json
-import os
 import random
 import shutil
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
-from kv_cluster import TOOLS, Cluster, Member, until
-
-sys.path.append(str(Path(__file__).resolve().parents[1]))
-from namespaces import SKIPPED, isolated, shell  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness.kv import KvCluster  # noqa: E402
+from harness.namespaces import enter_namespaces, shell  # noqa: E402
+from harness.waiting import until  # noqa: E402
 
 BURST = 50
 
 
-class ControlledMember(Member):
-    def environment(self):
-        return super().environment() | {"HENGE_CONTROL": f"{self.directory}.sock"}
-
-    def conditions(self):
-        command = [f"{TOOLS}/henge", "-s", f"{self.directory}.sock", "status", "--json"]
-        done = subprocess.run(command, capture_output=True, text=True)
-        return {each["name"]: each["cause"] for each in json.loads(done.stdout)["conditions"]}
-
-
-class ControlledCluster(Cluster):
-    def add(self, name, zone):
-        self.members.append(ControlledMember(self, name, zone))
+def conditions(member):
+    status = json.loads(member.henge("status", "--json").stdout)
+    return {each["name"]: each["cause"] for each in status["conditions"]}
 
 
 class Writer:
@@ -87,20 +75,20 @@ def run(cluster, disk_bytes, value_bytes):
     share = len(writer.values) * value_bytes / disk_bytes
     print(f"full with {len(writer.values)} keys, whose values take {share:.0%} of the disks")
     assert share > 0.5 or value_bytes < 1000  # small records are mostly overhead
-    until(lambda: "disks_full" not in gateway.conditions() and writer.burst() >= 0
+    until(lambda: "disks_full" not in conditions(gateway) and writer.burst() >= 0
           and "disks_full is not raised")
     gateway.ask.check(writer.rejected)
     keys = list(writer.values)
     writer.delete(keys[:5])
 
-    victim.stop()
-    until(lambda: victim.name not in gateway.conditions().get("members_down", "")
+    victim.kill()
+    until(lambda: victim.name not in conditions(gateway).get("members_down", "")
           and "the member is not down")
     gateway.ask.check(writer.values)  # the first read after a failover rewrites its key
     writer.delete(keys[5:len(keys) // 2])
     victim.start()
     cluster.settle()
-    until(lambda: "disks_full" in gateway.conditions() and "the space has not returned")
+    until(lambda: "disks_full" in conditions(gateway) and "the space has not returned")
     for _ in range(4):
         assert writer.burst() == BURST
     victim.ask.check(writer.values | dict.fromkeys(keys[:len(keys) // 2]))
@@ -109,8 +97,8 @@ def run(cluster, disk_bytes, value_bytes):
 
 def on_new_cluster(program, mib, scenario, *arguments):
     with tempfile.TemporaryDirectory(prefix="henge-kv.", ignore_cleanup_errors=True) as scratch:
-        shell(f"ip link set lo up && mount -t tmpfs none {scratch}")
-        cluster = ControlledCluster(program, scratch)
+        shell(f"mount -t tmpfs none {scratch}")
+        cluster = KvCluster(program, scratch, controlled=True)
         for member in cluster.members:
             shell(f"mount -t tmpfs -o size={mib}m none {member.directory}")
         try:
@@ -126,9 +114,5 @@ def main(program, mib=32, value_bytes=10000):
 
 
 if __name__ == "__main__":
-    if os.getpid() != 1:
-        os.environ["PATH"] += ":/usr/sbin"
-        if subprocess.run(isolated("true")).returncode != 0:
-            sys.exit(SKIPPED)
-        os.execvp("unshare", isolated(sys.executable, *sys.argv))
+    enter_namespaces()
     main(sys.argv[1], *map(int, sys.argv[2:]))

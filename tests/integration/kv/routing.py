@@ -10,43 +10,25 @@ import subprocess
 import sys
 import tempfile
 import threading
+from pathlib import Path
 
-from kv_cluster import PATIENCE_S, TOOLS, Client, Cluster, Member, until
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness.kv import KvCluster  # noqa: E402
+from harness.redis_servers import SLOTS  # noqa: E402
+from harness.waiting import PATIENCE_S, until  # noqa: E402
 
-SLOTS = 16384
 KEYS = [f"key{number}" for number in range(200)] + [f"{{tag}}{number}" for number in range(100)]
 VALUES = {key: key.upper() for key in KEYS}
 
 
-class ArrayClient(Client):
-    def reply(self):
-        reply = super().reply()
-        is_array = isinstance(reply, str) and reply[:1] == "*"
-        return [self.reply() for _ in range(int(reply[1:]))] if is_array else reply
+def expect_exit(member, cluster_port, complaint):
+    done = member.run_to_exit(KV_CLUSTER_PORT=cluster_port)
+    assert done.returncode == 1 and complaint in done.stderr, done
 
 
-class RoutingMember(Member):
-    cluster_port = 0
-
-    def environment(self):
-        return super().environment() | {"KV_CLUSTER_PORT": "0",
-                                        "HENGE_CONTROL": f"{self.directory}.sock"}
-
-    def connect(self):
-        words = self.process.stdout.readline().split()
-        self.port, self.cluster_port = int(words[3]), int(words[5])
-        self.ask, self.direct = ArrayClient(self.port), ArrayClient(self.cluster_port)
-
-    def expect_exit(self, cluster_port, complaint):
-        done = subprocess.run(self.command(), capture_output=True, text=True, timeout=PATIENCE_S,
-                              env=self.environment() | {"KV_CLUSTER_PORT": cluster_port})
-        assert done.returncode == 1 and complaint in done.stderr, done
-
-
-class RoutingCluster(Cluster):
-    def add(self, name, zone):
-        self.members.append(RoutingMember(self, name, zone))
-        return self.members[-1]
+class RoutingCluster(KvCluster):
+    def __init__(self, program, directory):
+        super().__init__(program, directory, controlled=True, variables={"KV_CLUSTER_PORT": "0"})
 
     def forwarded(self):
         """With several threads, operations_forwarded also counts the hops between them."""
@@ -127,24 +109,23 @@ def protocol(program, directory):
             member.ask.check(VALUES)  # even on a connection that has fetched the slots
             assert member.direct("exists", *KEYS) == len(KEYS)
 
-        done = subprocess.run([f"{TOOLS}/henge", "-s", f"{first.directory}.sock", "lookup", "key0"],
-                              capture_output=True, text=True, timeout=PATIENCE_S)
+        done = first.henge("lookup", "key0")
         assert done.returncode != 0 and "its own function" in done.stderr, done
 
         # A member with the other hash stays out, and so do files that were written under it.
         joiner = cluster.add("kv-3", "zone-0")
-        joiner.expect_exit("", "KV_CLUSTER_PORT")
-        second.stop()
-        second.expect_exit("", "KV_CLUSTER_PORT")
+        expect_exit(joiner, "", "KV_CLUSTER_PORT")
+        second.kill()
+        expect_exit(second, "", "KV_CLUSTER_PORT")
         second.start()
         cluster.settle()
         await_redirections(cluster)
 
         # Without a quorum, a cluster client is told to retry.
-        first.stop()
+        first.kill()
         first.start(KV_TIMEOUT_MS="300")
         for member in cluster.members[1:3]:
-            member.stop()
+            member.kill()
         until(lambda: not (got := first.direct("get", "key0")).startswith("-CLUSTERDOWN") and got)
         assert first.ask("get", "key0").startswith("-NOREPLICAS")
 
@@ -156,14 +137,14 @@ def protocol(program, directory):
 
 def ring(program, directory):
     """A cluster without a cluster port cannot be given one, and loses nothing in the attempt."""
-    with Cluster(program, directory, size=1, TOPOLOGY_REPLICAS=1) as cluster:
+    with KvCluster(program, directory, size=1, TOPOLOGY_REPLICAS=1) as cluster:
         (member,) = cluster.members
         member.ask.write(VALUES)
         assert "disabled" in member.ask("cluster", "slots")
         assert "cluster_enabled" not in member.info()
-        RoutingMember(cluster, "kv-1", "zone-1").expect_exit("0", "KV_CLUSTER_PORT")
-        member.stop()
-        RoutingMember.expect_exit(member, "0", "KV_CLUSTER_PORT")
+        expect_exit(cluster.add("kv-1", "zone-1"), "0", "KV_CLUSTER_PORT")
+        member.kill()
+        expect_exit(member, "0", "KV_CLUSTER_PORT")
         member.start()
         member.ask.check(VALUES)
 
@@ -205,7 +186,7 @@ def drill(cluster, loads, between=lambda: None):
         cluster.settle()
 
     def kill():
-        cluster.members[1].stop()
+        cluster.members[1].kill()
         cluster.await_down(1)
 
     for name, event in (("scale-out", add), ("failover", kill)):

@@ -19,11 +19,13 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "..", "support"))
-
-from etcd_cluster import EtcdCluster  # noqa: E402
-from kv_cluster import COUNTERS, Client, Cluster, Load, until  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness import ROOT  # noqa: E402
+from harness.etcd import EtcdCluster  # noqa: E402
+from harness.kv import COUNTERS, KvCluster, Load  # noqa: E402
+from harness.process import Process  # noqa: E402
+from harness.resp import Client  # noqa: E402
+from harness.waiting import until  # noqa: E402
 
 GOSSIP = {"TOPOLOGY_STORE": "", "TOPOLOGY_INIT_MEMBERS": 0}
 NOT_AN_INTEGER = "-ERR value is not an integer or out of range"
@@ -48,9 +50,8 @@ def growth(member, before):
 
 def commands(program, directory):
     """Through the script, with the replies of Redis, one by one and pipelined."""
-    script = subprocess.Popen(
-        ["setpriv", "--pdeathsig", "TERM", f"{HERE}/../../../examples/kv/run", "--managed", *"000"],
-        stdout=subprocess.PIPE, text=True,
+    script = Process("run").launch(
+        [ROOT / "examples/kv/run", "--managed", 0, 0, 0], stdout=subprocess.PIPE, text=True,
         env=os.environ | {"KV_PROGRAM": program, "KV_DIRECTORY": directory,
                           "HENGE_TOPOLOGY_STALL_MS": "60000"})  # for 32 MiB on a busy machine
     clients = [Client(int(script.stdout.readline().split()[3])) for _ in range(3)]
@@ -77,7 +78,7 @@ def commands(program, directory):
 
 def durability(program, directory, **settings):
     """Acknowledged writes survive kill -9 of all processes, and the loss of one process's files."""
-    with Cluster(program, directory, **settings) as cluster:
+    with KvCluster(program, directory, **settings) as cluster:
         first, second, third = cluster.members
         # Four large values fill the log and force a checkpoint, so the rest is only in the log.
         for _ in range(3):
@@ -90,7 +91,7 @@ def durability(program, directory, **settings):
         cluster.crash_and_restart()
         third.ask.check(values)
         for name in ("kv.lmdb", "kv.log"):
-            third.stop()
+            third.kill()
             os.unlink(f"{third.directory}/{name}")
             third.expect_refusal(f"{name} is")
             third.move_aside(name)
@@ -98,15 +99,14 @@ def durability(program, directory, **settings):
             cluster.settle()
             assert third.ask("dbsize") == len(values) - 1
             assert settings == GOSSIP or third.counts()["fetches_full"] > 0
-        second.stop()
+        second.kill()
         third.ask.check(values)
         if settings == GOSSIP:
             for command in (("incr", "k"), ("set", "k", "v", "nx")):
                 assert "need a managed topology" in first.ask(*command)
         for member, complaint in [(first, "another process is using it")] + \
                 [(second, "set HENGE_TOPOLOGY_STORE")] * (settings != GOSSIP):
-            done = subprocess.run(member.command(), capture_output=True, text=True,
-                                  env=member.environment() | {"HENGE_TOPOLOGY_STORE": ""})
+            done = member.run_to_exit(HENGE_TOPOLOGY_STORE="")
             assert done.returncode == 1 and complaint in done.stderr, done
 
 
@@ -125,16 +125,16 @@ def damage(program, directory):
     def flip(at):
         return log[:at] + bytes([log[at] ^ 1]) + log[at + 1:]
 
-    with Cluster(program, directory) as cluster:
+    with KvCluster(program, directory) as cluster:
         first, second, third = cluster.members
         early = Path(second.directory, "kv.lmdb").read_bytes()
         first.ask.write(values_of("key", 100, "old"))
-        third.stop()
+        third.kill()
         cluster.await_down(1)
         values = values_of("key", 100, "new")
         first.ask.write(values)
-        second.stop()
-        first.stop()
+        second.kill()
+        first.kill()
         good = second.move_aside("good")
         log = synced_log(good)
         other = {"kv.log": synced_log(third.directory),
@@ -156,11 +156,7 @@ def damage(program, directory):
                 assert not content or Path(second.directory, name).read_bytes() == content
         second.restore(good)
         Path(second.directory, "kv.log").write_bytes(log + log[4096:4140])
-        for member in (second, third):
-            member.spawn()
-        for member in (second, third):
-            member.read_address()
-            member.connect()
+        cluster.restart([second, third])
         third.ask.check(values)
         assert second.counts()["fetches_full"] == 0
 
@@ -168,14 +164,14 @@ def damage(program, directory):
 def foreign(program, directory):
     """Another cluster's records enter through neither an owner nor a joining member."""
     os.mkdir(f"{directory}/other")
-    with Cluster(program, f"{directory}/other") as other:
+    with KvCluster(program, f"{directory}/other") as other:
         other.members[2].ask.write(values_of("key", 100, "foreign"))
         until(lambda: other.members[2].ask("dbsize") != 100 and "no copies")
     os.unlink(f"{other.members[2].directory}/kv-2.topology")
-    with Cluster(program, directory) as cluster:
+    with KvCluster(program, directory) as cluster:
         values = values_of("key", 50)
         cluster.members[0].ask.write(values)
-        cluster.members[2].stop()
+        cluster.members[2].kill()
         for member in (cluster.members[2], cluster.add("kv-3", "zone-0")):
             member.restore(other.members[2].directory)
             for _ in range(2):  # the first attempt must not make the files acceptable
@@ -189,10 +185,10 @@ def foreign(program, directory):
 def leftovers(program, directory):
     """A joining member's leftovers are invisible, both before and after it has fetched."""
     os.mkdir(f"{directory}/other")
-    with Cluster(program, f"{directory}/other", size=1, **GOSSIP) as other:
+    with KvCluster(program, f"{directory}/other", size=1, **GOSSIP) as other:
         other.members[0].ask.write(values_of("leftover-number-", 100))
     absent = dict.fromkeys(values_of("leftover-number-", 100))
-    with Cluster(program, directory) as cluster:
+    with KvCluster(program, directory) as cluster:
         first, joiner = cluster.members[0], cluster.add("kv-3", "zone-0")
         joiner.restore(other.members[0].directory)
         joiner.start(KV_IGNORES_FETCHES="yes")
@@ -200,7 +196,7 @@ def leftovers(program, directory):
         for _ in range(20):
             first.ask.check(absent)
             time.sleep(0.1)
-        joiner.stop()
+        joiner.kill()
         joiner.start()
         cluster.settle()
         joiner.ask.check(absent)
@@ -214,18 +210,18 @@ def empty_count(cluster):
 def old_disk(program, directory):
     """A backup, or a disk that was replaced, is neither merged into a refill nor deleted. It is
     used once all other copies are lost."""
-    with Cluster(program, directory) as cluster:
+    with KvCluster(program, directory) as cluster:
         first, _, third = cluster.members
         values = values_of("key", 100)
         first.ask.write(values)
         until(lambda: third.ask("dbsize") != len(values) and "no copies")
-        third.stop()
+        third.kill()
         backup = shutil.copytree(third.directory, f"{directory}/backup")
         third.start()
         cluster.await_down(0)
         cluster.settle()
         for _ in range(2):  # as a backup of the recorded disk, and then as a replaced one
-            third.stop()
+            third.kill()
             third.restore(backup)
             third.expect_refusal("has old records")
             kept = third.move_aside(f"old-{first.info()['epoch']}")
@@ -234,7 +230,7 @@ def old_disk(program, directory):
             cluster.settle()
         cluster.start_daemon()
         for member in cluster.members:
-            member.stop()
+            member.kill()
         for member in cluster.members[:2]:
             member.move_aside("lost")
         third.restore(kept)
@@ -245,7 +241,7 @@ def old_disk(program, directory):
               and "the advice does not mention the last copy")
         third.pause()
         cluster.change("lost", "kv-0", "kv-1")
-        third.process.send_signal(signal.SIGCONT)
+        third.resume()
         cluster.await_down(0)
         cluster.settle()
         for member in cluster.members:
@@ -255,14 +251,14 @@ def old_disk(program, directory):
 
 def late_loss(program, directory):
     """Declaring one member lost does not give up a volume that goes missing afterwards."""
-    with Cluster(program, directory) as cluster:
+    with KvCluster(program, directory) as cluster:
         first, second, third = cluster.members
         values = values_of("key", 100)
         first.ask.write(values)
         until(lambda: third.ask("dbsize") != len(values) and "no copies")
         cluster.start_daemon()
         for member in cluster.members:
-            member.stop()
+            member.kill()
         volumes = [member.move_aside("unmounted") for member in cluster.members]
         first.start()
         second.start()
@@ -273,7 +269,7 @@ def late_loss(program, directory):
         until(lambda: "lost kv-1 kv-2" not in " ".join(cluster.henge("status").stdout.split())
               and "the advice does not name the missing volumes")
         for member, volume in zip((third, second), (volumes[2], volumes[1])):
-            member.stop()
+            member.kill()
             member.restore(volume)
         third.start()
         second.start()
@@ -294,7 +290,7 @@ def full(program, directory):
         raise AssertionError("it never became full")
 
     values = {}
-    with Cluster(program, directory) as cluster:
+    with KvCluster(program, directory) as cluster:
         for member in cluster.members:
             resource.prlimit(member.process.pid, resource.RLIMIT_FSIZE, (2**20, -1))
         fill("disk", "may have happened")  # henge cannot foresee a limit on the file size
@@ -319,16 +315,16 @@ def failover(program, directory):
         return replies + client.pipeline([("incr", "n")] * 500)
 
     os.environ["KV_TIMEOUT_MS"] = "1000000"
-    with Cluster(program, directory, TOPOLOGY_STALL_MS=3000) as cluster, \
+    with KvCluster(program, directory, TOPOLOGY_STALL_MS=3000) as cluster, \
             ThreadPoolExecutor() as pool:
         least = most = 0
         for number in (signal.SIGKILL, signal.SIGSTOP):
             name = cluster.members[0].ask("primary", "n")
             primary, origin, _ = sorted(cluster.members, key=lambda member: member.name != name)
             has_failed = threading.Event()
-            work = pool.submit(count_up, Client(origin.port))
+            work = pool.submit(count_up, origin.client())
             until(lambda: int(origin.ask("get", "n") or 0) <= most and "no progress")
-            primary.process.send_signal(number)
+            primary.signal(number)
             has_failed.set()
             for reply in work.result():
                 if isinstance(reply, int):
@@ -338,8 +334,9 @@ def failover(program, directory):
                     assert reply.startswith("-INDOUBT ") and "may have happened" in reply, reply
                     most += 1
             if number == signal.SIGKILL:
+                primary.wait()
                 primary.start()
-            primary.process.send_signal(signal.SIGCONT)
+            primary.resume()
             cluster.await_down(0)
             cluster.settle()
             assert least <= int(primary.ask("get", "n")) <= most
@@ -372,7 +369,7 @@ def reboot(program, directory):
     def total():
         return sum(member.ask("dbsize") for member in cluster.members)
 
-    with Cluster(program, directory, size=5) as cluster:
+    with KvCluster(program, directory, size=5) as cluster:
         values = values_of("key", 2000)
         cluster.members[0].ask.write(values)
         restart(cluster.members[0], signal.SIGKILL, float(os.environ.get("KV_REBOOT_S", 0)))
@@ -384,11 +381,11 @@ def reboot(program, directory):
 
 def in_memory(program, directory):
     """Without data directories, each restarted member is refilled, and a drain hands off."""
-    with Cluster(program, directory, size=4, DATA_DIR="") as cluster:
+    with KvCluster(program, directory, size=4, DATA_DIR="") as cluster:
         values = values_of("key", 1000)
         cluster.members[0].ask.write(values)
         for member in cluster.members:
-            member.stop()
+            member.kill()
             member.start()
             until(lambda: member.counts()["fetches_full"] == 0 and "no refill")
             cluster.settle()
@@ -401,13 +398,13 @@ def in_memory(program, directory):
 
 def replacement(program, directory):
     """Only the new member receives data: exactly the keys of the one that it replaces."""
-    with Cluster(program, directory, size=5) as cluster:
+    with KvCluster(program, directory, size=5) as cluster:
         old, *others = cluster.members
         values = values_of("key", 2000)
         old.ask.write(values)
         until(lambda: sum(each.ask("dbsize") for each in cluster.members) != 6000 and "no copies")
         keys, before = old.ask("dbsize"), {each: each.counts() for each in others}
-        old.stop()
+        old.kill()
         cluster.await_down(1)
         cluster.start_daemon()
         new = cluster.add("kv-new", old.zone)
@@ -425,7 +422,7 @@ def outage(program, directory):
     """Reads and writes continue while etcd is down, and failover works again afterwards."""
     seconds = float(os.environ.get("KV_OUTAGE_S", 1))
     with EtcdCluster(directory, size=3 if "KV_OUTAGE_S" in os.environ else 1) as etcd, \
-            Cluster(program, directory, TOPOLOGY_STORE=etcd.url("kv")) as cluster:
+            KvCluster(program, directory, TOPOLOGY_STORE=etcd.url("kv")) as cluster:
         first = cluster.members[0]
         epoch = first.info()["epoch"]
         etcd.kill()
@@ -440,14 +437,14 @@ def outage(program, directory):
               f"none failed; epoch {epoch} before and {first.info()['epoch']} after")
         assert first.info()["epoch"] == epoch
         etcd.start()
-        cluster.members[2].stop()
+        cluster.members[2].kill()
         cluster.await_down(1)
         first.ask.check(values)
 
 
 def conversion(program, directory):
     """`henge topology init` moves no data, loses no write and fails no request."""
-    with Cluster(program, directory, size=4, TOPOLOGY_INIT_MEMBERS=0) as cluster:
+    with KvCluster(program, directory, size=4, TOPOLOGY_INIT_MEMBERS=0) as cluster:
         first, last = cluster.members[0], cluster.members[-1]
         values = values_of("key", 1000)
         first.ask.write(values)
@@ -478,14 +475,14 @@ def tombstones(program, directory):
     def sizes():
         return {member.info()["store_bytes"] for member in cluster.running()}
 
-    with Cluster(program, directory, size=4) as cluster:
+    with KvCluster(program, directory, size=4) as cluster:
         first, _, down, drained = cluster.members
         values = values_of("key", 100)
         first.ask.write(values)
         until(lambda: drained.ask("dbsize") == 0 and "no copies")
         drained.stop(signal.SIGTERM)
         cluster.settle()
-        down.stop()
+        down.kill()
         cluster.await_down(1)
         assert first.ask("del", *values) == len(values)
         time.sleep(5)
@@ -499,12 +496,12 @@ def tombstones(program, directory):
 
 def stop(program, directory):
     """SIGINT fails no command on another member, and its own clients get an exact outcome."""
-    with Cluster(program, directory) as cluster:
+    with KvCluster(program, directory) as cluster:
         values = {}
         for member in cluster.members:
             loads = [Load(each) for each in cluster.members if each is not member]
             keys = [f"{member.name}-{number}" for number in range(250)]
-            member.ask.socket.sendall("".join(f"set {key} v\r\n" for key in keys).encode())
+            member.ask.send(f"set {key} v" for key in keys)
             replies = [member.ask.reply()]
             member.stop(signal.SIGINT)
             replies += [member.ask.reply() for _ in keys[1:]]
@@ -521,15 +518,14 @@ def stop(program, directory):
 def administration(program, directory):
     """The streaming budget can be changed, and REPAIR runs a pass."""
     os.environ["KV_STREAM_MB"] = "7"
-    with Cluster(program, directory) as cluster:
+    with KvCluster(program, directory) as cluster:
         first = cluster.members[0]
         assert first.info()["stream_bytes_per_s"] == 7 << 20
         for setting in (("stream_mb", 0), ("stream_mb", "x"), ("stream_mb",), ("other", 1)):
             assert first.ask("config", "set", *setting).startswith("-ERR")
         assert first.ask("config", "set", "stream_mb", 9) == "OK"
         assert first.info()["stream_bytes_per_s"] == 9 << 20
-        assert [first.ask("config", "get", "stream_mb"), first.ask.reply(), first.ask.reply()] == \
-            ["*2", "stream_mb", "9"]
+        assert first.ask("config", "get", "stream_mb") == ["stream_mb", "9"]
         passes = first.info()["repair_passes"]
         assert first.ask("repair") == "OK"
         until(lambda: first.info()["repairs_pending"] and "the repair has not ended")
@@ -539,17 +535,17 @@ def administration(program, directory):
 def backpressure(program, directory):
     """More operations than the shard admits wait for their turn, and none fails."""
     os.environ["KV_TIMEOUT_MS"] = "1000000"
-    with Cluster(program, directory, DATA_DIR="") as cluster:
+    with KvCluster(program, directory, DATA_DIR="") as cluster:
         first, *others = cluster.members
         assert first.ask("set", "k", "v") == "OK"
-        clients = [Client(first.port) for _ in range(70)]
+        clients = [first.client() for _ in range(70)]
         for member in others:
             member.pause()
         for client in clients:
             client.socket.sendall(b"exists" + b" k" * 1000 + b"\r\nexists k\r\n")
         until(lambda: first.info()["operations_rejected"] == 0 and "the shard is not full")
         for member in others:
-            member.process.send_signal(signal.SIGCONT)
+            member.resume()
         assert {(client.reply(), client.reply()) for client in clients} == {(1000, 1)}
 
 
@@ -562,10 +558,10 @@ def full_log(program, directory):
 
     hold, value = Path(directory, "hold"), "v" * 2**24
     os.environ.update(KV_HOLD=str(hold), KV_TIMEOUT_MS="1000000")
-    with Cluster(program, directory, size=1, TOPOLOGY_STALL_MS=0) as cluster, \
+    with KvCluster(program, directory, size=1, TOPOLOGY_STALL_MS=0) as cluster, \
             ThreadPoolExecutor() as pool:
         member = cluster.members[0]
-        writer = Client(member.port)
+        writer = member.client()
         hold.touch()
         write(["first"] + ["second"] * 18)  # 4 end the first segment, and 15 fit in the next
         member.ask.write({"small": "v"})

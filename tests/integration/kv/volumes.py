@@ -8,17 +8,17 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "support"))
-
-from etcd_cluster import EtcdCluster  # noqa: E402
-from kv_cluster import Cluster, until  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness.etcd import EtcdCluster  # noqa: E402
+from harness.kv import KvCluster  # noqa: E402
+from harness.waiting import until  # noqa: E402
 
 VALUES = {f"key{number}": str(number) for number in range(100)}
 FORMATION_S = 8  # longer than a cluster takes to form in gossip mode
 
 
 def new_cluster(program, directory):
-    with Cluster(program, directory, TOPOLOGY_STORE="none", TOPOLOGY_INIT_MEMBERS=0) as cluster:
+    with KvCluster(program, directory, TOPOLOGY_STORE="none", TOPOLOGY_INIT_MEMBERS=0) as cluster:
         cluster.members[0].ask.write(VALUES)
         cluster.members[1].ask.check(VALUES)
         assert cluster.members[0].info()["epoch"] == 0
@@ -26,17 +26,17 @@ def new_cluster(program, directory):
 
 def missing_volumes(program, directory):
     with EtcdCluster(directory, size=1) as etcd, \
-            Cluster(program, directory, TOPOLOGY_STORE=etcd.url("kv")) as cluster:
+            KvCluster(program, directory, TOPOLOGY_STORE=etcd.url("kv")) as cluster:
         first = cluster.members[0]
         first.ask.write(VALUES)
         etcd.kill()
         cluster.settings["TOPOLOGY_INIT_MEMBERS"] = 0
         for member in cluster.members:
-            member.stop()
+            member.kill()
         volumes = [member.move_aside("unmounted") for member in cluster.members]
         for member in cluster.members:
             member.spawn(KV_MODE="managed",
-                         HENGE_CONTROL=f"{directory}/admin.sock" if member is first else "")
+                         HENGE_CONTROL=cluster.daemon.control if member is first else "")
             member.read_address()
         outputs = [member.process.stdout for member in cluster.members]
         assert not select.select(outputs, [], [], FORMATION_S)[0], "a member has announced its port"
@@ -47,7 +47,7 @@ def missing_volumes(program, directory):
             member.connect()
             assert member.info()["epoch"] > 0, f"{member.name} serves in gossip mode"
         for member, volume in zip(cluster.members, volumes):
-            member.stop()
+            member.kill()
             member.restore(volume)
             member.start()
         until(lambda: first.info()["settled"] != 1 and "not settled")

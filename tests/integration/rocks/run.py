@@ -5,41 +5,39 @@ import os
 import signal
 import subprocess
 import sys
+from pathlib import Path
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "..", "nemesis")]
-
-from cluster import CLIENT_PORT, PATIENCE_S, Cluster, Connection, engine, until  # noqa: E402
-from namespaces import create_bridge, isolated, require_namespaces, shell  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness.bridged import BridgedCluster, engine  # noqa: E402
+from harness.namespaces import enter_bridged_network, shell  # noqa: E402
+from harness.process import print_logs  # noqa: E402
+from harness.resp import Error  # noqa: E402
+from harness.waiting import until  # noqa: E402
 
 KEYS = 200
 
 
 def refuses(member, message, **variables):
-    environment = member.cluster.environment(member) | member.variables | variables
-    result = subprocess.run(["ip", "netns", "exec", member.name, member.program, str(CLIENT_PORT)],
-                            env=os.environ | environment, text=True, capture_output=True,
-                            timeout=PATIENCE_S)
+    result = member.run_to_exit(**variables)
     assert result.returncode != 0 and message in result.stderr, result
 
 
 def write_all(member, value):
-    connection = Connection(member.host, PATIENCE_S)
+    connection = member.client()
     for number in range(KEYS):
-        until(lambda: connection.ask(f"SET k{number} {value}") != ("+", "OK") and "SET fails")
+        until(lambda: connection.inline(f"SET k{number} {value}") != "OK" and "SET fails")
 
 
 def check_all(member, value):
-    connection = Connection(member.host, PATIENCE_S)
+    connection = member.client()
     for number in range(KEYS):
-        until(lambda: connection.ask(f"GET k{number}")[0] != "$" and "GET fails")
-        assert connection.ask(f"GET k{number}") == ("$", value)
+        until(lambda: isinstance(connection.inline(f"GET k{number}"), Error) and "GET fails")
+        assert connection.inline(f"GET k{number}") == value
 
 
 def wrong_starts(cluster, member):
     refuses(member, "Address already in use")
-    member.signal(signal.SIGINT)
-    member.await_exit()
+    member.stop(signal.SIGINT)
     refuses(member, "KV_SHARDS must be", KV_SHARDS="129")
     refuses(member, "HENGE_DATA_DIR", HENGE_DATA_DIR="")
     for shards in ("1", "3"):
@@ -57,9 +55,9 @@ def fail_writes(cluster, member, value):
 
     def problem():  # a compaction may have freed some, and deletions get through on a full disk
         fill(member)
-        connection = Connection(cluster.members[1].host, PATIENCE_S)
+        connection = cluster.members[1].client()
         for number in range(KEYS):
-            connection.ask(f"DEL k{number}")
+            connection.inline(f"DEL k{number}")
         connection.close()
         write_all(cluster.members[1], value)
         return member.info()["storage_errors"] == errors and "no write has failed"
@@ -72,8 +70,7 @@ def full_disk(cluster, member):
     """The others keep serving, and the member catches up once there is space."""
     fail_writes(cluster, member, "b" * 1000)
     os.remove(f"{member.name}/filler")
-    until(lambda: open(member.name + ".log").read().count("accepts writes again") == 0
-          and "the storage has not recovered")
+    until(lambda: "accepts writes again" not in member.log() and "the storage has not recovered")
     cluster.settle()
     check_all(member, "b" * 1000)
 
@@ -101,11 +98,8 @@ def missing_log(cluster, member):
 
 def main():
     program = engine(sys.argv[1] + ":2")
-    if os.getpid() != 1:
-        require_namespaces()
-        os.execvp("unshare", isolated(sys.executable, *sys.argv))
-    create_bridge()
-    cluster = Cluster([program], None, 3, "lan")
+    enter_bridged_network()
+    cluster = BridgedCluster([program], 3)
     member = cluster.members[0]
     shell(f"mount -t tmpfs -o size=16m none {member.name}")
     try:
@@ -115,7 +109,7 @@ def main():
             print(scenario.__name__, flush=True)
             scenario(cluster, member)
     finally:
-        shell("tail -n 15 n*.log")
+        print_logs()
 
 
 main()

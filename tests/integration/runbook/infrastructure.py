@@ -2,14 +2,15 @@
 store, and optionally Prometheus."""
 import json
 import os
-import subprocess
 import urllib.parse
-import urllib.request
 
-from kv_cluster import TOOLS, Cluster, Member, until
-from ports import free_port
+from harness import ROOT, web
+from harness.kv import KvCluster
+from harness.ports import free_port
+from harness.process import Process
+from harness.waiting import until
 
-RULES = os.path.join(os.path.dirname(__file__), "../../../packaging/prometheus/alerts.yml")
+RULES = ROOT / "packaging/prometheus/alerts.yml"
 
 
 class FileStore:
@@ -44,25 +45,21 @@ class EtcdStore:
         self.etcd.control("del", self.key)
 
 
-class Prometheus:
+class Prometheus(Process):
     """Scrapes every member once a second, and evaluates the shipped rules."""
 
     def __init__(self, directory):
-        self.directory, self.address, self.targets = directory, f"127.0.0.1:{free_port()}", []
+        super().__init__("prometheus")
+        self.directory, self.port, self.targets = directory, free_port(), []
         with open(f"{directory}/prometheus.yml", "w") as file:
             json.dump({"global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
-                       "rule_files": [os.path.abspath(RULES)],
+                       "rule_files": [str(RULES)],
                        "scrape_configs": [{"job_name": "henge", "file_sd_configs": [
                            {"files": [f"{directory}/targets.json"], "refresh_interval": "2s"}]}]},
                       file)
-        self.process = subprocess.Popen(
-            ["setpriv", "--pdeathsig", "KILL", "prometheus", f"--config.file={file.name}",
-             f"--storage.tsdb.path={directory}/tsdb", f"--web.listen-address={self.address}",
-             "--log.level=error"])
-
-    def close(self):
-        self.process.kill()
-        self.process.wait()
+        self.launch(["prometheus", f"--config.file={file.name}", "--log.level=error",
+                     f"--storage.tsdb.path={directory}/tsdb",
+                     f"--web.listen-address={self.host}:{self.port}"])
 
     def add(self, name):
         """Returns the port on which the member has to serve."""
@@ -75,43 +72,31 @@ class Prometheus:
 
     def expect(self, query, names):
         """Waits until the query's result has exactly these members."""
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        url = f"http://{self.address}/api/v1/query?query={urllib.parse.quote(query)}"
-
         def problem():
-            try:
-                series = json.load(opener.open(url, timeout=30))["data"]["result"]
-            except OSError as error:
-                return f"Prometheus does not answer: {error}"
+            status, body = web.get(self.host, self.port,
+                                   f"/api/v1/query?query={urllib.parse.quote(query)}", 30)
+            if status != 200:
+                return f"Prometheus does not answer: {status} {body}"
+            series = json.loads(body)["data"]["result"]
             found = {each["metric"]["instance"] for each in series}
             return found != set(names) and f"{query} has {sorted(found)}, not {sorted(names)}"
         until(problem)
 
 
-class OperatedMember(Member):
-    def __init__(self, cluster, name, zone):
-        super().__init__(cluster, name, zone)
-        self.control = f"{cluster.directory}/{name}.sock"
-        self.http = cluster.prometheus.add(name) if cluster.prometheus else ""
-
-    def environment(self):
-        return super().environment() | {"HENGE_CONTROL": self.control, "HENGE_HTTP": str(self.http)}
-
-
-class OperatedCluster(Cluster):
+class OperatedCluster(KvCluster):
     def __init__(self, program, directory, size, store, prometheus):
         self.store, self.prometheus = store, prometheus
-        super().__init__(program, directory, size, TOPOLOGY_STORE=store.url)
+        super().__init__(program, directory, size, controlled=True, TOPOLOGY_STORE=store.url)
 
     def add(self, name, zone):
-        self.members.append(OperatedMember(self, name, zone))
-        return self.members[-1]
+        member = super().add(name, zone)
+        member.variables["HENGE_HTTP"] = str(self.prometheus.add(name)) if self.prometheus else ""
+        return member
 
     def henge(self, *arguments):
         """Runs the command on kv-2, which survives every failure, unless it is being restarted."""
         member = self.members[2] if self.members[2].process else self.running()[0]
-        return subprocess.run([f"{TOOLS}/henge", "-s", member.control, *arguments],
-                              capture_output=True, text=True)
+        return member.henge(*arguments)
 
     def check_monitoring(self):
         """Exactly the stopped members have the alert, which may still be pending."""

@@ -20,16 +20,16 @@ import sys
 import tempfile
 import threading
 import time
+from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(os.path.join(os.path.dirname(sys.path[0]), "kv"))
-sys.path.append(os.path.join(sys.path[0], "../../support"))
-from etcd_cluster import EtcdCluster  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+from harness import ROOT  # noqa: E402
+from harness.etcd import EtcdCluster  # noqa: E402
+from harness.waiting import until  # noqa: E402
 from infrastructure import EtcdStore, FileStore, OperatedCluster, Prometheus  # noqa: E402
-from kv_cluster import Client, until  # noqa: E402
 from site_operator import Operator  # noqa: E402
 
-MANUAL = os.path.join(sys.path[0], "../../../docs/topology.md")
+MANUAL = ROOT / "docs/topology.md"
 SCENARIOS = {}
 FULL_SIZE, FULL_PARALLEL = 5, 3
 
@@ -55,10 +55,10 @@ class Writer(threading.Thread):
             number += 1
             with self.pause:
                 try:
-                    client = client or Client(self.member.port)
+                    client = client or self.member.client()
                     if client("set", f"load{number}", number) == "OK":
                         self.acknowledged[f"load{number}"] = str(number)
-                except (OSError, AssertionError):  # the member is being restarted
+                except OSError:  # the member is being restarted
                     client = None
 
     def await_progress(self):
@@ -107,7 +107,7 @@ class Site(Operator):
         with self.writer.pause:
             until(lambda: len(names) > 1 and self.complete_survivor())
             for name in names:
-                self.member(name).stop()
+                self.member(name).kill()
                 shutil.rmtree(self.member(name).directory)
         self.destroyed.update(names)
         self.await_failure(names)
@@ -189,7 +189,7 @@ def bad_disk(site):
 def missing_volumes(site):
     members = site.cluster.members[:2]
     for member in members:
-        member.stop()
+        member.kill()
         site.volumes[member.name] = member.move_aside("volume")
     for member in members:
         member.start()

@@ -13,9 +13,14 @@ Exit codes: 0 linearizable, 1 not linearizable, 2 invalid usage."""
 import collections
 import json
 import sys
+from collections.abc import Iterable, Sequence
+from typing import Any, Optional
+
+Operation = dict[str, Any]
+State = tuple[Optional[int], frozenset[int]]
 
 
-def execute(value, operation):
+def execute(value: Optional[int], operation: Operation) -> tuple[Optional[int], object]:
     """The sequential specification. Returns the new value and the result."""
     name, argument = operation["operation"], operation["argument"]
     if name == "get":
@@ -30,7 +35,8 @@ def execute(value, operation):
     return (value or 0) + 1, (value or 0) + 1
 
 
-def states_after_return(states, in_flight, returning):
+def states_after_return(states: set[State], in_flight: dict[int, Operation],
+                        returning: int) -> set[State]:
     """A state is a value and the set of operations in flight that have already taken effect."""
     seen, stack, survivors = set(states), list(states), set()
     while stack:
@@ -51,7 +57,7 @@ def states_after_return(states, in_flight, returning):
     return survivors
 
 
-def first_violation(operations):
+def first_violation(operations: Sequence[Operation]) -> Optional[Operation]:
     """Returns the first operation on one key whose result is impossible, or None."""
     events = []
     for index, operation in enumerate(operations):
@@ -59,7 +65,8 @@ def first_violation(operations):
             events += [(operation["start"], False, index), (operation["end"], True, index)]
         elif operation["outcome"] == "unknown" and operation["operation"] != "get":
             events.append((operation["start"], False, index))
-    states, in_flight = {(None, frozenset())}, {}
+    states: set[State] = {(None, frozenset())}
+    in_flight = {}
     for _, is_return, index in sorted(events):
         if not is_return:
             in_flight[index] = operations[index]
@@ -71,7 +78,7 @@ def first_violation(operations):
     return None
 
 
-def violations(history):
+def violations(history: Iterable[Operation]) -> list[str]:
     """Returns a report for each key whose history is not linearizable."""
     by_key = collections.defaultdict(list)
     for operation in history:
@@ -86,7 +93,7 @@ def violations(history):
     return reports
 
 
-def main():
+def main() -> int:
     if len(sys.argv) != 2:
         print(__doc__, file=sys.stderr)
         return 2

@@ -2,10 +2,10 @@
 import random
 import socket
 
-reservations = []
+reservations: list[socket.socket] = []
 
 
-def is_free(port, kind):
+def is_free(port: int, kind: int) -> bool:
     with socket.socket(type=kind) as probe:
         try:
             probe.bind(("127.0.0.1", port))
@@ -14,7 +14,7 @@ def is_free(port, kind):
             return False
 
 
-def reserve(port):
+def reserve(port: int) -> bool:
     """Keeps all other callers in this network namespace off the port until this process exits."""
     try:
         reservations.append(socket.create_server(f"\0henge-port-{port}", family=socket.AF_UNIX))
@@ -23,7 +23,7 @@ def reserve(port):
         return False
 
 
-def free_port():
+def free_port() -> int:
     """Reserves and returns a port that is free for TCP and UDP.
 
     It is below the ephemeral range, so the kernel does not give it to an outgoing connection

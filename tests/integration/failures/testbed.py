@@ -1,45 +1,35 @@
 """Real daemons, one per network namespace, and what an operator can see of each."""
-import http.client
 import json
-import os
-import signal
 import subprocess
 import threading
-import time
 
-from namespaces import create_bridge, create_host, shell
+from harness import web
+from harness.daemons import Daemon, henge
+from harness.namespaces import create_bridge, shell
+from harness.waiting import wait_for
 
-PATIENCE_S = 120
 HOSTS_MAX = 12
 
 
-def program(name):
-    return os.path.join(os.environ["HENGE_BIN"], name)
-
-
 def create_key(path):
-    subprocess.run([program("henge"), "keygen", path], check=True, capture_output=True)
+    assert henge("keygen", path).returncode == 0
 
 
-def until(condition, description):
-    deadline = time.monotonic() + PATIENCE_S
-    while not condition():
-        assert time.monotonic() < deadline, f"timed out waiting for {description}"
-        time.sleep(0.5)
+def await_condition(condition, description):
+    """Polls slowly, because all scenarios run concurrently."""
+    wait_for(condition, description, interval_s=0.5)
 
 
-class Node:
+class Node(Daemon):
     """Cluster traffic uses 10.0.0.N. HTTP uses 10.1.0.N, a management address that never fails."""
 
     def __init__(self, number, settings):
-        self.name = f"n{number}"
-        self.address, self.management = f"10.0.0.{number}", f"10.1.0.{number}"
-        self.settings = {"name": self.name, "bind": f"{self.address}:7946", "key_file": "/run/key",
-                         "join": "10.0.0.1:7946,10.0.0.2:7946", "http": f"{self.management}:7980",
-                         "control": f"/run/{self.name}.sock"} | settings
-        self.process = None
+        super().__init__(f"n{number}", host=f"10.0.0.{number}")
+        self.management = f"10.1.0.{number}"
+        self.settings = {"name": self.name, "bind": f"{self.host}:7946", "key_file": "/run/key",
+                         "join": "10.0.0.1:7946,10.0.0.2:7946",
+                         "http": f"{self.management}:7980"} | settings
         self.is_scraped = False
-        create_host(self.name, self.address)
         # All namespaces share one ARP cache of 1,024 entries, which concurrent clusters would
         # overflow. Permanent entries do not count against that limit.
         commands = [f"link set wire address 02:00:00:00:00:{number:02x}",
@@ -54,20 +44,8 @@ class Node:
             for key, value in self.settings.items():
                 for item in value if isinstance(value, list) else [value]:
                     print(key, "=", item, file=file)
-        with open(f"{self.name}.log", "a") as log:
-            self.process = subprocess.Popen(
-                ["ip", "netns", "exec", self.name, program("henged"), "--config",
-                 f"{self.name}.conf"], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        super().start("--config", f"{self.name}.conf")
         self.is_scraped = is_scraped
-
-    def stop(self, how=signal.SIGTERM):
-        self.process.send_signal(how)
-        self.process.wait(PATIENCE_S)
-
-    def henge(self, *words):
-        return subprocess.run([program("henge"), "-s", self.settings["control"], *words],
-                              stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=PATIENCE_S)
 
     def run(self, *words):
         result = self.henge(*words)
@@ -75,15 +53,7 @@ class Node:
 
     def get(self, path):
         """Returns the HTTP status and the body, or (None, "") if the node does not answer."""
-        connection = http.client.HTTPConnection(self.management, 7980, timeout=10)
-        try:
-            connection.request("GET", path)
-            response = connection.getresponse()
-            return response.status, response.read().decode()
-        except (OSError, http.client.HTTPException):
-            return None, ""
-        finally:
-            connection.close()
+        return web.get(self.management, 7980, path, 10)
 
     def info(self):
         status, body = self.get("/api/info")
@@ -93,12 +63,8 @@ class Node:
         info = self.info()
         return info.get("members_alive") == size and info["agreement_permille"] == 1000
 
-    def log(self):
-        with open(f"{self.name}.log") as log:
-            return log.read()
 
-
-class Cluster:
+class Testbed:
     def __init__(self, size):
         self.size = size
         self.nodes = []
@@ -125,8 +91,9 @@ class Cluster:
 
     @staticmethod
     def wait_until_healthy(nodes):
-        until(lambda: all(node.is_in_sync(len(nodes)) and not node.info().get("conditions")
-                          for node in nodes), "a healthy cluster")
+        await_condition(lambda: all(node.is_in_sync(len(nodes))
+                                    and not node.info().get("conditions")
+                                    for node in nodes), "a healthy cluster")
 
     def repeat(self, action):
         """Calls action() over and over until the scenario ends. The action must sleep."""

@@ -3,38 +3,54 @@ import os
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterable
 
-SKIPPED = 77
+from harness import SKIPPED
+
+BRIDGE_PROBE = ("ip link add switch type bridge && ip link add left type veth && "
+                "nft add table bridge probe")
 
 
-def shell(command):
+def shell(command: str) -> None:
     subprocess.run(command, shell=True, check=True)
 
 
-def require_namespaces():
-    """Exits with SKIPPED unless this process may create namespaces, bridges and nftables rules."""
+def require_namespaces(probe: str = BRIDGE_PROBE) -> None:
+    """Exits with SKIPPED unless the shell command `probe` succeeds in new namespaces."""
     os.environ["PATH"] += ":/usr/sbin"
-    probe = ("ip link add switch type bridge && ip link add left type veth && "
-             "nft add table bridge probe")
     if not shutil.which("unshare") or subprocess.run(isolated("sh", "-c", probe)).returncode != 0:
-        print("skipped: network namespaces with nftables are not available", file=sys.stderr)
+        print("skipped: network namespaces or nftables are not available", file=sys.stderr)
         sys.exit(SKIPPED)
 
 
-def isolated(*command):
+def isolated(*command: str) -> list[str]:
     """Wraps a command so that it gets a network, mounts and process tree that all end with it."""
     return ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
             *command]
 
 
-def create_bridge():
+def enter_namespaces(probe: str = "true") -> None:
+    """Restarts this script in isolation, where the call returns with loopback as the only network.
+    Everything before the call therefore runs twice."""
+    if os.getpid() != 1:
+        require_namespaces(probe)
+        os.execvp("unshare", isolated(sys.executable, *sys.argv))
+    shell("ip link set lo up")
+
+
+def enter_bridged_network() -> None:
+    enter_namespaces(BRIDGE_PROBE)
+    create_bridge()
+
+
+def create_bridge() -> None:
     """Also changes to a private /run, which holds the namespaces and the test's files."""
     shell("""set -e; mount -t tmpfs none /run; ip link add switch type bridge
         ip address add 10.0.0.254/24 dev switch; ip link set switch up""")
     os.chdir("/run")
 
 
-def create_host(name, address):
+def create_host(name: str, address: str) -> None:
     """Creates the namespace `name`. Its interface is "wire", and its bridge port is `name`."""
     shell(f"""set -e; n={name}; ip netns add $n
         ip link add $n type veth peer name wire netns $n; ip link set $n master switch up
@@ -42,7 +58,7 @@ def create_host(name, address):
         ip -n $n link set wire up; ip -n $n link set lo up""")
 
 
-def drop(*matches):
+def drop(*matches: str) -> None:
     """Drops matching packets between hosts. The test itself still reaches every host."""
     rules = "".join(f"{match} drop\n" for match in matches)
     subprocess.run(["nft", "-f", "-"], check=True, text=True, input=f"""table bridge split {{
@@ -54,11 +70,11 @@ def drop(*matches):
     """)
 
 
-def partition(side):
-    """Drops the traffic between these members and the others."""
-    ports = "{ %s }" % ", ".join(f'"{member.name}"' for member in side)
+def partition(side: Iterable[str]) -> None:
+    """Drops the traffic between the hosts with these names and the others."""
+    ports = "{ %s }" % ", ".join(f'"{name}"' for name in side)
     drop(f"iifname {ports} oifname != {ports}", f"oifname {ports} iifname != {ports}")
 
 
-def heal():
+def heal() -> None:
     shell("nft delete table bridge split")

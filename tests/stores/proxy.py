@@ -1,4 +1,4 @@
-"""An HTTP relay in front of a test's server, which counts traffic and can lose responses."""
+"""An HTTP proxy in front of a test's server, which counts traffic and can lose responses."""
 import http.client
 import http.server
 import ssl
@@ -13,22 +13,22 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.server.connections += 1
 
     def forward(self):
-        relay = self.server
+        proxy = self.server
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        if self.path == relay.forbidden_path:
+        if self.path == proxy.forbidden_path:
             self.respond(403, b'{"code": 7, "message": "etcdserver: permission denied"}')
             return
-        upstream = relay.connect()
+        upstream = proxy.connect()
         upstream.request(self.command, self.path, body, dict(self.headers))
         response = upstream.getresponse()
         content = response.read()
         upstream.close()
-        if relay.after_next_write and (self.command == "PUT" or b"request_put" in body):
-            action, relay.after_next_write = relay.after_next_write, None
+        if proxy.after_next_write and (self.command == "PUT" or b"request_put" in body):
+            action, proxy.after_next_write = proxy.after_next_write, None
             action()
             self.close_connection = True
             return
-        relay.response_bytes += len(content)
+        proxy.response_bytes += len(content)
         self.respond(response.status, content)
 
     def respond(self, status, content):
@@ -43,7 +43,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         pass
 
 
-class Relay(http.server.ThreadingHTTPServer):
+class Proxy(http.server.ThreadingHTTPServer):
     """If after_next_write is set, it is called, and the response to that write is lost.
     A request for forbidden_path is denied, as etcd denies a user without the root role."""
 
@@ -65,16 +65,16 @@ class Relay(http.server.ThreadingHTTPServer):
         return http.client.HTTPConnection(self.target)
 
 
-def check_traffic(relay, store):
-    """`store` is a new client whose only endpoint is the relay."""
+def check_traffic(proxy, store):
+    """`store` is a new client whose only endpoint is the proxy."""
     revision = store.swap(store.read().revision, bytes(100000)).revision
-    relay.response_bytes = 0
+    proxy.response_bytes = 0
     for _ in range(5):
         assert store.read(revision)[:2] == ("OK", revision)
-    assert relay.response_bytes < 20000, "an unchanged record was downloaded again"
-    assert relay.connections == 1, "the connection was not kept"
+    assert proxy.response_bytes < 20000, "an unchanged record was downloaded again"
+    assert proxy.connections == 1, "the connection was not kept"
 
-    relay.after_next_write = lambda: None
+    proxy.after_next_write = lambda: None
     result = store.swap(revision, b"unconfirmed")
     assert result.status == "TIMEOUT" and "may have been applied" in result.reason, result
     assert store.read().record == b"unconfirmed"

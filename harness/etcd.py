@@ -1,28 +1,19 @@
-"""A real etcd cluster on loopback, for tests.
+"""A real etcd cluster, on loopback or with a network namespace for each member.
 
     with EtcdCluster(directory, size=3, tls=Certificates(directory)) as etcd:
         etcd.url("some/key")            # for henge_store_open
         etcd.leader().kill()            # members also have start, pause, resume and wipe
 """
-import json
 import os
 import shutil
-import signal
 import subprocess
-import time
+from collections.abc import Sequence
+from typing import Optional
 
-from ports import free_port
-
-DEADLINE_S = 120
-
-
-def wait_until(condition, what):
-    """Returns the first true result of condition()."""
-    deadline = time.monotonic() + DEADLINE_S
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.1)
-    return result
+from harness import web
+from harness.ports import free_port
+from harness.process import LOOPBACK, Process
+from harness.waiting import wait_for
 
 
 class Certificates:
@@ -31,7 +22,7 @@ class Certificates:
 
     It has no common name, because etcd's gateway rejects one when authentication is enabled."""
 
-    def __init__(self, directory, name="test"):
+    def __init__(self, directory: str, name: str = "test") -> None:
         self.ca, self.ca_key, self.cert, self.key = (
             f"{directory}/{name}-{part}.pem" for part in ("ca", "ca-key", "cert", "key"))
         for key in (self.ca_key, self.key):
@@ -42,7 +33,7 @@ class Certificates:
                      "-addext", "keyUsage=keyCertSign", "-out", self.ca)
         self.issue(self.cert, "extendedKeyUsage=serverAuth,clientAuth")
 
-    def issue(self, path, extension):
+    def issue(self, path: str, extension: str) -> str:
         """Writes another certificate for the same key, and returns its path."""
         self.openssl("req", "-x509", "-days", "2", "-subj", "/O=henge", "-key", self.key,
                      "-CA", self.ca, "-CAkey", self.ca_key, "-addext", extension,
@@ -51,99 +42,104 @@ class Certificates:
         return path
 
     @staticmethod
-    def openssl(*arguments):
+    def openssl(*arguments: str) -> None:
         subprocess.run(["openssl", *arguments], check=True, capture_output=True)
 
 
-class Member:
-    def __init__(self, cluster, name):
-        self.cluster, self.name, self.process = cluster, name, None
-        self.address = f"127.0.0.1:{free_port()}"
+class EtcdMember(Process):
+    def __init__(self, cluster: "EtcdCluster", name: str, host: str) -> None:
+        self.cluster = cluster
+        self.port, peer_port = (free_port(), free_port()) if host == LOOPBACK else (2379, 2380)
+        self.address = f"{host}:{self.port}"
         self.client_url = f"{'https' if cluster.tls else 'http'}://{self.address}"
-        self.peer_url = f"http://127.0.0.1:{free_port()}"
-        self.path = f"{cluster.directory}/{name}-{self.address.split(':')[1]}"
+        self.peer_url = f"http://{host}:{peer_port}"
+        self.path = f"{cluster.directory}/{name}-{self.port}"
+        super().__init__(name, self.path + ".log", host)
 
-    def start(self):
-        peers = ",".join(f"{member.name}={member.peer_url}" for member in self.cluster.members)
-        command = ["etcd", "--name", self.name, "--data-dir", self.path, "--initial-cluster", peers,
-                   "--listen-client-urls", self.client_url,
+    def start(self) -> None:
+        """Does nothing if the member is running, and does not wait until it serves."""
+        if self.process:
+            return
+        cluster = self.cluster
+        peers = ",".join(f"{member.name}={member.peer_url}" for member in cluster.members)
+        command = [cluster.program, "--name", self.name, "--data-dir", self.path,
+                   "--initial-cluster", peers, "--listen-client-urls", self.client_url,
                    "--advertise-client-urls", self.client_url, "--listen-peer-urls", self.peer_url,
                    "--initial-advertise-peer-urls", self.peer_url, "--bcrypt-cost", "4"]
-        if tls := self.cluster.tls:
+        if tls := cluster.tls:
             command += ["--cert-file", tls.cert, "--key-file", tls.key, "--client-cert-auth",
                         "--trusted-ca-file", tls.ca]
-        command += self.cluster.options
-        with open(self.path + ".log", "ab") as log:
-            self.process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *command],
-                                            stdout=log, stderr=log, env=self.cluster.environment)
+        self.launch([*command, *cluster.options], env=cluster.environment)
 
-    def kill(self):
-        if self.process:
-            self.process.kill()
-            self.process.wait()
-            self.process = None
-
-    def pause(self):
-        self.process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
-
-    def resume(self):
-        self.process.send_signal(signal.SIGCONT)
-
-    def wipe(self):
+    def wipe(self) -> None:
         self.kill()
         shutil.rmtree(self.path)
 
-    def is_leader(self):
-        done = self.cluster.control("endpoint", "status", "-w", "json", member=self, check=False)
-        status = json.loads(done.stdout)[0]["Status"] if done.returncode == 0 else None
-        return status is not None and status.get("leader") == status["header"]["member_id"]
+    def metric(self, name: str) -> Optional[float]:
+        """Returns None if the member does not answer within a second."""
+        assert not self.cluster.tls, "metrics are read without TLS"
+        lines = web.get(self.host, self.port, "/metrics", 1)[1].splitlines()
+        return next((float(line.split()[1]) for line in lines if line.startswith(name + " ")), None)
+
+    def is_leader(self) -> bool:
+        self.check()
+        return self.process is not None and self.metric("etcd_server_is_leader") == 1
 
 
 class EtcdCluster:
-    """With `tls`, clients need its certificate. `options` are passed to every member."""
+    """With `tls`, clients need its certificate. `options` are passed to every member. The members
+    of a bridged cluster are the hosts e1, e2 and so on, from 10.0.0.241."""
 
-    def __init__(self, directory, size=3, tls=None, options=()):
-        self.directory, self.tls, self.options = directory, tls, options
+    def __init__(self, directory: str, size: int = 3, tls: Optional[Certificates] = None,
+                 options: Sequence[str] = (), program: str = "etcd", bridged: bool = False) -> None:
+        self.directory, self.tls, self.options, self.program = directory, tls, options, program
         self.environment = {"PATH": os.environ["PATH"]}  # no proxy and no ETCD_* settings
-        self.root = []
-        self.members = [Member(self, f"etcd{i}") for i in range(size)]
+        self.root: list[str] = []
+        self.members = [EtcdMember(self, f"e{i}", f"10.0.0.{240 + i}" if bridged else LOOPBACK)
+                        for i in range(1, size + 1)]
 
-    def __enter__(self):
+    def __enter__(self) -> "EtcdCluster":
         try:
             self.start()
         except BaseException:
-            self.kill()
+            self.close()
             raise
         return self
 
-    def __exit__(self, *_):
-        self.kill()
+    def __exit__(self, *_: object) -> None:
+        self.close()
 
-    def start(self):
-        """Starts the members that are not running, and waits until all of them serve reads."""
+    def spawn(self) -> None:
+        """Starts the members that are not running."""
         for member in self.members:
-            if not member.process:
-                member.start()
-        for member in self.members:
-            wait_until(lambda: self.control("get", "x", member=member, check=False).returncode == 0,
-                       f"etcd; see {member.path}.log")
+            member.start()
 
-    def kill(self):
+    def start(self) -> None:
+        """Like spawn, but waits until all members serve reads."""
+        self.spawn()
+        for member in self.members:
+            wait_for(lambda: self.control("get", "x", member=member, check=False).returncode == 0,
+                     f"etcd; see {member.log_path}")
+
+    def kill(self) -> None:
         for member in self.members:
             member.kill()
 
-    def url(self, key="", first=None):
+    def close(self) -> None:
+        for member in self.members:
+            member.close()
+
+    def url(self, key: str = "", first: Optional[EtcdMember] = None) -> str:
         members = sorted(self.members, key=lambda member: member is not first)
         addresses = ",".join(member.address for member in members)
         return f"{'etcds' if self.tls else 'etcd'}://{addresses}/{key}"
 
-    def leader(self):
-        return wait_until(lambda: next(
-            (member for member in self.members if member.process and member.is_leader()), None),
-            "an etcd leader")
+    def leader(self) -> EtcdMember:
+        return wait_for(lambda: next((each for each in self.members if each.is_leader()), None),
+                        "an etcd leader")
 
-    def control(self, *arguments, member=None, check=True, data=b""):
+    def control(self, *arguments: str, member: Optional[EtcdMember] = None, check: bool = True,
+                data: bytes = b"") -> "subprocess.CompletedProcess[bytes]":
         """Runs etcdctl."""
         members = [member] if member else [each for each in self.members if each.process]
         command = ["etcdctl", "--endpoints", ",".join(each.client_url for each in members),
@@ -155,7 +151,7 @@ class EtcdCluster:
         assert not check or done.returncode == 0, done.stderr
         return done
 
-    def require_password(self, user, password, prefix):
+    def require_password(self, user: str, password: str, prefix: str) -> None:
         """Enables authentication, with a user who may read and write the keys under `prefix`."""
         for command in ("user add root:root", "user grant-role root root", "role add henge",
                         f"role grant-permission henge --prefix readwrite {prefix}",

@@ -1,0 +1,76 @@
+"""Redis 7 or Valkey on loopback, for the benchmarks that compare kv with them."""
+import os
+from collections.abc import Sequence
+from typing import Any
+
+from harness.ports import free_port
+from harness.process import LOOPBACK, Process
+from harness.resp import Client
+from harness.waiting import wait_for
+
+SLOTS = 16384
+MASTERS = 3
+MASTER_SLOTS = SLOTS // MASTERS + 1
+
+
+class RedisServer(Process):
+    def __init__(self, directory: str) -> None:
+        self.port = free_port()
+        self.directory = f"{directory}/{self.port}"
+        super().__init__(f"redis-{self.port}", self.directory + ".log")
+        os.mkdir(self.directory)
+
+    def ask(self, line: str) -> Any:
+        with Client(self.port) as client:
+            return client.inline(line)
+
+    def is_up(self) -> bool:
+        self.check()
+        try:
+            return bool(self.ask("PING") == "PONG")
+        except OSError:
+            return False
+
+
+class RedisServers:
+    """Servers without snapshots, which are killed at the end of a `with` block."""
+
+    def __init__(self, directory: str, program: str = "redis-server") -> None:
+        self.directory, self.program = directory, program
+        self.servers: list[RedisServer] = []
+
+    def __enter__(self) -> "RedisServers":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for server in self.servers:
+            server.close()
+
+    def start(self, *options: object) -> RedisServer:
+        server = RedisServer(self.directory)
+        self.servers.append(server)
+        server.launch([self.program, "--bind", LOOPBACK, "--port", server.port, "--save", "",
+                       "--dir", server.directory, "--repl-diskless-sync-delay", 0, *options])
+        wait_for(server.is_up, server.name)
+        return server
+
+    def start_cluster(self, replicas: int, options: Sequence[object] = ()) -> list[RedisServer]:
+        """Returns the masters, in the order of their slots. Each has `replicas` replicas."""
+        buses = [free_port() for _ in range(MASTERS * (1 + replicas))]
+        servers = [self.start("--cluster-enabled", "yes", "--cluster-port", bus, *options)
+                   for bus in buses]
+        masters = servers[:MASTERS]
+        for first, master in zip(range(0, SLOTS, MASTER_SLOTS), masters):
+            master.ask(f"CLUSTER ADDSLOTSRANGE {first} {min(first + MASTER_SLOTS, SLOTS) - 1}")
+        for epoch, server in enumerate(servers, 1):  # equal epochs would take time to resolve
+            server.ask(f"CLUSTER SET-CONFIG-EPOCH {epoch}")
+        for server in servers[1:]:
+            server.ask(f"CLUSTER MEET {LOOPBACK} {masters[0].port} {buses[0]}")
+        for replica, master in zip(servers[MASTERS:], masters * replicas):
+            command = f"CLUSTER REPLICATE {master.ask('CLUSTER MYID')}"
+            wait_for(lambda: replica.ask(command) == "OK", "a replica to know its master")
+            wait_for(lambda: replica.ask("ROLE")[3] == "connected", "a replica to connect")
+        wait_for(lambda: all(server.ask("CLUSTER NODES").count("slave") == MASTERS * replicas
+                             and "cluster_state:ok" in server.ask("CLUSTER INFO")
+                             for server in servers), "the Redis Cluster")
+        return masters
