@@ -4,10 +4,12 @@
 
 #include <endian.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum frame { DATA = 0, HEADERS, RST_STREAM = 3, SETTINGS, PING = 6, GOAWAY, WINDOW_UPDATE };
 enum { END_STREAM = 1, ACK = 1, END_HEADERS = 4 };
-enum { FRAME_HEADER_BYTES = 9, INITIAL_WINDOW = 65535, GRANT_BYTES = 1 << 24 };
+enum { FRAME_HEADER_BYTES = 9, FRAME_BYTES_MAX = 16384, GRANT_BYTES = 1 << 24 };
+enum { INITIAL_WINDOW = 65535, SETTING_BYTES = 6, SETTINGS_INITIAL_WINDOW_SIZE = 4 };
 
 static void put_u32(struct bytes *out, size_t number) {
     const uint32_t big = htobe32((uint32_t)number);
@@ -52,29 +54,60 @@ static void begin_stream(struct connection *connection) {
     bytes_append(&connection->out, fields, strlen(fields));
 }
 
-static void encode(struct connection *connection, const struct workload *workload) {
-    /* PutRequest {1: key, 2: value}. A varint may have a redundant second byte. */
+/* PutRequest {1: key, 2: value}. A varint may have redundant bytes. */
+static void put_message(struct bytes *out, const struct client *client, size_t value_bytes) {
     const uint8_t key_field[] = {1 << 3 | 2, KEY_BYTES};
-    const uint8_t value_field[] = {2 << 3 | 2, (uint8_t)(workload->value_bytes | 0x80),
-                                   (uint8_t)(workload->value_bytes >> 7)};
-    const size_t message_bytes =
-        sizeof(key_field) + KEY_BYTES + sizeof(value_field) + workload->value_bytes;
-    const size_t frame_bytes = 5 + message_bytes;
-    struct bytes *out = &connection->out;
-    connection->window = connection->stream == 0 ? INITIAL_WINDOW : connection->window;
-    while (connection->unsent.first != NULL && connection->window >= frame_bytes) {
+    const uint8_t value_field[] = {
+        2 << 3 | 2, (uint8_t)(value_bytes | 0x80), (uint8_t)(value_bytes >> 7 | 0x80),
+        (uint8_t)(value_bytes >> 14 | 0x80), (uint8_t)(value_bytes >> 21)};
+    bytes_append(out, "", 1); /* not compressed */
+    put_u32(out, sizeof(key_field) + KEY_BYTES + sizeof(value_field) + value_bytes);
+    bytes_append(out, key_field, sizeof(key_field));
+    bytes_append(out, client->key, KEY_BYTES);
+    bytes_append(out, value_field, sizeof(value_field));
+    bytes_append(out, client->value, value_bytes);
+}
+
+/* Sends as much of the message as flow control allows. Returns whether all of it is sent. */
+static bool send_message(struct connection *connection) {
+    while (connection->message_sent < connection->message.size) {
+        const int64_t left = (int64_t)(connection->message.size - connection->message_sent);
+        const int64_t window = INITIAL_WINDOW + MIN(connection->credit, connection->stream_credit);
+        const int64_t size = MIN(left, MIN(window, FRAME_BYTES_MAX));
+        if (size <= 0) {
+            return false;
+        }
+        put_header(&connection->out, (size_t)size, DATA, size == left ? END_STREAM : 0,
+                   connection->stream);
+        bytes_append(&connection->out, connection->message.data + connection->message_sent,
+                     (size_t)size);
+        connection->message_sent += (size_t)size;
+        connection->credit -= size;
+        connection->stream_credit -= size;
+    }
+    return true;
+}
+
+static void encode(struct connection *connection, const struct workload *workload) {
+    while (send_message(connection) && connection->unsent.first != NULL) {
         struct client *client = clients_take(&connection->unsent, NULL);
         begin_stream(connection);
         client->stream = connection->stream;
-        connection->window -= frame_bytes;
-        put_header(out, frame_bytes, DATA, END_STREAM, client->stream);
-        bytes_append(out, "", 1); /* not compressed */
-        put_u32(out, message_bytes);
-        bytes_append(out, key_field, sizeof(key_field));
-        bytes_append(out, client->key, KEY_BYTES);
-        bytes_append(out, value_field, sizeof(value_field));
-        bytes_append(out, client->value, workload->value_bytes);
+        connection->stream_credit = connection->initial_stream_credit;
+        connection->message.size = connection->message_sent = 0;
+        put_message(&connection->message, client, workload->value_bytes);
         clients_push(&connection->sent, client);
+    }
+}
+
+/* A new initial window also applies to the open stream (RFC 9113, section 6.9.2). */
+static void apply_settings(struct connection *connection, const char *payload, size_t size) {
+    for (size_t at = 0; at + SETTING_BYTES <= size; at += SETTING_BYTES) {
+        if (get_u32(payload + at) >> 16 == SETTINGS_INITIAL_WINDOW_SIZE) {
+            const int64_t credit = (int64_t)get_u32(payload + at + 2) - INITIAL_WINDOW;
+            connection->stream_credit += credit - connection->initial_stream_credit;
+            connection->initial_stream_credit = credit;
+        }
     }
 }
 
@@ -109,11 +142,16 @@ static size_t decode(struct connection *connection, const struct workload *workl
     } else if (client != NULL) {
         client_complete(client);
     } else if (type == WINDOW_UPDATE && stream == 0) {
-        connection->window += get_u32(payload);
+        connection->credit += get_u32(payload);
+    } else if (type == WINDOW_UPDATE && stream == connection->stream) {
+        connection->stream_credit += get_u32(payload);
     } else if ((type == SETTINGS || type == PING) && !has_flag && connection->stream != 0) {
         const size_t echoed = type == PING ? payload_bytes : 0;
         put_header(&connection->out, echoed, (enum frame)type, ACK, 0);
         bytes_append(&connection->out, payload, echoed);
+    }
+    if (type == SETTINGS) {
+        apply_settings(connection, payload, payload_bytes);
     }
     connection->received += type == DATA ? payload_bytes : 0;
     if (connection->received >= GRANT_BYTES) {

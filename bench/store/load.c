@@ -12,20 +12,21 @@
 #include <time.h>
 
 enum { SERVERS_MAX = 16, EVENTS_MAX = 256, READ_BYTES = 256 << 10 };
-enum { SILENCE_MS = 60000, VALUE_BYTES_MAX = 8192, VALUES = 1 << 17 };
+enum { SILENCE_MS = 60000, VALUE_BYTES_MAX = 16 << 20, VALUES = 1 << 17 };
 enum { OCTAVE_BITS = 6, BUCKETS = 64 << OCTAVE_BITS }; /* latencies are within 1.6% */
 
 static const char usage[] =
     "usage: bench_store_load resp|waitaof|grpc get|set|fill CLIENTS CONNECTIONS KEYS VALUE_BYTES\n"
     "                        MILLISECONDS SEED PORT... < ROUTES\n"
     "bench/store/run calls this program. CONNECTIONS is per server, on 127.0.0.1. ROUTES has the\n"
-    "index of the server for each key, one byte each. `fill` writes every key\n"
-    "once, and ignores MILLISECONDS.\n";
+    "index of the server for each key, one byte each. If it is empty, CONNECTIONS is the total,\n"
+    "and each client sends all keys over one of them. `fill` writes every key once, and ignores\n"
+    "MILLISECONDS.\n";
 
 static struct {
     const struct protocol *protocol;
     struct workload workload;
-    bool fills;
+    bool fills, is_routed;
     size_t clients, pool, keys, servers;
     uint8_t *server_of;
     char values[VALUES + VALUE_BYTES_MAX]; /* a value is a slice of these bytes */
@@ -99,7 +100,7 @@ static void client_begin(struct client *client) {
     load.random = load.random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
     uint64_t number = load.fills ? load.begun : (load.random >> 32) * load.keys >> 32;
     client->value = &load.values[number * 7919 % VALUES];
-    const size_t server = load.server_of[number];
+    const size_t server = load.is_routed ? load.server_of[number] : 0;
     memcpy(client->key, "key:", 4);
     for (size_t i = KEY_BYTES; i > 4; i--, number /= 10) {
         client->key[i - 1] = (char)('0' + number % 10);
@@ -243,11 +244,12 @@ static void configure(int argc, char **argv) {
     load.servers = (size_t)argc - 9;
     load.server_of = calloc(load.keys, 1);
     check(load.server_of != NULL, "cannot allocate the routes");
-    bool is_valid = load.protocol != NULL &&
-                    fread(load.server_of, 1, load.keys, stdin) == load.keys &&
+    const size_t routes = fread(load.server_of, 1, load.keys, stdin);
+    load.is_routed = routes > 0;
+    bool is_valid = load.protocol != NULL && (routes == 0 || routes == load.keys) &&
                     (load.workload.is_read ? strcmp(argv[1], "resp") == 0
                                            : load.fills || strcmp(argv[2], "set") == 0);
-    for (size_t i = 0; i < load.keys; i++) {
+    for (size_t i = 0; i < routes; i++) {
         is_valid &= load.server_of[i] < load.servers;
     }
     if (!is_valid) {
@@ -259,17 +261,17 @@ int load_run(const struct protocol *protocol, int argc, char **argv) {
     static struct client *clients;
     load.protocol = protocol;
     configure(argc, argv);
-    for (size_t i = 0; i < sizeof(load.values); i++) {
+    for (size_t i = 0; i < VALUES + load.workload.value_bytes; i++) {
         load.values[i] = (char)random();
     }
     const int epoll = epoll_create1(0);
     clients = calloc(load.clients, sizeof(*clients));
-    load.connections = calloc(load.servers * load.pool, sizeof(*load.connections));
+    const size_t pools = load.is_routed ? load.servers : 1;
+    load.connections = calloc(pools * load.pool, sizeof(*load.connections));
     check(epoll >= 0 && clients != NULL && load.connections != NULL, "cannot start");
-    for (size_t i = 0; i < load.servers * load.pool; i++) {
+    for (size_t i = 0; i < pools * load.pool; i++) {
         const size_t port = number_of(argv[9 + i % load.servers], UINT16_MAX);
-        connect_to(&load.connections[i % load.servers * load.pool + i / load.servers],
-                   (uint16_t)port, epoll);
+        connect_to(&load.connections[i % pools * load.pool + i / pools], (uint16_t)port, epoll);
     }
     const uint64_t start_ns = load.now_ns = clock_ns();
     load.end_ns = load.fills ? UINT64_MAX : start_ns + number_of(argv[7], UINT32_MAX) * 1000000;

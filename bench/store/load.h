@@ -34,9 +34,14 @@ struct connection {
     struct clients unsent, sent;
     struct connection *next_due;
     bool is_due;
-    /* gRPC: the last stream, the bytes that may be sent, and those received since a grant. */
-    uint32_t stream;
-    size_t window, received;
+    /* The rest is for gRPC. */
+    uint32_t stream;      /* the last one */
+    struct bytes message; /* its request, of which `message_sent` bytes are in frames */
+    size_t message_sent;
+    /* What the server has granted beyond HTTP/2's initial window, less what was sent. */
+    int64_t credit, stream_credit;
+    int64_t initial_stream_credit;
+    size_t received; /* since the last grant to the server */
 };
 
 struct workload {

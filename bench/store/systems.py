@@ -1,0 +1,147 @@
+"""Starts the systems that bench/store/run compares, all on loopback, and observes their servers."""
+import binascii
+import contextlib
+import dataclasses
+import resource
+import struct
+import subprocess
+import time
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+from typing import Optional
+
+from harness.etcd import EtcdCluster
+from harness.kv import KvCluster, Member
+from harness.process import LOOPBACK, Process
+from harness.redis_servers import MASTER_SLOTS, SLOTS, RedisServers
+from harness.waiting import wait_for
+
+SETTLE_S = 30
+LMDB_TRANSACTION_OFFSET = 144  # in each of the two meta pages, on a 64-bit machine
+
+
+@dataclasses.dataclass
+class Servers:
+    directory: str
+    processes: Sequence[Process]
+    ports: list[int]  # those to which clients connect
+    protocol: str = "resp"  # of the load generator
+    # For each of this many keys, the index in `ports` of its primary. Without routes, the
+    # connections are spread over the ports, and any key goes to any of them.
+    find_routes: Callable[[int], bytes] = lambda keys: b""
+    count_checkpoints: Optional[Callable[[], int]] = None  # the storage commits of one server
+    has_background_work: Callable[[], bool] = lambda: False  # in a child process
+
+    def cpu_seconds(self) -> float:
+        return sum(process.cpu_seconds() for process in self.processes)
+
+    def is_busy(self) -> bool:
+        before = self.cpu_seconds()
+        time.sleep(0.2)
+        pids = ",".join(str(process.child.pid) for process in self.processes)
+        states = subprocess.run(["ps", "-Lo", "state=", "-p", pids], capture_output=True,
+                                text=True).stdout
+        return self.cpu_seconds() - before > 0.025 or "D" in states or self.has_background_work()
+
+    def settle(self) -> None:
+        deadline = time.monotonic() + SETTLE_S
+        while self.is_busy() and time.monotonic() < deadline:
+            pass
+
+    def memory_mb(self) -> float:
+        """The peak resident memory of the largest process."""
+        return max(int(line.split()[1]) for process in self.processes
+                   for line in Path(f"/proc/{process.child.pid}/status").read_text().splitlines()
+                   if line.startswith("VmHWM:")) * 1024 / 1e6
+
+    def disk_mb(self) -> float:
+        """The average per process."""
+        output = subprocess.run(["du", "-sB1", self.directory], capture_output=True).stdout
+        return int(output.split()[0]) / len(self.processes) / 1e6
+
+
+def ask_primaries(member: Member, keys: int) -> bytes:
+    """Parsing each reply would take minutes for millions of keys, so this relies on their size."""
+    routes, size = bytearray(), len(b"$4\r\nkv-0\r\n")
+    for first in range(0, keys, 10000):
+        numbers = range(first, min(first + 10000, keys))
+        member.ask.send(f"PRIMARY key:{number:012}" for number in numbers)
+        routes += member.ask.input.read(size * len(numbers))[size - 3::size]
+    return bytes(routes.translate(bytes.maketrans(b"012", bytes(range(3)))))
+
+
+def count_lmdb_commits(member: Member) -> int:
+    with open(f"{member.directory}/kv.lmdb", "rb") as file:
+        pages = [file.read(resource.getpagesize()) for _ in range(2)]
+    return max(int(struct.unpack_from("Q", page, LMDB_TRANSACTION_OFFSET)[0]) for page in pages)
+
+
+@contextlib.contextmanager
+def routed_kv(directory: str, program: str, lease_ms: Optional[int] = None) -> Iterator[Servers]:
+    with KvCluster(program, directory, logged=True, variables={"KV_CLUSTER_PORT": "0"},
+                   PRESET="local", TOPOLOGY_PLACEMENT="partitions", TOPOLOGY_STALL_MS=None,
+                   TOPOLOGY_LEASE_MS=lease_ms) as kv:
+        yield Servers(directory, kv.members, [member.cluster_port for member in kv.members],
+                      find_routes=lambda keys: ask_primaries(kv.members[0], keys))
+
+
+@contextlib.contextmanager
+def forwarding_kv(directory: str, program: str) -> Iterator[Servers]:
+    with KvCluster(program, directory, logged=True, TOPOLOGY_STALL_MS=None) as kv:
+        yield Servers(directory, kv.members, [member.port for member in kv.members],
+                      count_checkpoints=lambda: count_lmdb_commits(kv.members[0]))
+
+
+@contextlib.contextmanager
+def gossip_kv(directory: str, program: str) -> Iterator[Servers]:
+    with KvCluster(program, directory, logged=True, PRESET="local", DATA_DIR=None,
+                   TOPOLOGY_STORE=None, TOPOLOGY_INIT_MEMBERS=None, TOPOLOGY_STALL_MS=None) as kv:
+        yield Servers(directory, kv.members, [kv.members[0].port])
+
+
+@contextlib.contextmanager
+def single_redis(directory: str, program: str) -> Iterator[Servers]:
+    with RedisServers(directory, program) as redis:
+        server = redis.start()
+        yield Servers(directory, [server], [server.port])
+
+
+def masters_of_keys(keys: int) -> bytes:
+    return bytes(binascii.crc_hqx(b"key:%012d" % number, 0) % SLOTS // MASTER_SLOTS
+                 for number in range(keys))
+
+
+@contextlib.contextmanager
+def redis_cluster(directory: str, program: str, replicas: int = 0) -> Iterator[Servers]:
+    with RedisServers(directory, program) as redis:
+        masters = redis.start_cluster(replicas)
+        yield Servers(directory, redis.servers, [master.port for master in masters],
+                      find_routes=masters_of_keys)
+
+
+@contextlib.contextmanager
+def durable_valkey(directory: str, program: str) -> Iterator[Servers]:
+    durable = ["--appendonly", "yes", "--appendfsync", "always"]
+    with RedisServers(directory, program) as valkey:
+        primary = valkey.start(*durable)
+        for _ in range(2):
+            valkey.start(*durable, "--replicaof", LOOPBACK, primary.port)
+        wait_for(lambda: primary.ask("INFO replication").count("state=online") == 2, "the replicas")
+        yield Servers(directory, valkey.servers, [primary.port], "waitaof",
+                      has_background_work=lambda: "aof_rewrite_in_progress:1" in primary.ask(
+                          "INFO persistence"))
+
+
+@contextlib.contextmanager
+def etcd(directory: str, program: str) -> Iterator[Servers]:
+    with contextlib.closing(EtcdCluster(directory, program=program,
+                                        options=[f"--quota-backend-bytes={8 << 30}"])) as cluster:
+        cluster.spawn()
+        leader = cluster.leader()
+
+        def count_commits() -> int:
+            name = "etcd_disk_backend_commit_duration_seconds_count"
+            return int(wait_for(lambda: leader.metric(name), "etcd's metrics"))
+
+        yield Servers(directory, cluster.members, [leader.port], "grpc",
+                      count_checkpoints=count_commits)
