@@ -62,7 +62,7 @@ if(BENCH_TLS_FOUND)
     target_link_libraries(bench_messages PRIVATE PkgConfig::BENCH_TLS)
 endif()
 henge_bench(messenger/fanout LINK henge_static)
-# Of the library it sees include/henge only; daemons it speaks to as henge does.
+# It uses only the public API, and talks to daemons as the henge command does.
 add_executable(bench_cluster
     cluster/busy.c cluster/cluster.c cluster/in_process.c cluster/loss.c cluster/machine.c
     cluster/crew.c cluster/nodes.c cluster/state.c
@@ -70,19 +70,19 @@ add_executable(bench_cluster
     cluster/svg.c cluster/watch.c)
 target_link_libraries(bench_cluster PRIVATE
     bench_report control_client tools_common daemons henge_static Threads::Threads)
-# As henged: the sanitizers need their own malloc.
+# Like henged, it uses jemalloc unless a sanitizer replaces malloc.
 if(TARGET henge_jemalloc)
     target_compile_definitions(bench_cluster PRIVATE HENGE_BENCH_JEMALLOC)
     target_link_libraries(bench_cluster PRIVATE henge_jemalloc)
 endif()
-# A program that has a node: bench_cluster looks at what it holds.
+# An application with one node, whose memory bench_cluster measures.
 add_executable(bench_single cluster/single_node.c)
 target_link_libraries(bench_single PRIVATE henge_static Threads::Threads)
 add_dependencies(bench_cluster bench_single henged)
 henge_bench(cluster/topology LINK crowd henge_static Threads::Threads)
 henge_bench(cluster/failover LINK crowd henge_static Threads::Threads)
 target_sources(bench_failover PRIVATE cluster/failover_member.c)
-# Those that `henge bench` runs, and that one.
+# The programs that `henge bench` runs, and bench_single.
 foreach(name lookup balance ring_change sessions swap queue seal wire net messages cluster single daemon
         topology failover placement)
     install(PROGRAMS $<TARGET_FILE:bench_${name}> DESTINATION ${CMAKE_INSTALL_BINDIR}

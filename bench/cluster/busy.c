@@ -1,4 +1,4 @@
-/* bench/cluster/busy.c - other programs that take CPU time from the nodes; see cluster.h. */
+/* bench/cluster/busy.c - processes that compete with the nodes for CPU time; see cluster.h. */
 #include "bench/cluster/cluster.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -7,7 +7,7 @@
 
 static int gate[2]; /* the children wait until they can read a byte */
 
-/* Ends with its parent. */
+/* Exits with its parent. */
 static void spin(pid_t parent) {
     char byte = 0;
     close(gate[1]);

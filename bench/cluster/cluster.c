@@ -1,63 +1,60 @@
 /* bench/cluster/cluster.c - what do N full nodes cost, and how fast do they learn of a change?
  *
- * N nodes of the library run in this process, each with its own UDP and TCP port on 127.0.1.x, its
- * own identity and a view that is read. Packets are real and sealed with a key. Everything goes
- * through include/henge.
+ * N nodes run in this process, each with a UDP and a TCP port on 127.0.1.x, an identity and a view
+ * that is read. Packets are real and encrypted. Only the API in include/henge is used.
  *
- * How to read it. `nodes` is N. A figure of one moment has no spread; crashes, joins and leaves are
- * several, one after the other, and show quartiles. CPU is this process's, without the thread that
- * measures. "Others' share" is what other programs took of this machine while the cluster was at
- * rest: a run beside a busy machine is worth less. "All agree" means that every node holds exactly
- * those that are up as ALIVE, nobody as SUSPECT, and that all have equal fingerprints of members
- * and ring.
+ * Reading the results. `nodes` is N. A single measurement has no spread; crashes, joins and leaves
+ * are repeated, and show quartiles. CPU time is this process's, without the measuring thread.
+ * "Others' share" is the CPU time that other processes used while the cluster was idle: the higher
+ * it is, the less reliable the run. "All agree" means that every node considers exactly the running
+ * nodes ALIVE and none SUSPECT, and that all have the same member and ring fingerprints.
  *
- * - bootstrap: all nodes but the seed start and join through it, 64 at a time. From the first start
- *   until all see all, and until their rings, which follow by publish.window_ms, are equal too
- * - memory: resident bytes of the process over what they were before, 15 seconds after the
- *   bootstrap; and what the runtimes have allocated
- * - idle: --idle seconds in which nothing happens. Wake-ups are system calls that wake a thread.
- *   Accusations and verdicts are those that nodes made; the rows "held" count what all others came
- *   to hold
- * - single: one more node in a process of its own, as a program that embeds it and as henged: all
- *   that is resident there, program text and libraries too, and what of it no other process has
- * - update: a node changes its metadata, --updates times. When does every other node tell of it?
- *   Times are the events' own, in whole milliseconds; all delays together
- * - crash: a node ends without a word. When do the first, half and all of the others tell that it
- * is DEAD? And how long does it take until all agree after it was started again?
- * - join, leave: one more node joins and leaves, --changes times. When does every other tell of it,
- *   and when do all agree?
- * - restart of all: one after the other, evenly over --restart-s, each ends without a word and
- *   starts again at once under its name. From the end of the first until the last join has
- *   returned, and until all agree
- * - kill of a tenth: at once, without a word, until the others agree; and the rings that each of
- *   them published on the way (median and quartiles over nodes, and the most)
- * - churn: with --churn R, R times a second for --duration seconds one of the last tenth leaves or
- *   one comes back. The share of nodes that held what most held, on average over time; resident and
- *   allocated memory, on average over the first and the last quarter; and allocated memory before,
- *   and some seconds after all have agreed again
+ * - bootstrap: all nodes but the seed start and join through it, 64 at a time. Timed from the first
+ *   start until all see all, and until their rings, which lag by publish.window_ms, are equal
+ * - memory: the growth of the process's resident memory, 15 seconds after the bootstrap, and the
+ *   bytes that the runtimes have allocated
+ * - idle: --idle seconds without any change. Wake-ups are system calls that wake a thread. The rows
+ *   "accusations" and "verdicts" count the suspicions and the declarations of death that nodes
+ *   originated, and the rows "held" count those that they adopted
+ * - single: one more node in a separate process, first embedded in an application and then as
+ *   henged. Shows its resident memory, including code and libraries, and the private part of that
+ * - update: a node changes its metadata, --updates times. Shows the delay until each other node
+ *   reports the change, from the timestamps of the events, in whole milliseconds
+ * - crash: a node exits without leaving. Shows when the first, half and all of the others report it
+ *   DEAD, and how long they take to agree after it has restarted
+ * - join, leave: one more node joins and leaves, --changes times. Shows when each other node
+ *   reports that, and when all agree
+ * - restart of all: each node in turn, evenly over --restart-s, crashes and immediately restarts
+ *   under the same name. Timed from the first crash until the last join has returned, and until all
+ *   agree
+ * - kill of a tenth: they crash simultaneously. Shows the time until the others agree, and how many
+ *   rings each published meanwhile (median, quartiles and maximum over the nodes)
+ * - churn: with --churn R, one of the last tenth leaves or returns R times a second, for --duration
+ *   seconds. Shows the average share of nodes that had the majority's view; the average resident
+ *   and allocated memory in the first and the last quarter; and the allocated memory before the
+ *   churn and a few seconds after all agree again
  *
- * With --processes every node is a henged of its own, asked over its control socket. The phases and
- * rows are the same, with these differences:
+ * With --processes, every node is a separate henged that is queried over its control socket. The
+ * phases and rows are the same, with these differences:
  *
- * - a node joins as `henge join` does, once its daemon answers; a crash is a SIGKILL, a leave a
- *   SIGTERM
- * - whether all agree is asked every 20 ms, and each answer takes a tenth of a millisecond: the
- *   moment may be known N tenths late. "Least that agreed" is of samples two seconds apart. At rest
- *   nobody asks
- * - CPU and memory are those of the daemons. Programs share pages: "its share of pages" counts a
- *   page that n processes have as 1/n (Pss), "private" only what nobody else has
+ * - a node joins as with `henge join`, once its daemon answers. A crash is a SIGKILL, and a leave
+ *   is a SIGTERM
+ * - agreement is polled every 20 ms, and each answer takes 0.1 ms, so it may be noticed N/10 ms
+ *   late. "Least that agreed" comes from samples two seconds apart. An idle cluster is not polled
+ * - CPU time and memory are those of the daemons, which share pages. "Its share of pages" counts a
+ *   page that n processes map as 1/n (Pss), and "private" counts only unshared pages
  *
- * With --loss P everything runs in a network namespace of its own, and once the bootstrap is done P
- * of a hundred IP packets are lost where they arrive. With --busy N, so many other processes then
- * compete for the CPUs. Everything takes longer, but no live node should be declared DEAD.
+ * With --loss P, everything runs in a private network namespace, which drops P percent of the
+ * incoming IP packets after the bootstrap. With --busy N, N other processes then compete for the
+ * CPUs. Everything takes longer, but no live node should be declared DEAD.
  *
- * Exit codes: 0 printed, 1 something did not happen in time or could not be written, 2 usage. */
+ * Exit codes: 0 printed, 1 something timed out or could not be written, 2 usage. */
 #include "bench/cluster/cluster.h"
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-/* As --phases names them. */
+/* In the order of the names that --phases accepts. */
 static void (*const phases[PHASES])(void) = {phase_idle, phase_single,  phase_update, phase_crash,
                                              phase_join, phase_restart, phase_kill,   phase_churn};
 
@@ -86,7 +83,7 @@ static bool run(void) {
     return true;
 }
 
-/* Asked before the run, which may take half an hour. */
+/* Checked before the run, which may take half an hour. */
 static bool is_writable(const char *path) {
     FILE *file = path != NULL ? fopen(path, "a") : NULL;
     if (path != NULL && file == NULL) {

@@ -41,7 +41,7 @@ static const char help[] =
     "  --case N    run only this case, 1 to 5 in the order of the output\n"
     "  --json      print one JSON object\n";
 
-/* The first member by name coordinates, and those of a crowd are named m0, m1 and so on. */
+/* The first member by name coordinates, and the background nodes are named m0, m1 and so on. */
 static const struct fault {
     const char *title, *victim;
     int signal;

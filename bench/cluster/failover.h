@@ -3,7 +3,7 @@
  *     failover.c         the command line, the faults and the measurements
  *     failover_member.c  a member that replicates writes as henge/primary.h describes
  *
- * The victim is a process of its own. The other members share the measuring process, whose main
+ * The victim is a separate process. The other members share the measuring process, whose main
  * thread polls them. */
 #ifndef BENCH_CLUSTER_FAILOVER_H
 #define BENCH_CLUSTER_FAILOVER_H

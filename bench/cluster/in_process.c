@@ -183,6 +183,5 @@ const struct kind in_process = {.open = runtimes_open,
                                 .event_next = event_next,
                                 .turn_ms = 2,
                                 .sample_ms = 250,
-                                .rest_sample_ms =
-                                    1000, /* looking at a thousand nodes disturbs them */
+                                .rest_sample_ms = 1000, /* polling a thousand nodes disturbs them */
                                 .memory_goal_kib = 200};

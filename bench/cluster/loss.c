@@ -1,8 +1,7 @@
-/* bench/cluster/loss.c - a share of all IP packets is lost, datagrams and streams alike; see
- * cluster.h.
+/* bench/cluster/loss.c - drops a share of all IP packets, both UDP and TCP; see cluster.h.
  *
- * In a network namespace of this process's own, whose one loopback device and firewall nobody else
- * sees and which are gone with it. */
+ * The process enters a private network namespace, so its loopback device and firewall rules affect
+ * no other process, and disappear when it exits. */
 #include "bench/cluster/cluster.h"
 #include <errno.h>
 #include <net/if.h>
@@ -39,7 +38,7 @@ bool loss_prepare(void) {
     return is_up || refused("lo");
 }
 
-/* Each packet is judged once, where it arrives. */
+/* Only incoming packets are dropped, so that each is sampled once. */
 bool loss_begin(void) {
     char rules[256];
     char program[] = "nft";

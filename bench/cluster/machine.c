@@ -1,5 +1,5 @@
-/* bench/cluster/machine.c - what /proc and the kernel's clocks say about the processes that hold
- * the nodes, and about the machine; see cluster.h. */
+/* bench/cluster/machine.c - the resource usage of the nodes' processes and of the machine, from
+ * /proc and the kernel's clocks; see cluster.h. */
 #include "bench/cluster/cluster.h"
 #include "base/clock.h"
 #include <dirent.h>
@@ -21,7 +21,7 @@ static pid_t process_at(uint32_t index) {
     return cluster.options.has_processes ? cluster.nodes[index].pid : getpid();
 }
 
-/* The rest of the first line that begins with `word`, its end included; "" if there is none. */
+/* The rest of the first line that starts with `word`, including its newline; "" if none does. */
 static char *text_after(const char *word, const char *path, char line[LINE_BYTES]) {
     FILE *file = fopen(path, "re");
     const size_t length = strlen(word);
@@ -69,7 +69,7 @@ static uint64_t clock_ns(clockid_t clock) {
     return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
 }
 
-/* Of children that have ended and been waited for. */
+/* The CPU time of the children that have exited and been reaped. */
 static uint64_t ended_cpu_ns(void) {
     struct rusage ended;
     if (getrusage(RUSAGE_CHILDREN, &ended) != 0) {
@@ -100,7 +100,7 @@ static uint64_t process_threads_cpu_ns(pid_t pid, const char *name) {
     uint64_t sum_ns = 0;
     snprintf(path, sizeof(path), "/proc/%d/task", (int)pid);
     DIR *tasks = opendir(path);
-    /* NOLINTNEXTLINE(concurrency-mt-unsafe): nobody else reads this stream */
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread reads this stream */
     for (struct dirent *task; tasks != NULL && (task = readdir(tasks)) != NULL;) {
         snprintf(path, sizeof(path), "/proc/%d/task/%s/comm", (int)pid, task->d_name);
         if (strcmp(text_after(name, path, line), "\n") == 0) {

@@ -1,5 +1,5 @@
-/* bench/cluster/nodes.c - starts and ends nodes, whatever they run in, and sums their statistics;
- * see cluster.h. */
+/* bench/cluster/nodes.c - starts and stops nodes, in this process or as daemons, and sums their
+ * statistics; see cluster.h. */
 #include "bench/cluster/cluster.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,23 +8,23 @@
 
 enum {
     SEEDS = 2,
-    FILES_PER_NODE = 3, /* UDP, TCP, the events' descriptor; of a process fewer */
-    STREAMS_MAX = 1024, /* of a runtime, and not more than it has nodes */
-    FILES_BESIDE = 256,
+    FILES_PER_NODE = 3, /* UDP, TCP and the event descriptor; a daemon needs fewer */
+    STREAMS_MAX = 1024, /* per runtime, and at most one per node */
+    FILES_RESERVED = 256,
     KIB_PER_GIB = 1 << 20,
     JOIN_TIMEOUT_MS = 60000,
     LEAVE_TIMEOUT_MS = 10000
 };
 
 static pthread_mutex_t ended_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct totals ended; /* counters of nodes that have ended; under ended_lock */
+static struct totals ended; /* counters of stopped nodes; under ended_lock */
 
-/* Takes all the descriptors that this process may have. Are they enough? */
+/* Raises the descriptor limit to its maximum. Returns whether that is enough. */
 static bool files_ensure(uint32_t slots) {
     struct rlimit limit;
     const uint32_t streams_max = STREAMS_MAX * cluster.options.runtimes;
     const uint32_t streams = slots < streams_max ? slots : streams_max;
-    const rlim_t needed = (rlim_t)slots * FILES_PER_NODE + streams + FILES_BESIDE;
+    const rlim_t needed = (rlim_t)slots * FILES_PER_NODE + streams + FILES_RESERVED;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
         return complain("getrlimit", 0, "RLIMIT_NOFILE");
     }
@@ -45,7 +45,7 @@ static double memory_needed_kib(double nodes) {
                                          : nodes * (120 + 0.12 * nodes);
 }
 
-/* Else the kernel would kill this program minutes later. */
+/* Otherwise the kernel would kill this process minutes later. */
 static bool memory_ensure(void) {
     const uint32_t nodes = cluster.options.nodes;
     const double free_kib = machine_free_kib();
@@ -119,7 +119,7 @@ static bool join(uint32_t slot) {
     }
     const enum henge_status status = cluster.kind->join(slot, seeds, count, JOIN_TIMEOUT_MS);
     if (status == HENGE_TIMEOUT) {
-        cluster.joins_late++; /* it goes on trying; wait_agreed finds out whether it gets in */
+        cluster.joins_late++; /* it keeps trying; wait_agreed checks that it succeeds */
         return true;
     }
     return status == HENGE_OK || complain("join of node", slot, henge_status_text(status));
@@ -147,7 +147,7 @@ void node_stop(uint32_t slot, bool is_leaving) {
     struct node *self = &cluster.nodes[slot];
     struct henge_stats stats;
     pthread_mutex_lock(&self->lock);
-    const bool has_stats = cluster.kind->stats(slot, &stats); /* a process leaves and ends */
+    const bool has_stats = cluster.kind->stats(slot, &stats); /* a daemon exits after leaving */
     pthread_mutex_unlock(&self->lock);
     if (is_leaving && !cluster.kind->leave(slot, LEAVE_TIMEOUT_MS)) {
         (void)complain("leave of node", slot, "no member acknowledged it");
@@ -176,7 +176,7 @@ bool node_stats(uint32_t slot, struct henge_stats *stats_out) {
 
 struct totals totals_now(void) {
     struct henge_stats stats;
-    bool is_counted[RUNTIMES_MAX] = {false}; /* all nodes of a runtime tell the same of it */
+    bool is_counted[RUNTIMES_MAX] = {false}; /* a runtime's nodes share its statistics */
     pthread_mutex_lock(&ended_lock);
     struct totals totals = ended;
     pthread_mutex_unlock(&ended_lock);
@@ -201,7 +201,7 @@ void totals_memory(double kib[HENGE_MEMORY_TAG_COUNT]) {
     struct henge_stats stats;
     const uint32_t runtimes = cluster.options.has_processes ? 0 : cluster.options.runtimes;
     for (uint32_t runtime = 0; runtime < runtimes; runtime++) {
-        uint32_t slot = runtime; /* any of its nodes tells */
+        uint32_t slot = runtime; /* any of its nodes will do */
         while (slot < cluster.slots && !node_stats(slot, &stats)) {
             slot += runtimes;
         }

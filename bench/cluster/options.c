@@ -8,7 +8,7 @@
 
 enum { DAY_S = 86400, FIRST_WORD = 256, SHARED_RUNTIME_MAX = 500 };
 
-/* The same key in every run: nobody else is on this cluster. */
+/* A fixed key is enough, because the cluster is private to this run. */
 static const char key[] = "6b6579206f6620612062656e63682c2074686174206973206e6f207365637265";
 static const char salt[] = "000102030405060708090a0b0c0d0e0f";
 
@@ -228,8 +228,8 @@ static bool check(void) {
     return reason == NULL;
 }
 
-/* The default: one runtime for all, or, with many nodes, one for each CPU. Threads that hand their
- * work to each other would do less of it, so each of these has one thread. */
+/* By default all nodes share one runtime, and a large cluster gets one per CPU. Those have one
+ * thread each, because passing work between threads would lower their throughput. */
 static bool choose_runtimes(void) {
     struct options *options = &cluster.options;
     if (options->runtimes != 0) {
@@ -256,7 +256,7 @@ int options_parse(int count, char **arguments) {
     if (!set_defaults()) {
         return 2;
     }
-    /* NOLINTNEXTLINE(concurrency-mt-unsafe): there is one thread yet */
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread exists yet */
     while ((code = getopt_long(count, arguments, "h", table, NULL)) != -1) {
         const struct word *word = code >= FIRST_WORD ? &words[code - FIRST_WORD] : NULL;
         if (code == 'h' || (word != NULL && word->kind == HELP)) {

@@ -1,5 +1,5 @@
-/* bench/cluster/phases.c - bootstrap and rest, and many members that change at once or all the
- * time; see cluster.h. The head of cluster.c says how to read the figures. */
+/* bench/cluster/phases.c - the bootstrap, the idle cluster, mass failures and churn; see cluster.h.
+ * The opening comment of cluster.c explains the results. */
 #include "bench/cluster/cluster.h"
 #include "base/clock.h"
 #include <stdio.h>
@@ -7,11 +7,11 @@
 #include <unistd.h>
 
 enum {
-    SETTLE_S = 15, /* after the bootstrap, until floods are forgotten; no longer than --idle */
+    SETTLE_S = 15, /* until the bootstrap's gossip has drained; at most --idle */
     KILL_ONE_IN = 10,
     CHURN_ONE_IN = 10, /* these come and go; the others stay */
-    CHURN_DOWN = 8,    /* so many are away at once */
-    TIDY_S = 7,        /* then tables of rings that nobody needs any more have gone */
+    CHURN_DOWN = 8,    /* members that are down concurrently */
+    TIDY_S = 7,        /* until unused ring tables have been freed */
     KIB = 1024
 };
 
@@ -78,7 +78,7 @@ bool bootstrap(void) {
     return is_good;
 }
 
-/* What nodes hold of others while nobody has left: every node's word counts. */
+/* Suspicions and deaths while no member has left, counted on every node that adopts them. */
 struct alarms {
     uint32_t suspected, failed;
 };
@@ -150,7 +150,7 @@ static struct sample mean_of(double from_s, double to_s, double *least_agreed_ou
     return mean;
 }
 
-/* A process that ends and is started again at once. */
+/* A crash with an immediate restart. */
 static bool restart(uint32_t slot) {
     node_stop(slot, false);
     return node_start(slot);
@@ -211,8 +211,8 @@ void phase_kill(void) {
     row("kill of a tenth: back, all agree", now_s() - begin_s, "s");
 }
 
-/* Event `number`: by turns one of the last slots leaves, and one that left some turns ago comes
- * back. */
+/* Churn event `number`. The events alternate: one of the last slots leaves, and one that left
+ * earlier returns. */
 static bool churn(uint32_t number) {
     const uint32_t span = cluster.options.nodes / CHURN_ONE_IN;
     const uint32_t first = cluster.options.nodes - span, turn = number / 2;

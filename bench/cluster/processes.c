@@ -1,7 +1,8 @@
-/* bench/cluster/processes.c - a henged for each node, asked over its control socket; see cluster.h.
+/* bench/cluster/processes.c - a henged for each node, queried over its control socket; see
+ * cluster.h.
  *
- * A daemon dies with the thread that forked it, so none outlives this program. A thread waits for
- * the signals that end this program, to remove the scratch directory too. */
+ * A daemon dies with the thread that forked it, so none outlives this process. A dedicated thread
+ * waits for termination signals, so that it can remove the scratch directory. */
 #include "bench/cluster/cluster.h"
 #include "base/clock.h"
 #include "admin/common/json_tools.h"
@@ -24,9 +25,9 @@ enum {
 };
 
 static char directory[128];
-/* Held while a daemon is forked and its pid noted, and for good when the program ends. */
+/* Held while a daemon is forked and its pid is recorded, and permanently on exit. */
 static pthread_mutex_t fork_lock = PTHREAD_MUTEX_INITIALIZER;
-static sigset_t endings; /* the signals that end this program */
+static sigset_t endings; /* the termination signals */
 
 static void kill_all(void) {
     for (uint32_t slot = 0; slot < cluster.slots; slot++) {
@@ -78,7 +79,7 @@ static json_t *request_of(const char *verb) {
     return request;
 }
 
-/* Takes over the request. NULL: no answer, as of a daemon that is not up yet or no more. */
+/* Takes ownership of the request. Returns NULL if the daemon is not up. */
 static json_t *ask(uint32_t slot, json_t *request, uint32_t timeout_ms) {
     char path[PATH_BYTES];
     struct reason reason;
@@ -153,7 +154,7 @@ static enum henge_status join(uint32_t slot, const char *const *seeds, size_t co
     return status;
 }
 
-/* Stops it as a service is stopped: it leaves, and ends. */
+/* Stops it as a service manager would: it leaves the cluster and exits. */
 static bool leave(uint32_t slot, uint32_t timeout_ms) {
     const pid_t pid = cluster.nodes[slot].pid;
     const uint64_t until_ns = clock_monotonic_ns() + timeout_ms * NS_PER_MS;
@@ -183,7 +184,7 @@ static void close_all(void) {
     daemons_end(directory);
 }
 
-/* Those that the phases look at. */
+/* Fills in only the fields that the phases use. */
 static bool stats(uint32_t slot, struct henge_stats *stats_out) {
     json_t *info = ask(slot, request_of("info"), ASK_TIMEOUT_MS);
     *stats_out = (struct henge_stats){.size_bytes = sizeof(*stats_out)};
@@ -228,7 +229,7 @@ static size_t ring_members(uint32_t slot) {
     return members;
 }
 
-/* The first line says that the daemon follows. Later lines are read without waiting. */
+/* The first line confirms the subscription. Later lines are read without blocking. */
 static bool subscribe(uint32_t slot, uint32_t mask) {
     char path[PATH_BYTES];
     struct reason reason;
@@ -255,7 +256,7 @@ static enum henge_event_type type_of(const char *text) {
     return (enum henge_event_type)type;
 }
 
-/* A daemon tells all events: skips those that nobody asked for. */
+/* A daemon reports all events, so this skips those that were not subscribed to. */
 static bool event_next(uint32_t slot, struct henge_event *event_out) {
     const struct node *self = &cluster.nodes[slot];
     struct reason reason;

@@ -1,10 +1,9 @@
-/* bench/cluster/single.c - one more node, in a process of its own: what does an embedding program
- * pay for it? See cluster.h.
+/* bench/cluster/single.c - one more node, in a separate process: what does embedding it cost an
+ * application? See cluster.h.
  *
- * Two processes, one after the other: bench_single, which does what a program must do to have a
- * node and a reader, and henged. Both get the cluster's settings. "Resident" is all that the kernel
- * counts, program text and shared libraries included; "its own" is what no other process has mapped
- * too. */
+ * Two processes are measured in turn, both with the cluster's settings: bench_single, a minimal
+ * application with a node and a reader, and henged. "Resident" includes code and shared libraries,
+ * and "its own" counts only pages that no other process maps. */
 #include "bench/cluster/cluster.h"
 #include <errno.h>
 #include <limits.h>
@@ -21,7 +20,7 @@ enum {
     WORDS_MAX = FLAGS_MAX + 8
 };
 
-/* The program stands beside this one where it is installed, and elsewhere where it was built. */
+/* An installed program is in the same directory as this one, but a built one is not. */
 static bool find(const char *installed, const char *built, char path[PATH_MAX]) {
     char self[PATH_MAX] = "";
     const ssize_t bytes = readlink("/proc/self/exe", self, sizeof(self) - 1);
@@ -37,7 +36,7 @@ static bool find(const char *installed, const char *built, char path[PATH_MAX]) 
     return false;
 }
 
-/* The child ends with this process, whatever happens. */
+/* The child always exits with this process. */
 static pid_t start(const char *const *words) {
     const pid_t parent = getpid(), child = fork();
     if (child == 0) {
@@ -50,7 +49,7 @@ static pid_t start(const char *const *words) {
     return child;
 }
 
-/* `own`: words of this program alone, before the settings. */
+/* `own` are the program's own arguments, which precede the settings. */
 static void measure(const char *path, const char *const *own, const char *resident_name,
                     const char *own_name) {
     const char *words[WORDS_MAX] = {path};

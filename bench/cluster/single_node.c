@@ -1,10 +1,9 @@
-/* bench/cluster/single_node.c - a program that embeds one node and one reader, and does nothing
- * else. The phase `single` of bench_cluster starts it to see how much memory it takes. It runs
- * until SIGTERM.
+/* bench/cluster/single_node.c - an application that embeds one node and one reader, and does
+ * nothing else. The phase `single` of bench_cluster measures its memory. It runs until SIGTERM.
  *
- * It has the C library's malloc, as most programs, and tells it to always map large blocks by
- * themselves. Otherwise malloc keeps the memory of the first ring that is freed for the next ones,
- * which is faster, and holds some 9 MB more after a few changes.
+ * Like most applications it uses the C library's malloc, which it configures to map each large
+ * block separately. Otherwise malloc reuses the memory of the first ring that is freed, which is
+ * faster, but retains about 9 MB more after a few changes.
  *
  * usage: bench_single --KEY=VALUE... */
 #include "henge/henge.h"

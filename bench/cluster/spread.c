@@ -1,7 +1,7 @@
-/* bench/cluster/spread.c - one thing happens to one member: when does each of the others hear of
- * it? See cluster.h; the head of cluster.c says how to read the figures.
+/* bench/cluster/spread.c - when does each node learn of a change to one member? See cluster.h; the
+ * opening comment of cluster.c explains the results.
  *
- * Delays are taken from the time in the nodes' own events, whole milliseconds of the wall clock. */
+ * Delays come from the wall-clock timestamps of the nodes' events, in whole milliseconds. */
 #include "bench/cluster/cluster.h"
 #include "base/clock.h"
 #include <stdio.h>
@@ -10,15 +10,15 @@
 
 enum { BETWEEN_S = 2, STEP = 7 /* from one subject's slot to the next one's */ };
 
-/* One change, and who has heard of it. */
+/* One change, and the nodes that have reported it. */
 static struct {
     uint32_t subject; /* slot */
     char name[HENGE_NAME_BYTES];
     enum henge_event_type type;
     uint64_t begin_ms;
-    double delays_ms[NODES_MAX + SPARE]; /* of those who heard; sorted by spread_wait */
+    double delays_ms[NODES_MAX + SPARE]; /* one per report; sorted by spread_wait */
     uint32_t heard;
-    uint32_t suspected, failed; /* told of others than the subject: false alarms */
+    uint32_t suspected, failed; /* events about other members: false alarms */
 } spread;
 
 static void hear(void *context, uint32_t observer, const struct henge_event *event) {
@@ -34,7 +34,7 @@ static void hear(void *context, uint32_t observer, const struct henge_event *eve
     }
 }
 
-/* After a pause the change is to come; its event will be of this type. */
+/* Pauses, and then prepares for a change that causes events of this type. */
 static void spread_begin(uint32_t subject, enum henge_event_type type) {
     wait_s(BETWEEN_S);
     spread.subject = subject;
@@ -49,7 +49,7 @@ static int compare(const void *one, const void *other) {
     return (first > second) - (first < second);
 }
 
-/* Waits until `count` nodes have heard. */
+/* Waits until `count` nodes have reported the change. */
 static void spread_wait(uint32_t count) {
     const double until_s = now_s() + cluster.options.limit_s;
     while (spread.heard < count && now_s() < until_s) {
@@ -66,7 +66,7 @@ static void spread_wait(uint32_t count) {
     qsort(spread.delays_ms, spread.heard, sizeof(spread.delays_ms[0]), compare);
 }
 
-/* The delay of the first (0), half (0.5) or last (1) of those who heard. */
+/* The delay of the first (0), median (0.5) or last (1) report. */
 static double delay_ms(double share) {
     const uint32_t at = (uint32_t)(share * spread.heard);
     return spread.heard == 0 ? 0 : spread.delays_ms[at < spread.heard ? at : spread.heard - 1];
@@ -108,7 +108,7 @@ void phase_update(void) {
     free(delays_ms);
 }
 
-/* One after the other ends without a word, and comes back under its name. */
+/* Each subject in turn crashes, and restarts under the same name. */
 void phase_crash(void) {
     double first_s[TURNS_MAX], median_s[TURNS_MAX], last_s[TURNS_MAX], back_s[TURNS_MAX];
     const uint32_t crashes = cluster.options.crashes;
@@ -128,7 +128,7 @@ void phase_crash(void) {
         cluster.has_failed |= !node_start(spread.subject);
         (void)wait_agreed("restart of the crashed", RINGS);
         back_s[turn] = now_s() - begin_s;
-        events_ignore(); /* the next turn subscribes the restarted one too */
+        events_ignore(); /* the next round also subscribes to the restarted node */
     }
     row_samples("crash: first has it DEAD", first_s, crashes, "s", 0);
     row_samples("crash: half have it DEAD", median_s, crashes, "s", 0);
@@ -138,7 +138,7 @@ void phase_crash(void) {
     row("crash: others declared DEAD", spread.failed, "events");
 }
 
-/* A node that was never there joins, and leaves again. */
+/* A new node joins, and then leaves. */
 void phase_join(void) {
     double joined_ms[TURNS_MAX], joined_s[TURNS_MAX], left_ms[TURNS_MAX], left_s[TURNS_MAX];
     const uint32_t changes = cluster.options.changes, joiner = cluster.options.nodes;

@@ -1,5 +1,5 @@
-/* bench/cluster/watch.c - what the main thread does while it waits: it hears events, asks whether
- * all nodes agree, and takes samples for the timeline; and the rows of the table. See cluster.h. */
+/* bench/cluster/watch.c - what the main thread does while it waits: it reads events, checks whether
+ * all nodes agree, and samples the timeline. Also collects the rows of the table. See cluster.h. */
 #include "bench/cluster/cluster.h"
 #include "base/clock.h"
 #include <stdio.h>
@@ -13,11 +13,11 @@ static struct {
     void (*hear)(void *context, uint32_t observer, const struct henge_event *event);
     uint32_t mask;
     uint64_t lost;     /* events */
-    uint64_t heard_ns; /* events carry their own time, so it does not matter when they are heard */
+    uint64_t heard_ns; /* events have timestamps, so they may be read late */
 } listener;
 
 static struct {
-    size_t room;
+    size_t capacity;
     uint64_t taken_ns, cpu_ns;
 } sampling;
 
@@ -98,35 +98,35 @@ static void hear_all(void) {
 
 /* Agreement. */
 
-struct belief {
+struct node_view {
     uint64_t members, ring; /* fingerprints */
 };
 
-static bool is_same(const struct belief *one, const struct belief *other, enum agreement on) {
+static bool is_same(const struct node_view *one, const struct node_view *other, enum agreement on) {
     return one->members == other->members && (on == MEMBERS || one->ring == other->ring);
 }
 
-/* False: it is down, or holds somebody as gone who is up, or the reverse. */
-static bool belief_get(uint32_t slot, struct belief *belief_out) {
+/* Returns false if the node is down, or is wrong about which members are up. */
+static bool node_view_get(uint32_t slot, struct node_view *view_out) {
     struct henge_stats stats;
     if (!node_stats(slot, &stats)) {
         return false;
     }
-    *belief_out = (struct belief){stats.view_fingerprint, stats.ring_fingerprint};
+    *view_out = (struct node_view){stats.view_fingerprint, stats.ring_fingerprint};
     return stats.members_alive == cluster.up && stats.members_suspect == 0;
 }
 
-/* Asked every few milliseconds, so the usual answer, no, must be cheap: the node that differed last
- * is asked first. The crew is not at work now: a node that is down stays so meanwhile. */
+/* Called every few milliseconds, so the common answer, no, must be cheap: the node that differed
+ * last is checked first. The thread pool is idle, so no node starts during the call. */
 static bool are_agreed(enum agreement on) {
     static uint32_t cursor; /* the last node that differed */
-    struct belief first = {0, 0}, own;
+    struct node_view first = {0, 0}, own;
     uint32_t asked = 0, slot = cursor;
     for (uint32_t i = 0; i < cluster.slots; i++, slot = (slot + 1) % cluster.slots) {
         if (!cluster.nodes[slot].is_up) {
             continue;
         }
-        if (!belief_get(slot, &own) || (asked > 0 && !is_same(&own, &first, on))) {
+        if (!node_view_get(slot, &own) || (asked > 0 && !is_same(&own, &first, on))) {
             cursor = slot;
             return false;
         }
@@ -140,16 +140,16 @@ static bool are_agreed(enum agreement on) {
     return true;
 }
 
-/* The share of all nodes that hold what most hold. What most hold is found by a vote (Boyer and
- * Moore): pairs that differ cancel out. */
+/* The share of nodes that have the majority's view, which is found with the Boyer-Moore majority
+ * vote. */
 static double agreed_share(void) {
-    static struct belief beliefs[NODES_MAX + SPARE];
-    struct belief most = {0, 0};
+    static struct node_view beliefs[NODES_MAX + SPARE];
+    struct node_view most = {0, 0};
     const uint32_t up = cluster.up;
     uint32_t count = 0, lead = 0, same = 0;
     for (uint32_t slot = 0; slot < cluster.slots; slot++) {
-        const struct belief *own = &beliefs[count];
-        if (belief_get(slot, &beliefs[count])) {
+        const struct node_view *own = &beliefs[count];
+        if (node_view_get(slot, &beliefs[count])) {
             most = lead == 0 ? *own : most;
             lead = is_same(own, &most, RINGS) ? lead + 1 : lead - 1;
             count++;
@@ -164,14 +164,14 @@ static double agreed_share(void) {
 /* The timeline. */
 
 static void keep(const struct sample *sample) {
-    if (cluster.samples_count == sampling.room) {
-        const size_t room = sampling.room == 0 ? 1024 : 2 * sampling.room;
-        struct sample *more = realloc(cluster.samples, room * sizeof(*more));
+    if (cluster.samples_count == sampling.capacity) {
+        const size_t capacity = sampling.capacity == 0 ? 1024 : 2 * sampling.capacity;
+        struct sample *more = realloc(cluster.samples, capacity * sizeof(*more));
         if (more == NULL) {
             return; /* the timeline ends here */
         }
         cluster.samples = more;
-        sampling.room = room;
+        sampling.capacity = capacity;
     }
     cluster.samples[cluster.samples_count++] = *sample;
 }

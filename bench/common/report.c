@@ -33,7 +33,7 @@ int report_options(int argc, char **argv, const char *bench, const char *help,
         words[2 + i] = (struct option){numbers[i].name, required_argument, NULL, FIRST_NUMBER + i};
     }
     int word;
-    /* NOLINTNEXTLINE(concurrency-mt-unsafe): there is one thread yet */
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread exists yet */
     while ((word = getopt_long(argc, argv, "h", words, NULL)) != -1) {
         if (word == 'h') {
             fputs(help, stdout);

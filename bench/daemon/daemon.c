@@ -1,17 +1,17 @@
 /* bench/daemon/daemon.c - what does one daemon cost a machine in a large cluster, and how soon does
- * it answer? Beside it HashiCorp's `serf agent`, where that is installed.
+ * it answer? It is compared with HashiCorp's `serf agent`, if that is installed.
  *
- * How to read it. `members` is the size of the cluster that the row was measured in.
+ * Reading the results. `members` is the size of the cluster in which the row was measured.
  *
- * - first answer: from the start to the first answer at the control socket; over --rounds starts
- * - its CPU until then: what the start would take on a machine with nothing else to do
+ * - first answer: from the start to the first answer on the control socket, over --rounds starts
+ * - its CPU until then: how long the start would take on an otherwise idle machine
  * - all members: from the start until an answer shows every member ALIVE
- * - resident: all pages that the process has mapped, program text and libraries included; private
- *   are those that no other process has, shared the others
- * - wake-ups: how often its threads went to sleep, per second; CPU: of one core
+ * - resident: all of the process's pages, including code and libraries. Private pages are those
+ *   that no other process maps
+ * - wake-ups: how often its threads went to sleep, per second. CPU is a share of one core
  *
- * The other members of henged are nodes of one runtime in this process. Those of serf are agents,
- * a process each, so there are fewer. Everything listens on 127.0.0.0/8. */
+ * For henged, the other members are nodes of one runtime in this process. For serf, each is a
+ * separate agent, so there are fewer. Everything listens on 127.0.0.0/8. */
 #include "bench/daemon/daemon.h"
 #include "bench/common/report.h"
 #include "base/clock.h"
@@ -30,7 +30,7 @@ enum {
     NAME_BYTES = 48,
     ASK_US = 100,
     LIMIT_S = 60,
-    PAUSE_MS = 300, /* between starts: the others still spread the news of the last one */
+    PAUSE_MS = 300, /* between starts, while the last one is still being gossiped */
     SETTLE_S = 8,   /* what a node keeps for the next change of the ring is freed after 5 s */
     REST_S = 20
 };
@@ -44,7 +44,7 @@ static const char help[] =
     "  --rounds N    number of times to start each program (default 15)\n"
     "  --json        print JSON\n";
 
-/* One daemon while it is measured, and its figures. */
+/* One daemon while it is measured, and its results. */
 struct measured {
     const struct subject *subject;
     size_t members;
@@ -105,7 +105,7 @@ static double wakes_of(pid_t pid) {
     double sum = 0;
     snprintf(path, sizeof(path), "/proc/%d/task", (int)pid);
     DIR *tasks = opendir(path);
-    /* NOLINTNEXTLINE(concurrency-mt-unsafe): nobody else reads this stream */
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread reads this stream */
     for (const struct dirent *task; tasks != NULL && (task = readdir(tasks)) != NULL;) {
         snprintf(path, sizeof(path), "/proc/%d/task/%s/status", (int)pid, task->d_name);
         sum += task->d_name[0] == '.' ? 0 : number_in(path, "voluntary_ctxt_switches:");

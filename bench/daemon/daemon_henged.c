@@ -1,4 +1,4 @@
-/* bench/daemon/daemon_henged.c - a henged beside nodes of one runtime in this process; see
+/* bench/daemon/daemon_henged.c - a henged in a cluster of nodes that run in this process; see
  * daemon.h. */
 #include "bench/daemon/daemon.h"
 #include "bench/common/crowd.h"

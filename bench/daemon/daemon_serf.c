@@ -1,7 +1,7 @@
-/* bench/daemon/daemon_serf.c - a serf agent beside others of its kind; see daemon.h.
+/* bench/daemon/daemon_serf.c - a serf agent in a cluster of other agents; see daemon.h.
  *
  * An agent answers requests over TCP: two MessagePack maps, {"Command", "Seq"} and the arguments
- * (serf's docs/agent/rpc.html). `stats` tells the number of members. */
+ * (serf's docs/agent/rpc.html). `stats` returns the number of members. */
 #include "bench/daemon/daemon.h"
 #include "base/clock.h"
 #include "bench/common/daemons.h"

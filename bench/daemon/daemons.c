@@ -1,22 +1,24 @@
-/* bench/daemon/daemons.c - how fast do real daemons on this machine find out, and what do they cost
- * at rest?
+/* bench/daemon/daemons.c - how fast do real daemons on this machine detect changes, and what do
+ * they cost when idle?
  *
- * How to read it. Real henged processes on 127.0.0.1, asked through the henge command every few
- * milliseconds; one run per row, so the figures are those of one run, not medians. `nodes` is the
- * size of the cluster.
+ * Reading the results. henged processes run on 127.0.0.1, and are polled with the henge command
+ * every few milliseconds. Each row is a single run, not a median. `nodes` is the size of the
+ * cluster.
  *
- * - crash, first / last: kill -9 of one; seconds until the first and the last survivor has it DEAD
- * - leave: SIGTERM of one; seconds until every other holds it LEFT
- * - pause: SIGSTOP for 20 s, DEAD at all others, SIGCONT; seconds until it is ALIVE at all again
- * - join: fifty started at once through one seed; seconds until all see all and every ring
- *   fingerprint is equal, starting of the processes included
- * - idle CPU, packets: five at rest for 30 s; per cent of a core per daemon (mean), and
- *   packets sent per second per node
+ * - crash, first / last: kill -9 of one; seconds until the first and the last survivor consider it
+ *   DEAD
+ * - leave: SIGTERM to one; seconds until all others consider it LEFT
+ * - pause: SIGSTOP for 20 s, until all others consider it DEAD, then SIGCONT; seconds until all
+ *   consider it ALIVE again
+ * - join: fifty start concurrently with one seed; seconds until all see all and have the same ring
+ *   fingerprint, including the start of the processes
+ * - idle CPU, packets: five are idle for 30 s; mean percentage of a core per daemon, and packets
+ *   sent per second and node
  *
  * LAN and LOCAL are the presets (probe period 1 s and 200 ms). Options: --only WORD runs the rows
- * whose name begins so, --transport NAME and --threads N go to every daemon, --json. HENGE_BIN
- * names the directory of the programs (default: ../tools beside this one). Exit codes: 0 printed, 1
- * something did not happen within a minute, 2 usage. */
+ * whose names start with WORD, --transport NAME and --threads N are passed to every daemon, and
+ * --json prints JSON. HENGE_BIN is the directory of the programs (default: ../tools, relative to
+ * this one). Exit codes: 0 printed, 1 something took more than a minute, 2 usage. */
 #include "bench/common/report.h"
 #include "base/clock.h"
 #include "bench/common/daemons.h"
@@ -72,21 +74,21 @@ static void down(size_t count) {
 
 /* Seconds from now until the first and the last of the others hold daemons[which] in `status`. */
 static void watch(size_t count, size_t which, const char *status, double *first, double *last) {
-    bool is_told[FIFTY] = {false};
+    bool has_noticed[FIFTY] = {false};
     uint64_t begin_ms = daemon_now_ms();
-    size_t told = 0;
+    size_t noticed = 0;
     *first = 0;
-    while (told < count - 1 && daemon_now_ms() - begin_ms < DAEMON_WAIT_MS) {
+    while (noticed < count - 1 && daemon_now_ms() - begin_ms < DAEMON_WAIT_MS) {
         for (size_t index = 0; index < count; index++) {
-            if (index != which && !is_told[index] &&
+            if (index != which && !has_noticed[index] &&
                 strcmp(daemon_status_of(&daemons[index], daemons[which].name), status) == 0) {
-                is_told[index] = true;
+                has_noticed[index] = true;
                 *last = (double)(daemon_now_ms() - begin_ms) / 1000;
-                *first = told++ == 0 ? *last : *first;
+                *first = noticed++ == 0 ? *last : *first;
             }
         }
     }
-    require(told == count - 1, "not everybody was told");
+    require(noticed == count - 1, "not every daemon noticed");
 }
 
 static void crash(const char *preset, const char *first_name, const char *last_name) {

@@ -46,7 +46,7 @@ static double lookup_ns(struct henge_reader *reader) {
     return (double)(clock_monotonic_ns() - begin_ns) / SECTIONS / LOOKUPS;
 }
 
-static bool lookups_measure(struct report_row *alone, struct report_row *beside) {
+static bool lookups_measure(struct report_row *alone, struct report_row *scraped) {
     double samples[2][ROUNDS];
     struct henge_reader *reader;
     pthread_t scraper;
@@ -62,9 +62,9 @@ static bool lookups_measure(struct report_row *alone, struct report_row *beside)
     pthread_join(scraper, NULL);
     henge_reader_destroy(reader);
     report_set_samples(alone, samples[0], ROUNDS);
-    report_set_samples(beside, samples[1], ROUNDS);
-    beside->reference = alone->name;
-    beside->reference_value = alone->value;
+    report_set_samples(scraped, samples[1], ROUNDS);
+    scraped->reference = alone->name;
+    scraped->reference_value = alone->value;
     return true;
 }
 
@@ -91,7 +91,8 @@ static bool page_measure(const char *directory, struct report_row *size, struct 
 int main(int argc, char **argv) {
     static const char help[] =
         "usage: bench_metrics [--members N] [--json]\n\n"
-        "Bytes and time of /metrics among N members (1000), and lookups beside it. Needs curl.\n";
+        "Bytes and time of /metrics among N members (1000), and its effect on lookups.\n"
+        "Needs curl.\n";
     struct crowd crowd = {.zones = 3};
     size_t members = 1000;
     bool is_json = false;

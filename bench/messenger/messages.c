@@ -1,16 +1,16 @@
 /* bench/messenger/messages.c - what do messages between two processes cost?
  *
- * How to read it. Payloads of 64 bytes, 1 KiB and 64 KiB over loopback, from one process to
- * another, each on a CPU of its own if there are two. Both sides sleep while they wait. The ways
- * take turns in one run.
+ * Reading the results. One process sends payloads of 64 bytes, 1 KiB and 64 KiB to another over
+ * loopback, each on a dedicated CPU if there are two. Both sleep while they wait. The
+ * implementations alternate within one run.
  *
- *   one way            messages without answers, as many as the way takes, until the receiver has
+ *   one way            messages without answers, as many as are accepted, until the receiver has
  *                      them all
  *   64 in flight       requests that are answered with as many bytes; 64 at a time
  *   one at a time      the same, and each waits for the answer to the last: the round trip
  *
- * "CPU" is the time of both processes for a message or for a request with its answer. Where other
- * programs run too, it says more than the rates.
+ * "CPU" is the time of both processes for a message or for a request with its answer. On a busy
+ * machine, it is more reliable than the rates.
  *
  * The reference is a bare io_uring loop with the same framing (messages_bare.c), which is what
  * any messenger over TCP has to pay. Goals: 0.8 of the bare rate, and a p99 at most 1.5 times as
@@ -22,7 +22,7 @@
  * The rows with the unit "x, range" divide two results of the same round. They show the median of
  * these ratios, with their minimum and maximum instead of quartiles.
  *
- * Below, messages_beside.c tells whom messages disturb.
+ * The last rows, from messages_beside.c, show how messages interfere with other work.
  *
  * Exit codes: 0 printed, 1 a side could not start or a message was lost, 2 usage. */
 #include "bench/messenger/messages_ways.h"
@@ -57,7 +57,7 @@ enum pattern { SEND, REQUEST_MANY, REQUEST_ONE, PATTERNS };
 static const struct {
     const char *name, *unit;
     enum report_ratio ratio;
-} figures[MESSAGE_FIGURES] = {{"one way", "thousand/s", REPORT_TIMES_AS_MUCH},
+} metrics[MESSAGE_FIGURES] = {{"one way", "thousand/s", REPORT_TIMES_AS_MUCH},
                               {"one way", "MB/s", REPORT_TIMES_AS_MUCH},
                               {"one way, CPU", "us", REPORT_TIMES_AS_LONG},
                               {"64 in flight", "thousand/s", REPORT_TIMES_AS_MUCH},
@@ -80,7 +80,7 @@ static struct report_row
 static char names[MESSAGE_SUBJECTS_MAX][MESSAGE_FIGURES][NAME_BYTES];
 
 /* The server's CPU: the next one that this process may use after the client's. */
-static void pin_beside(int client_cpu) {
+static void pin_server(int client_cpu) {
     cpu_set_t allowed, own;
     if (client_cpu < 0 || sched_getaffinity(0, sizeof(allowed), &allowed) != 0) {
         return;
@@ -104,7 +104,7 @@ static bool server_start(void (*serve)(int ready), struct side *side, int client
     if (side->server == 0) {
         close(ready[0]);
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-        pin_beside(client_cpu);
+        pin_server(client_cpu);
         serve(ready[1]);
         _exit(1);
     }
@@ -173,7 +173,7 @@ static uint64_t cpu_ns(const struct side *side) {
            (uint64_t)(client.tv_nsec + server.tv_nsec);
 }
 
-/* Runs a pattern once and keeps its figures as those of the round. */
+/* Runs a pattern once, and stores its results for the round. */
 static bool run_pattern(const struct message_way *way, struct side *side, const struct size *size,
                         enum pattern pattern, size_t round) {
     static uint64_t times_ns[ONE_REQUESTS];
@@ -227,8 +227,8 @@ static bool measure(const struct size *size, size_t rounds) {
     return true;
 }
 
-static double goal_of(const struct message_subject *subject, enum message_figure figure) {
-    switch (figure) {
+static double goal_of(const struct message_subject *subject, enum message_figure metric) {
+    switch (metric) {
     case SEND_RATE:
     case MANY_RATE:
         return subject->rate_goal;
@@ -254,7 +254,7 @@ static void targets_fill(size_t size, size_t rounds, struct report_row *target_r
                                    .unit = "x, range",
                                    .reference = "parity",
                                    .reference_value = 1,
-                                   .ratio = figures[target->figure].ratio,
+                                   .ratio = metrics[target->figure].ratio,
                                    .goal = target->goal};
         report_set_samples(row, ratios, rounds);
         row->low = ratios[0];
@@ -273,23 +273,23 @@ static size_t rows_compact(void) {
     return count;
 }
 
-/* One row for each figure of each subject that is compared with another. */
+/* One row for each metric of each subject that is compared with another. */
 static void rows_fill(size_t size, size_t rounds) {
     for (size_t i = 0; i < message_subjects_count; i++) {
         const struct message_subject *subject = &message_subjects[i];
-        for (int figure = 0; figure < MESSAGE_FIGURES; figure++) {
-            struct report_row *row = &rows[(i * MESSAGE_FIGURES + (size_t)figure) * SIZES + size];
-            snprintf(names[i][figure], NAME_BYTES, "%s: %s", subject->name, figures[figure].name);
-            *row = (struct report_row){.name = names[i][figure],
+        for (int metric = 0; metric < MESSAGE_FIGURES; metric++) {
+            struct report_row *row = &rows[(i * MESSAGE_FIGURES + (size_t)metric) * SIZES + size];
+            snprintf(names[i][metric], NAME_BYTES, "%s: %s", subject->name, metrics[metric].name);
+            *row = (struct report_row){.name = names[i][metric],
                                        .n = sizes[size].bytes,
-                                       .unit = figures[figure].unit,
-                                       .ratio = figures[figure].ratio};
-            report_set_samples(row, sides[i].samples[figure], rounds);
-            sides[i].medians[figure] = row->value;
+                                       .unit = metrics[metric].unit,
+                                       .ratio = metrics[metric].ratio};
+            report_set_samples(row, sides[i].samples[metric], rounds);
+            sides[i].medians[metric] = row->value;
             if (subject->reference >= 0) {
                 row->reference = message_subjects[subject->reference].name;
-                row->reference_value = sides[subject->reference].medians[figure];
-                row->goal = goal_of(subject, (enum message_figure)figure);
+                row->reference_value = sides[subject->reference].medians[metric];
+                row->goal = goal_of(subject, (enum message_figure)metric);
             }
         }
     }

@@ -1,8 +1,8 @@
-/* bench/messenger/messages_bare.c - messages over TCP with liburing and nothing around it.
+/* bench/messenger/messages_bare.c - messages over TCP with plain liburing.
  *
- * Each message has a header of 16 bytes. Small messages are copied one behind the other and
- * leave in one write; a message of SINGLE_BYTES or more is a write of its own and is not copied.
- * At most one read and one write are under way.
+ * Each message has a header of 16 bytes. Small messages are copied into one buffer and sent in one
+ * write; a message of SINGLE_BYTES or more gets a separate write, without a copy. At most one read
+ * and one write are in flight.
  *
  * The encrypted variant makes each write one record of ChaCha20-Poly1305: length, ciphertext, tag.
  *
@@ -57,14 +57,14 @@ struct line {
     unsigned filling;
     size_t filled;
     uint8_t texts[2][TEXT_MAX];
-    uint8_t single[TEXT_MAX]; /* a message that is a write of its own */
+    uint8_t single[TEXT_MAX]; /* a message that is written separately */
     uint8_t sealed[RECORD_MAX];
     uint8_t received[RECEIVE_BYTES];
 };
 
 static const uint8_t payload[SINGLE_BYTES];
 
-/* Each direction has a key of its own, so the number of a record is nonce enough. */
+/* Each direction has a separate key, so the record number is a sufficient nonce. */
 struct record_key {
     uint8_t key[crypto_aead_chacha20poly1305_ietf_KEYBYTES];
     uint8_t nonce[crypto_aead_chacha20poly1305_ietf_NPUBBYTES];
@@ -148,7 +148,7 @@ static void send_start(struct line *line, const uint8_t *text, size_t bytes) {
     line->is_sending = true;
 }
 
-/* False: there is no room until a write has ended. */
+/* Returns false if the buffer is full until a write completes. */
 static bool put(struct line *line, enum message_type type, uint64_t id, uint32_t bytes) {
     const struct header header = {bytes, type, id};
     const size_t whole = sizeof(header) + bytes;
@@ -272,7 +272,7 @@ static struct line *line_open(int socket, bool is_server, bool is_sealed) {
 
 static void answer_all(struct line *line) {
     struct header message = {0};
-    bool is_waiting = false; /* an answer, for room */
+    bool is_waiting = false; /* an answer is waiting for buffer space */
     do {
         while (is_waiting || take(line, &message)) {
             is_waiting = message.type == REQUEST && !put(line, ANSWER, message.id, message.bytes);

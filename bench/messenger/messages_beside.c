@@ -1,17 +1,19 @@
-/* bench/messenger/messages_beside.c - whom do messages disturb?
+/* bench/messenger/messages_beside.c - how much do messages interfere with probes and with other
+ * messengers?
  *
- * Two members, each with a CPU of its own if there are two, and messages of 1 KiB.
+ * Two members, each on a dedicated CPU if there are two, exchange messages of 1 KiB.
  *
- *   probe            round trips of the client's probes, of all rounds together: without messages,
- *                    beside as many as the connection takes, and beside 80 % of that, in turns of
- *                    a fifth of a second. The threads of a member share its CPU with the one that
- *                    sends or receives. There are 100 probes in a second; --probes N waits for as
- *                    many as a p99 needs.
- *   one takes none   64 requests in flight to one messenger of the server, while the queue for
- *                    another one is full, which takes nothing; beside the same when both take
- *   memory           of the client's two messengers: each may keep 4 MiB, queue_bytes_max
+ *   probe            round-trip times of the client's probes, over all rounds: without messages,
+ *                    with as many as the connection accepts, and with 80% of that, alternating
+ *                    every 200 ms. A member's threads share its CPU with the thread that sends or
+ *                    receives. There are 100 probes per second; --probes N collects enough for a
+ *                    p99.
+ *   one takes none   64 requests in flight to one of the server's messengers, while the other stops
+ *                    reading and its queue is full, compared with both reading
+ *   memory           of the client's two messengers, each of which may queue 4 MiB
+ *                    (queue_bytes_max)
  *
- * With --nice or --realtime the threads of both members have priority over the one that sends or
+ * With --nice or --realtime, the threads of both members have priority over the one that sends or
  * receives.
  *
  * Goals: a p99 at most 1.2 times as long, and the same rate. */
@@ -29,7 +31,7 @@ enum {
     BATCH = 64, /* messages before a poll, and requests in flight */
     PART_MS = 200,
     PARTS = 5, /* of a round and a column; they take turns */
-    BESIDE_MS = 300,
+    PERIOD_MS = 300,
     SAMPLES_MAX = 1 << 17, /* of a part of a round */
     TIMEOUT_MS = 30000,
     LOSSES_MAX = 20,    /* rounds that are repeated */
@@ -151,9 +153,9 @@ static void probes_alone(void) {
     }
 }
 
-/* Sends as many messages as there is room for, or so many per second. Returns how many arrive per
- * second; 0: one was lost. */
-static double probes_beside(double per_s) {
+/* Sends as many messages as the queue accepts, or `per_s` per second. Returns how many arrive per
+ * second, or 0 if one was lost. */
+static double probes_under_load(double per_s) {
     struct henge_messenger *messenger = client.member.messenger;
     const struct henge_message message = message_of(ANSWER, 0);
     const uint64_t begin_ns = clock_monotonic_ns();
@@ -167,7 +169,7 @@ static double probes_beside(double per_s) {
         }
         henge_messenger_wait(messenger, status == HENGE_FULL ? MEMBER_WAIT_MS : 0);
         struct henge_message_event event;
-        while (henge_messenger_next(messenger, &event) == HENGE_OK) { /* there is room again */
+        while (henge_messenger_next(messenger, &event) == HENGE_OK) { /* the queue has drained */
         }
         probe_look();
         now_ns = clock_monotonic_ns();
@@ -187,18 +189,18 @@ static double probes_beside(double per_s) {
 /* Returns how many thousand requests per second are answered; 0: one was not. */
 static double requests_run(void) {
     const uint64_t begin_ns = clock_monotonic_ns();
-    uint64_t from, answered = 0, under_way = 0;
+    uint64_t from, answered = 0, in_flight = 0;
     client.samples.count = 0;
-    while (clock_monotonic_ns() - begin_ns < BESIDE_MS * NS_PER_MS || under_way > 0) {
-        while (under_way < BATCH && clock_monotonic_ns() - begin_ns < BESIDE_MS * NS_PER_MS &&
+    while (clock_monotonic_ns() - begin_ns < PERIOD_MS * NS_PER_MS || in_flight > 0) {
+        while (in_flight < BATCH && clock_monotonic_ns() - begin_ns < PERIOD_MS * NS_PER_MS &&
                ask(client.member.messenger, ANSWER)) {
-            under_way++;
+            in_flight++;
         }
         const int answers = take_answers(client.member.messenger, &from);
         if (answers < 0) {
             return 0;
         }
-        under_way -= (uint64_t)answers;
+        in_flight -= (uint64_t)answers;
         answered += (uint64_t)answers;
     }
     return (double)answered * 1e6 / (double)(clock_monotonic_ns() - begin_ns);
@@ -209,7 +211,7 @@ static uint64_t memory_held(void) {
     return ok ? client.stats.memory_bytes[HENGE_MEMORY_NET] : 0;
 }
 
-/* Sends until there is no room. */
+/* Sends until the queue is full. */
 static bool fill_sleeper(void) {
     uint64_t from;
     const bool ok = settle(client.other, SLEEP, &from);
@@ -223,28 +225,28 @@ static bool fill_sleeper(void) {
 
 /* The table. */
 
-enum figure {
+enum metric {
     ALONE_P50,
     ALONE_P99,
     FULL_P50,
     FULL_P99,
     PACED_P50,
     PACED_P99,
-    PROBE_FIGURES, /* for each load a p50 and a p99 */
-    AWAKE_RATE = PROBE_FIGURES,
+    PROBE_METRICS, /* for each load a p50 and a p99 */
+    AWAKE_RATE = PROBE_METRICS,
     AWAKE_P99,
     SLEEPER_RATE,
     SLEEPER_P99,
     SLEEPER_MEMORY,
-    FIGURES
+    METRICS
 };
 
 static const struct {
     const char *name, *unit;
     enum report_ratio ratio;
-    int reference; /* another figure; -1: none */
+    int reference; /* another metric; -1: none */
     double goal;
-} figures[FIGURES] = {
+} metrics[METRICS] = {
     [ALONE_P50] = {"probe, no messages: p50", "us", REPORT_TIMES_AS_LONG, -1, 0},
     [ALONE_P99] = {"probe, no messages: p99", "us", REPORT_TIMES_AS_LONG, -1, 0},
     [FULL_P50] = {"probe, all messages: p50", "us", REPORT_TIMES_AS_LONG, ALONE_P50, 0},
@@ -257,8 +259,8 @@ static const struct {
     [SLEEPER_P99] = {"one takes none: p99", "us", REPORT_TIMES_AS_LONG, AWAKE_P99, 1.2},
     [SLEEPER_MEMORY] = {"one takes none: memory", "MiB", REPORT_TIMES_AS_LONG, -1, 9}};
 
-enum { PROBE_COLUMNS = PROBE_FIGURES / 2 };
-static double figure_samples[FIGURES][MESSAGE_ROUNDS_MAX];
+enum { PROBE_COLUMNS = PROBE_METRICS / 2 };
+static double metric_samples[METRICS][MESSAGE_ROUNDS_MAX];
 static struct samples probes_round[PROBE_COLUMNS]; /* of this round */
 static struct samples probes[PROBE_COLUMNS];       /* of all rounds */
 
@@ -274,15 +276,15 @@ static bool probes_measure(size_t round) {
     for (int part = 0; part < PARTS && ok; part++) {
         probes_alone();
         samples_move(&client.samples, &probes_round[0]);
-        const double per_s = probes_beside(0);
+        const double per_s = probes_under_load(0);
         samples_move(&client.samples, &probes_round[1]);
-        ok = per_s > 0 && probes_beside(per_s * 0.8) > 0;
+        ok = per_s > 0 && probes_under_load(per_s * 0.8) > 0;
         samples_move(&client.samples, &probes_round[2]);
     }
     for (size_t column = 0; column < PROBE_COLUMNS; column++) {
         struct samples *samples = &probes_round[column];
-        figure_samples[2 * column][round] = samples_percentile(samples, 50);
-        figure_samples[2 * column + 1][round] = samples_percentile(samples, 99);
+        metric_samples[2 * column][round] = samples_percentile(samples, 50);
+        metric_samples[2 * column + 1][round] = samples_percentile(samples, 99);
         samples_move(samples, &probes[column]);
     }
     return ok;
@@ -298,16 +300,16 @@ static bool has_probes(size_t count) {
 
 static bool sleeper_measure(size_t round) {
     uint64_t from;
-    figure_samples[AWAKE_RATE][round] = requests_run();
-    figure_samples[AWAKE_P99][round] = samples_percentile(&client.samples, 99);
-    if (figure_samples[AWAKE_RATE][round] == 0 || !fill_sleeper()) {
+    metric_samples[AWAKE_RATE][round] = requests_run();
+    metric_samples[AWAKE_P99][round] = samples_percentile(&client.samples, 99);
+    if (metric_samples[AWAKE_RATE][round] == 0 || !fill_sleeper()) {
         return false;
     }
-    figure_samples[SLEEPER_RATE][round] = requests_run();
-    figure_samples[SLEEPER_P99][round] = samples_percentile(&client.samples, 99);
-    figure_samples[SLEEPER_MEMORY][round] =
+    metric_samples[SLEEPER_RATE][round] = requests_run();
+    metric_samples[SLEEPER_P99][round] = samples_percentile(&client.samples, 99);
+    metric_samples[SLEEPER_MEMORY][round] =
         (double)(memory_held() - client.memory_bytes) / (1 << 20);
-    return figure_samples[SLEEPER_RATE][round] > 0 &&
+    return metric_samples[SLEEPER_RATE][round] > 0 &&
            settle(client.member.messenger, WAKE, &from) && settle(client.other, ANSWER, &from);
 }
 
@@ -331,8 +333,8 @@ static void client_disconnect(void) {
     client.other = client.member.messenger = NULL;
 }
 
-/* After a request was lost: with these probes a member counts as dead when its machine stops for a
- * moment. It returns at once, and the round is repeated. */
+/* Called after a request was lost. With probes this frequent, a brief stall of the machine gets a
+ * member declared dead. It rejoins immediately, and the round is repeated. */
 static bool client_connect_again(void) {
     client_disconnect();
     return henge_messenger_create(client.member.node, NULL, &client.member.messenger) == HENGE_OK &&
@@ -361,25 +363,25 @@ static size_t measure_rounds(size_t rounds, size_t probes_wanted) {
 
 static void rows_fill(size_t rounds, int count, struct report_row *rows) {
     for (int i = 0; i < count; i++) {
-        rows[i] = (struct report_row){.name = figures[i].name,
+        rows[i] = (struct report_row){.name = metrics[i].name,
                                       .n = BESIDE_BYTES,
-                                      .unit = figures[i].unit,
-                                      .ratio = figures[i].ratio,
-                                      .goal = figures[i].goal};
-        report_set_samples(&rows[i], figure_samples[i], rounds);
-        if (i < PROBE_FIGURES) {
+                                      .unit = metrics[i].unit,
+                                      .ratio = metrics[i].ratio,
+                                      .goal = metrics[i].goal};
+        report_set_samples(&rows[i], metric_samples[i], rounds);
+        if (i < PROBE_METRICS) {
             rows[i].value = samples_percentile(&probes[i / 2], i % 2 == 0 ? 50 : 99);
         }
-        if (figures[i].reference >= 0) {
-            rows[i].reference = figures[figures[i].reference].name;
-            rows[i].reference_value = rows[figures[i].reference].value;
+        if (metrics[i].reference >= 0) {
+            rows[i].reference = metrics[metrics[i].reference].name;
+            rows[i].reference_value = rows[metrics[i].reference].value;
         }
     }
 }
 
 static size_t measure(const char *address, size_t rounds, size_t probes_wanted,
                       struct report_row *rows) {
-    const int count = probes_wanted > 0 ? PROBE_FIGURES : FIGURES;
+    const int count = probes_wanted > 0 ? PROBE_METRICS : METRICS;
     client.stats.size_bytes = sizeof(client.stats);
     if (beside_open(&client.member, "client", address) && member_find_server(&client.member)) {
         rounds = measure_rounds(probes_wanted > 0 ? MESSAGE_ROUNDS_MAX : rounds, probes_wanted);

@@ -1,5 +1,5 @@
 /* bench/messenger/messages_beside_server.c - the server of messages_beside.c: a member with two
- * messengers, each in a thread of its own. */
+ * messengers, each on a dedicated thread. */
 #include "bench/messenger/messages_beside.h"
 #include "base/clock.h"
 #include <pthread.h>

@@ -237,7 +237,7 @@ static void *connect_sealed(const char *address) {
     return client_connect(address, true, 0);
 }
 
-/* The answer to a last request tells how many messages have arrived before it. */
+/* The answer to a final request reports how many messages arrived before it. */
 static bool client_send(void *client, uint32_t bytes, uint32_t count) {
     struct member *member = client;
     const struct henge_message message = message_of(member, bytes);

@@ -205,24 +205,24 @@ static bool has_enough(size_t datagrams, size_t probes) {
 
 static void report(uint64_t grown, bool json) {
     static const char *const kinds[KINDS] = {"quiet", "replayed", "forged"};
-    static const char *const figures[] = {"probe p50", "probe p99", "probes failed", "sent",
+    static const char *const metrics[] = {"probe p50", "probe p99", "probes failed", "sent",
                                           "dropped",   "accepted",  "answered"};
-    enum { FIGURES = sizeof(figures) / sizeof(figures[0]), OF_PROBES = 3 };
-    static char names[KINDS * FIGURES][32];
-    struct report_row rows[KINDS * FIGURES + 1], all;
+    enum { METRICS = sizeof(metrics) / sizeof(metrics[0]), OF_PROBES = 3 };
+    static char names[KINDS * METRICS][32];
+    struct report_row rows[KINDS * METRICS + 1], all;
     size_t count = 0;
     for (enum kind kind = QUIET; kind < KINDS; kind++) {
         struct column *column = &columns[kind];
         report_set_samples(&all, column->probes_us, column->count > 0 ? column->count : 1);
-        const double values[FIGURES] = {all.value,
+        const double values[METRICS] = {all.value,
                                         column->probes_us[column->count * 99 / 100],
                                         (double)column->failed,
                                         (double)column->sent,
                                         (double)column->dropped,
                                         (double)accepted(column),
                                         (double)column->answered};
-        for (size_t i = 0; i < (kind == QUIET ? OF_PROBES : FIGURES); i++, count++) {
-            snprintf(names[count], sizeof(names[0]), "%s: %s", kinds[kind], figures[i]);
+        for (size_t i = 0; i < (kind == QUIET ? OF_PROBES : METRICS); i++, count++) {
+            snprintf(names[count], sizeof(names[0]), "%s: %s", kinds[kind], metrics[i]);
             rows[count] =
                 (struct report_row){names[count], column->count, values[i],
                                     values[i],    values[i],     .unit = i < 2 ? "us" : ""};

@@ -1,8 +1,8 @@
-/* bench/packet/idle_floor.c - how little CPU can a cluster in one process take at rest?
+/* bench/packet/idle_floor.c - how little CPU can an idle cluster in one process use?
  *
- * How to read it. CPU time per socket and second of a loop that only sends what an idle cluster
- * sends: each socket pings a random other one 1.1 times a second and gets an answer, all encrypted,
- * by the shortest io_uring loop (net_bare.c). It has no members, no timers and no replay
+ * Reading the results. CPU time per socket and second of a loop that only sends what an idle
+ * cluster sends: each socket pings a random other one 1.1 times a second and gets an answer, all
+ * encrypted, by the shortest io_uring loop (net_bare.c). It has no members, no timers and no replay
  * protection. Compare it with "idle: CPU per node and second" of `henge bench cluster`.
  *
  *   at rest        it sleeps between two batches, as long as the timers of a runtime may be late

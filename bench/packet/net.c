@@ -1,18 +1,19 @@
-/* bench/packet/net.c - what does a packet cost the thread that does the network?
+/* bench/packet/net.c - what does a packet cost the network thread?
  *
- * How to read it. CPU time of one thread per packet, sent and received over loopback, by the number
- * of its sockets; the kernel's work for it is in it, waiting is not. The packets are pings of 64 to
- * 200 bytes, a hundred under way, each answered when it arrives (bench/packet/net_bare.h). The ways
- * take turns in one run.
+ * Reading the results. Each row is one thread's CPU time per packet that it sends and receives over
+ * loopback, by the number of its sockets. That includes the kernel's work, but not waiting. The
+ * packets are pings of 64 to 200 bytes, with a hundred in flight, and each is answered on arrival
+ * (bench/packet/net_bare.h). The implementations alternate within one run.
  *
- *   io_uring   the transport that henge takes where it can. References: "epoll", the transport it
- *              takes elsewhere, and "bare loop", liburing with nothing around it (net_bare.c),
- *              which is what any io_uring transport has to pay
+ *   io_uring   henge's preferred transport. It is compared with "epoll", henge's fallback, and with
+ *              "bare loop", which is plain liburing (net_bare.c) and thus the minimum for any
+ *              io_uring transport
  *
- * Most of each figure is the kernel's UDP, the same for all; the ratios are of the whole. What is
- * saved beside epoll is system calls: with many sockets epoll makes two for each packet, io_uring
- * one for many; so what one costs here has a row of its own. With one socket epoll takes 64 packets
- * in a call, and there is nothing to be saved. Goal: within a tenth of either.
+ * Most of each result is the kernel's UDP stack, which is the same for all, and the ratios include
+ * it. io_uring saves system calls: with many sockets, epoll makes two per packet, while io_uring
+ * makes one for many packets. A separate row therefore shows the cost of a system call. With one
+ * socket, epoll receives 64 packets per call, so there is nothing to save. Goal: within 10% of
+ * either reference.
  *
  * Exit codes: 0 printed, 1 no io_uring, no sockets, or a packet was lost, 2 usage. */
 #include "bench/packet/net_bare.h"

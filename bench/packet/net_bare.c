@@ -131,7 +131,7 @@ bool net_bare_exchange(struct net_bare *bare, const struct net_ping *pings, uint
     while ((bare->answers < count || bare->free_count < SENDS_MAX) && bare->failures == 0) {
         struct __kernel_timespec limit = {.tv_sec = NET_WAIT_MS / 1000};
         struct io_uring_cqe *cqe = NULL;
-        /* What was sent is said at once: that alone is nothing to be woken for. */
+        /* Sends complete immediately, and their completions alone are no reason to wake up. */
         const unsigned wanted = 1 + bare->prepared;
         bare->prepared = 0;
         if (io_uring_submit_and_wait_timeout(&bare->ring, &cqe, wanted, &limit, NULL) < 0) {

@@ -1,11 +1,12 @@
 /* bench/packet/queue.c - what does it cost to pass a message from one thread to another?
  *
- * How to read it. Each row is nanoseconds per message, pushed and popped, with `batch` messages
- * pushed before any is popped; the two ways take turns in one run.
+ * Reading the results. Each row is nanoseconds per message, pushed and popped, with `batch`
+ * messages pushed before any is popped; the implementations alternate within one run.
  *
- *   one thread      both sides by turns: the instructions alone. Reference: ck_ring itself, inlined
+ *   one thread      both sides alternate: the instructions alone. Reference: ck_ring itself,
+ *                   inlined
  *                   into the loop, where base/queue.h is a call each way
- *   two threads     one pushes as fast as it can, the other pops, each on a CPU of its own and
+ *   two threads     one pushes as fast as it can, the other pops, each on a dedicated CPU and
  *                   spinning: the cost of moving cache lines between them
  *   asleep          the popping thread sleeps; a batch is pushed, it is woken, and the clock stops
  *                   when it has seen the last message. Reference: a futex and nothing else. One

@@ -1,19 +1,20 @@
 /* bench/packet/wire.c - what does a packet cost in the protocol's code, without network and
- * sealing?
+ * encryption?
  *
- * How to read it. Nanoseconds per packet, and per record where a packet has many; each beside
- * memcpy of the same bytes in the same run, the least that any way costs. The packets are about
- * 1000 members in turn, as a node of such a cluster gets them. n = bytes of the packet.
+ * Reading the results. Rows are nanoseconds per packet, and per record if a packet has many. Each
+ * is compared with a memcpy of the same bytes in the same run, which is the lower bound. The
+ * packets cycle through 1000 members, as they would in a cluster of that size. n = bytes of the
+ * packet.
  *
  *   decoded    every byte read and checked. A GOSSIP is walked twice, as its receiver does: whole
  *              before anything is applied. "new" records are decoded, known ones only found again
  *   encoded    written from the member table
- *   received   the whole way through membership_receive. "no news" is what most of gossip is;
+ *   received   all of membership_receive. "no news" repeats known state, like most gossip;
  *              "all news" changes every member it names, and queues it to be passed on
  *   merged     one word about one member, decoded already: merge_update alone
  *
  * Two kinds of full GOSSIP: with records (a member's payload goes along) and with liveness only.
- * The last row counts allocations during all of this. There must be none; else the exit code is 1.
+ * The last row counts allocations during all of this. There must be none, or the exit code is 1.
  * Exit codes: 0 printed, 1 something was allocated or went wrong, 2 usage. */
 #include "bench/common/report.h"
 #include "bench/packet/wire_world.h"
@@ -40,13 +41,13 @@ static struct {
     size_t rows_count;
 } findings;
 
-static uint8_t *no_room(void *context, size_t *capacity_out) {
+static uint8_t *buffer_full(void *context, size_t *capacity_out) {
     (void)context;
     *capacity_out = 0;
     return NULL;
 }
 
-static struct outbox silence = {.begin = no_room};
+static struct outbox silence = {.begin = buffer_full};
 
 static uint32_t probes_decode(const struct packet *set) {
     struct probe_message message;
@@ -129,7 +130,7 @@ static uint32_t receive_known(const struct packet *set) {
     return receive(world.quiet, set);
 }
 
-static uint32_t receive_news(const struct packet *set) {
+static uint32_t receive_updates(const struct packet *set) {
     return receive(world.busy, set);
 }
 
@@ -147,7 +148,7 @@ static uint32_t merge_known(const struct packet *set) {
     return merge(world.quiet, MERGE_SAME);
 }
 
-static uint32_t merge_news(const struct packet *set) {
+static uint32_t merge_updates(const struct packet *set) {
     (void)set;
     return merge(world.busy, MERGE_CHANGED);
 }
@@ -175,13 +176,13 @@ static const struct work works[] = {
     {"records, decoded, known", "  a record", RECORDS, gossip_decode_known, false},
     {"records, encoded", "  a record", RECORDS, records_encode, false},
     {"records, received, no news", "  a record", RECORDS, receive_known, false},
-    {"records, received, all news", "  a record", RECORDS, receive_news, true},
+    {"records, received, all news", "  a record", RECORDS, receive_updates, true},
     {"liveness, decoded", "  a member", LIVENESS, gossip_decode_known, false},
     {"liveness, encoded", "  a member", LIVENESS, liveness_encode, false},
     {"liveness, received, no news", "  a member", LIVENESS, receive_known, false},
-    {"liveness, received, all news", "  a member", LIVENESS, receive_news, true},
+    {"liveness, received, all news", "  a member", LIVENESS, receive_updates, true},
     {"a word merged, no news", NULL, WORDS, merge_known, false},
-    {"a word merged, news", NULL, WORDS, merge_news, true},
+    {"a word merged, news", NULL, WORDS, merge_updates, true},
 };
 
 static double round_of(const struct work *work, uint32_t (*run)(const struct packet *set)) {
@@ -235,7 +236,7 @@ static void measure(const struct work *work) {
     }
 }
 
-/* Was what is called news news, and nothing else? */
+/* Counts the cases in which updates changed nothing, or known state changed something. */
 static size_t surprises(void) {
     struct membership_counters quiet, busy;
     membership_counters_get(world.quiet, &quiet);

@@ -52,9 +52,9 @@ static struct membership *node_create(struct wire_world *world, uint32_t number)
                                                  .dead_shown_ns = 120 * NS_PER_S,
                                                  .random_seed = number,
                                                  .wall_ms = GENERATION};
-    const struct membership_observer nobody = {0};
+    const struct membership_observer no_observer = {0};
     struct membership *node =
-        membership_create(&settings, &nobody, world->store, &world->memory, NS_PER_S);
+        membership_create(&settings, &no_observer, world->store, &world->memory, NS_PER_S);
     for (uint32_t i = 0; i < MEMBERS && node != NULL; i++) {
         const struct record_fields fields = fields_of(i, name);
         uint8_t encoded[RECORD_ENCODED_BYTES_MAX];

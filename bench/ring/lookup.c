@@ -1,8 +1,8 @@
 /* bench/ring/lookup.c - what does it cost to ask the ring for the owner of a key?
  *
- * Rings of `members` members with 100 virtual nodes each, in three zones. The figure is nanoseconds
+ * Rings of `members` members with 100 virtual nodes each, in three zones. The result is nanoseconds
  * per lookup, the median over the rounds, with its quartiles. A guide below the table says how to
- * read the rows. Each round measures all ways of one size in turn, so that other load on the
+ * read the rows. Each round measures all algorithms at one size in turn, so that other load on the
  * machine disturbs them equally. Before that, ring and binary search must agree on every hash used.
  *
  * Exit codes: 0 printed, 1 they disagree or there is no memory, 2 usage. */

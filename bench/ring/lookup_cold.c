@@ -1,5 +1,5 @@
-/* bench/ring/lookup_cold.c - lookups beside the program's own work, which fills the caches with
- * other data: before each lookup it reads 16 lines anywhere in 32 MiB. */
+/* bench/ring/lookup_cold.c - lookups interleaved with application work that evicts the ring from
+ * the caches: before each lookup, it reads 16 random cache lines of 32 MiB. */
 #include "bench/ring/lookup_ways.h"
 
 enum { WORK_LINES = 16 };

@@ -1,23 +1,23 @@
 /* bench/ring/ring_change.c - what does it cost to bring a ring up to date?
  *
- * How to read it. Rings of `members` members with 100 virtual nodes each, in three zones, with the
- * list lines for replica sets of three. The figure is microseconds, the median over the rounds,
- * with its quartiles; what counts is the ratio to the reference, measured in the same rounds, in
- * turn.
+ * Reading the results. The rings have `members` members with 100 virtual nodes each, in three
+ * zones, and list lines for replica sets of three. Each result is the median over the rounds in
+ * microseconds, with its quartiles. What matters is the ratio to the reference, which is measured
+ * in the same rounds.
  *
  *   join, leave      one member more or fewer, with its 100 points
- *   weight           one member owns twice as much, and then as before
- *   in place         in a table that nobody reads; this is what a publication does
- *   into a copy      beside a table that is being read, as long as no other is free
- *   two changes      a leave and a join at once: a table that was put aside one publication ago has
- *                    missed the last change and this one
- *   full build       of all members, from their names; the reference of the changes
- *   sort             the reference of the build: the radix sort of as many points, alone
- *   bytes per point  of the whole table, room for the next members included
+ *   weight           one member's weight doubles, and is then restored
+ *   in place         in a table without readers, which is what a publication does
+ *   into a copy      from a table that is being read, which is needed while no other is free
+ *   two changes      a leave and a join together, because a table that was retired one publication
+ *                    ago has missed two changes
+ *   full build       of all members, from their names; the reference for the changes
+ *   sort             a radix sort of as many points; the reference for the build
+ *   bytes per point  of the whole table, including its spare capacity
  *
- * Members come with their hashes, as a node has them. "40x" beside a build: that many times faster.
- * "3.6x" beside a sort: it takes that many times as long. Goals are those of the design, at 1000
- * members, which are 100 000 points.
+ * Members have precomputed hashes, as in a node. Compared with a build, "40x" means that many times
+ * faster. Compared with a sort, "3.6x" means that many times as long. The goals apply to 1000
+ * members, which is 100,000 points.
  *
  * Exit codes: 0 printed, 1 a change failed or there is no memory, 2 usage. */
 #include "bench/common/report.h"

@@ -1,14 +1,14 @@
 /* bench/ring/sessions.c - what does a change of the ring cost a thread that has many sessions?
  *
- * How to read it. One member joins a ring of `--members` members with 100 virtual nodes each.
+ * Reading the results. One member joins a ring of `--members` members with 100 virtual nodes each.
  *
  *   sweep        finds the sessions that have to move: looks for those whose owner is gone, then
  *                looks up the owner of each again
- *   longest turn the longest call of it; between two calls the program does its own work
+ *   longest turn the longest call of it; between two calls the application does its own work
  *   ranges       the reference: henge_ring_diff finds the ranges of hashes that have moved. To find
  *                the sessions in these ranges would come on top of that
  *
- * The figure is microseconds of CPU time, the median over the rounds, with its quartiles.
+ * The result is microseconds of CPU time, the median over the rounds, with its quartiles.
  *
  * Exit codes: 0 printed, 1 there is no memory, 2 usage. */
 #include "bench/common/report.h"

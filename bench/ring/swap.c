@@ -1,16 +1,16 @@
 /* bench/ring/swap.c - what do readers notice while the ring under them is swapped a thousand times
  * a second?
  *
- * Two worker threads look up eight hashes in a section, again and again; a writer thread publishes
- * a ring with one member's weight changed every millisecond, as the gossip thread does: it brings
- * the next free table up to date, stores it, retires the last one to the epoch domain, and takes
- * back those that no reader holds. Periods with and without swaps alternate.
+ * Two worker threads look up eight hashes per read-side critical section, in a loop; a writer
+ * thread publishes a ring with one member's weight changed every millisecond, as the gossip thread
+ * does: it brings the next free table up to date, stores it, retires the last one to the epoch
+ * domain, and takes back those that no reader holds. Periods with and without swaps alternate.
  *
- * How to read it. "mean" is a worker's time for a section, from periods that do not read the clock
- * between sections. The ratio is the slow-down; its goal is that of the design at 100 members. p50,
- * p99 and p99.9 come from periods that read the clock, which is part of their figures. Workers are
- * pinned to CPUs 0 and 1 if there are two. The writer and all other programs share these CPUs, so
- * the tail shows the scheduler. "swaps" is how many the writer made.
+ * Reading the results. "mean" is a worker's time for a section, from periods that do not read the
+ * clock between sections. The ratio is the slowdown, whose goal applies to 100 members. p50, p99
+ * and p99.9 come from periods that read the clock, and include that cost. Workers are pinned to
+ * CPUs 0 and 1 if there are two. The writer and all other processes share these CPUs, so the tail
+ * shows the scheduler. "swaps" is how many the writer made.
  *
  * Exit codes: 0 printed, 1 no memory or no threads, 2 usage. */
 #include "bench/common/report.h"
@@ -41,10 +41,10 @@ enum {
     GOAL_MEMBERS = 100
 };
 
-#define STRETCH_NS (200 * NS_PER_MS)
+#define PERIOD_NS (200 * NS_PER_MS)
 
-enum stretch { QUIET = 0, SWAPPED, STRETCHES };
-enum what { SECTIONS_COUNTED, SECTIONS_TIMED, AT_REST, OVER };
+enum period { QUIET = 0, SWAPPED, PERIODS };
+enum what { SECTIONS_COUNTED, SECTIONS_TIMED, IDLE, OVER };
 
 struct table {
     struct epoch_entry entry;
@@ -72,7 +72,7 @@ struct worker {
     struct epoch_reader *reader;
     pthread_t thread;
     int cpu;
-    _Atomic uint64_t sections; /* of this stretch */
+    _Atomic uint64_t sections; /* in this period */
     _Atomic uint32_t seen;     /* the order that it follows */
     uint64_t sum;
     struct histogram *times; /* of timed sections */
@@ -82,7 +82,7 @@ static struct world world;
 
 static void fail(const char *what) {
     fprintf(stderr, "henge bench swap: %s\n", what);
-    exit(1); /* NOLINT(concurrency-mt-unsafe): nobody else ends the program */
+    exit(1); /* NOLINT(concurrency-mt-unsafe): no other thread exits */
 }
 
 static void sleep_ns(uint64_t ns) {
@@ -120,7 +120,7 @@ static void *work(void *argument) {
         if (what == OVER) {
             return NULL;
         }
-        if (what == AT_REST) {
+        if (what == IDLE) {
             sleep_ns(100 * NS_PER_US);
             continue;
         }
@@ -218,8 +218,8 @@ static void order(struct worker *workers, enum what what) {
     }
 }
 
-/* Nanoseconds that a worker had for each of its sections in one stretch. */
-static double stretch(struct worker *workers, enum what what) {
+/* Runs one period, and returns a worker's nanoseconds per section. */
+static double run_period(struct worker *workers, enum what what) {
     order(workers, what);
     uint64_t before = 0;
     uint64_t after = 0;
@@ -227,12 +227,12 @@ static double stretch(struct worker *workers, enum what what) {
     for (size_t i = 0; i < WORKERS; i++) {
         before += atomic_load_explicit(&workers[i].sections, memory_order_relaxed);
     }
-    sleep_ns(STRETCH_NS);
+    sleep_ns(PERIOD_NS);
     for (size_t i = 0; i < WORKERS; i++) {
         after += atomic_load_explicit(&workers[i].sections, memory_order_relaxed);
     }
     const double took = (double)(clock_monotonic_ns() - begun);
-    order(workers, AT_REST);
+    order(workers, IDLE);
     return after > before ? took * WORKERS / (double)(after - before) : 0;
 }
 
@@ -262,25 +262,25 @@ static void prepare(size_t members) {
 }
 
 struct samples {
-    double means[STRETCHES][ROUNDS_MAX];
+    double means[PERIODS][ROUNDS_MAX];
     double swaps[ROUNDS_MAX];
-    struct histogram times[STRETCHES];
+    struct histogram times[PERIODS];
 };
 
 static void measure(struct worker *workers, size_t rounds, struct samples *samples) {
-    for (size_t kind = 0; kind < STRETCHES; kind++) {
+    for (size_t kind = 0; kind < PERIODS; kind++) {
         histogram_init(&samples->times[kind]);
     }
     for (size_t round = 0; round < rounds; round++) {
-        for (uint32_t kind = 0; kind < STRETCHES; kind++) {
+        for (uint32_t kind = 0; kind < PERIODS; kind++) {
             atomic_store_explicit(&world.is_swapping, kind == SWAPPED, memory_order_relaxed);
             const uint64_t swaps = atomic_load_explicit(&world.swaps, memory_order_relaxed);
             const uint64_t begun = clock_monotonic_ns();
-            samples->means[kind][round] = stretch(workers, SECTIONS_COUNTED);
+            samples->means[kind][round] = run_period(workers, SECTIONS_COUNTED);
             samples->swaps[round] =
                 (double)(atomic_load_explicit(&world.swaps, memory_order_relaxed) - swaps) *
                 (double)NS_PER_S / (double)(clock_monotonic_ns() - begun);
-            (void)stretch(workers, SECTIONS_TIMED);
+            (void)run_period(workers, SECTIONS_TIMED);
             for (size_t i = 0; i < WORKERS; i++) {
                 for (size_t bucket = 0; bucket < HISTOGRAM_BUCKETS; bucket++) {
                     samples->times[kind].counts[bucket] += workers[i].times->counts[bucket];
@@ -298,11 +298,11 @@ static void measure(struct worker *workers, size_t rounds, struct samples *sampl
 
 static void fill_rows(struct report_row *rows, size_t members, size_t rounds,
                       struct samples *samples) {
-    static const char *const names[STRETCHES][4] = {
+    static const char *const names[PERIODS][4] = {
         {"quiet: mean", "quiet: p50", "quiet: p99", "quiet: p99.9"},
         {"swapped: mean", "swapped: p50", "swapped: p99", "swapped: p99.9"}};
     static const double shares[] = {0, 0.5, 0.99, 0.999};
-    for (size_t kind = 0; kind < STRETCHES; kind++) {
+    for (size_t kind = 0; kind < PERIODS; kind++) {
         struct report_row *row = rows + kind * 4;
         for (size_t i = 0; i < 4; i++) {
             row[i] = (struct report_row){.name = names[kind][i], .n = members, .unit = "ns"};
@@ -333,14 +333,14 @@ static void run_size(size_t members, size_t rounds, struct report_row *rows) {
         fail("out of memory while creating the epochs");
     }
     prepare(members);
-    world.what = AT_REST;
+    world.what = IDLE;
     world.is_over = 0;
     for (size_t i = 0; i < WORKERS; i++) {
         workers[i] = (struct worker){.world = &world,
                                      .reader = epoch_reader_create(world.domain),
                                      .cpu = (int)(i % (size_t)(cpus > 0 ? cpus : 1)),
                                      .times = &times[i],
-                                     .seen = AT_REST};
+                                     .seen = IDLE};
         histogram_init(&times[i]);
         if (workers[i].reader == NULL ||
             pthread_create(&workers[i].thread, NULL, work, &workers[i]) != 0) {
