@@ -97,10 +97,15 @@ static enum henge_status connection_for(struct henge_messenger *messenger,
     return HENGE_OK;
 }
 
-static bool is_valid(const struct henge_messenger *messenger, const struct henge_message *message) {
+static bool has_valid_sizes(const struct henge_messenger *messenger,
+                            const struct henge_message *message) {
     return message->size_bytes >= sizeof(*message) &&
            message->size_bytes < CALLER_STRUCT_BYTES_MAX &&
-           message->payload_bytes <= messenger->settings.message_bytes_max &&
+           message->payload_bytes <= messenger->settings.message_bytes_max;
+}
+
+static bool is_valid(const struct henge_messenger *messenger, const struct henge_message *message) {
+    return has_valid_sizes(messenger, message) &&
            (message->payload != NULL || message->payload_bytes == 0) &&
            (message->target == HENGE_TO_MEMBER || message->target == HENGE_TO_PRIMARY ||
             (message->target == HENGE_TO_OWNER && message->owner < HENGE_ROUTE_OWNERS_MAX &&
@@ -171,10 +176,11 @@ HOT_PATH SLOW_PATH enum henge_status henge_send_with_header(struct henge_messeng
                      (struct payload){header, header_bytes, message->payload});
 }
 
-/* Appending to the previous message's record needs no stack frame. */
+/* The fast path appends to the previous message's record. It skips the rest of is_valid, because
+ * the last target is a valid one, and outbox_append declines a NULL payload. */
 HOT_PATH enum henge_status henge_send(struct henge_messenger *messenger,
                                       const struct henge_message *message) {
-    if (messenger->forks == registry_forks() && is_valid(messenger, message) &&
+    if (messenger->forks == registry_forks() && has_valid_sizes(messenger, message) &&
         is_for_last_target(messenger, message, messenger->settings.service) &&
         !connection_is_full(messenger, messenger->last_target)) {
         const struct messenger_header wire_header = {.kind = MESSAGE_PLAIN,
