@@ -270,7 +270,7 @@ struct henge_result {
      *                      disk space, or the primary has no memory for the result.
      *   HENGE_SYSTEM       Their storage has failed, or their copies of the key are damaged.
      *   HENGE_INVALID      A key, value or reply exceeds the primary's limits.
-     *   HENGE_UNSUPPORTED  The primary has no update function.
+     *   HENGE_UNSUPPORTED  The primary has no update function, or its release lacks this kind.
      *   HENGE_STOPPED      This replica has stopped. */
     enum henge_status status;
     bool existed;  /* the key had a value before the operation; not set for a put */

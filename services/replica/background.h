@@ -17,7 +17,7 @@ enum {
 
 /* --- source.c --- */
 
-/* Handles a COMPARE, COPY, LIST or PULL. */
+/* Handles a COMPARE or COPY. */
 void source_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                     uint64_t id);
 void source_free(struct henge_shard *shard);

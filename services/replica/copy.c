@@ -96,19 +96,9 @@ static uint32_t page_bytes(const struct henge_shard *shard) {
     return (uint32_t)time_later(bytes, PAGE_BYTES_MIN);
 }
 
-/* Starts a request's body, in the form that the source understands. */
 static bool put_page(struct henge_shard *shard, struct copy *copy, struct byte_buffer *body) {
-    const struct page *page = &copy->page;
-    const uint64_t legacy[] = {htole64(page->first - 1), htole64(page->last),
-                               htole64(page->first - 1), htole64(copy->options.missed_since)};
-    if (peer_at(shard, copy->options.source)->is_legacy) {
-        return byte_buffer_append(&shard->blocks, body, legacy, sizeof(legacy));
-    }
-    uint8_t *bytes = byte_buffer_extend(&shard->blocks, body, WIRE_PAGE_BYTES);
-    struct bytes_writer writer = bytes_writer_of(bytes, bytes != NULL ? WIRE_PAGE_BYTES : 0);
     copy->page.bytes_max = page_bytes(shard);
-    wire_put_page(&writer, page);
-    return bytes != NULL;
+    return wire_put_page(&shard->blocks, body, &copy->page);
 }
 
 /* A source that lags behind this shard's epoch may no longer be an owner, and have versions whose
@@ -121,13 +111,14 @@ static void ask(struct henge_shard *shard, struct copy *copy, enum request_kind 
                                     .flags = copy->options.is_restore ? REQUEST_RESTORES : 0,
                                     .body = body->bytes,
                                     .body_bytes = body->size,
-                                    .timeout_ms = copy->timeout_ms};
+                                    .timeout_ms = copy->timeout_ms,
+                                    .missed_since = copy->options.missed_since};
     if (is_built && peer_at(shard, copy->options.source)->shards == copy->source_shards) {
         copy->call = call_send(shard, link_at(shard, copy->options.source, copy->source_shard),
                                &request, ended, copy);
     }
     copy->sent_ns = shard->now_ns;
-    COUNT(shard, stream_bytes_sent, copy->call != NULL ? WIRE_HEADER_BYTES + body->size : 0);
+    COUNT(shard, stream_bytes_sent, copy->call != NULL ? copy->call->bytes : 0);
     byte_buffer_free(&shard->blocks, body);
     if (copy->call == NULL) {
         end(shard, copy, false);
@@ -245,8 +236,7 @@ static void pull(struct henge_shard *shard, struct task *task) {
     list_insert_last(&shard->pulls, &copy->window.link);
     const bool is_built =
         put_page(shard, copy, &body) && byte_buffer_append(&shard->blocks, &body, keys, size);
-    ask(shard, copy, peer_at(shard, copy->options.source)->is_legacy ? REQUEST_PULL : REQUEST_COPY,
-        &body, is_built, pulled);
+    ask(shard, copy, REQUEST_COPY, &body, is_built, pulled);
 }
 
 /* --- Comparing --- */
@@ -319,12 +309,10 @@ static bool put_segments(struct henge_shard *shard, const struct copy *copy,
 }
 
 static void compare(struct henge_shard *shard, struct copy *copy, bool is_probe) {
-    const bool is_legacy = peer_at(shard, copy->options.source)->is_legacy;
     struct byte_buffer body = {0};
-    copy->page.is_probe = is_probe && !is_legacy;
-    const bool is_built =
-        put_page(shard, copy, &body) && (is_legacy || put_segments(shard, copy, &body));
-    ask(shard, copy, is_legacy ? REQUEST_LIST : REQUEST_COMPARE, &body, is_built, compared);
+    copy->page.is_probe = is_probe;
+    const bool is_built = put_page(shard, copy, &body) && put_segments(shard, copy, &body);
+    ask(shard, copy, REQUEST_COMPARE, &body, is_built, compared);
 }
 
 static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {

@@ -44,7 +44,7 @@ static void begin_as_primary(struct henge_shard *shard, struct queue *queue) {
     }
 }
 
-static bool is_misdirected(const struct henge_shard *shard, const struct queue *queue,
+static bool is_misdirected(struct henge_shard *shard, const struct queue *queue,
                            const struct operation *operation, bool is_own) {
     /* An older primary might execute the later put under a token that precedes this one's. */
     if (operation->is_superseded) {
@@ -54,8 +54,8 @@ static bool is_misdirected(const struct henge_shard *shard, const struct queue *
                                        (operation->token != 0 && operation->token != queue->token));
 }
 
-/* Fails the operations that have expired, or that their senders should redirect to another
- * member. */
+/* Fails the operations that have expired, that their senders should redirect to another member, or
+ * that the primary's release lacks. */
 static void fail_unwanted(struct henge_shard *shard, struct queue *queue, bool is_own) {
     const struct operation *last = queue->last; /* a callback may add more */
     for (struct operation *operation = queue->first;; operation = operation->next) {
@@ -63,6 +63,8 @@ static void fail_unwanted(struct henge_shard *shard, struct queue *queue, bool i
             operation_fail(shard, queue, operation, false, HENGE_TIMEOUT);
         } else if (is_misdirected(shard, queue, operation, is_own)) {
             operation_fail(shard, queue, operation, false, HENGE_GONE);
+        } else if (!is_own && !forward_is_supported(shard, queue->primary, operation->kind)) {
+            operation_fail(shard, queue, operation, false, HENGE_UNSUPPORTED);
         }
         if (operation == last) {
             return;

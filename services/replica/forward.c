@@ -3,12 +3,16 @@
  *
  * A batch is sent again only if it is known not to have been executed, or consists of reads. A
  * request with writes carries the key's token, and is executed under no other. It therefore cannot
- * take effect after a write of a later primary. Releases before 0.3.0 ignore that token.
+ * take effect after a write of a later primary, if forward_is_fenced.
  *
- * Both messages have one record per operation. In the request, version.high is the kind, plus the
- * command of an update. In the answer, it is an enum wire_outcome, version.low has the flags, the
- * status and the code, and the key is empty. */
-#include "henge/versions.h"
+ * Both messages have one record per operation, whose version holds these fields:
+ *
+ *                version.high            version.low, from its lowest bit
+ *     request    legacy_operation_code   u32 command, u32 kind + 1; all zeros up to 0.2.0
+ *     answer     legacy_result_code      u8 flags, u8 status, u16 unused, u32 code
+ *
+ * Releases up to 0.2.0 know an operation only by version.high. A batch with a kind that they lack
+ * is therefore a FORWARD_EXTENDED, which they reject. An operation without an argument is sent as a tombstone, and the records of an answer have no key. */
 #include "services/replica/relay.h"
 #include "services/replica/requests.h"
 
@@ -18,56 +22,39 @@ enum {
     ANSWER_MS = 500 /* the request times out this long after the primary's cutoff */
 };
 
-/* Legacy members report the codes from 1 to 3 as outcomes, and have no status. */
-enum wire_outcome {
-    OUTCOME_DONE = 0,
-    OUTCOME_NOT_EXECUTED,
-    OUTCOME_IN_DOUBT,
-    OUTCOME_FULL,
-    OUTCOME_FULL_IN_DOUBT,
-    OUTCOME_CODE_1,
-    OUTCOME_COUNT = OUTCOME_CODE_1 + 3
-};
-
 enum {
     FLAG_EXISTED = 1,
     FLAG_SAME_VALUE = 2, /* same as the previous value in this answer; omitted */
     STATUS_SHIFT = 8,
-    CODE_SHIFT = 32
+    CODE_SHIFT = 32,
+    KIND_SHIFT = 32
 };
 
 /* --- The sender --- */
 
-static struct henge_result result_of(const struct henge_record *record) {
-    const uint64_t outcome = record->version.high;
+/* Returns false if the record is not a result. */
+static bool result_of(const struct henge_record *record, struct henge_result *result_out) {
     const uint8_t status = (uint8_t)(record->version.low >> STATUS_SHIFT);
-    if (outcome == OUTCOME_DONE || outcome >= OUTCOME_CODE_1) {
-        return (struct henge_result){.existed = (record->version.low & FLAG_EXISTED) != 0,
-                                     .code = outcome == OUTCOME_DONE
-                                                 ? (uint32_t)(record->version.low >> CODE_SHIFT)
-                                                 : (uint32_t)(outcome - OUTCOME_CODE_1 + 1),
-                                     .value = record->is_deleted ? NULL : record->value,
-                                     .value_bytes = record->value_bytes};
-    }
-    const bool is_in_doubt = outcome == OUTCOME_IN_DOUBT || outcome == OUTCOME_FULL_IN_DOUBT;
-    return (struct henge_result){.outcome = is_in_doubt ? HENGE_IN_DOUBT : HENGE_NOT_EXECUTED,
-                                 .status = outcome >= OUTCOME_FULL ? HENGE_FULL
-                                           : status != HENGE_OK && status < HENGE_STATUS_COUNT
-                                               ? (enum henge_status)status
-                                               : HENGE_TIMEOUT};
+    *result_out = (struct henge_result){
+        .status = status < HENGE_STATUS_COUNT ? (enum henge_status)status : HENGE_OK,
+        .existed = (record->version.low & FLAG_EXISTED) != 0,
+        .code = (uint32_t)(record->version.low >> CODE_SHIFT),
+        .value = record->is_deleted ? NULL : record->value,
+        .value_bytes = record->value_bytes};
+    return legacy_result_decode(record->version.high, result_out);
 }
 
 static void deliver(struct henge_shard *shard, struct queue *queue, const struct answer *answer) {
     struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
     struct henge_result last = {.value = NULL};
     struct henge_record record;
+    struct henge_result result;
     BATCH_FOR_EACH(operation, queue) {
         /* An answer is truncated if the primary ran out of memory. */
-        if (!wire_get_record(&reader, &record) || record.version.high >= OUTCOME_COUNT) {
+        if (!wire_get_record(&reader, &record) || !result_of(&record, &result)) {
             operation_fail(shard, queue, operation, true, HENGE_FULL);
             continue;
         }
-        struct henge_result result = result_of(&record);
         if ((record.version.low & FLAG_SAME_VALUE) != 0) {
             result.value = last.value;
             result.value_bytes = last.value_bytes;
@@ -113,12 +100,14 @@ static bool has_similar_cutoff(const struct henge_shard *shard, const struct ope
            operation->cutoff_ns <= first->cutoff_ns + margin_ns;
 }
 
-bool forward_is_fenced(const struct henge_shard *shard, uint32_t slot) {
-    struct henge_member member;
-    struct henge_version version;
-    return henge_members_by_slot(shard->view, slot, &member) == HENGE_OK &&
-           henge_member_version(&member, &version) == HENGE_OK &&
-           (version.major > 0 || version.minor >= 3);
+bool forward_is_supported(struct henge_shard *shard, uint32_t slot,
+                          enum henge_operation_kind kind) {
+    return legacy_has_operation(kind) || peer_at(shard, slot)->shards == 0 ||
+           peer_understands(shard, slot, REQUEST_FORWARD_EXTENDED);
+}
+
+bool forward_is_fenced(struct henge_shard *shard, uint32_t slot) {
+    return peer_at(shard, slot)->protocol == PROTOCOL_0_3;
 }
 
 /* Once the later put is done, each of the batch's has either taken effect before it or never will,
@@ -146,37 +135,41 @@ bool forward_supersede(struct henge_shard *shard, struct queue *queue) {
     return true;
 }
 
+static struct henge_record record_of(const struct queue *queue, const struct operation *operation) {
+    return (struct henge_record){
+        .version = {legacy_operation_code(operation->kind, operation->command),
+                    ((uint64_t)operation->kind + 1) << KIND_SHIFT | operation->command},
+        .key = queue->key,
+        .key_bytes = queue->key_bytes,
+        .value = operation->argument,
+        .value_bytes = operation->argument_bytes,
+        .is_deleted = !operation_traits(operation->kind).has_argument};
+}
+
 void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary) {
     struct byte_buffer body = {0};
     uint32_t count = 0;
-    bool has_writes = false;
+    bool has_writes = false, is_extended = false;
     queue->batch_last = NULL;
     for (struct operation *operation = queue->first;
          operation != NULL && body.size < BATCH_BYTES && count < BATCH_OPERATIONS &&
          has_similar_cutoff(shard, queue->first, operation);
          operation = operation->next) {
-        const bool is_update = operation->kind == HENGE_OP_UPDATE;
-        has_writes |= !operation_is_read(operation);
-        /* A legacy primary executes a delete by storing its argument, so that is a tombstone. */
-        const struct henge_record record = {
-            .version.high = (uint64_t)operation->kind + (is_update ? operation->command : 0),
-            .key = queue->key,
-            .key_bytes = queue->key_bytes,
-            .value = operation->argument,
-            .value_bytes = operation->argument_bytes,
-            .is_deleted = !is_update && operation->kind != HENGE_OP_PUT};
+        const struct henge_record record = record_of(queue, operation);
         if (!wire_put_record(&shard->blocks, &body, &record)) {
             break;
         }
+        has_writes |= !operation_is_read(operation);
+        is_extended |= !legacy_has_operation(operation->kind);
         queue->batch_last = operation;
         count++;
     }
-    const struct request request = {.kind = REQUEST_FORWARD,
-                                    .token = has_writes ? queue->token : 0,
-                                    .body = body.bytes,
-                                    .body_bytes = body.size,
-                                    .timeout_ms =
-                                        queue_remaining_ms(shard, queue, true) + ANSWER_MS};
+    const struct request request = {
+        .kind = is_extended ? REQUEST_FORWARD_EXTENDED : REQUEST_FORWARD,
+        .token = has_writes ? queue->token : 0,
+        .body = body.bytes,
+        .body_bytes = body.size,
+        .timeout_ms = queue_remaining_ms(shard, queue, true) + ANSWER_MS};
     queue->forward = body.size > 0 ? relay_send(shard, primary, &request, forwarded, queue) : NULL;
     byte_buffer_free(&shard->blocks, &body);
     if (queue->forward == NULL) {
@@ -208,18 +201,6 @@ static void origin_free(struct henge_shard *shard, struct origin *origin) {
     blocks_release(&shard->blocks, origin, sizeof(*origin));
 }
 
-static enum wire_outcome wire_outcome_of(const struct henge_result *result) {
-    if (result->outcome == HENGE_DONE) {
-        return result->code > 0 && result->code <= OUTCOME_COUNT - OUTCOME_CODE_1
-                   ? (enum wire_outcome)(OUTCOME_CODE_1 + result->code - 1)
-                   : OUTCOME_DONE;
-    }
-    if (result->status == HENGE_FULL) {
-        return result->outcome == HENGE_IN_DOUBT ? OUTCOME_FULL_IN_DOUBT : OUTCOME_FULL;
-    }
-    return result->outcome == HENGE_IN_DOUBT ? OUTCOME_IN_DOUBT : OUTCOME_NOT_EXECUTED;
-}
-
 static void put_result(struct origin *origin, const struct henge_result *result) {
     struct byte_buffer *body = &origin->body;
     const bool is_same =
@@ -229,7 +210,7 @@ static void put_result(struct origin *origin, const struct henge_result *result)
     /* To the sender, a primary that has stopped looks like one that is gone. */
     const enum henge_status status = result->status == HENGE_STOPPED ? HENGE_GONE : result->status;
     const struct henge_record record = {
-        .version = {wire_outcome_of(result),
+        .version = {legacy_result_code(result),
                     (result->existed ? FLAG_EXISTED : 0u) | (is_same ? FLAG_SAME_VALUE : 0u) |
                         (uint64_t)status << STATUS_SHIFT | (uint64_t)result->code << CODE_SHIFT},
         .value = result->value,
@@ -275,21 +256,31 @@ static uint32_t count_operations(const struct request *request, struct henge_rec
     return count;
 }
 
+/* An unknown kind is queued too, so that its failure is reported in order. */
+static struct henge_operation operation_of(const struct henge_record *record) {
+    const uint32_t kind = (uint32_t)(record->version.low >> KIND_SHIFT);
+    struct henge_operation operation = {.key = record->key,
+                                        .key_bytes = record->key_bytes,
+                                        .value = record->value,
+                                        .value_bytes = record->value_bytes};
+    if (kind == 0) {
+        legacy_operation_decode(record->version.high, &operation);
+    } else {
+        operation.kind = (enum henge_operation_kind)(kind - 1);
+        operation.command = (uint32_t)record->version.low;
+    }
+    return operation;
+}
+
 static void enqueue(struct henge_shard *shard, const struct request *request, uint64_t hash,
                     struct origin *origin) {
     struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
     const uint64_t cutoff_ns = shard->now_ns + (request->timeout_ms - ANSWER_MS) * NS_PER_MS;
     struct henge_record record;
     while (wire_get_record(&reader, &record)) {
-        const uint64_t kind = time_earlier(record.version.high, HENGE_OP_UPDATE);
-        const struct henge_operation given = {.kind = (enum henge_operation_kind)kind,
-                                              .command = (uint32_t)(record.version.high - kind),
-                                              .key = record.key,
-                                              .key_bytes = record.key_bytes,
-                                              .value = record.value,
-                                              .value_bytes = record.value_bytes,
-                                              .done = collect,
-                                              .context = origin};
+        struct henge_operation given = operation_of(&record);
+        given.done = collect;
+        given.context = origin;
         struct operation *operation = queue_add(shard, hash, &given, cutoff_ns);
         if (operation == NULL) {
             return;

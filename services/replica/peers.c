@@ -3,7 +3,6 @@
 #include "core/runtime/runtime_internal.h"
 #include "ring/fault_report.h"
 #include "services/replica/plumbing.h"
-#include <stdlib.h>
 
 /* An unresponsive shard must not use up the messenger's requests. */
 enum { LINK_CALLS_MAX = MESSENGER_REQUESTS_MAX / 4 };
@@ -21,17 +20,17 @@ struct unsent_answer {
 static struct peer peer_look_up(const struct henge_shard *shard, uint32_t slot) {
     struct peer peer = {.view_number = shard->view->number};
     struct henge_member member;
-    if (henge_members_by_slot(shard->view, slot, &member) != HENGE_OK ||
-        member.status > HENGE_SUSPECT) {
+    if (henge_members_by_slot(shard->view, slot, &member) != HENGE_OK) {
         return peer;
     }
-    const char *text = henge_member_metadata_get(&member, REPLICA_METADATA_KEY);
-    if (text == NULL) {
-        /* Only an application that shares service 0 can have had the older protocol there. */
-        peer.is_legacy = shard->replica->options.messenger != NULL;
-        peer.shards = peer.is_legacy;
+    const struct shard_offer offer =
+        shard_offer_of(&member, shard->replica->options.messenger != NULL);
+    peer.protocol = offer.protocol;
+    if (member.status > HENGE_SUSPECT) {
         return peer;
     }
+    peer.shards = offer.shards;
+    peer.service = offer.service;
     const struct fault_report faults =
         fault_report_read(henge_member_metadata_get(&member, FAULT_REPORT_KEY));
     peer.faults = faults.flags;
@@ -39,13 +38,6 @@ static struct peer peer_look_up(const struct henge_shard *shard, uint32_t slot) 
     peer.loses_replies =
         (faults.flags & FAULT_BLACK_HOLE) != 0 &&
         fault_report_names(&faults, fault_peer_id(hash64_text(shard->replica->node->config.name)));
-    char *end;
-    const unsigned long shards = strtoul(text, &end, 10);
-    const unsigned long service = strtoul(end, NULL, 10);
-    if (shards <= HENGE_SHARDS_MAX && service <= UINT16_MAX - HENGE_SHARDS_MAX) {
-        peer.shards = (uint16_t)shards;
-        peer.service = (uint16_t)service;
-    }
     return peer;
 }
 
@@ -118,16 +110,23 @@ static void call_free(struct henge_shard *shard, struct call *call) {
     blocks_release(&shard->blocks, call, sizeof(*call));
 }
 
-static size_t put_header(uint8_t bytes[HEADER_BYTES_MAX], const struct request *request,
-                         const struct peer_link *target) {
+/* Writes what precedes request->body, and may rewrite the request for the target's protocol.
+ * Returns the size, or 0 if that protocol has no such request. */
+static size_t put_header(struct henge_shard *shard, uint8_t bytes[HEADER_BYTES_MAX],
+                         struct request *request, const struct peer_link *target) {
     const struct envelope *envelope = request->envelope;
+    const bool is_translated = !peer_understands(shard, target->slot, request->kind);
+    if (is_translated && !legacy_encode(request, bytes + WIRE_HEADER_BYTES)) {
+        return 0;
+    }
     struct bytes_writer writer = bytes_writer_of(bytes, HEADER_BYTES_MAX);
     bytes_put_u64(&writer, request->token);
     bytes_put_u32(&writer, envelope != NULL ? envelope->kind : request->kind);
     bytes_put_u32(&writer, request->flags);
     if (envelope == NULL) {
-        return WIRE_HEADER_BYTES;
+        return WIRE_HEADER_BYTES + (is_translated ? LEGACY_PREFIX_BYTES : 0);
     }
+    ASSERT(!is_translated); /* pages are not relayed */
     bytes_put_u32(&writer, request->kind);
     bytes_put_u32(&writer, target->index);
     bytes_put(&writer, envelope->name, sizeof(envelope->name));
@@ -142,20 +141,22 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
         return NULL;
     }
     const struct peer_link *hop = request->envelope != NULL ? request->envelope->next_hop : target;
+    struct request sent = *request;
+    uint8_t header[HEADER_BYTES_MAX];
+    const size_t header_bytes = put_header(shard, header, &sent, target);
     const struct peer *peer = peer_at(shard, hop->slot);
-    struct call *call = hop->index < peer->shards ? call_create(shard, ended, owner) : NULL;
+    struct call *call =
+        header_bytes > 0 && hop->index < peer->shards ? call_create(shard, ended, owner) : NULL;
     if (call == NULL) {
         return NULL;
     }
-    uint8_t header[HEADER_BYTES_MAX];
-    const size_t header_bytes = put_header(header, request, target);
     /* An odd context distinguishes the request from those of the application. */
     const struct henge_message message = {.size_bytes = sizeof(message),
                                           .target = HENGE_TO_MEMBER,
                                           .slot = hop->slot,
                                           .timeout_ms = request->timeout_ms,
-                                          .payload = request->body,
-                                          .payload_bytes = request->body_bytes,
+                                          .payload = sent.body,
+                                          .payload_bytes = sent.body_bytes,
                                           .context = (char *)call + 1};
     if (messenger_request_to_service(shard->messenger, (uint16_t)(peer->service + hop->index),
                                      &message, header, header_bytes, NULL) != HENGE_OK) {
@@ -164,7 +165,7 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
     }
     call->target = target;
     call->next_hop = hop->slot;
-    call->bytes = (uint32_t)(header_bytes + request->body_bytes);
+    call->bytes = (uint32_t)(header_bytes + sent.body_bytes);
     target->calls++;
     shard->peers.has_unflushed = true;
     return call;

@@ -3,6 +3,7 @@
 #ifndef SERVICES_REPLICA_PLUMBING_H
 #define SERVICES_REPLICA_PLUMBING_H
 
+#include "services/replica/legacy.h"
 #include "services/replica/state.h"
 
 /* --- tasks.c --- */
@@ -64,7 +65,7 @@ struct peer {
     uint32_t faults; /* enum fault_flag, from its own report */
     uint16_t shards; /* 0 if the member is gone, or runs no replica */
     uint16_t service;
-    bool is_legacy;
+    enum shard_protocol protocol;
     bool is_hung;       /* according to its own report */
     bool loses_replies; /* it reports that its large packets to this member are dropped */
 };
@@ -123,16 +124,6 @@ struct envelope {
     char name[HENGE_NAME_BYTES];
 };
 
-struct request {
-    enum request_kind kind;
-    uint64_t token;
-    const void *body;
-    size_t body_bytes;
-    uint32_t flags; /* enum request_flag */
-    uint32_t timeout_ms;
-    const struct envelope *envelope; /* NULL: it goes straight to its target */
-};
-
 /* Where an answer goes: to a call of this shard, or else to a request of the messenger. */
 struct respondent {
     struct call *call;
@@ -140,6 +131,10 @@ struct respondent {
 };
 
 const struct peer *peer_at(struct henge_shard *shard, uint32_t slot);
+static inline bool peer_understands(struct henge_shard *shard, uint32_t slot,
+                                    enum request_kind kind) {
+    return protocol_has_request(peer_at(shard, slot)->protocol, kind);
+}
 /* Returns NULL if the member has no such shard, or if out of memory. */
 struct peer_link *link_at(struct henge_shard *shard, uint32_t slot, uint32_t index);
 /* Like link_at, for the shard that stores this hash. */
@@ -149,7 +144,8 @@ struct peer_link *link_for(struct henge_shard *shard, uint32_t slot, uint64_t ha
 struct call *call_create(struct henge_shard *shard,
                          void (*ended)(struct henge_shard *, void *, const struct answer *),
                          void *owner);
-/* Sends a request. Returns NULL if that fails, or if `target` is NULL. */
+/* Sends a request, in an older form if necessary. Returns NULL if that fails, if the target's
+ * protocol has no such request, or if `target` is NULL. */
 struct call *call_send(struct henge_shard *shard, struct peer_link *target,
                        const struct request *request,
                        void (*ended)(struct henge_shard *, void *, const struct answer *),

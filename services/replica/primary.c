@@ -146,22 +146,22 @@ static enum henge_status apply_one(struct henge_shard *shard, const struct queue
     case HENGE_OP_GET:
         operation->result.value = value->bytes;
         operation->result.value_bytes = value->size;
-        break;
+        return HENGE_OK;
     case HENGE_OP_EXISTS:
-        break;
+        return HENGE_OK;
     case HENGE_OP_PUT:
         operation->result.existed = false;
         operation->changes = true;
         *value = (struct value){operation->argument, operation->argument_bytes};
-        break;
+        return HENGE_OK;
     case HENGE_OP_DELETE:
         operation->changes = needs_tombstone(queue, value);
         *value = (struct value){0};
-        break;
+        return HENGE_OK;
     case HENGE_OP_UPDATE:
         return run_update(shard, queue, operation, value);
     }
-    return HENGE_OK;
+    return HENGE_UNSUPPORTED; /* forwarded by a later release */
 }
 
 enum effect {

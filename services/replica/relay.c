@@ -52,7 +52,7 @@ static bool may_answer(struct henge_shard *shard, uint32_t slot) {
 }
 
 static bool may_understand(struct henge_shard *shard, uint32_t slot) {
-    return may_answer(shard, slot) && !peer_at(shard, slot)->is_legacy;
+    return may_answer(shard, slot) && peer_understands(shard, slot, REQUEST_RELAY);
 }
 
 /* --- Envelopes --- */

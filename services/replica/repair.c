@@ -29,7 +29,7 @@ static void report(struct henge_shard *shard, struct task *task) {
         }
         /* A member that is down catches up on everything when it returns. */
         if (member == NULL || member->status == TOPOLOGY_DOWN ||
-            peer_at(shard, link->slot)->is_legacy) {
+            !peer_understands(shard, link->slot, REQUEST_MISSED)) {
             link->missed = 0;
             continue;
         }
@@ -124,7 +124,8 @@ static bool compare_with_next(struct henge_shard *shard, uint64_t last) {
         if (slot == shard->self) {
             continue;
         }
-        if (roster_is_up(shard->view, slot) && !peer_at(shard, slot)->is_legacy &&
+        /* Without digests, every pass would transfer all keys. */
+        if (roster_is_up(shard->view, slot) && peer_understands(shard, slot, REQUEST_COMPARE) &&
             (repair->copy = copy_create(shard, &options)) != NULL) {
             copy_run(shard, repair->copy);
             return true;

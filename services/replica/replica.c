@@ -212,8 +212,7 @@ void henge_replica_destroy(struct henge_replica *replica) {
     if (replica->is_advertised) {
         monitor_close(replica);
     }
-    /* Without the metadata pair, a member that shares its messenger would be mistaken for a legacy
-     * member. */
+    /* The pair stays, because its absence has a meaning too: see shard_offer_of. */
     if (replica->is_advertised &&
         henge_node_set_metadata(replica->node, REPLICA_METADATA_KEY, "0") == HENGE_NO_MEMORY) {
         log_write(replica->log, HENGE_LOG_WARN,

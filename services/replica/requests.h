@@ -2,6 +2,7 @@
 #ifndef SERVICES_REPLICA_REQUESTS_H
 #define SERVICES_REPLICA_REQUESTS_H
 
+#include "services/replica/operation_kinds.h"
 #include "services/replica/plumbing.h"
 #include "services/replica/space.h"
 
@@ -167,7 +168,7 @@ struct queue {
          operation != NULL; operation = operation == (queue)->batch_last ? NULL : operation->next)
 
 static inline bool operation_is_read(const struct operation *operation) {
-    return operation->kind <= HENGE_OP_EXISTS;
+    return !operation_traits(operation->kind).may_write;
 }
 
 /* Appends a copy of the operation, without its times, to its key's queue. Returns NULL if out of
@@ -209,8 +210,10 @@ void primary_begin(struct henge_shard *shard, struct queue *queue);
 void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary);
 /* Stops waiting for the answer. The batch is retried if it only reads, and fails otherwise. */
 void forward_abandon(struct henge_shard *shard, struct queue *queue);
+/* Returns false if the member runs a replica that cannot be sent this kind of operation. */
+bool forward_is_supported(struct henge_shard *shard, uint32_t slot, enum henge_operation_kind kind);
 /* Returns whether the member executes a forwarded write only under the sender's token. */
-bool forward_is_fenced(const struct henge_shard *shard, uint32_t slot);
+bool forward_is_fenced(struct henge_shard *shard, uint32_t slot);
 /* Stops waiting for a batch of puts if a later put overwrites them. Returns false otherwise. */
 bool forward_supersede(struct henge_shard *shard, struct queue *queue);
 void forward_receive(struct henge_shard *shard, const struct request *request, uint64_t id);

@@ -115,8 +115,7 @@ static void count_status(struct henge_shard *shard, struct ballot *ballot,
 
 static void barrier_join(struct henge_shard *shard, struct ballot *ballot,
                          struct peer_link *target) {
-    if (target == NULL || peer_at(shard, target->slot)->is_legacy ||
-        (!ballot->round->needs_relay && link_is_failing(shard, target->slot))) {
+    if (target == NULL || (!ballot->round->needs_relay && link_is_failing(shard, target->slot))) {
         count_status(shard, ballot, ANSWER_NONE);
         return;
     }

@@ -124,21 +124,11 @@ uint32_t henge_shard_of(uint64_t hash, uint32_t shards) {
 
 /* --- Messages --- */
 
-static void receive(struct henge_shard *shard, const struct henge_message_event *event) {
-    struct bytes_reader reader = bytes_reader_of(event->payload, event->payload_bytes);
+static void serve(struct henge_shard *shard, const struct henge_message_event *event,
+                  struct request request) {
     const struct respondent respondent = {.id = event->id};
-    struct request request = {.timeout_ms = event->timeout_ms};
-    request.token = bytes_get_u64(&reader);
-    const uint32_t kind = bytes_get_u32(&reader);
-    request.flags = bytes_get_u32(&reader);
-    if (kind < REQUEST_READ || kind > REQUEST_RELAYED || shard->epoch == 0) {
-        respond_with(shard, respondent, ANSWER_REJECTED);
-        return;
-    }
-    request.kind = (enum request_kind)kind;
-    request.body = reader.at;
-    request.body_bytes = bytes_left(&reader);
-    const uint32_t sender = kind == REQUEST_RELAYED ? relay_unwrap(shard, &request) : event->slot;
+    const uint32_t sender =
+        request.kind == REQUEST_RELAYED ? relay_unwrap(shard, &request) : event->slot;
     if (request_serves_clients(request.kind)) {
         shard->requested_ns = shard->now_ns;
     }
@@ -149,10 +139,9 @@ static void receive(struct henge_shard *shard, const struct henge_message_event 
         serve_received(shard, sender, &request, event->id);
         break;
     case REQUEST_FORWARD:
+    case REQUEST_FORWARD_EXTENDED:
         forward_receive(shard, &request, event->id);
         break;
-    case REQUEST_LIST:
-    case REQUEST_PULL:
     case REQUEST_COMPARE:
     case REQUEST_COPY:
         source_receive(shard, event->slot, &request, event->id);
@@ -176,6 +165,24 @@ static void receive(struct henge_shard *shard, const struct henge_message_event 
         respond_with(shard, respondent, ANSWER_REJECTED);
         break;
     }
+}
+
+static void receive(struct henge_shard *shard, const struct henge_message_event *event) {
+    struct bytes_reader reader = bytes_reader_of(event->payload, event->payload_bytes);
+    struct byte_buffer translated = {0};
+    struct request request = {.timeout_ms = event->timeout_ms};
+    request.token = bytes_get_u64(&reader);
+    request.kind = (enum request_kind)bytes_get_u32(&reader);
+    request.flags = bytes_get_u32(&reader);
+    request.body = reader.at;
+    request.body_bytes = bytes_left(&reader);
+    if (shard->epoch != 0 &&
+        (request_is_known(request.kind) || legacy_decode(&shard->blocks, &request, &translated))) {
+        serve(shard, event, request);
+    } else {
+        respond_with(shard, (struct respondent){.id = event->id}, ANSWER_REJECTED);
+    }
+    byte_buffer_free(&shard->blocks, &translated);
 }
 
 /* Returns whether there were any events. */
@@ -360,7 +367,7 @@ enum henge_status henge_shard_poll(struct henge_shard *shard, uint64_t now_ns,
 
 static bool is_valid(const struct henge_replica_options *options,
                      const struct henge_operation *operation) {
-    return (unsigned)operation->kind <= HENGE_OP_UPDATE && operation->done != NULL &&
+    return operation_traits(operation->kind).is_known && operation->done != NULL &&
            operation->key_bytes <= options->key_bytes_max &&
            operation->value_bytes <= options->value_bytes_max &&
            (operation->key != NULL || operation->key_bytes == 0) &&
@@ -374,7 +381,7 @@ enum henge_status henge_shard_submit(struct henge_shard *shard,
         return HENGE_INVALID;
     }
     struct henge_operation operation = *given;
-    if (operation.kind != HENGE_OP_PUT && operation.kind != HENGE_OP_UPDATE) {
+    if (!operation_traits(operation.kind).has_argument) {
         operation.value_bytes = 0;
     }
     if (!is_valid(&replica->options, &operation)) {

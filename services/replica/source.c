@@ -3,7 +3,7 @@
  * Requests are queued until the bandwidth budget allows them, and are admitted only then. */
 #include "services/replica/background.h"
 
-enum { LEGACY_PAGE_BYTES = 1 << 20, SOURCE_RECORDS = 4 * PAGE_RECORDS, SLICE_GETS_MIN = 8 };
+enum { SOURCE_RECORDS = 4 * PAGE_RECORDS, SLICE_GETS_MIN = 8 };
 
 struct serving {
     struct task task; /* must be first */
@@ -14,7 +14,7 @@ struct serving {
     uint32_t sender;    /* its slot */
     uint32_t gets;
     struct page page;
-    uint64_t missed_since; /* LIST: older versions are left out */
+    uint64_t missed_since; /* older versions are left out */
     uint64_t charged;
     struct byte_buffer rest;    /* the rest of the request: segments or keys */
     struct bytes_reader unread; /* the keys that remain */
@@ -202,21 +202,8 @@ static void flush_and_run(struct henge_shard *shard, struct task *task) {
     }
 }
 
-/* u64 after, u64 until, u64 listed, u64 missed_since. A LIST continues after `listed`. */
-static void get_legacy_page(struct bytes_reader *reader, struct serving *serving) {
-    const uint64_t after = bytes_get_u64(reader);
-    const uint64_t until = bytes_get_u64(reader);
-    const uint64_t listed = bytes_get_u64(reader);
-    serving->missed_since = bytes_get_u64(reader);
-    serving->page = (struct page){.first = (serving->wants_values ? after : listed) + 1,
-                                  .last = until,
-                                  .lane = LANE_ALL,
-                                  .bytes_max = LEGACY_PAGE_BYTES};
-}
-
 void source_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                     uint64_t id) {
-    const bool is_legacy = request->kind == REQUEST_LIST || request->kind == REQUEST_PULL;
     struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
     struct serving *serving = blocks_admit(&shard->blocks, SHARE_FORWARDED, request->body_bytes)
                                   ? blocks_alloc(&shard->blocks, sizeof(*serving))
@@ -229,20 +216,16 @@ void source_receive(struct henge_shard *shard, uint32_t sender, const struct req
                                 .sender = sender,
                                 .epoch = request->token,
                                 .is_restore = (request->flags & REQUEST_RESTORES) != 0,
-                                .wants_values =
-                                    request->kind == REQUEST_COPY || request->kind == REQUEST_PULL};
+                                .wants_values = request->kind == REQUEST_COPY,
+                                .missed_since = request->missed_since};
     const bool flushes =
         serving->is_restore && !serving->wants_values && !MUTANT(RESTORE_OVERTAKES_WRITE);
     task_init(&serving->task, flushes ? flush_and_run : run);
     list_insert_last(&shard->servings, &serving->link);
-    if (is_legacy) {
-        get_legacy_page(&reader, serving);
-    } else {
-        serving->page = wire_get_page(&reader);
-    }
+    serving->page = wire_get_page(&reader);
     struct page *page = &serving->page;
     if (reader.failed || page->first > page->last || page->bytes_max == 0 ||
-        page->bytes_max > LEGACY_PAGE_BYTES ||
+        page->bytes_max > WIRE_PAGE_ANSWER_BYTES_MAX ||
         !byte_buffer_append(&shard->blocks, &serving->rest, reader.at, bytes_left(&reader))) {
         finish(shard, serving, ANSWER_REJECTED, 0);
         return;
@@ -250,8 +233,7 @@ void source_receive(struct henge_shard *shard, uint32_t sender, const struct req
     serving->unread = bytes_reader_of(serving->rest.bytes, serving->rest.size);
     serving->charged = serving->wants_values ? page->bytes_max : 0;
     const uint64_t due_ns = pacer_charge(shard, &shard->sending, serving->charged);
-    /* A legacy member would give up waiting, and start the range over. */
-    task_schedule(shard, &serving->task, is_legacy ? 0 : due_ns);
+    task_schedule(shard, &serving->task, request->is_unpaced ? 0 : due_ns);
 }
 
 void source_free(struct henge_shard *shard) {

@@ -6,6 +6,7 @@
  *   Plumbing      blocks.c      memory
  *                 tasks.c       timers and budgets of background work
  *                 fence.c       pinned views, and admission
+ *                 legacy.c      translates to and from older protocols
  *                 peers.c       other shards, and the requests and answers exchanged with them
  *                 damage.c      the ranges in which records may have been lost
  *                 storage.c     calls to the engine

@@ -6,8 +6,7 @@
  *              tombstone), key, value, zeros up to a multiple of 8 bytes
  *     envelope u32 kind, u32 index of the target's shard, a name padded with zeros to 64 bytes
  *
- * Integers are little-endian. The kinds up to REQUEST_PULL are also understood by "legacy" members:
- * those that run the examples/kv of the first release with a managed topology. */
+ * Integers are little-endian. legacy.h translates to and from older protocols. */
 #ifndef SERVICES_REPLICA_WIRE_H
 #define SERVICES_REPLICA_WIRE_H
 
@@ -19,31 +18,47 @@ enum { WIRE_HEADER_BYTES = 16, WIRE_RECORD_HEADER_BYTES = 24, WIRE_ENVELOPE_BYTE
 enum { WIRE_MESSAGE_BYTES_MAX = 96 << 20 }; /* fits the largest key and value */
 
 enum request_kind {
-    REQUEST_READ = 3, /* fenced; a record without a value */
-    REQUEST_WRITE,    /* fenced; a record */
-    REQUEST_FORGET,   /* fenced; a tombstone to remove */
-    REQUEST_FORWARD,  /* one record per operation */
-    REQUEST_LIST,     /* the legacy form of COMPARE */
-    REQUEST_PULL,     /* the legacy form of COPY */
-    REQUEST_COMPARE,  /* a page and its digests; the token is the receiver's epoch */
-    REQUEST_COPY,     /* a page and keys; likewise */
-    REQUEST_BARRIER,  /* `next` of the answer is the epoch in which the member admits requests */
-    REQUEST_HANDOVER, /* answered once no write from before the token's epoch is in flight */
-    REQUEST_MISSED,   /* the token has a bit for each region in which writes were missed */
-    REQUEST_LEASE,    /* see lease.c */
-    REQUEST_RELAY,    /* an envelope that names the target, and the body of another request */
-    REQUEST_RELAYED   /* the same, but it names the original sender */
+    REQUEST_READ = 3,    /* fenced; a record without a value */
+    REQUEST_WRITE,       /* fenced; a record */
+    REQUEST_FORGET,      /* fenced; a tombstone to remove */
+    REQUEST_FORWARD,     /* one record per operation */
+    REQUEST_COMPARE = 9, /* a page and its digests; the token is the receiver's epoch */
+    REQUEST_COPY,        /* a page and keys; likewise */
+    REQUEST_BARRIER,     /* `next` of the answer is the epoch in which the member admits requests */
+    REQUEST_HANDOVER,    /* answered once no write from before the token's epoch is in flight */
+    REQUEST_MISSED,      /* the token has a bit for each region in which writes were missed */
+    REQUEST_LEASE,       /* see lease.c */
+    REQUEST_RELAY,       /* an envelope that names the target, and the body of another request */
+    REQUEST_RELAYED,     /* the same, but it names the original sender */
+    REQUEST_FORWARD_EXTENDED /* a FORWARD that releases up to 0.2.0 must not execute */
 };
 
-/* Releases up to 0.2.0 send none, and ignore them. */
+static inline bool request_is_known(uint32_t kind) {
+    return (kind >= REQUEST_READ && kind <= REQUEST_FORWARD) ||
+           (kind >= REQUEST_COMPARE && kind <= REQUEST_FORWARD_EXTENDED);
+}
+
 enum request_flag {
     REQUEST_RESTORES = 1 << 0 /* COMPARE and COPY: see restore.c */
 };
 
 static inline bool request_serves_clients(uint32_t kind) {
     return kind == REQUEST_READ || kind == REQUEST_WRITE || kind == REQUEST_FORWARD ||
-           kind == REQUEST_BARRIER;
+           kind == REQUEST_FORWARD_EXTENDED || kind == REQUEST_BARRIER;
 }
+
+struct request {
+    enum request_kind kind;
+    uint64_t token;
+    const void *body;
+    size_t body_bytes;
+    uint32_t flags; /* enum request_flag */
+    uint32_t timeout_ms;
+    const struct envelope *envelope; /* NULL: it goes straight to its target */
+    /* Hints about a COMPARE or COPY, which the current protocol does not transmit. */
+    uint64_t missed_since; /* the answer may leave out the versions of earlier epochs */
+    bool is_unpaced;       /* it must not wait for the bandwidth budget */
+};
 
 enum answer_status {
     ANSWER_DONE = 0,
@@ -162,16 +177,24 @@ struct page {
     bool is_probe;      /* only report whether the digests differ */
 };
 
-enum { WIRE_PAGE_BYTES = 40, WIRE_SEGMENT_BYTES = 16 };
+enum { WIRE_PAGE_BYTES = 40, WIRE_SEGMENT_BYTES = 16, WIRE_PAGE_ANSWER_BYTES_MAX = 1 << 20 };
 
-static inline void wire_put_page(struct bytes_writer *writer, const struct page *page) {
-    bytes_put_u64(writer, page->first);
-    bytes_put_u64(writer, page->last);
-    bytes_put_u32(writer, page->lane.first);
-    bytes_put_u32(writer, page->lane.last);
-    bytes_put_u64(writer, page->seed);
-    bytes_put_u32(writer, page->bytes_max);
-    bytes_put_u32(writer, page->is_probe);
+/* Returns false if out of memory. */
+static inline bool wire_put_page(struct blocks *blocks, struct byte_buffer *buffer,
+                                 const struct page *page) {
+    uint8_t *bytes = byte_buffer_extend(blocks, buffer, WIRE_PAGE_BYTES);
+    if (bytes == NULL) {
+        return false;
+    }
+    struct bytes_writer writer = bytes_writer_of(bytes, WIRE_PAGE_BYTES);
+    bytes_put_u64(&writer, page->first);
+    bytes_put_u64(&writer, page->last);
+    bytes_put_u32(&writer, page->lane.first);
+    bytes_put_u32(&writer, page->lane.last);
+    bytes_put_u64(&writer, page->seed);
+    bytes_put_u32(&writer, page->bytes_max);
+    bytes_put_u32(&writer, page->is_probe);
+    return true;
 }
 
 static inline struct page wire_get_page(struct bytes_reader *reader) {

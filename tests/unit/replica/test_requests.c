@@ -87,7 +87,7 @@ Test(requests, oversized_keys_and_values) {
     cr_expect_eq(execute(0, put).outcome, HENGE_DONE);
     put.kind = HENGE_OP_GET;
     cr_expect_eq(execute(1, put).value_bytes, 200);
-    put.kind = HENGE_OP_UPDATE + 1;
+    put.kind = (enum henge_operation_kind)UINT8_MAX;
     cr_expect_eq(submit(0, 0, put), HENGE_INVALID);
 }
 

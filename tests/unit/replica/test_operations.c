@@ -1,0 +1,259 @@
+/* Every kind of operation, executed on its primary and forwarded to it, and the kinds that one side
+ * does not know. */
+#include "henge/versions.h"
+#include "services/replica/requests.h"
+#include "tests/support/replicas.h"
+#include <criterion/criterion.h>
+#include <string.h>
+
+TestSuite(operations, .init = replicas_begin, .fini = replicas_end);
+
+enum { COMMAND = 7, TEXT_BYTES = 16, RESULTS_MAX = 4, UNKNOWN_KIND = 200, TIMEOUT_MS = 5000 };
+
+/* --- Each kind's expected behavior --- */
+
+/* The key's value is "old", and the operation is given COMMAND and the argument "arg". */
+struct example {
+    const char *returned; /* NULL: no value */
+    const char *stored;   /* afterwards; NULL: the key is absent */
+    uint32_t code;
+    bool existed;
+};
+
+/* Returns false after the last kind. The switch has no default, so a new kind needs an example. */
+static bool example_of(enum henge_operation_kind kind, struct example *example_out) {
+    switch (kind) {
+    case HENGE_OP_GET:
+        *example_out = (struct example){.returned = "old", .stored = "old", .existed = true};
+        return true;
+    case HENGE_OP_EXISTS:
+        *example_out = (struct example){.stored = "old", .existed = true};
+        return true;
+    case HENGE_OP_PUT:
+        *example_out = (struct example){.stored = "arg"};
+        return true;
+    case HENGE_OP_DELETE:
+        *example_out = (struct example){.existed = true};
+        return true;
+    case HENGE_OP_UPDATE:
+        *example_out = (struct example){"arg", "updated", COMMAND, .existed = true};
+        return true;
+    }
+    return false;
+}
+
+/* --- A cluster with one key --- */
+
+static const char key[] = "key";
+static uint32_t primary, other, updates, in_flight, results_count;
+static struct henge_result results[RESULTS_MAX];
+static char values[RESULTS_MAX][TEXT_BYTES];
+static bool is_disk_full, runs_0_2;
+static struct {
+    uint32_t count, kind;
+    struct henge_record record; /* the first; without its bytes */
+} forwarded;
+
+/* The linker's --wrap option dictates these names. NOLINTBEGIN(cert-dcl51-cpp) */
+__typeof__(henge_member_version) __real_henge_member_version, __wrap_henge_member_version;
+__typeof__(messenger_request_to_service) __real_messenger_request_to_service,
+    __wrap_messenger_request_to_service;
+/* NOLINTEND(cert-dcl51-cpp) */
+
+enum henge_status __wrap_henge_member_version(const struct henge_member *member,
+                                              struct henge_version *version_out) {
+    const enum henge_status status = __real_henge_member_version(member, version_out);
+    if (runs_0_2) {
+        *version_out = (struct henge_version){.minor = 2};
+    }
+    return status;
+}
+
+/* Records the last FORWARD, and may turn one of a single operation into that of release 0.2.0. */
+enum henge_status __wrap_messenger_request_to_service(struct henge_messenger *messenger,
+                                                      uint16_t service,
+                                                      const struct henge_message *message,
+                                                      const void *header, size_t header_bytes,
+                                                      uint64_t *id_out) {
+    struct bytes_reader reader = bytes_reader_of(header, header_bytes);
+    struct henge_message sent = *message;
+    uint8_t body[64];
+    (void)bytes_get_u64(&reader);
+    const uint32_t kind = bytes_get_u32(&reader);
+    if (kind == REQUEST_FORWARD || kind == REQUEST_FORWARD_EXTENDED) {
+        reader = bytes_reader_of(message->payload, message->payload_bytes);
+        forwarded.count += wire_get_record(&reader, &forwarded.record);
+        forwarded.kind = kind;
+        if (runs_0_2 && message->payload_bytes <= sizeof(body)) {
+            sent.payload = memcpy(body, message->payload, message->payload_bytes);
+            memset(body + sizeof(uint64_t), 0, sizeof(uint64_t));
+        }
+    }
+    return __real_messenger_request_to_service(messenger, service, &sent, header, header_bytes,
+                                               id_out);
+}
+
+static uint32_t update(void *context, struct henge_update *input) {
+    (void)context;
+    updates++;
+    henge_update_set(input, "updated", strlen("updated"));
+    henge_update_reply(input, input->argument, input->argument_bytes);
+    return input->command;
+}
+
+static void measure(void *context, struct henge_space *space) {
+    (void)context;
+    space->capacity_bytes = 100 << 20;
+    space->free_bytes = is_disk_full ? 4 << 20 : space->capacity_bytes;
+}
+
+static void done(void *context, const struct henge_result *result) {
+    (void)context;
+    cr_assert(results_count < RESULTS_MAX && result->value_bytes < TEXT_BYTES);
+    results[results_count] = *result;
+    if (result->value != NULL) {
+        memset(values[results_count], 0, TEXT_BYTES);
+        results[results_count].value =
+            memcpy(values[results_count], result->value, result->value_bytes);
+    }
+    results_count++;
+    in_flight--;
+}
+
+static struct henge_shard *shard_of(uint32_t member) {
+    return henge_replica_shard(replicas.members[member].replica, 0);
+}
+
+static struct henge_operation operation_of(uint32_t kind, const char *argument) {
+    return (struct henge_operation){.size_bytes = sizeof(struct henge_operation),
+                                    .kind = (enum henge_operation_kind)kind,
+                                    .command = COMMAND,
+                                    .key = key,
+                                    .key_bytes = sizeof(key),
+                                    .value = argument,
+                                    .value_bytes = strlen(argument),
+                                    .timeout_ms = TIMEOUT_MS,
+                                    .done = done};
+}
+
+static void submit(uint32_t member, uint32_t kind, const char *argument) {
+    const struct henge_operation operation = operation_of(kind, argument);
+    cr_assert_eq(henge_shard_submit(shard_of(member), &operation), HENGE_OK, "kind %u", kind);
+    in_flight++;
+}
+
+/* Does what a later release would do with a kind that it has added. */
+static void submit_unknown(uint32_t member) {
+    const struct henge_operation operation = operation_of(UNKNOWN_KIND, "");
+    struct henge_shard *shard = shard_of(member);
+    cr_assert_eq(henge_shard_submit(shard, &operation), HENGE_INVALID);
+    cr_assert_not_null(queue_add(shard, henge_ring_hash(key, sizeof(key)), &operation,
+                                 shard->now_ns + TIMEOUT_MS * NS_PER_MS));
+    in_flight++;
+}
+
+static void await_results(void) {
+    REPLICAS_AWAIT(in_flight == 0);
+    results_count = 0;
+}
+
+static struct henge_result execute(uint32_t member, uint32_t kind, const char *argument) {
+    submit(member, kind, argument);
+    await_results();
+    return results[0];
+}
+
+static bool is_text(const char *actual, const char *expected) {
+    return actual == NULL || expected == NULL ? actual == expected : strcmp(actual, expected) == 0;
+}
+
+static void store_old_value(void) {
+    cr_assert_eq(execute(primary, HENGE_OP_PUT, "old").outcome, HENGE_DONE);
+}
+
+static void form_cluster(void) {
+    replicas.options = (struct henge_replica_options){.update = update, .measure_space = measure};
+    replicas_form(3, (uint32_t[]){1, 1, 1});
+    primary = replicas_primary(key, sizeof(key));
+    other = (primary + 1) % 3;
+    store_old_value();
+}
+
+/* The shards look up the members' versions again in the next view. */
+static void imitate_release_0_2(void) {
+    runs_0_2 = true;
+    cr_assert_eq(henge_node_set_metadata(replicas.members[other].node, "new", "view"), HENGE_OK);
+    replicas_run(1000);
+}
+
+static void expect_example(uint32_t member, uint32_t kind, const struct example *example) {
+    store_old_value();
+    forwarded.count = 0;
+    const struct henge_result result = execute(member, kind, "arg");
+    cr_expect_eq(forwarded.count, member != primary, "kind %u", kind);
+    cr_expect(result.outcome == HENGE_DONE && result.existed == example->existed &&
+                  result.code == example->code && is_text(result.value, example->returned),
+              "kind %u: %s", kind, henge_status_text(result.status));
+    cr_expect(is_text(execute(primary, HENGE_OP_GET, "").value, example->stored), "kind %u", kind);
+}
+
+/* --- Tests --- */
+
+Test(operations, every_kind_behaves_the_same_locally_and_forwarded) {
+    struct example example;
+    form_cluster();
+    for (uint32_t kind = 0; example_of(kind, &example); kind++) {
+        expect_example(primary, kind, &example);
+        expect_example(other, kind, &example);
+        cr_expect_eq(operation_traits(kind).may_write, !is_text(example.stored, "old"),
+                     "kind %u: may_write", kind);
+    }
+}
+
+Test(operations, every_kind_that_grows_a_value_respects_the_reserve) {
+    struct example example;
+    form_cluster();
+    cr_assert_eq(execute(primary, HENGE_OP_PUT, "").outcome, HENGE_DONE);
+    is_disk_full = true;
+    replicas_run(3000);
+    primary = replicas_primary(key, sizeof(key));
+    for (uint32_t kind = 0; example_of(kind, &example); kind++) {
+        const enum henge_status status = execute(other, kind, "arg").status;
+        cr_expect(status == HENGE_OK || status == HENGE_FULL, "kind %u", kind);
+        cr_expect_eq(execute(primary, HENGE_OP_GET, "").value_bytes, 0, "kind %u", kind);
+    }
+}
+
+Test(operations, the_released_kinds_keep_their_encoding) {
+    static const uint64_t codes[] = {0, 1, 2, 3, 4 + COMMAND};
+    struct example example;
+    form_cluster();
+    imitate_release_0_2();
+    for (uint32_t kind = 0; kind < sizeof(codes) / sizeof(codes[0]); kind++) {
+        cr_assert(example_of(kind, &example));
+        expect_example(other, kind, &example);
+        cr_expect(forwarded.kind == 6 && forwarded.record.version.high == codes[kind]);
+        cr_expect_eq(forwarded.record.is_deleted, kind != HENGE_OP_PUT && kind != HENGE_OP_UPDATE);
+    }
+}
+
+Test(operations, an_unknown_kind_fails_without_affecting_its_batch) {
+    form_cluster();
+    submit(other, HENGE_OP_PUT, "new");
+    submit_unknown(other);
+    submit(other, HENGE_OP_GET, "");
+    await_results();
+    cr_expect(forwarded.count == 1 && forwarded.kind == REQUEST_FORWARD_EXTENDED);
+    cr_expect(results[0].outcome == HENGE_DONE && is_text(results[2].value, "new"));
+    cr_expect(results[1].outcome == HENGE_NOT_EXECUTED && results[1].status == HENGE_UNSUPPORTED);
+    cr_expect_eq(updates, 0);
+}
+
+Test(operations, a_new_kind_is_not_sent_to_release_0_2) {
+    form_cluster();
+    imitate_release_0_2();
+    submit_unknown(other);
+    await_results();
+    cr_expect(results[0].outcome == HENGE_NOT_EXECUTED && results[0].status == HENGE_UNSUPPORTED);
+    cr_expect_eq(forwarded.count, 0);
+}
