@@ -2,7 +2,6 @@
  * enforces the deadlines. */
 #include "services/replica/relay.h"
 #include "services/replica/requests.h"
-#include "services/replica/silence.h"
 
 #define TICK_NS (5 * NS_PER_MS)
 /* How long a write may still take after a new epoch has made its attempt obsolete. A live member
@@ -137,15 +136,12 @@ static bool expire(struct henge_shard *shard, struct queue *queue, uint64_t unti
 }
 
 static bool may_write(const struct queue *queue) {
-    bool has_writes = queue->state == QUEUE_WRITING;
-    BATCH_FOR_EACH(operation, queue) {
-        has_writes |= queue->state == QUEUE_FORWARDING && !operation_is_read(operation);
-    }
-    return has_writes;
+    return queue->state == QUEUE_WRITING ||
+           (queue->state == QUEUE_FORWARDING && batch_may_write(queue));
 }
 
 /* Abandons an attempt that an epoch has made obsolete, instead of waiting for its timeout. */
-static void review(struct henge_shard *shard, struct queue *queue, struct silent_members *silent) {
+static void review(struct henge_shard *shard, struct queue *queue) {
     const bool is_forward = queue->state == QUEUE_FORWARDING;
     uint64_t token = 0;
     if ((henge_view_primary(shard->view, queue->hash, &token) == queue->primary &&
@@ -155,9 +151,8 @@ static void review(struct henge_shard *shard, struct queue *queue, struct silent
         return;
     }
     queue->obsolete_ns = queue->obsolete_ns == 0 ? shard->now_ns : queue->obsolete_ns;
-    const bool is_responsive =
-        henge_view_is_up(shard->view, queue->primary) &&
-        !(is_forward && silent_members_has(silent, shard->view, queue->primary));
+    const bool is_responsive = henge_view_is_up(shard->view, queue->primary) &&
+                               !(is_forward && peer_is_silent(shard, queue->primary));
     if (is_forward && !is_responsive && forward_supersede(shard, queue)) {
         return;
     }
@@ -172,14 +167,13 @@ static void review(struct henge_shard *shard, struct queue *queue, struct silent
     }
 }
 
-static bool is_stalled(const struct henge_shard *shard, const struct queue *queue,
-                       struct silent_members *silent) {
+static bool is_stalled(struct henge_shard *shard, const struct queue *queue) {
     const uint64_t wait_ns = STALLED_NS << queue->stalls;
     if (!round_is_stalled(shard, queue->round, wait_ns / SILENT_DIVISOR)) {
         return false;
     }
     for (uint32_t i = 0; i < queue->quorum.count; i++) {
-        if (silent_members_has(silent, shard->view, queue->quorum.slots[i])) {
+        if (peer_is_silent(shard, queue->quorum.slots[i])) {
             return true;
         }
     }
@@ -203,7 +197,6 @@ void dispatch_tick(struct henge_shard *shard) {
     if (shard->now_ns < queues->tick_ns) {
         return;
     }
-    struct silent_members silent = {0};
     queues->tick_ns = shard->now_ns + TICK_NS;
     LIST_FOR_EACH(link, &queues->all) {
         struct queue *queue = LIST_ITEM(link, struct queue, all);
@@ -212,8 +205,8 @@ void dispatch_tick(struct henge_shard *shard) {
             queue_abandon(shard, queue);
             queue_advance(shard, queue);
         } else if (queue->state > QUEUE_WAITING && queue->epoch != shard->epoch) {
-            review(shard, queue, &silent);
-        } else if (queue->round != NULL && is_stalled(shard, queue, &silent)) {
+            review(shard, queue);
+        } else if (queue->round != NULL && is_stalled(shard, queue)) {
             queue->stalls++;
             queue_retry(shard, queue);
         } else if (queue->state > QUEUE_WAITING &&

@@ -69,11 +69,7 @@ static void deliver(struct henge_shard *shard, struct queue *queue, const struct
 }
 
 void forward_abandon(struct henge_shard *shard, struct queue *queue) {
-    bool has_writes = false;
-    BATCH_FOR_EACH(operation, queue) {
-        has_writes |= !operation_is_read(operation);
-    }
-    if (has_writes && !MUTANT(FORWARD_REPEATED)) {
+    if (batch_may_write(queue) && !MUTANT(FORWARD_REPEATED)) {
         queue_fail_batch(shard, queue, HENGE_GONE);
     } else {
         queue_retry(shard, queue);
@@ -149,7 +145,7 @@ static struct henge_record record_of(const struct queue *queue, const struct ope
 void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary) {
     struct byte_buffer body = {0};
     uint32_t count = 0;
-    bool has_writes = false, is_extended = false;
+    bool is_extended = false;
     queue->batch_last = NULL;
     for (struct operation *operation = queue->first;
          operation != NULL && body.size < BATCH_BYTES && count < BATCH_OPERATIONS &&
@@ -159,14 +155,13 @@ void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_l
         if (!wire_put_record(&shard->blocks, &body, &record)) {
             break;
         }
-        has_writes |= !operation_is_read(operation);
         is_extended |= !legacy_has_operation(operation->kind);
         queue->batch_last = operation;
         count++;
     }
     const struct request request = {
         .kind = is_extended ? REQUEST_FORWARD_EXTENDED : REQUEST_FORWARD,
-        .token = has_writes ? queue->token : 0,
+        .token = batch_may_write(queue) ? queue->token : 0,
         .body = body.bytes,
         .body_bytes = body.size,
         .timeout_ms = queue_remaining_ms(shard, queue, true) + ANSWER_MS};

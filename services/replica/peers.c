@@ -59,6 +59,35 @@ const struct peer *peer_at(struct henge_shard *shard, uint32_t slot) {
     return peer;
 }
 
+static bool is_reported_silent(const struct henge_view *view, const char *name) {
+    const uint32_t id = fault_peer_id(hash64_text(name));
+    struct henge_member member;
+    for (size_t i = 0; id != 0 && henge_members_at(view, i, &member) == HENGE_OK; i++) {
+        if (member.status == HENGE_ALIVE &&
+            fault_report_read(henge_member_metadata_get(&member, FAULT_REPORT_KEY)).silent_peer ==
+                id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Another member's report comes a probe period before gossip suspects the member. Reading all
+ * reports is O(members), so it is done on first use in a view. */
+bool peer_is_silent(struct henge_shard *shard, uint32_t slot) {
+    const struct topology_member *member = roster_at(shard->view, slot);
+    if (member == NULL || member->status != TOPOLOGY_DOWN ||
+        peer_at(shard, slot)->view_number != shard->view->number) { /* out of memory */
+        return false;
+    }
+    struct peer *peer = &shard->peers.by_slot[slot];
+    if (peer->silence == SILENCE_UNKNOWN) {
+        peer->silence =
+            is_reported_silent(shard->view, member->name) ? SILENCE_REPORTED : SILENCE_NOT_REPORTED;
+    }
+    return peer->silence == SILENCE_REPORTED;
+}
+
 static struct peer_link *link_create(struct henge_shard *shard, uint64_t key, uint32_t slot,
                                      uint32_t index) {
     struct peers *peers = &shard->peers;

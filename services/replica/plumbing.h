@@ -68,6 +68,7 @@ struct peer {
     enum shard_protocol protocol;
     bool is_hung;       /* according to its own report */
     bool loses_replies; /* it reports that its large packets to this member are dropped */
+    enum { SILENCE_UNKNOWN = 0, SILENCE_REPORTED, SILENCE_NOT_REPORTED } silence;
 };
 
 /* relay.c: the way around a failing link. */
@@ -131,6 +132,9 @@ struct respondent {
 };
 
 const struct peer *peer_at(struct henge_shard *shard, uint32_t slot);
+/* Returns whether a member that is marked down will not answer. It may instead be stopping or have
+ * been set aside, and then its answers are worth waiting for. */
+bool peer_is_silent(struct henge_shard *shard, uint32_t slot);
 static inline bool peer_understands(struct henge_shard *shard, uint32_t slot,
                                     enum request_kind kind) {
     return protocol_has_request(peer_at(shard, slot)->protocol, kind);

@@ -468,11 +468,7 @@ static void execute_on_own_copy(struct henge_shard *shard, struct queue *queue) 
 
 static bool is_known_absent(struct henge_shard *shard, const struct queue *queue,
                             uint64_t load_number) {
-    bool only_reads = queue->base.size == 0;
-    BATCH_FOR_EACH(operation, queue) {
-        only_reads &= operation_is_read(operation);
-    }
-    return only_reads &&
+    return queue->base.size == 0 && !batch_may_write(queue) &&
            absence_is_proven(shard, queue->hash, queue->quorum.since_epoch, load_number);
 }
 

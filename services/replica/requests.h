@@ -171,6 +171,15 @@ static inline bool operation_is_read(const struct operation *operation) {
     return !operation_traits(operation->kind).may_write;
 }
 
+static inline bool batch_may_write(const struct queue *queue) {
+    BATCH_FOR_EACH(operation, queue) {
+        if (!operation_is_read(operation)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Appends a copy of the operation, without its times, to its key's queue. Returns NULL if out of
  * memory. */
 struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
