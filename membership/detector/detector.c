@@ -29,7 +29,7 @@ struct detector *detector_create(const struct detector_settings *settings,
     (void)random_u64(&detector->random); /* discarded, to keep recorded simulator runs valid */
     peers_init(&detector->peers, peer_interning, memory, settings->peers_max);
     detector->peers.expected = settings->slots_expected;
-    detector->relays.memory = memory;
+    detector->indirect_pings.memory = memory;
     detector->late_answers.memory = memory;
     detector->unanswered_peers.memory = memory;
     detector->pending_reports.memory = memory;
@@ -58,7 +58,7 @@ void detector_destroy(struct detector *detector) {
         return;
     }
     peers_deinit(&detector->peers);
-    relays_deinit(&detector->relays);
+    relays_deinit(&detector->indirect_pings);
     late_answers_deinit(&detector->late_answers);
     unanswered_peers_deinit(&detector->unanswered_peers);
     pending_reports_deinit(&detector->pending_reports);
@@ -68,11 +68,11 @@ void detector_destroy(struct detector *detector) {
     memory_release(detector->memory, detector, sizeof(*detector), HENGE_MEMORY_MEMBER);
 }
 
-/* When the next probe, relay or period is due. */
+/* When the next probe, NACK or period is due. */
 static uint64_t protocol_deadline(const struct detector *detector) {
     return time_earlier(
         probing_deadline(detector),
-        time_earlier(schedule_deadline(detector), relays_deadline(&detector->relays)));
+        time_earlier(schedule_deadline(detector), relays_deadline(&detector->indirect_pings)));
 }
 
 /* Advances the clock before a packet or a deadline is handled. A call long after the deadline
@@ -125,7 +125,7 @@ void detector_step(struct detector *detector, uint64_t now_ns, uint64_t watermar
     }
     own_recover(detector);
     notify_step(detector);
-    relay_step(detector);
+    indirect_step(detector);
     probing_step(detector, watermark_ns);
     schedule_step(detector);
 }

@@ -55,8 +55,9 @@ uint32_t detector_prefetch(const struct detector *detector, uint64_t sender, uin
 void detector_stream_payload_done(struct detector *detector, uint64_t token);
 /* The host at this address has reported a closed port (ECONNREFUSED). A probe that is waiting for
  * this peer starts its indirect stage immediately. The error can be forged, so a periodic probe
- * does not fail any sooner, but one prompted by a hint or a suspicion gives the relays only two
- * timeouts. If a refused probe fails, the suspicion timeout is shorter (state/suspicion.h). */
+ * does not fail any sooner, but one prompted by a hint or a suspicion gives the indirect probers
+ * only two timeouts. If a refused probe fails, the suspicion timeout is shorter
+ * (state/suspicion.h). */
 void detector_refused(struct detector *detector, const struct henge_address *address,
                       uint64_t now_ns);
 /* Other traffic suggests that this peer has failed, so it is probed immediately. The probe alone
@@ -66,8 +67,8 @@ void detector_hint(struct detector *detector, uint64_t name_hash, uint64_t now_n
 /* This peer's other traffic has stopped, so it is probed immediately. Such a *silence check* has no
  * effect on membership: it starts no suspicion, and changes neither local health nor round-trip
  * estimates. It ends in REPORT_PEER_SILENT only if this node was healthy and on schedule
- * throughout, and a majority of the relays have confirmed the failure with NACKs. A peer whose
- * round-trip time is unknown is not checked. */
+ * throughout, and a majority of the indirect probers have confirmed the failure with NACKs. A peer
+ * whose round-trip time is unknown is not checked. */
 void detector_check_silence(struct detector *detector, uint64_t name_hash, uint64_t now_ns);
 /* Reports this thread's load since the last call: its scheduling delay, how full its inbox was, and
  * how many packets the socket dropped. Overload worsens local health, by at most one point per

@@ -5,7 +5,7 @@
  *     probe.c         the stages of a probe, up to its result
  *     late_answers.c  pings that outlive their probe
  *     receive.c       message handlers
- *     relay.c         indirect probes on behalf of other nodes
+ *     indirect.c      indirect probes on behalf of other nodes
  *     send.c          outgoing messages, by datagram and by stream
  *     notify.c        reports to the observer, retried until it accepts them
  *     own_liveness.c  this node's version, local health and pauses
@@ -29,7 +29,7 @@ enum {
     VERIFICATIONS_MAX = 8,
     PROBES_MAX = 1 + VERIFICATIONS_MAX,
     RELAYS_MAX = 64,
-    RELAY_NACK_PERCENT = 80, /* of the remaining time, so the NACK arrives before the probe ends */
+    NACK_PERCENT = 80, /* of the remaining time, so the NACK arrives before the probe ends */
     PENDING_REPORTS_MAX = 64,
     HINTED_PEERS_MAX = 4,   /* peers that may be probed on a hint within half a period */
     SILENCE_CHECKS_MAX = 4, /* at a time; they count toward VERIFICATIONS_MAX */
@@ -68,7 +68,7 @@ struct probe {
     bool is_hinted;        /* without reports_failure, it fails only on a closed port */
     bool is_silence_check; /* detector_check_silence; is_hinted is set too */
     bool is_refused;  /* the target's host reported a closed port, so waiting longer is useless */
-    bool is_extended; /* the relays have been asked again, over streams */
+    bool is_extended; /* the probers have been asked again, over streams */
     struct probe_target target;
     uint64_t end_ns;  /* replies received up to this time count */
     uint64_t next_ns; /* when this stage ends or is retried */
@@ -78,9 +78,9 @@ struct probe {
     uint32_t retry_sequences[PROBE_RETRIES_MAX];
     uint32_t retries;
     uint64_t direct_sent_ns, retry_sent_ns; /* retry_sent_ns is that of the latest retry */
-    uint32_t relays_asked;
-    uint32_t nacked;                   /* bit i is set once relays[i] has sent its NACK */
-    uint64_t relays[PROBE_RELAYS_MAX]; /* name hashes */
+    uint32_t probers_asked;
+    uint32_t nacked;                    /* bit i is set once probers[i] has sent its NACK */
+    uint64_t probers[PROBE_RELAYS_MAX]; /* name hashes */
 };
 
 /* Pings that are answered after their probe has ended.
@@ -157,7 +157,7 @@ struct lent_payload {
 
 struct datagram_path {
     uint32_t streamed;       /* probes answered over a stream since the last datagram reply */
-    uint16_t suspected_slot; /* the last one since then, without asking relays over streams */
+    uint16_t suspected_slot; /* the last one since then, without asking probers over streams */
     bool is_blocked;
     uint64_t since_ns; /* when the first of them was answered */
 };
@@ -190,7 +190,7 @@ struct detector {
     struct peers peers;
     struct probe *probes; /* the periodic probe, followed by the verifications */
     uint32_t probes_count;
-    struct relays relays;
+    struct relays indirect_pings;
     struct late_answers late_answers;
     struct unanswered_peers unanswered_peers;
     /* Allocated on first use. */
@@ -281,8 +281,8 @@ void probing_end_all(struct detector *detector);
 /* When the direct ping with this sequence number was sent, or 0 if there is none or its
  * round trip is not measured. */
 uint64_t probe_sent_ns(const struct probe *probe, uint32_t sequence);
-/* Counts a relay's NACK, at most once. Returns false if this probe did not use that relay. */
-bool probe_nacked(struct probe *probe, uint32_t sequence, uint64_t relay_name_hash);
+/* Counts a prober's NACK, at most once. Returns false if this probe did not ask that prober. */
+bool probe_nacked(struct probe *probe, uint32_t sequence, uint64_t prober_name_hash);
 
 /* late_answers.c */
 void late_answers_deinit(struct late_answers *answers);
@@ -304,11 +304,11 @@ struct incoming {
 void receive_message(struct detector *detector, const struct probe_message *message,
                      const struct packet_source *source);
 
-/* relay.c */
-void relay_ping_req(struct detector *detector, const struct incoming *incoming);
-/* Forwards an ACK to the origin. Returns false if it matches no relayed ping. */
-bool relay_ack(struct detector *detector, const struct probe_message *ack);
-void relay_step(struct detector *detector);
+/* indirect.c */
+void indirect_ping_req(struct detector *detector, const struct incoming *incoming);
+/* Forwards an ACK to the origin. Returns false if it matches no indirect ping. */
+bool indirect_ack(struct detector *detector, const struct probe_message *ack);
+void indirect_step(struct detector *detector);
 
 void relays_deinit(struct relays *relays);
 /* Adds an entry, which is valid until the next call. Returns NULL if the table is full or out of
@@ -316,13 +316,13 @@ void relays_deinit(struct relays *relays);
 struct relay *relays_add(struct relays *relays, uint32_t sequence, uint64_t asked_ns,
                          uint64_t remaining_ns);
 void relays_remove(struct relays *relays, struct relay *relay);
-/* The relay whose ping matches this sequence number and incarnation, or NULL. */
+/* The entry whose ping matches this sequence number and incarnation, or NULL. */
 struct relay *relays_find(struct relays *relays, uint32_t sequence, uint64_t target_name_hash,
                           uint64_t target_generation);
 /* True if this request is already active. The network may duplicate requests. */
 bool relays_has(const struct relays *relays, const struct henge_address *origin,
                 uint32_t origin_sequence);
-/* A relay that is due, or NULL. */
+/* An entry that is due, or NULL. */
 struct relay *relays_due(struct relays *relays, uint64_t now_ns);
 uint64_t relays_deadline(const struct relays *relays);
 

@@ -15,7 +15,7 @@ struct detector_settings {
     uint64_t period_ns;
     uint64_t timeout_min_ns, timeout_max_ns;
     uint64_t slow_ns;  /* for the owner: the threshold for a slow round trip; 0 disables it */
-    uint32_t indirect; /* relays to ask when a peer does not reply */
+    uint32_t indirect; /* indirect probers to ask when a peer does not reply */
     uint32_t skipped_periods; /* idle periods after each probe */
     uint32_t peers_max;       /* the highest slot number */
     uint32_t slots_expected;  /* slots to preallocate, or 0 if unknown */

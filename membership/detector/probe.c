@@ -120,13 +120,13 @@ static void send_ping_reqs(struct detector *detector, struct probe *probe,
                                               detector->settings.indirect);
     struct probe_message request = ping_req_of(detector, probe, send_next_sequence(detector), held);
     for (uint32_t i = 0; i < count; i++) {
-        const struct detector_peer *relay = peers_known(peers, peers_at(peers, slots[i]));
-        if (send_message(detector, &relay->address, relay->generation, MESSAGE_PING_REQ,
+        const struct detector_peer *prober = peers_known(peers, peers_at(peers, slots[i]));
+        if (send_message(detector, &prober->address, prober->generation, MESSAGE_PING_REQ,
                          &request)) {
             probe->sequence_indirect = request.sequence;
-            probe->relays[probe->relays_asked++] = relay->name_hash;
+            probe->probers[probe->probers_asked++] = prober->name_hash;
             if (datagram_path_needs_stream(detector, slots[i])) {
-                (void)send_message_by_stream(detector, &relay->address, relay->generation,
+                (void)send_message_by_stream(detector, &prober->address, prober->generation,
                                              MESSAGE_PING_REQ, &request);
             }
         }
@@ -153,7 +153,7 @@ static void send_retry(struct detector *detector, struct probe *probe, const str
 }
 
 /* A closed port corroborates the hint or suspicion that prompted the probe. Retries are then
- * pointless, but the relays and the stream can still show that the target is alive. */
+ * pointless, but the indirect probers and the stream can still show that the target is alive. */
 static bool is_corroborated(const struct detector *detector, const struct probe *probe) {
     return probe->is_refused && !is_periodic(detector, probe);
 }
@@ -193,14 +193,14 @@ static void go_indirect(struct detector *detector, struct probe *probe) {
             probe->sequence_stream = sequence;
         }
     }
-    detector->counters.probes_indirect += probe->relays_asked > 0;
+    detector->counters.probes_indirect += probe->probers_asked > 0;
 }
 
-/* If this node's datagrams are blocked, no relay has heard of the probe, and one cut link would get
- * a healthy member suspected. The probe is then extended once, to ask the relays over streams.
- * Returns true if it has been. */
+/* If this node's datagrams are blocked, no indirect prober has heard of the probe, and one cut link
+ * would get a healthy member suspected. The probe is then extended once, to ask the indirect
+ * probers over streams. Returns true if it has been. */
 static bool extend_by_streams(struct detector *detector, struct probe *probe) {
-    if (detector->datagram_path.streamed == 0 || probe->is_extended || probe->relays_asked == 0) {
+    if (detector->datagram_path.streamed == 0 || probe->is_extended || probe->probers_asked == 0) {
         return false;
     }
     const struct peers *peers = &detector->peers;
@@ -218,22 +218,22 @@ static bool extend_by_streams(struct detector *detector, struct probe *probe) {
     const uint32_t count = peers_sample_alive(peers, &detector->random, probe->target.slot, slots,
                                               detector->settings.indirect);
     for (uint32_t i = 0; i < count; i++) {
-        const struct detector_peer *relay = peers_known(peers, peers_at(peers, slots[i]));
-        (void)send_message_by_stream(detector, &relay->address, relay->generation, MESSAGE_PING_REQ,
-                                     &request);
+        const struct detector_peer *prober = peers_known(peers, peers_at(peers, slots[i]));
+        (void)send_message_by_stream(detector, &prober->address, prober->generation,
+                                     MESSAGE_PING_REQ, &request);
     }
     return true;
 }
 
 /* The local health penalty for a failed probe (Lifeguard, section IV B). If all NACKs arrived, this
- * node's network works and only the target is silent. If one is missing, or no relay was asked,
- * this node may be at fault. */
+ * node's network works and only the target is silent. If one is missing, or no indirect prober was
+ * asked, this node may be at fault. */
 static uint32_t cost_of_failure(const struct detector *detector, const struct probe *probe) {
     const struct profile *profile = detector->settings.profile;
-    if (probe->relays_asked == 0 || !profile->has_nacks) {
+    if (probe->probers_asked == 0 || !profile->has_nacks) {
         return 1;
     }
-    const uint32_t missing = probe->relays_asked - (uint32_t)__builtin_popcount(probe->nacked);
+    const uint32_t missing = probe->probers_asked - (uint32_t)__builtin_popcount(probe->nacked);
     return profile->is_nack_costly || missing == 0 ? missing : 1;
 }
 
@@ -265,7 +265,7 @@ static void conclude_silence_check(struct detector *detector, struct probe *prob
                                            .generation = probe->target.generation,
                                            .time_ns = probe->direct_sent_ns + probe->timeout_ns};
     probe->stage = PROBE_IDLE;
-    if (2 * (uint32_t)__builtin_popcount(probe->nacked) > probe->relays_asked) {
+    if (2 * (uint32_t)__builtin_popcount(probe->nacked) > probe->probers_asked) {
         (void)notify(detector, &report);
     }
 }
@@ -285,7 +285,7 @@ static void conclude(struct detector *detector, struct probe *probe) {
     }
     adjust_health(detector, probe);
     /* Nothing was sent after the direct ping, so this node may be at fault. */
-    if (probe->relays_asked == 0 && probe->retries == 0) {
+    if (probe->probers_asked == 0 && probe->retries == 0) {
         abandon(detector, probe);
         return;
     }
@@ -326,7 +326,7 @@ static void conclude_if_drained(struct detector *detector, struct probe *probe,
 }
 
 /* A backlog that started after the ping was sent delays its reply, and would delay indirect replies
- * too. The probe therefore waits for twice the backlog before it asks the relays. */
+ * too. The probe therefore waits for twice the backlog before it asks the indirect probers. */
 static bool is_deferred(const struct detector *detector, struct probe *probe) {
     uint64_t until_ns = probe->direct_sent_ns + schedule_backlogs(detector);
     if (probe->is_refused || detector->backlog_ns < probe->timeout_ns ||
@@ -396,12 +396,12 @@ uint64_t probe_sent_ns(const struct probe *probe, uint32_t sequence) {
     return is_last ? probe->retry_sent_ns : 0;
 }
 
-bool probe_nacked(struct probe *probe, uint32_t sequence, uint64_t relay_name_hash) {
+bool probe_nacked(struct probe *probe, uint32_t sequence, uint64_t prober_name_hash) {
     if (probe->stage <= PROBE_ASKED || sequence == 0 || sequence != probe->sequence_indirect) {
         return false;
     }
-    for (uint32_t i = 0; i < probe->relays_asked; i++) {
-        if (probe->relays[i] == relay_name_hash && (probe->nacked & (1U << i)) == 0) {
+    for (uint32_t i = 0; i < probe->probers_asked; i++) {
+        if (probe->probers[i] == prober_name_hash && (probe->nacked & (1U << i)) == 0) {
             probe->nacked |= 1U << i;
             return true;
         }
@@ -423,7 +423,7 @@ void probing_answered(struct detector *detector, struct probe *probe, uint32_t s
     /* A reply that arrived only over the stream says nothing about this node's health. */
     if (sequence == probe->sequence_stream) {
         detector->counters.probes_streamed++;
-        if (!probe->is_extended) { /* otherwise only a relay has reached the target */
+        if (!probe->is_extended) { /* otherwise only an indirect prober has reached the target */
             datagram_path_bypassed(detector, probe->target.slot);
         }
     } else if (!probe->is_hinted) {

@@ -28,8 +28,8 @@ static uint32_t mismatches_of(const struct detector *detector,
            ((bits & CHECKSUM_SETTINGS) != 0 ? MISMATCH_SETTINGS : 0U);
 }
 
-/* Handles a member's vitals, which may have been relayed. Reports a generation or version above the
- * one known from gossip. */
+/* Handles a member's vitals, which may have been forwarded. Reports a generation or version above
+ * the one known from gossip. */
 static void learn_version(struct detector *detector, uint64_t name_hash, uint64_t generation,
                           const struct probe_message *message) {
     const struct vitals *vitals = &message->vitals;
@@ -161,7 +161,7 @@ static uint32_t measure(struct detector *detector, const struct incoming *incomi
 static void receive_ack(struct detector *detector, struct incoming *incoming) {
     const struct probe_message *ack = incoming->message;
     struct probe *probe = probing_find(detector, ack->sequence, ack->name_hash, ack->generation);
-    /* Otherwise a relay has forwarded the target's ACK. */
+    /* Otherwise an indirect prober has forwarded the target's ACK. */
     const bool is_own = ack->name_hash == ack->header.source_name_hash &&
                         ack->generation == ack->header.source_generation;
     const struct late_ping ping =
@@ -186,7 +186,7 @@ static void receive_ack(struct detector *detector, struct incoming *incoming) {
     }
     if (probe != NULL) {
         probing_answered(detector, probe, ack->sequence);
-    } else if (!is_own || !relay_ack(detector, ack)) {
+    } else if (!is_own || !indirect_ack(detector, ack)) {
         detector->counters.answers_late++;
     }
     if (is_own && incoming->peer != NULL) {
@@ -279,7 +279,7 @@ void receive_message(struct detector *detector, const struct probe_message *mess
         break;
     case MESSAGE_PING_REQ:
         contact(detector, &incoming, 0);
-        relay_ping_req(detector, &incoming);
+        indirect_ping_req(detector, &incoming);
         break;
     case MESSAGE_NACK:
         receive_nack(detector, &incoming);

@@ -16,8 +16,8 @@ enum {
      * allow for. */
     FAR_PERIODS = 2,
     STEADY_DIVISOR = 8, /* an RTT is steady if its deviation is below 1/8 of its mean */
-    /* The length of the indirect stage, in direct timeouts. Relays send their NACKs after 4/5 of
-     * it, which leaves the last fifth for delivery. */
+    /* The length of the indirect stage, in direct timeouts. Indirect probers send their NACKs after
+     * 4/5 of it, which leaves the last fifth for delivery. */
     INDIRECT_TIMEOUTS = 5
 };
 
@@ -115,23 +115,23 @@ static uint64_t probe_length(const struct detector *detector, const struct peer 
     return length_ns < longest_ns ? length_ns : longest_ns;
 }
 
-/* If this node's datagrams are blocked, the member may be reachable only through a relay. Its
- * refutation then arrives with the next pull of the table. */
-static void ping_dead_by_relay(struct detector *detector, const struct peer *peer) {
+/* If this node's datagrams are blocked, the member may be reachable only through an indirect
+ * prober. Its refutation then arrives with the next pull of the table. */
+static void ping_dead_indirectly(struct detector *detector, const struct peer *peer) {
     const struct peers *peers = &detector->peers;
     uint32_t slot;
     if (peers_sample_alive(peers, &detector->random, peers_slot(peers, peer), &slot, 1) == 0) {
         return;
     }
     const struct detector_peer *target = peers_known(peers, peer);
-    const struct detector_peer *relay = peers_known(peers, peers_at(peers, slot));
+    const struct detector_peer *prober = peers_known(peers, peers_at(peers, slot));
     struct probe_message request = {.sequence = send_next_sequence(detector),
                                     .name_hash = target->name_hash,
                                     .generation = target->generation,
                                     .held = send_held(detector, peer),
                                     .remaining_us =
                                         (uint32_t)(detector->settings.period_ns / NS_PER_US)};
-    (void)send_message_by_stream(detector, &relay->address, relay->generation, MESSAGE_PING_REQ,
+    (void)send_message_by_stream(detector, &prober->address, prober->generation, MESSAGE_PING_REQ,
                                  &request);
 }
 
@@ -150,7 +150,7 @@ static void ping_dead(struct detector *detector) {
     const struct peer *peer = peers_at(&detector->peers, slot);
     (void)send_ping(detector, peer, send_next_sequence(detector), NULL);
     if (detector->datagram_path.is_blocked) {
-        ping_dead_by_relay(detector, peer);
+        ping_dead_indirectly(detector, peer);
     }
 }
 

@@ -39,7 +39,7 @@ static bool is_other_payload(const struct record *left, const struct record *rig
 }
 
 /* Records who caused the change. For a DEAD these are the members that suspected it, not the one
- * that relayed the death. For an eviction it is the member on which the operator issued the
+ * that gossiped the death. For an eviction it is the member on which the operator issued the
  * command. */
 static void note_reporters(const struct node_state *state, const struct update *received,
                            struct member_change *report) {

@@ -1,7 +1,7 @@
 /* membership/state/record_marks.h - extensions to a record: version, features and health.
  *
  * Older releases reject a record with extra bytes, so these marks use spare bits in two fields that
- * every release relays unchanged:
+ * every release forwards unchanged:
  *
  *     boot ID           7    random
  *                       3    major, minor and patch version

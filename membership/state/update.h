@@ -27,7 +27,7 @@ struct proof {
     };
 };
 
-/* An update with a notice is addressed to one node, and is neither merged nor relayed. */
+/* An update with a notice is addressed to one node, and is neither merged nor gossiped. */
 enum notice_kind {
     NOTICE_NONE = 0,
     NOTICE_RETURNED, /* the sender considered this generation dead: return_notice.h */

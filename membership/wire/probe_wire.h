@@ -1,9 +1,9 @@
 /* membership/wire/probe_wire.h - encodes and decodes the messages of the detector channel.
  *
  *     PING      checks that a member is alive and still has this incarnation
- *     ACK       the pinged member's reply, sent directly or forwarded by a relay
- *     PING_REQ  asks a relay to ping another member
- *     NACK      the relay is alive, but the target has not replied to it yet
+ *     ACK       the pinged member's reply, sent directly or forwarded by an indirect prober
+ *     PING_REQ  asks an indirect prober to ping another member
+ *     NACK      that prober is alive, but the target has not replied to it yet
  *     NOT_ME    the pinged member is not at this address; the header identifies who is
  *
  * A body has the fields in its column, in this order:
@@ -17,7 +17,7 @@
  *     u32  remaining us                             x
  *
  * A reply echoes the sequence number of its request. The vitals in an ACK are those of the pinged
- * member, even if a relay forwards it, in which case `held` is empty.
+ * member, even if an indirect prober forwards it, in which case `held` is empty.
  *
  * Decoding accepts arbitrary input, and yields either a message or an error. A version above
  * VERSION_MAX is malformed. Trailing bytes and unknown flag bits are skipped, so a cluster can run

@@ -12,7 +12,8 @@
  *     answer     legacy_result_code      u8 flags, u8 status, u16 unused, u32 code
  *
  * Releases up to 0.2.0 know an operation only by version.high. A batch with a kind that they lack
- * is therefore a FORWARD_EXTENDED, which they reject. An operation without an argument is sent as a tombstone, and the records of an answer have no key. */
+ * is therefore a FORWARD_EXTENDED, which they reject. An operation without an argument is sent as a
+ * tombstone, and the records of an answer have no key. */
 #include "services/replica/relay.h"
 #include "services/replica/requests.h"
 

@@ -130,7 +130,7 @@ static bool was_away(const struct absence *absence, const struct node_state *sta
 
 bool absence_doubts_death(const struct absence *absence, const struct node_state *state,
                           uint32_t slot, uint64_t sender) {
-    /* While other members are returning, even a relayed death must leave time for a refutation. */
+    /* While other members are returning, even a gossiped death must leave time for a refutation. */
     const struct partition *partition = &absence->partition;
     const bool is_healing = partition->returned_ns != 0 &&
                             state->now_ns - partition->returned_ns < suspicion_min_ns(state) &&

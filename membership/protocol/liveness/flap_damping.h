@@ -28,9 +28,9 @@
  *
  * At most one suspicion per period counts, and only from an ALIVE reporter.
  *
- * A probe sends six pings and uses three relays. With 80% loss in one direction, 13% of the probes
- * of a member fail, and it is suspected every 8 periods. With 30% loss, 2 in 100,000 fail, and it
- * is practically never suspected. The thresholds were tuned in the simulator
+ * A probe sends six pings and uses three indirect probers. With 80% loss in one direction, 13% of
+ * the probes of a member fail, and it is suspected every 8 periods. With 30% loss, 2 in 100,000
+ * fail, and it is practically never suspected. The thresholds were tuned in the simulator
  * (tools/dev/experiments). */
 #ifndef MEMBERSHIP_PROTOCOL_LIVENESS_FLAP_DAMPING_H
 #define MEMBERSHIP_PROTOCOL_LIVENESS_FLAP_DAMPING_H

@@ -169,8 +169,8 @@ static int separate_victim_and_first(int from, int to) {
     return (from == victim && to == 0) || (from == 0 && to == victim) ? NOWHERE : to;
 }
 
-/* The second member can then still probe the victim, but not relay its probes by datagram. */
-static bool block_both_and_relaying(struct host_datagram *datagram) {
+/* The second member can then still probe the victim, but not probe on its behalf by datagram. */
+static bool block_both_and_indirect_probes(struct host_datagram *datagram) {
     return block_both(datagram) && (datagram->from != 1 || datagram->to != 0);
 }
 
@@ -178,20 +178,21 @@ static int separate_first_from_both(int from, int to) {
     return from == 1 && to == 0 ? NOWHERE : separate_victim_and_first(from, to);
 }
 
-Test(network, a_relay_that_reaches_the_target_only_over_a_stream_prevents_a_wrong_death) {
+Test(network,
+     an_indirect_prober_that_reaches_the_target_only_over_a_stream_prevents_a_wrong_death) {
     form(3);
     victim = 2;
-    hosts_tap = block_both_and_relaying;
+    hosts_tap = block_both_and_indirect_probes;
     hosts_stream_route = separate_victim_and_first;
     hosts_run(120000);
     cr_assert_eq(host_stats(victim).members_dead, 0U);
     cr_assert_eq(alive_at(victim), count);
 }
 
-Test(network, a_member_with_blocked_udp_gets_a_wrong_death_refuted_through_a_relay) {
+Test(network, a_member_with_blocked_udp_gets_a_wrong_death_refuted_indirectly) {
     form(3);
     victim = 2;
-    hosts_tap = block_both_and_relaying;
+    hosts_tap = block_both_and_indirect_probes;
     hosts_stream_route = separate_first_from_both;
     for (int second = 0; host_stats(victim).members_dead == 0; second++) {
         cr_assert_lt(second, 600);

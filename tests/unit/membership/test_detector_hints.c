@@ -158,7 +158,7 @@ Test(hints, a_silence_check_does_not_displace_a_hint, .fini = world_destroy) {
     cr_expect(world.nodes[0].closed_ports[6] == 1);
 }
 
-Test(hints, a_silence_check_needs_the_nacks_of_most_relays, .fini = world_destroy) {
+Test(hints, a_silence_check_needs_the_nacks_of_most_probers, .fini = world_destroy) {
     settle(5);
     world.nodes[2].is_crashed = world.nodes[3].is_crashed = world.nodes[4].is_crashed = true;
     check_silence(4);

@@ -50,7 +50,7 @@ static const struct argp_option common_list[] = {
      "Control socket of the daemon (default: $HENGE_CONTROL, then the daemon named "
      "after this host, then the only running daemon)",
      -2},
-    {"on", KEY_ON, "NAME", 0, "Run the command on member NAME, relayed by the local daemon", -2},
+    {"on", KEY_ON, "NAME", 0, "Run the command on member NAME, forwarded by the local daemon", -2},
     {"json", 'j', NULL, 0, "Print JSON", -2},
     {NULL, 'h', NULL, OPTION_HIDDEN, NULL, -2}, /* argp itself knows -? */
     {0}};
