@@ -3,7 +3,7 @@ set(rocks ${PROJECT_SOURCE_DIR}/examples/rocks)
 add_dependencies(integration_tests example_rocks)
 set(storage damage.c database.c helper.c logs.c space.c storage.c ../frontend/buffer.c)
 list(TRANSFORM storage PREPEND ${rocks}/)
-foreach(test storage_check damage)
+foreach(test storage_check damage reclaim)
     henge_integration_test(rocks_${test} SOURCES ${test}.c ${storage}
         LINK henge_stores_shared PkgConfig::ROCKSDB Threads::Threads)
 endforeach()
