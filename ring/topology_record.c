@@ -402,6 +402,9 @@ static void get_summary(struct decoder *decoder, struct topology_history *entry)
     const char *summary = entry->summary = get_string(decoder);
     entry->kind = TOPOLOGY_EPOCH_CHANGE;
     entry->exported_epoch = 0;
+    if (decoder->reader.failed) {
+        return;
+    }
     if (strcmp(summary, CHECKPOINT_SUMMARY) == 0) {
         entry->kind = TOPOLOGY_EPOCH_CHECKPOINT;
     } else if (strcmp(summary, RELEASE_SUMMARY) == 0) {
