@@ -11,7 +11,7 @@ enum { EPOCH = 9, DISK = 100, FORMER_DISK = 200, OTHER_DISK = 300, RUN = 400, OT
 /* A gossip record, followed by what its accessors expect. */
 struct peer_record {
     struct record record;
-    const char *metadata[2];
+    const char *metadata[4];
     char strings[64];
     char report[TOPOLOGY_REPORT_BYTES];
     uint8_t boot_id[RECORD_BOOT_BYTES];
@@ -24,6 +24,8 @@ static struct {
     struct live_status live_status;
     struct view_member entries[CLUSTER_MEMBERS_MAX];
     struct peer_record peers[CLUSTER_MEMBERS_MAX][PROCESS_COUNT];
+    struct peer_record reporter; /* of a failing link */
+    char faults[FAULT_REPORT_BYTES];
     uint16_t slots[CLUSTER_MEMBERS_MAX];
     uint16_t tables[2][CLUSTER_PARTITIONS * HENGE_ROUTE_OWNERS_MAX];
 } world;
@@ -43,9 +45,9 @@ static void *zeroed(size_t bytes) {
 static uint32_t owners_in(const struct topology_record *record, enum henge_ring_which which,
                           uint16_t *indexes_out) {
     uint32_t count = 0;
-    for (uint16_t i = 0; i < record->members_count; i++) {
+    for (uint32_t i = 0; i < record->members_count; i++) {
         if (topology_member_weight(&record->members[i], which) != 0) {
-            indexes_out[count++] = i;
+            indexes_out[count++] = (uint16_t)i;
         }
     }
     return count;
@@ -93,10 +95,10 @@ static struct topology_record record_draw(struct random *random) {
     const uint32_t zones_count = 1 + draw(random, 4);
     record.epoch = EPOCH;
     record.replicas = (uint8_t)(draw(random, 2) == 0 ? 3 : 1 + draw(random, 5));
-    for (uint16_t i = 0; i < record.members_count; i++) {
+    for (uint32_t i = 0; i < record.members_count; i++) {
         struct topology_member *member = &record.members[i];
         member->zone = zones[draw(random, zones_count)];
-        member->table_id = i;
+        member->table_id = (uint16_t)i;
         member->disk_id = DISK;
         member->run = RUN;
     }
@@ -282,4 +284,16 @@ void random_cluster_disturb(struct random_cluster *cluster, struct random *rando
     ASSERT(has_memory);
     cluster->view->primaries = primary_lookup_of(primaries, world.rings[HENGE_RING_CURRENT].ring,
                                                  &world.live_status.ready_epoch);
+}
+
+void random_cluster_fail_link(struct random_cluster *cluster, uint32_t from, uint32_t to) {
+    const struct topology_member *members = cluster->record->members;
+    const struct fault_report report = {.peers_count = 1,
+                                        .peers = {fault_peer_id(hash64_text(members[to].name))}};
+    fault_report_write(&report, world.faults);
+    peer_fill(&world.reporter, &members[from], PROCESS_RUNNING);
+    world.reporter.metadata[2] = FAULT_REPORT_KEY;
+    world.reporter.metadata[3] = world.faults;
+    world.reporter.record.metadata_count++;
+    world.entries[from].record = &world.reporter.record;
 }

@@ -39,5 +39,7 @@ void random_cluster_destroy(struct random_cluster *cluster);
  * gossip: every member is either up and running, or marked down and dead. */
 void random_cluster_disturb(struct random_cluster *cluster, struct random *random,
                             bool is_recorded);
+/* Makes a running member report that another one does not answer, until the next disturbance. */
+void random_cluster_fail_link(struct random_cluster *cluster, uint32_t from, uint32_t to);
 
 #endif

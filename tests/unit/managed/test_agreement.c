@@ -192,6 +192,28 @@ static void compare(const struct trial *trial, const struct opinions *opinions, 
     }
 }
 
+/* Only the status looks at single links. The reporter's keys lose the other member's vote, and that
+ * member's keys are out of reach for the reporter's clients. */
+static void ask_status_about_link(struct trial *trial) {
+    struct random_cluster *cluster = trial->cluster;
+    const uint32_t from = (uint32_t)random_below(&trial->random, cluster->record->members_count);
+    const uint32_t to = (uint32_t)random_below(&trial->random, cluster->record->members_count);
+    const uint32_t reporter = 1u << from, peer = 1u << to;
+    if (from == to || (cluster->processes[PROCESS_RUNNING] & reporter) == 0) {
+        return;
+    }
+    struct availability availability;
+    random_cluster_fail_link(cluster, from, to);
+    CHECK(trial, availability_measure(cluster->topology, &availability));
+    const uint32_t others =
+        trial->leading & ~reporter & ((cluster->up & reporter) != 0 ? ~peer : ~0u);
+    const double by_reporter =
+        1 - brute_force_outages(&trial->pieces, trial->answering & ~peer, reporter).unserved;
+    const double by_others =
+        1 - brute_force_outages(&trial->pieces, trial->answering, others).unserved;
+    CHECK(trial, is_near(availability.unavailable_ppm / 1e6, 1 - by_reporter - by_others, ONE_PPM));
+}
+
 /* How often each outcome has occurred. */
 struct coverage {
     uint32_t available, unavailable, aborts, losses, allowed_stops, blocked_changes;
@@ -213,6 +235,9 @@ static void try_cluster(uint32_t seed, struct coverage *coverage) {
         ask_stop(&trial, &opinions);
         ask_coordinator(&trial, &opinions);
         compare(&trial, &opinions, is_recorded);
+        if (trial.number % 4 == 0) {
+            ask_status_about_link(&trial);
+        }
         coverage->available += opinions.unavailable <= 0;
         coverage->unavailable += opinions.unavailable > 0;
         coverage->aborts += opinions.advises_abort;
