@@ -9,10 +9,9 @@ henge_room(runtime
         roles/detector_role.c roles/gossip_control.c roles/gossip_role.c roles/io_receive.c
         roles/io_role.c roles/io_role_notify.c roles/key_spread.c roles/node_lifecycle.c roles/node_prefetch.c
         roles/placement_writer.c roles/role_loop.c roles/store_link.c roles/topology_link.c
-        health/condition_advice.c health/condition_replica.c health/condition_limits.c
+        health/condition_epochs.c health/condition_faults.c health/condition_posts.c
         health/condition_inputs.c health/condition_network.c health/condition_rules.c
-        health/condition_topology.c health/conditions.c health/down_members.c health/health_report.c
-        health/condition_faults.c health/condition_transfers.c health/zone_balance.c
+        health/conditions.c health/down_members.c health/health_report.c health/zone_balance.c
         runtime/address_watch.c runtime/broadcasts.c runtime/control.c runtime/inbox.c
         runtime/io_admission.c runtime/maintenance.c runtime/node_event.c runtime/node_log.c
         runtime/registry.c runtime/role_queues.c runtime/seed_names.c runtime/subscriptions.c

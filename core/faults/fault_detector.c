@@ -13,14 +13,10 @@
 /* Storage errors are not inferred from timing, so they are reported even if topology.stall_ms is
  * 0. */
 static uint32_t storage_faults(const struct henge_node *node) {
-    const uint64_t problems = counter_get(&node->conditions.replica.problems);
-    return ((problems & REPLICA_STORAGE_FULL) != 0 ? FAULT_STORAGE_FULL : 0u) |
-           ((problems & REPLICA_STORAGE_ERROR) != 0 ? FAULT_STORAGE_ERROR : 0u) |
-           ((problems & REPLICA_DAMAGED) != 0 ? FAULT_DAMAGED : 0u) |
-           ((problems & REPLICA_WAS_DAMAGED) != 0 ? FAULT_WAS_DAMAGED : 0u) |
-           ((problems & REPLICA_UNRECOVERABLE) != 0 ? FAULT_UNRECOVERABLE : 0u) |
-           (uint32_t)counter_get(&node->conditions.replica.space_faults) |
-           (counter_get(&node->conditions.topology.lacks_data_dir) != 0 ? FAULT_NO_DATA_DIR : 0u);
+    const struct service_counters *services = &node->services;
+    return (uint32_t)((counter_get(&services->replica.faults) & ~(uint64_t)FAULT_OPERATIONS) |
+                      counter_get(&services->replica.space_faults) |
+                      counter_get(&services->topology.faults));
 }
 
 static bool has_failing_operations(const struct fault_report *report, uint32_t peer_id) {
@@ -33,7 +29,7 @@ static uint32_t operations_fault(struct henge_node *node, const struct fault_rep
                                  uint64_t now_ns) {
     struct fault_detector *detector = &node->faults;
     const struct record *self = membership_member(node->gossip->membership, 0)->record;
-    if ((counter_get(&node->conditions.replica.problems) & REPLICA_OPERATIONS_FAIL) == 0) {
+    if ((counter_get(&node->services.replica.faults) & FAULT_OPERATIONS) == 0) {
         detector->operations_ns = 0;
         return 0;
     }

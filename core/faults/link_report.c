@@ -153,7 +153,7 @@ static void relays_sample(struct henge_node *node, const struct link_scan *scan,
         counter_set(&evidence->unrelayed_ns, 0);
     }
     if (report->peers_count > 0 && (report->flags & FAULT_NO_CONTACT) == 0 && !lacks_relay &&
-        counter_get(&node->conditions.replica.shards) > 0) {
+        counter_get(&node->services.replica.shards) > 0) {
         report->flags |= FAULT_RELAYED;
     }
 }

@@ -201,29 +201,16 @@ void data_dir_missing_describe(const struct henge_node *node, struct henge_condi
 
 /* --- Disk space --- */
 
-#define SPACE_REMEDY "enlarge the disks, delete keys or other files, or add members"
-
 bool disk_space_low_holds(const struct henge_node *node, uint64_t now_ns) {
     (void)now_ns;
-    return is_reported(node, FAULT_SPACE_LOW) ||
-           counter_get(&node->conditions.topology.lacks_space) != 0;
+    return is_reported(node, FAULT_SPACE_LOW);
 }
 
 void disk_space_low_describe(const struct henge_node *node, struct henge_condition_state *out) {
-    const bool blocks_change = counter_get(&node->conditions.topology.lacks_space) != 0;
     struct item_list list = {0};
     list_reporters(node, FAULT_SPACE_LOW, &list);
-    CONDITION_CAUSE(out, "%s%s%s",
-                    blocks_change ? "a topology change would not fit on the disks"
-                                  : "disk space is low",
-                    list.count == 0 ? ""
-                    : blocks_change ? ", and space is low on "
-                                    : " on ",
-                    list.text);
-    CONDITION_REMEDY(out, SPACE_REMEDY "%s",
-                     blocks_change ? "; the coordinator's log names the member that lacks space. "
-                                     "Restart or replace a member that is down"
-                                   : ", before puts are rejected");
+    CONDITION_CAUSE(out, "disk space is low%s%s", list.count > 0 ? " on " : "", list.text);
+    CONDITION_REMEDY(out, SPACE_REMEDY ", before puts are rejected");
 }
 
 bool disks_full_holds(const struct henge_node *node, uint64_t now_ns) {
@@ -241,7 +228,13 @@ void disks_full_describe(const struct henge_node *node, struct henge_condition_s
 
 /* --- Operations on other members --- */
 
-void remote_operations_describe(const struct henge_node *node, struct henge_condition_state *out) {
+/* The replica posts the condition for the operations of this member. */
+bool operations_failing_holds(const struct henge_node *node, uint64_t now_ns) {
+    (void)now_ns;
+    return (node->conditions.inputs.fault_flags & FAULT_OPERATIONS) != 0;
+}
+
+void operations_failing_describe(const struct henge_node *node, struct henge_condition_state *out) {
     struct item_list list = {0};
     list_reporters(node, FAULT_OPERATIONS, &list);
     CONDITION_CAUSE(out, "operations keep failing on %s", list.count > 0 ? list.text : "a member");
@@ -334,7 +327,7 @@ void disks_slow_describe(const struct henge_node *node, struct henge_condition_s
     /* A drain is refused unless there is a member to spare. */
     const bool has_spare =
         node->gossip->topology != NULL &&
-        counter_get(&node->conditions.topology.members) > node->gossip->topology->record.replicas;
+        counter_get(&node->services.topology.members) > node->gossip->topology->record.replicas;
     CONDITION_REMEDY(out,
                      "check the disk and its load; to move the data off a disk that stays "
                      "slow, %srun 'henge topology drain %.*s'",

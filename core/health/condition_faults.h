@@ -24,8 +24,8 @@ bool disks_full_holds(const struct henge_node *node, uint64_t now_ns);
 void disks_full_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool data_dir_missing_holds(const struct henge_node *node, uint64_t now_ns);
 void data_dir_missing_describe(const struct henge_node *node, struct henge_condition_state *out);
-/* For operations_failing, if it is only other members that report it. */
-void remote_operations_describe(const struct henge_node *node, struct henge_condition_state *out);
+bool operations_failing_holds(const struct henge_node *node, uint64_t now_ns);
+void operations_failing_describe(const struct henge_node *node, struct henge_condition_state *out);
 bool links_failing_holds(const struct henge_node *node, uint64_t now_ns);
 void links_failing_describe(const struct henge_node *node, struct henge_condition_state *out);
 

@@ -1,12 +1,19 @@
-/* core/health/condition_rules.h - the table of health conditions: when each one holds, how severe
- * it is, and how it is explained. Rules only read the node. They run on the gossip thread; any
- * thread may read the table. */
+/* core/health/condition_rules.h - the table that condition_list.h defines: how severe each health
+ * condition is, how it is debounced, and the node's rule for it. Rules only read the node. They run
+ * on the gossip thread; any thread may read the table. */
 #ifndef CORE_HEALTH_CONDITION_RULES_H
 #define CORE_HEALTH_CONDITION_RULES_H
 
 #include "core/runtime/condition_state.h"
 #include "core/health/condition_text.h"
 #include "henge/conditions.h"
+
+enum condition_service {
+    CONDITION_BY_NODE_ALONE = 0,
+    CONDITION_BY_TOPOLOGY,
+    CONDITION_BY_REPLICA,
+    CONDITION_BY_TRANSFERS
+};
 
 struct condition_rule {
     const char *name;
@@ -15,15 +22,27 @@ struct condition_rule {
     bool is_exclusive;     /* while it holds, no other condition is reported */
     uint32_t hold_ms;      /* it is raised once it has held for this long */
     uint32_t log_after_ms; /* shorter occurrences are routine and are not logged */
-    /* Runs after every step of the node, so it must take constant time. */
-    bool (*is_present)(const struct henge_node *node, uint64_t now_ns);
+
+    /* The node's rule, if it has one. `holds` runs after every step of the node, so it must take
+     * constant time. `describe` writes the cause and the remedy, and must do so in any state,
+     * because `holds` may have become false a moment ago. */
+    bool (*holds)(const struct henge_node *node, uint64_t now_ns);
+    void (*describe)(const struct henge_node *node, struct henge_condition_state *out);
     /* Optional: true skips the rest of hold_ms. */
     bool (*is_certain)(const struct henge_node *node, uint64_t now_ns);
-    /* Writes the cause and the remedy. is_present may have become false a moment ago. */
-    void (*describe)(const struct henge_node *node, struct henge_condition_state *out);
+
+    enum condition_service service; /* that may post the condition */
+    /* Optional: true overrides the post, which a stalled service cannot withdraw. */
+    bool (*is_obsolete)(const struct henge_node *node);
 };
 
 extern const struct condition_rule condition_rules[CONDITION_COUNT];
+
+/* Returns whether the node's rule holds or a service has posted the condition. */
+bool condition_is_present(const struct henge_node *node, enum condition_id id, uint64_t now_ns);
+/* Writes the cause and the remedy of an active condition. A post takes precedence. */
+void condition_describe(const struct henge_node *node, enum condition_id id,
+                        struct henge_condition_state *out);
 
 /* Any thread. */
 static inline bool condition_is_active(const struct conditions *conditions, enum condition_id id) {

@@ -2,7 +2,8 @@
 #include "core/health/conditions.h"
 #include "core/health/condition_faults.h"
 #include "core/health/condition_inputs.h"
-#include "core/health/condition_topology.h"
+#include "core/health/condition_epochs.h"
+#include "core/health/condition_posts.h"
 #include "core/health/down_members.h"
 #include "core/health/health_report.h"
 #include "core/runtime/runtime_internal.h"
@@ -20,7 +21,7 @@ static uint32_t find_present(const struct henge_node *node, uint64_t now_ns,
                              bool is_present[CONDITION_COUNT]) {
     uint32_t count = 0;
     for (enum condition_id id = 0; id < CONDITION_COUNT; id++) {
-        if (!condition_rules[id].is_present(node, now_ns)) {
+        if (!condition_is_present(node, id, now_ns)) {
             continue;
         }
         /* A node that is out of the cluster has a frozen view, so only the reason is reported. */
@@ -35,9 +36,10 @@ static uint32_t find_present(const struct henge_node *node, uint64_t now_ns,
     return count;
 }
 
-static void log_raised(const struct henge_node *node, const struct condition_rule *rule) {
+static void log_raised(const struct henge_node *node, enum condition_id id) {
+    const struct condition_rule *rule = &condition_rules[id];
     struct henge_condition_state state = {0};
-    rule->describe(node, &state);
+    condition_describe(node, id, &state);
     log_write(&node->runtime->log,
               rule->severity == HENGE_SEVERITY_CRITICAL ? HENGE_LOG_ERROR : HENGE_LOG_WARN,
               "%s: condition %s raised: %s; %s", node->config.name, rule->name, state.cause,
@@ -63,7 +65,7 @@ static void log_changes(struct henge_node *node, uint64_t now_ns) {
         const bool is_logged = conditions->each[id].is_logged;
         if (is_active && !is_logged && has_lasted(conditions, id, rule->log_after_ms, now_ns)) {
             conditions->each[id].is_logged = true;
-            log_raised(node, rule);
+            log_raised(node, id);
         } else if (!is_active && is_logged &&
                    (rule->is_exclusive || !is_out_of_cluster(conditions))) {
             conditions->each[id].is_logged = false;
@@ -123,7 +125,8 @@ static void update(struct henge_node *node, bool is_thorough, uint64_t now_ns) {
     }
     address_watch_step(&node->address_watch, now_ns);
     condition_inputs_sample(node, now_ns);
-    topology_inputs_sample(node, now_ns);
+    epoch_inputs_sample(node, now_ns);
+    condition_posts_take(node);
     const struct membership_counters *counters = &conditions->inputs.counters;
     gossip_node_sole_member_set(node->gossip, counters->alive + counters->suspect == 1 &&
                                                   counter_get(&node->down.count) == 0);
@@ -164,8 +167,8 @@ uint64_t conditions_deadline(const struct henge_node *node) {
     const struct health_report *report = &conditions->report;
     const bool is_unpublished =
         report->is_wanted && !(report->conditions.is_current && report->down.is_current);
-    /* The thread that polls a topology does not wake this one. */
-    const bool has_topology = counter_get(&conditions->topology.is_polled) != 0;
+    /* A topology and its replica post without waking this thread. Relaxed: it is only a hint. */
+    const bool has_topology = atomic_load_explicit(&node->has_topology, memory_order_relaxed);
     return conditions->present_count > 0 || is_unpublished || has_topology || node->down.awaited > 0
                ? conditions->tick_ns
                : TIME_NEVER;

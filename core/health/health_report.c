@@ -50,7 +50,7 @@ static struct report_list *list_conditions(struct henge_node *node) {
             if ((int)rule->severity == severity && condition_is_active(conditions, id)) {
                 *state = condition_rule_state(rule);
                 state->since_ms = conditions->each[id].raised_ms;
-                rule->describe(node, state++);
+                condition_describe(node, id, state++);
             }
         }
     }

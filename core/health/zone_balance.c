@@ -1,6 +1,7 @@
 /* core/health/zone_balance.c - see zone_balance.h. */
 #include "core/health/zone_balance.h"
 #include "base/hash.h"
+#include "core/health/condition_text.h"
 
 void zone_balance_add(struct zone_balance *balance, const char *zone, uint64_t points) {
     if (points == 0 || balance->zones_count > ZONE_BALANCE_ZONES_MAX) {
@@ -42,4 +43,14 @@ uint32_t zone_balance_load_percent(const struct zone_balance *balance) {
         highest = load > highest ? load : highest;
     }
     return highest < UINT32_MAX ? (uint32_t)highest : UINT32_MAX;
+}
+
+void zone_balance_describe(uint32_t load_percent, uint32_t replicas,
+                           struct henge_condition_state *out) {
+    CONDITION_CAUSE(out,
+                    "the zones are so uneven that, with %u replicas per key, some members hold at "
+                    "least %u.%02u times their share",
+                    replicas, load_percent / 100, load_percent % 100);
+    CONDITION_REMEDY(out,
+                     "give the zones equal total weight; 'henge ring' shows each member's load");
 }

@@ -7,9 +7,11 @@
 #ifndef CORE_HEALTH_ZONE_BALANCE_H
 #define CORE_HEALTH_ZONE_BALANCE_H
 
-#include <stdint.h>
+#include "henge/conditions.h"
 
 enum {
+    /* Zones of 2, 2 and 1 members give 166, which is too common to warn about. */
+    ZONE_BALANCE_PERCENT_MAX = 200,
     ZONE_BALANCE_REPLICAS = 3,  /* assumed: the library does not know what applications use */
     ZONE_BALANCE_ZONES_MAX = 32 /* clusters with more zones are not checked */
 };
@@ -27,5 +29,9 @@ void zone_balance_add(struct zone_balance *balance, const char *zone, uint64_t p
 /* Returns the ratio of replicas to fair share, in percent, that some member is forced to reach.
  * 100 if the zones force no imbalance. */
 uint32_t zone_balance_load_percent(const struct zone_balance *balance);
+
+/* Writes the cause and the remedy of ring_unbalanced. */
+void zone_balance_describe(uint32_t load_percent, uint32_t replicas,
+                           struct henge_condition_state *out);
 
 #endif

@@ -181,69 +181,69 @@
     X(GAUGE_NO_JSON, replica_shards, \
       counter_get(&replica->shards), "Shards of the replica.") \
     X(COUNTER_NO_JSON, replica_operations_done, \
-      counter_get(&replica->operations_done), "Operations submitted here that were executed.") \
+      replica_stats.operations_done, "Operations submitted here that were executed.") \
     X(COUNTER_NO_JSON, replica_operations_not_executed, \
-      counter_get(&replica->operations_not_executed), \
+      replica_stats.operations_not_executed, \
       "Operations that failed without any effect.") \
     X(COUNTER_NO_JSON, replica_operations_in_doubt, \
-      counter_get(&replica->operations_in_doubt), \
+      replica_stats.operations_in_doubt, \
       "Operations that failed and may have taken effect.") \
     X(COUNTER_NO_JSON, replica_operations_rejected, \
-      counter_get(&replica->operations_rejected), "Operations rejected by backpressure.") \
+      replica_stats.operations_rejected, "Operations rejected by backpressure.") \
     X(COUNTER_NO_JSON, replica_operations_forwarded, \
-      counter_get(&replica->operations_forwarded), \
+      replica_stats.operations_forwarded, \
       "Attempts to forward an operation to its primary.") \
     X(COUNTER_NO_JSON, replica_write_rounds, \
-      counter_get(&replica->write_rounds), "Write rounds begun as a primary.") \
+      replica_stats.write_rounds, "Write rounds begun as a primary.") \
     X(COUNTER_NO_JSON, replica_read_rounds, \
-      counter_get(&replica->read_rounds), "Rounds in which the owners had to look up a key.") \
+      replica_stats.read_rounds, "Rounds in which the owners had to look up a key.") \
     X(COUNTER_NO_JSON, replica_barrier_rounds, \
-      counter_get(&replica->barrier_rounds), "Reads confirmed by a barrier alone.") \
+      replica_stats.barrier_rounds, "Reads confirmed by a barrier alone.") \
     X(COUNTER_NO_JSON, replica_rounds_failed, \
-      counter_get(&replica->rounds_failed), "Rounds that did not reach a quorum.") \
+      replica_stats.rounds_failed, "Rounds that did not reach a quorum.") \
     X(COUNTER_NO_JSON, replica_writes_missed, \
-      counter_get(&replica->writes_missed), "Writes that another owner did not confirm.") \
+      replica_stats.writes_missed, "Writes that another owner did not confirm.") \
     X(COUNTER_NO_JSON, replica_syncs, \
-      counter_get(&replica->syncs), "Syncs of the storage.") \
+      replica_stats.syncs, "Syncs of the storage.") \
     X(SYNC_SECONDS, replica_sync_ms, \
-      counter_get(&replica->sync_ns) / NS_PER_MS, \
+      replica_stats.sync_ns / NS_PER_MS, \
       "Time spent in syncs, summed over the shards.") \
     X(COUNTER_NO_JSON, replica_storage_errors, \
-      counter_get(&replica->storage_errors), "Storage calls that failed.") \
+      replica_stats.storage_errors, "Storage calls that failed.") \
     X(GAUGE_NO_JSON, replica_fetches_running, \
-      counter_get(&replica->fetches_running), "Ranges being fetched, counted by each shard.") \
+      replica_stats.fetches_running, "Ranges being fetched, counted by each shard.") \
     X(COUNTER_NO_JSON, replica_records_fetched, \
-      counter_get(&replica->records_fetched), \
+      replica_stats.records_fetched, \
       "Records copied for moved ranges and catching up.") \
     X(COUNTER_NO_JSON, replica_stream_bytes_sent, \
-      counter_get(&replica->stream_bytes_sent), "Bytes sent for fetches and repair.") \
+      replica_stats.stream_bytes_sent, "Bytes sent for fetches and repair.") \
     X(COUNTER_NO_JSON, replica_stream_bytes_received, \
-      counter_get(&replica->stream_bytes_received), "Bytes received for fetches and repair.") \
+      replica_stats.stream_bytes_received, "Bytes received for fetches and repair.") \
     X(STREAM_BUDGET, replica_stream_bytes_per_s, \
-      counter_get(&replica->stream_bytes_per_s), "The streaming budget.") \
+      replica_stats.stream_bytes_per_s, "The streaming budget.") \
     X(COUNTER_NO_JSON, replica_repair_passes, \
-      counter_get(&replica->repair_passes), "Completed repair passes over all ranges.") \
+      replica_stats.repair_passes, "Completed repair passes over all ranges.") \
     X(COUNTER_NO_JSON, replica_repair_failures, \
-      counter_get(&replica->repair_failures), \
+      replica_stats.repair_failures, \
       "Comparisons with an owner that repair had to skip.") \
     X(COUNTER_NO_JSON, replica_records_repaired, \
-      counter_get(&replica->records_repaired), \
+      replica_stats.records_repaired, \
       "Records that repair found missing or outdated here.") \
     X(COUNTER_NO_JSON, replica_tombstones_collected, \
-      counter_get(&replica->tombstones_collected), "Tombstones collected as their primary.") \
+      replica_stats.tombstones_collected, "Tombstones collected as their primary.") \
     X(GAUGE_NO_JSON, replica_memory_bytes, \
-      counter_get(&replica->memory_bytes), "Memory held by the shards.") \
+      replica_stats.memory_bytes, "Memory held by the shards.") \
     X(COUNTER_NO_JSON, replica_leased_reads, \
-      counter_get(&replica->leased_reads), "Reads served under a lease, without a round.") \
+      replica_stats.leased_reads, "Reads served under a lease, without a round.") \
     X(COUNTER_NO_JSON, replica_damage_reports, \
-      counter_get(&replica->damage_reports), "Ranges that a storage has reported as damaged.") \
+      replica_stats.damage_reports, "Ranges that a storage has reported as damaged.") \
     X(GAUGE_NO_JSON, replica_ranges_damaged, \
-      counter_get(&replica->ranges_damaged), "Damaged ranges that have not been restored yet.") \
+      replica_stats.ranges_damaged, "Damaged ranges that have not been restored yet.") \
     X(GAUGE_NO_JSON, replica_ranges_unrecoverable, \
-      counter_get(&replica->ranges_unrecoverable), \
+      replica_stats.ranges_unrecoverable, \
       "Damaged ranges of which no owner has an intact copy.") \
     X(COUNTER_NO_JSON, replica_records_verified, \
-      counter_get(&replica->records_verified), "Records whose values a repair pass has read.") \
+      replica_stats.records_verified, "Records whose values a repair pass has read.") \
     X(GAUGE_NO_JSON, replica_disk_capacity_bytes, \
       counter_get(&replica->capacity_bytes), "Size of the member's disk; 0 if unknown.") \
     X(GAUGE_NO_JSON, replica_disk_free_bytes, \

@@ -74,10 +74,14 @@ static void stats_gather(const struct henge_node *node, struct henge_stats *to) 
     const struct henge_runtime *runtime = node->runtime;
     const struct gossip_node_counters *gossip = &node->gossip->counters;
     const struct io_node_counters *io = &node->io;
-    const struct topology_health *topology = &node->conditions.topology;
-    const struct replica_health *replica = &node->conditions.replica;
+    const struct topology_counters *topology = &node->services.topology;
+    const struct replica_counters *replica = &node->services.replica;
     const struct membership_counters members = gossip_node_membership(node->gossip);
     const struct detector_counters detector = detector_node_counters(node->detector);
+    uint64_t replica_words[COUNTERS_OF(struct henge_replica_stats)];
+    struct henge_replica_stats replica_stats;
+    counters_get(replica->stats, replica_words, sizeof(replica_words));
+    memcpy(&replica_stats, replica_words, sizeof(replica_stats));
 #define ASSIGN(kind, field, source, help) to->field = source;
     REQUIRED_METRICS(ASSIGN)
     OPTIONAL_METRICS(ASSIGN)

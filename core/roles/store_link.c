@@ -1,6 +1,7 @@
 /* core/roles/store_link.c - see store_link.h. */
 #include "core/roles/store_link.h"
 #include "base/hash.h"
+#include "core/health/condition_posts.h"
 #include "core/node/own_record.h"
 #include "core/storage/ring_tally.h"
 #include "core/roles/role_loop.h"
@@ -290,13 +291,11 @@ static void await_data(const struct henge_node *node) {
 
 /* The condition handoff_stalled describes one of the stalled stores. */
 static void report_stall(struct henge_node *node) {
-    struct condition_inputs *inputs = &node->conditions.inputs;
     const struct store_link *link = node->store_links;
-    while (link != NULL && link->stalled[0] == '\0') {
+    while (link != NULL && link->stall.cause[0] == '\0') {
         link = link->next;
     }
-    (void)snprintf(inputs->stalled_owners, sizeof(inputs->stalled_owners), "%s",
-                   link != NULL ? link->stalled : "");
+    condition_post(node, CONDITION_HANDOFF_STALLED, link != NULL ? &link->stall : NULL);
 }
 
 /* --- Calls --- */
@@ -477,7 +476,7 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         await_data(node);
         break;
     case STORE_STALLED:
-        (void)snprintf(call->link->stalled, sizeof(call->link->stalled), "%s", call->stalled);
+        call->link->stall = *call->stall;
         report_stall(node);
         break;
     }

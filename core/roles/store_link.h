@@ -17,8 +17,7 @@ enum {
     STORE_RINGS_MAX = 16,   /* ring changes that may wait for a poll */
     STORE_NOTES_MAX = 1024, /* deaths that may wait for a poll, and as many datagrams */
     STORE_MARKER_BYTES = 48,
-    STORE_ANY_INSTANCE = 0, /* a datagram with this receiver goes to every store of the node */
-    STORE_NAMES_BYTES = HENGE_NAME_BYTES + 24
+    STORE_ANY_INSTANCE = 0 /* a datagram with this receiver goes to every store of the node */
 };
 
 #define STORE_MARKER_PREFIX "henge.store."
@@ -93,7 +92,7 @@ struct store_link {
     char marker[STORE_MARKER_BYTES]; /* empty: there is none */
     uint64_t arrived;
     bool awaits_data;
-    char stalled[STORE_NAMES_BYTES]; /* see STORE_STALLED */
+    struct henge_condition_state stall; /* see STORE_STALLED */
 };
 
 enum store_operation {
@@ -137,7 +136,8 @@ struct store_call {
 
     bool awaits_data; /* AWAIT_DATA */
 
-    const char *stalled; /* STALLED: the owners whose handoffs are stalled, or "" */
+    /* STALLED: the texts of handoff_stalled, which are empty if it does not hold. */
+    const struct henge_condition_state *stall;
 };
 
 /* Any thread. The largest body of a datagram. */

@@ -23,6 +23,7 @@
 #include "core/runtime/node_log.h"
 #include "core/threads/app_loop.h"
 #include "core/runtime/role_queues.h"
+#include "core/runtime/service_counters.h"
 #include "core/threads/thread.h"
 #include "henge/henge.h"
 #include "henge/inline.h"
@@ -236,7 +237,8 @@ struct henge_node {
     _Atomic uint64_t hints[NODE_HINTS_MAX]; /* node_hints.h: name hashes; 0: free */
     _Atomic uint64_t silence_hints[NODE_HINTS_MAX];
 
-    struct evidence evidence; /* any thread */
+    struct evidence evidence;         /* any thread */
+    struct service_counters services; /* any thread */
 
     uint32_t calls;         /* in progress; under the registry's lock */
     bool is_created;        /* under the same lock: henge_node_create has succeeded */

@@ -1,10 +1,12 @@
-/* services/replica/monitor.c - sums the shards' statistics, and publishes them and the replica's
- * problems to the node, which turns them into metrics and conditions. */
+/* services/replica/monitor.c - sums the shards' statistics, and derives the node's metrics, fault
+ * flags and conditions from them. */
 #include "base/caller_struct.h"
 #include "core/runtime/registry.h"
 #include "core/runtime/runtime_internal.h"
 #include "henge/health.h"
+#include "ring/fault_report.h"
 #include "services/replica/background.h"
+#include "services/replica/conditions.h"
 
 #define SAMPLE_NS NS_PER_S
 #define RECENT_NS (5 * NS_PER_S)
@@ -49,51 +51,51 @@ static bool has_changed(struct last_change *change, uint64_t value, uint64_t now
     return change->ns != 0 && now_ns < change->ns + period_ns;
 }
 
-static uint64_t problems_of(struct henge_replica *replica, const struct henge_replica_stats *stats,
-                            uint64_t now_ns) {
+static struct replica_health health_of(struct henge_replica *replica,
+                                       const struct henge_replica_stats *stats, uint64_t now_ns) {
     struct monitor *monitor = &replica->member.monitor;
+    const struct henge_node *node = replica->node;
     const bool has_gossip_mode =
-        replica->options.message_event != NULL && replica->node->config.topology_init_members == 0;
-    uint64_t problems = has_gossip_mode ? 0 : REPLICA_NEEDS_TOPOLOGY;
+        replica->options.message_event != NULL && node->config.topology_init_members == 0;
+    struct replica_health health = {.config = &node->config,
+                                    .lacks_topology =
+                                        !has_gossip_mode &&
+                                        counter_get(&node->gossip->counters.topology_epoch) == 0};
     uint64_t pages = stats->fetches_full + stats->fetches_catching_up;
     bool is_overdue = false;
     for (uint32_t i = 0; i < replica->options.shards; i++) {
         const struct henge_shard *shard = replica->shards[i];
         pages += counter_get(&shard->pages_done);
-        problems |= counter_get(&shard->repair.has_failed) != 0 ? REPLICA_REPAIR_INCOMPLETE : 0u;
+        health.is_repair_incomplete |= counter_get(&shard->repair.has_failed) != 0;
         is_overdue |= now_ns < counter_get(&shard->overdue_ns) + RECENT_NS;
     }
     /* A client that waits for each result fails only once per timeout. */
     const uint64_t recent_ns =
         RECENT_NS + (is_overdue ? replica->options.timeout_ms * NS_PER_MS : 0);
-    if (!has_changed(&monitor->pages, pages, now_ns, FETCH_STALLED_NS) &&
-        stats->fetches_running > 0) {
-        problems |= REPLICA_FETCH_STALLED;
-    }
-    if (has_changed(&monitor->storage_errors, stats->storage_errors, now_ns, FAILING_NS)) {
-        problems |= counter_get(&replica->storage_status) == HENGE_FULL ? REPLICA_STORAGE_FULL
-                                                                        : REPLICA_STORAGE_ERROR;
-    }
-    if (has_changed(&monitor->in_doubt, stats->operations_in_doubt, now_ns, recent_ns)) {
-        problems |= REPLICA_IN_DOUBT;
-    }
-    if (has_changed(&monitor->not_executed, stats->operations_not_executed, now_ns, recent_ns)) {
-        problems |= REPLICA_NOT_EXECUTED;
-    }
-    if (has_changed(&monitor->rejected, stats->operations_rejected, now_ns, RECENT_NS)) {
-        problems |= REPLICA_REJECTING;
-    }
-    return problems;
+    health.is_fetch_stalled = !has_changed(&monitor->pages, pages, now_ns, FETCH_STALLED_NS) &&
+                              stats->fetches_running > 0;
+    health.has_in_doubt =
+        has_changed(&monitor->in_doubt, stats->operations_in_doubt, now_ns, recent_ns);
+    health.has_not_executed =
+        has_changed(&monitor->not_executed, stats->operations_not_executed, now_ns, recent_ns);
+    health.has_rejected =
+        has_changed(&monitor->rejected, stats->operations_rejected, now_ns, RECENT_NS);
+    return health;
 }
 
-static uint64_t damage_of(struct replica_health *health, const struct henge_replica_stats *stats,
-                          uint64_t now_ns) {
-    if (stats->damage_reports > counter_get(&health->damage_reports)) {
-        health->was_damaged_ns = now_ns + WAS_DAMAGED_NS;
+static uint32_t storage_faults_of(struct henge_replica *replica,
+                                  const struct henge_replica_stats *stats, uint64_t now_ns) {
+    struct monitor *monitor = &replica->member.monitor;
+    uint32_t faults = (stats->ranges_damaged > 0 ? FAULT_DAMAGED : 0u) |
+                      (stats->ranges_unrecoverable > 0 ? FAULT_UNRECOVERABLE : 0u);
+    if (has_changed(&monitor->damage_reports, stats->damage_reports, now_ns, WAS_DAMAGED_NS)) {
+        faults |= FAULT_WAS_DAMAGED;
     }
-    return (stats->ranges_damaged > 0 ? REPLICA_DAMAGED : 0u) |
-           (now_ns < health->was_damaged_ns ? REPLICA_WAS_DAMAGED : 0u) |
-           (stats->ranges_unrecoverable > 0 ? REPLICA_UNRECOVERABLE : 0u);
+    if (has_changed(&monitor->storage_errors, stats->storage_errors, now_ns, FAILING_NS)) {
+        faults |= counter_get(&replica->storage_status) == HENGE_FULL ? FAULT_STORAGE_FULL
+                                                                      : FAULT_STORAGE_ERROR;
+    }
+    return faults;
 }
 
 static void report_health(struct henge_replica *replica, bool is_failing) {
@@ -109,7 +111,7 @@ static void report_health(struct henge_replica *replica, bool is_failing) {
 void monitor_step(struct henge_shard *shard) {
     struct henge_replica *replica = shard->replica;
     struct monitor *monitor = &replica->member.monitor;
-    struct replica_health *health = &replica->node->conditions.replica;
+    struct replica_counters *counters = &replica->node->services.replica;
     struct henge_replica_stats stats = {.size_bytes = sizeof(stats)};
     const bool has_new_error = !monitor->is_failing && counter_get(&replica->storage_status) != 0;
     if (shard->now_ns < monitor->sample_ns && !has_new_error) {
@@ -117,15 +119,18 @@ void monitor_step(struct henge_shard *shard) {
     }
     monitor->sample_ns = shard->now_ns + SAMPLE_NS;
     henge_replica_stats(replica, &stats);
-    const uint64_t problems =
-        problems_of(replica, &stats, shard->now_ns) | damage_of(health, &stats, shard->now_ns);
-    counter_set(&health->shards, replica->options.shards);
-    counter_set(&health->problems, problems);
-#define PUBLISH(name) counter_set(&health->name, stats.name);
-    REPLICA_HEALTH_STATS(PUBLISH)
-#undef PUBLISH
+    const struct replica_health health = health_of(replica, &stats, shard->now_ns);
+    const uint32_t faults =
+        storage_faults_of(replica, &stats, shard->now_ns) |
+        (replica_rules[CONDITION_OPERATIONS_FAILING].holds(&health) ? FAULT_OPERATIONS : 0u);
+    uint64_t words[COUNTERS_OF(struct henge_replica_stats)];
+    memcpy(words, &stats, sizeof(words));
+    counters_set(counters->stats, words, sizeof(words));
+    counter_set(&counters->shards, replica->options.shards);
+    counter_set(&counters->faults, faults);
+    replica_conditions_post(replica->node, &health);
     /* A member whose storage fails reports HENGE_FAILING, so that others take over as primaries. */
-    const bool is_failing = (problems & (REPLICA_STORAGE_FULL | REPLICA_STORAGE_ERROR)) != 0;
+    const bool is_failing = (faults & FAULTS_STORAGE) != 0;
     if (!is_failing) {
         counter_set(&replica->storage_status, 0);
     }
@@ -133,8 +138,9 @@ void monitor_step(struct henge_shard *shard) {
 }
 
 void monitor_close(struct henge_replica *replica) {
-    struct replica_health *health = &replica->node->conditions.replica;
-    counter_set(&health->shards, 0);
-    counter_set(&health->problems, 0);
+    struct replica_counters *counters = &replica->node->services.replica;
+    counter_set(&counters->shards, 0);
+    counter_set(&counters->faults, 0);
+    replica_conditions_post(replica->node, &(struct replica_health){0});
     report_health(replica, false);
 }

@@ -103,11 +103,11 @@ static void report(struct henge_shard *shard, const struct henge_space *space, b
 
 static void publish(struct henge_replica *replica, const struct henge_space *space,
                     uint32_t faults) {
-    struct replica_health *health = &replica->node->conditions.replica;
-    counter_set(&health->capacity_bytes, space->capacity_bytes);
-    counter_set(&health->free_bytes, space->free_bytes);
-    counter_set(&health->stored_bytes, space->stored_bytes);
-    counter_set(&health->space_faults, faults);
+    struct replica_counters *counters = &replica->node->services.replica;
+    counter_set(&counters->capacity_bytes, space->capacity_bytes);
+    counter_set(&counters->free_bytes, space->free_bytes);
+    counter_set(&counters->stored_bytes, space->stored_bytes);
+    counter_set(&counters->space_faults, faults);
 }
 
 static void announce(struct henge_shard *shard, const struct henge_space *space) {
@@ -126,7 +126,7 @@ static void announce(struct henge_shard *shard, const struct henge_space *space)
                             (level >= SPACE_SHORT ? FAULT_SPACE_SHORT : 0u) |
                             (level >= SPACE_FULL ? FAULT_SPACE_FULL : 0u) |
                             (own->is_aside ? FAULT_STORAGE_FULL : 0u);
-    const bool has_changed = faults != counter_get(&replica->node->conditions.replica.space_faults);
+    const bool has_changed = faults != counter_get(&replica->node->services.replica.space_faults);
     publish(replica, space, faults);
     if (shard->epoch != 0) {
         report(shard, space, has_changed);

@@ -143,12 +143,4 @@ uint32_t group_count(const struct advice_facts *facts, struct member_group group
 void advice_render(const struct advice_facts *facts, const struct advice *advice, char *text_out,
                    size_t text_bytes);
 
-/* Chooses and renders the advice, and returns is_needed. */
-static inline bool advice_write(const struct advice_facts *facts, char *text_out,
-                                size_t text_bytes) {
-    const struct advice advice = advice_choose(facts);
-    advice_render(facts, &advice, text_out, text_bytes);
-    return advice.is_needed;
-}
-
 #endif

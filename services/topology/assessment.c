@@ -427,8 +427,10 @@ bool assessment_advise(struct henge_topology *topology, enum henge_store_health 
         return false;
     }
     remedy_out[0] = '\0';
-    if (advice_write(&facts, topology->advice.text, sizeof(topology->advice.text))) {
-        (void)advice_write(&facts, remedy_out, HENGE_CONDITION_TEXT_BYTES);
+    const struct advice advice = advice_choose(&facts);
+    advice_render(&facts, &advice, topology->advice.text, sizeof(topology->advice.text));
+    if (advice.is_needed) {
+        advice_render(&facts, &advice, remedy_out, HENGE_CONDITION_TEXT_BYTES);
     }
     marks_release(topology, marks);
     return true;

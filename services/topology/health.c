@@ -1,6 +1,6 @@
-/* services/topology/health.c - publishes this thread's private state to the node's metrics and
- * conditions. See struct topology_health. */
-#include "core/health/condition_advice.h"
+/* services/topology/health.c - samples the topology's health (health_state.h), and publishes it as the
+ * node's metrics and conditions. */
+#include "core/health/condition_posts.h"
 #include "services/topology/topology_internal.h"
 #include <stdio.h>
 
@@ -11,10 +11,6 @@
 /* Tracking a change requires parsing every member's report, so in a larger roster only coordinators
  * do it. */
 enum { WATCHED_ROSTER_MAX = 64 };
-
-static struct topology_health *health_of(const struct henge_topology *topology) {
-    return &topology->node->conditions.topology;
-}
 
 static void change_sample(struct henge_topology *topology) {
     const struct topology_record *record = topology->record;
@@ -29,35 +25,49 @@ static void change_sample(struct henge_topology *topology) {
             is_blocked |= survey->members[i].is_blocking;
         }
     }
-    struct topology_health *health = health_of(topology);
-    counter_set(&health->watches_change, watches);
-    counter_set(&health->progress_percent, watches ? (uint64_t)(100 * survey->status.progress) : 0);
-    counter_set(&health->is_blocked, is_blocked);
+    struct topology_health *health = &topology->health;
+    const uint64_t change_epoch = watches ? record->change_epoch : 0;
+    const uint64_t percent = watches ? (uint64_t)(100 * survey->status.progress) : 0;
+    if (change_epoch != health->change_epoch || percent != health->progress_percent) {
+        health->progress_ns = topology->now_ns;
+    }
+    health->change_epoch = change_epoch;
+    health->progress_percent = percent;
+    health->is_blocked = is_blocked;
 }
 
 /* If no coordinator can use the store, store_unusable or store_unreachable reports that instead. */
 static void store_access_sample(struct henge_topology *topology) {
     const struct coordinator_cluster cluster = steering_cluster(topology);
     const struct store_access access = coordinator_store_access(&cluster);
-    char cause[HENGE_CONDITION_TEXT_BYTES] = "";
+    char *text = topology->health.access_failure;
+    const size_t capacity = sizeof(topology->health.access_failure);
+    text[0] = '\0';
     for (uint32_t i = 0; i < access.failing_count && access.usable_count > 0; i++) {
-        const size_t used = strlen(cause);
-        (void)snprintf(cause + used, sizeof(cause) - used, "%s%s (%s)",
-                       i > 0 ? ", " : "some coordinators cannot use the topology store: ",
+        const size_t used = strlen(text);
+        (void)snprintf(text + used, capacity - used, "%s%s (%s)", i > 0 ? ", " : "",
                        access.failing[i].name, henge_store_health_text(access.failing[i].store));
     }
     if (store_access_is_fragile(&access)) {
-        const size_t used = strlen(cause);
-        (void)snprintf(cause + used, sizeof(cause) - used, "; failover may depend on %s alone",
+        const size_t used = strlen(text);
+        (void)snprintf(text + used, capacity - used, "; failover may depend on %s alone",
                        access.first_usable);
     }
-    advice_post(&health_of(topology)->store_access, cause);
+}
+
+static void space_sample(struct henge_topology *topology) {
+    struct name_list *low = &topology->health.low_on_space;
+    *low = (struct name_list){0};
+    for (uint32_t i = 0; topology->health.lacks_space && i < topology->record->members_count; i++) {
+        if ((presence_of(topology, i).faults.flags & FAULT_SPACE_LOW) != 0) {
+            name_list_add(low, topology->record->members[i].name);
+        }
+    }
+    (void)name_list_finish(low);
 }
 
 static void availability_sample(struct henge_topology *topology, uint64_t peers_version) {
-    struct availability availability;
-    struct topology_health *health = health_of(topology);
-    char remedy[HENGE_CONDITION_TEXT_BYTES];
+    struct topology_health *health = &topology->health;
     const bool is_stalled = henge_condition_is_active(topology->node, "change_stalled");
     const bool is_blocked = henge_condition_is_active(topology->node, "udp_blocked");
     if ((topology->record != NULL && assessment_track_contact(topology)) ||
@@ -65,27 +75,20 @@ static void availability_sample(struct henge_topology *topology, uint64_t peers_
         is_blocked != topology->advice.is_udp_blocked) {
         topology->advice.is_udp_blocked = is_blocked;
         topology->advice.is_change_stalled = is_stalled;
-        topology->availability_version = 0;
+        health->peers_version = 0;
     }
-    if (topology->record == NULL || topology->now_ns < topology->availability_ns ||
-        topology->availability_version == peers_version ||
-        !availability_measure(topology, &availability) ||
-        !assessment_advise(topology, (enum henge_store_health)counter_get(&health->store),
-                           remedy)) {
+    if (topology->record == NULL || topology->now_ns < health->availability_ns ||
+        health->peers_version == peers_version ||
+        !availability_measure(topology, &health->availability) ||
+        !assessment_advise(topology, health->store, health->next_step)) {
         return;
     }
-    topology->availability_version = peers_version;
-    topology->availability_ns =
+    health->peers_version = peers_version;
+    health->availability_ns =
         topology->now_ns + topology->record->members_count * AVAILABILITY_NS_PER_MEMBER;
-    advice_post(&health->advice, remedy);
     store_access_sample(topology);
+    space_sample(topology);
     partition_health_sample(topology);
-    counter_set(&health->is_forked, topology->advice.is_forked);
-    counter_set(&health->outage_causes, availability.causes);
-    counter_set(&health->unavailable_ppm, availability.unavailable_ppm);
-    counter_set(&health->unrecorded, availability.unrecorded);
-    counter_set(&health->first_misplaced, availability.first_misplaced);
-    counter_set(&health->misplaced, availability.misplaced);
 }
 
 static void heartbeat(struct henge_topology *topology, bool is_watched) {
@@ -96,62 +99,74 @@ static void heartbeat(struct henge_topology *topology, bool is_watched) {
     }
 }
 
-static void limit_publish(struct topology_health *health, enum topology_limit exceeded) {
-    atomic_store_explicit(&health->exceeded_limit,
-                          exceeded != LIMIT_NONE ? topology_limit_name(exceeded) : NULL,
-                          memory_order_relaxed);
-}
-
-void health_publish(struct henge_topology *topology) {
-    const struct readiness *readiness = &topology->readiness;
-    struct topology_health *health = health_of(topology);
-    counter_set(&health->is_polled, true);
-    heartbeat(topology, !topology->options.is_observer);
-    counter_set(&health->unsynced_epoch,
-                topology->options.is_observer ? 0 : readiness->quiesced_epoch + 1);
-    counter_set(&health->has_save_failed, readiness->file == MEMBER_FILE_FAILING);
-    counter_set(&health->is_foreign, readiness->state == READINESS_FOREIGN);
-    counter_set(&health->has_other_salt, topology->placement.state == PLACEMENT_OTHER_SALT);
-    counter_set(&health->other_replicas, topology->placement.other_replicas);
-    /* Advice that an epoch has made obsolete is worse than none. */
-    if (topology->record != NULL && topology->record->epoch != topology->advice.epoch) {
-        counter_set(&health->lacks_data_dir, identity_lacks_data_dir(topology));
-        topology->advice.epoch = topology->record->epoch;
-        topology->advice.text[0] = '\0';
-        topology->availability_version = 0;
-        if (topology->record->members_count <= WATCHED_ROSTER_MAX) {
-            topology->health_ns = topology->availability_ns = 0;
-        }
-    }
-    if (topology->now_ns < topology->health_ns) {
-        return; /* a later poll, within a second, samples the rest */
-    }
+static void sample(struct henge_topology *topology) {
+    struct topology_health *health = &topology->health;
     const struct coordinator_cluster cluster = steering_cluster(topology);
     struct topology_report report;
-    topology->health_ns = topology->now_ns + SAMPLE_NS;
-    counter_set(&health->store,
-                coordinator_find(&cluster, &report) != NULL ? report.store : HENGE_STORE_UNKNOWN);
-    limit_publish(health, report.exceeded);
-    counter_set(&health->lacks_space, report.lacks_space);
+    health->sample_ns = topology->now_ns + SAMPLE_NS;
+    health->store =
+        coordinator_find(&cluster, &report) != NULL ? report.store : HENGE_STORE_UNKNOWN;
+    health->exceeded = report.exceeded;
+    health->lacks_space = report.lacks_space;
     change_sample(topology);
     availability_sample(topology, cluster.peers_version);
 }
 
-void health_withdraw(struct henge_topology *topology) {
-    struct topology_health *health = health_of(topology);
-    counter *const all[] = {
-        &health->is_polled,      &health->has_other_salt,   &health->other_replicas,
-        &health->store,          &health->watches_change,   &health->progress_percent,
-        &health->is_blocked,     &health->unsynced_epoch,   &health->has_save_failed,
-        &health->is_foreign,     &health->unavailable_ppm,  &health->unrecorded,
-        &health->misplaced,      &health->lacks_partitions, &health->zone_load_percent,
-        &health->lacks_data_dir, &health->lacks_space};
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
-        counter_set(all[i], 0);
+static void counters_publish(struct henge_topology *topology) {
+    const struct topology_health *health = &topology->health;
+    struct topology_counters *counters = &topology->node->services.topology;
+    counter_set(&counters->store, health->store);
+    counter_set(&counters->progress_percent, health->progress_percent);
+    counter_set(&counters->unavailable_ppm, health->availability.unavailable_ppm);
+    counter_set(&counters->unrecorded, health->availability.unrecorded);
+}
+
+static void conditions_post(struct henge_topology *topology, bool is_withdrawn) {
+    for (enum condition_id id = 0; id < CONDITION_COUNT; id++) {
+        const struct topology_rule *rule = &topology_rules[id];
+        struct henge_condition_state state;
+        if (rule->holds != NULL && !is_withdrawn && rule->holds(topology)) {
+            rule->describe(topology, &state);
+            condition_post(topology->node, id, &state);
+        } else if (rule->holds != NULL) {
+            condition_post(topology->node, id, NULL);
+        }
     }
-    limit_publish(health, LIMIT_NONE);
-    advice_post(&health->advice, "");
-    advice_post(&health->store_access, "");
-    advice_post(&health->outdated, "");
+    condition_post_next_step(topology->node, topology->health.next_step);
+}
+
+void health_publish(struct henge_topology *topology) {
+    const struct readiness *readiness = &topology->readiness;
+    struct topology_health *health = &topology->health;
+    struct topology_counters *counters = &topology->node->services.topology;
+    heartbeat(topology, !topology->options.is_observer);
+    counter_set(&counters->unsynced_epoch,
+                topology->options.is_observer ? 0 : readiness->quiesced_epoch + 1);
+    counter_set(&counters->has_save_failed, readiness->file == MEMBER_FILE_FAILING);
+    /* Advice that an epoch has made obsolete is worse than none. */
+    if (topology->record != NULL && topology->record->epoch != topology->advice.epoch) {
+        counter_set(&counters->faults, identity_lacks_data_dir(topology) ? FAULT_NO_DATA_DIR : 0);
+        topology->advice.epoch = topology->record->epoch;
+        topology->advice.text[0] = '\0';
+        health->peers_version = 0;
+        if (topology->record->members_count <= WATCHED_ROSTER_MAX) {
+            health->sample_ns = health->availability_ns = 0;
+        }
+    }
+    if (topology->now_ns >= health->sample_ns) { /* otherwise a poll follows within a second */
+        sample(topology);
+        counters_publish(topology);
+    }
+    conditions_post(topology, false);
+}
+
+void health_withdraw(struct henge_topology *topology) {
+    struct topology_counters *counters = &topology->node->services.topology;
+    topology->health = (struct topology_health){.store = HENGE_STORE_UNKNOWN};
+    counters_publish(topology);
+    counter_set(&counters->faults, 0);
+    counter_set(&counters->unsynced_epoch, 0);
+    counter_set(&counters->has_save_failed, false);
+    conditions_post(topology, true);
     heartbeat(topology, false);
 }

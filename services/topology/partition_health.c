@@ -2,39 +2,32 @@
  * setting that disagrees with the record, members that cannot follow it, and layouts that no
  * assignment can balance. None of that changes what the member does. */
 #include "base/hash.h"
-#include "core/health/condition_advice.h"
 #include "ring/partitions.h"
 #include "ring/topology_record.h"
 #include "services/topology/topology_internal.h"
-#include <stdio.h>
 
-enum { NAMES_SHOWN = 3, IMBALANCE_PERMILLE_MAX = 1100 };
+enum { IMBALANCE_PERMILLE_MAX = 1100 };
 
-static void outdated_sample(struct henge_topology *topology, struct topology_health *health) {
-    char names[HENGE_CONDITION_TEXT_BYTES] = "";
+static void outdated_sample(struct henge_topology *topology) {
+    struct name_list *outdated = &topology->health.outdated;
     struct henge_member member;
     struct henge_version version;
-    uint32_t count = 0;
-    for (size_t i = 0; topology->record->is_partitioned && count <= NAMES_SHOWN &&
+    *outdated = (struct name_list){0};
+    for (size_t i = 0; topology->record->is_partitioned &&
                        henge_members_at(topology->view, i, &member) == HENGE_OK;
          i++) {
         if (member.status <= HENGE_SUSPECT &&
             (henge_member_version(&member, &version) != HENGE_OK ||
              (version.features & HENGE_FEATURE_PARTITIONS) == 0)) {
-            const size_t used = strlen(names);
-            (void)snprintf(names + used, sizeof(names) - used, "%s%s", count > 0 ? ", " : "",
-                           count < NAMES_SHOWN ? member.name : "...");
-            count++;
+            name_list_add(outdated, member.name);
         }
     }
-    advice_post(&health->outdated, names);
+    (void)name_list_finish(outdated);
 }
 
-/* The default is indistinguishable from an explicit "ring", so that case raises no condition. */
-static void setting_check(struct henge_topology *topology, struct topology_health *health) {
+static void setting_check(struct henge_topology *topology) {
     const bool has_partitions = topology_tables_are_needed(topology->record);
     const bool wants_partitions = topology->options.placement == HENGE_PLACEMENT_PARTITIONS;
-    counter_set(&health->lacks_partitions, wants_partitions && !has_partitions);
     if (has_partitions && !wants_partitions && !topology->options.is_observer &&
         !topology->placement.has_logged_setting) {
         topology->placement.has_logged_setting = true;
@@ -89,7 +82,7 @@ static void limits_log(struct henge_topology *topology, const struct partition_l
     }
 }
 
-static void layout_check(struct henge_topology *topology, struct topology_health *health) {
+static void layout_check(struct henge_topology *topology) {
     struct placement *placement = &topology->placement;
     struct partition_limits limits = {0};
     if (placement->layout_epoch == topology->record->rings_epoch ||
@@ -102,12 +95,11 @@ static void layout_check(struct henge_topology *topology, struct topology_health
     }
     placement->layout_epoch = topology->record->rings_epoch;
     placement->layout_digest = digest;
-    counter_set(&health->zone_load_percent, limits.zones_permille / 10);
+    topology->health.zone_load_percent = limits.zones_permille / 10;
 }
 
 void partition_health_sample(struct henge_topology *topology) {
-    struct topology_health *health = &topology->node->conditions.topology;
-    outdated_sample(topology, health);
-    setting_check(topology, health);
-    layout_check(topology, health);
+    outdated_sample(topology);
+    setting_check(topology);
+    layout_check(topology);
 }

@@ -20,7 +20,8 @@
  *     status.c       status, roster and history
  *     assessment.c   the facts behind the next step, which advice.c chooses
  *     journal.c      logs epochs, and what blocks progress
- *     health.c       inputs of the node's metrics and conditions
+ *     conditions.c   the rules of the topology's health conditions
+ *     health.c       samples their inputs, and publishes them and the metrics
  *     calls.c        runs the functions of other threads
  *     backup.c       export and import of the record
  *     stop_check.c   henge/maintenance.h, with stop_set.c and stop_batch.c
@@ -46,6 +47,7 @@
 #include "services/topology/advice.h"
 #include "services/topology/coordinator/interface.h"
 #include "services/topology/extensions.h"
+#include "services/topology/health_state.h"
 #include "services/topology/readiness_state.h"
 #include "services/transfers/ranges.h"
 #include <string.h>
@@ -286,8 +288,7 @@ struct henge_topology {
     struct advice_state advice;
     struct journal journal;
     struct calls calls;
-    uint64_t health_ns; /* when health.c samples the members' reports next */
-    uint64_t availability_ns, availability_version; /* the same, and the last peers_version */
+    struct topology_health health;
 };
 
 /* Returns whether the node still exists in this process. */
@@ -482,13 +483,6 @@ struct presence {
     bool has_fault;                /* it reports a gray failure, in itself or in a link */
     struct topology_report report; /* all zero if it has none */
     struct fault_report faults;
-};
-
-struct availability {
-    uint32_t unavailable_ppm; /* of all keys, those without a usable primary or quorum */
-    uint32_t causes;          /* enum outage_cause */
-    uint32_t unrecorded;
-    uint32_t misplaced, first_misplaced; /* members in another zone; a roster index */
 };
 
 struct presence presence_of(const struct henge_topology *topology, uint32_t index);

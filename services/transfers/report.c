@@ -2,6 +2,7 @@
  * kind of wait is logged after a grace period and then once a minute. Stalled handoffs are
  * reported as a health condition instead. */
 #include "base/log.h"
+#include "core/health/condition_text.h"
 #include "services/transfers/transfers_internal.h"
 #include <stdio.h>
 #include <string.h>
@@ -142,12 +143,30 @@ static bool is_unserved(const struct henge_transfers *transfers, const struct st
            ranges_find_difference(&peer->debt, &transfers->had, 0, &range);
 }
 
+/* A node may have several stores, so it is the gossip thread that posts the condition. */
+static bool report_stall(struct henge_transfers *transfers, const char *owners) {
+    struct henge_condition_state stall = {0};
+    struct store_call call = {.operation = STORE_STALLED, .stall = &stall};
+    if (owners[0] != '\0') {
+        CONDITION_CAUSE(&stall,
+                        "for over a minute, %s could not fetch the ranges that %s has to hand off, "
+                        "which blocks their deletion and a drain; the application probably rejects "
+                        "fetches where henge_transfers_has is false",
+                        owners, transfers->node->config.name);
+        CONDITION_REMEDY(&stall,
+                         "make the application serve every key that it stores in a fetched range, "
+                         "whatever henge_transfers_has returns; do not reply with no keys instead, "
+                         "which can lose writes");
+    }
+    return store_call(transfers, &call) == HENGE_OK;
+}
+
 /* A storage engine written for release 0.1.0 may serve only the ranges for which
  * henge_transfers_has is true, and so cannot hand off what it no longer owns. henge cannot
  * compensate: reporting such a range as complete would permit stale reads, and deleting it unread
  * could lose writes. */
 static void report_handoffs(struct henge_transfers *transfers) {
-    char names[STORE_NAMES_BYTES] = "";
+    char names[sizeof(transfers->stalled_owners)] = "";
     const struct store_peer *first = NULL;
     uint32_t count = 0;
     const bool may_be_stalled = !transfers->serves_all && transfers->is_quiesced;
@@ -167,8 +186,7 @@ static void report_handoffs(struct henge_transfers *transfers) {
             (void)snprintf(names, sizeof(names), "%s and %u more", first->name, count - 1);
         }
     }
-    struct store_call call = {.operation = STORE_STALLED, .stalled = names};
-    if (strcmp(names, transfers->stalled_owners) != 0 && store_call(transfers, &call) == HENGE_OK) {
+    if (strcmp(names, transfers->stalled_owners) != 0 && report_stall(transfers, names)) {
         memcpy(transfers->stalled_owners, names, sizeof(names));
     }
 }

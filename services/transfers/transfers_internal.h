@@ -176,7 +176,7 @@ struct henge_transfers {
     uint64_t state_ns, blocked_ns, surplus_ns, minority_ns; /* when each is logged next */
     uint64_t unserved_ns; /* since when handoffs of incomplete ranges have been due; 0: none is */
     bool serves_all;      /* an owner has fetched a range that this member does not own */
-    char stalled_owners[STORE_NAMES_BYTES]; /* as reported to the node */
+    char stalled_owners[HENGE_NAME_BYTES + 24]; /* as reported to the node */
 
     /* progress.c */
     bool is_open;           /* henge_transfers_create has succeeded */

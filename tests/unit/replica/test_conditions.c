@@ -1,4 +1,6 @@
 /* The conditions that a replica raises, and that they clear once the cause is gone. */
+#include "core/health/condition_rules.h"
+#include "services/replica/conditions.h"
 #include "tests/support/replicas.h"
 #include <criterion/criterion.h>
 #include <string.h>
@@ -43,6 +45,21 @@ static void set_tables(bool is_full, bool fails_scans) {
     for (uint32_t i = 0; i < 3; i++) {
         replicas.members[i].tables[0].is_full = is_full;
         replicas.members[i].tables[0].fails_scans = fails_scans;
+    }
+}
+
+Test(conditions, each_has_a_rule_a_cause_and_a_remedy) {
+    const struct replica_health health = {.config = &replicas.config};
+    for (enum condition_id id = 0; id < CONDITION_COUNT; id++) {
+        const struct condition_rule *rule = &condition_rules[id];
+        struct henge_condition_state state = {0};
+        cr_expect((rule->service == CONDITION_BY_REPLICA) == (replica_rules[id].holds != NULL),
+                  "%s: its row and replica_rules disagree", rule->name);
+        if (replica_rules[id].holds != NULL) {
+            replica_rules[id].describe(&health, &state);
+            cr_expect(state.cause[0] != '\0', "%s has no cause", rule->name);
+            cr_expect(state.remedy[0] != '\0', "%s has no remedy", rule->name);
+        }
     }
 }
 

@@ -1,0 +1,71 @@
+/* tests/unit/managed/test_conditions.c - the rules of the conditions, and how they reach the node. */
+#include "core/health/condition_rules.h"
+#include "services/topology/topology_internal.h"
+#include "tests/unit/managed/fleet.h"
+#include <criterion/criterion.h>
+
+TestSuite(managed_conditions, .timeout = 240);
+
+static bool is_raised(struct fleet *fleet, const char *name) {
+    return henge_condition_is_active(fleet->members[0].node, name);
+}
+
+static void expect_texts(const char *name, struct henge_condition_state *state) {
+    cr_expect(state->cause[0] != '\0', "%s has no cause", name);
+    cr_expect(state->remedy[0] != '\0', "%s has no remedy", name);
+    *state = (struct henge_condition_state){0};
+}
+
+/* unit/replica/test_conditions.c covers the replica's rules. The transfers have one condition,
+ * which unit/transfers/test_old_programs.c raises. */
+Test(managed_conditions, every_condition_has_a_rule_a_cause_and_a_remedy) {
+    struct fleet *fleet = fleet_settled(3);
+    struct henge_topology *topology = fleet->members[0].topology;
+    struct henge_condition_state state = {0};
+    view_enter(topology);
+    for (enum condition_id id = 0; id < CONDITION_COUNT; id++) {
+        const struct condition_rule *rule = &condition_rules[id];
+        cr_expect(rule->holds != NULL || rule->service != CONDITION_BY_NODE_ALONE,
+                  "%s names no service", rule->name);
+        cr_expect((rule->service == CONDITION_BY_TOPOLOGY) == (topology_rules[id].holds != NULL),
+                  "%s: its row and topology_rules disagree", rule->name);
+        cr_expect((rule->service == CONDITION_BY_TRANSFERS) == (id == CONDITION_HANDOFF_STALLED),
+                  "%s: the transfers have no such rule", rule->name);
+        if (rule->holds != NULL) {
+            rule->describe(topology->node, &state);
+            expect_texts(rule->name, &state);
+        }
+        if (topology_rules[id].holds != NULL) {
+            topology_rules[id].describe(topology, &state);
+            expect_texts(rule->name, &state);
+        }
+    }
+    view_leave(topology);
+    fleet_destroy(fleet);
+}
+
+Test(managed_conditions, those_of_a_member_that_stops_polling_follow_the_epochs) {
+    struct fleet *fleet = fleet_settled(4);
+    cr_assert_eq(fleet_change(fleet, 1, HENGE_CHANGE_REPLACE, "m3", "m4"), HENGE_OK);
+    FLEET_AWAIT(fleet, is_raised(fleet, "change_stalled"));
+    struct henge_topology *stalled = fleet->members[0].topology;
+    fleet->members[0].topology = NULL;
+    FLEET_AWAIT(fleet, is_raised(fleet, "members_stalled"));
+    cr_expect(is_raised(fleet, "change_stalled"), "%s", fleet_log_tail(fleet));
+    cr_assert_eq(fleet_change(fleet, 1, HENGE_CHANGE_ABORT, NULL, NULL), HENGE_OK);
+    FLEET_AWAIT(fleet, !is_raised(fleet, "change_stalled"));
+    FLEET_AWAIT(fleet, is_raised(fleet, "epoch_not_synced"));
+    fleet->members[0].topology = stalled;
+    FLEET_AWAIT(fleet, !is_raised(fleet, "epoch_not_synced"));
+    fleet_destroy(fleet);
+}
+
+Test(managed_conditions, a_topology_that_is_destroyed_withdraws_them) {
+    struct fleet *fleet = fleet_settled(3);
+    fleet->is_store_down = true;
+    FLEET_AWAIT(fleet, is_raised(fleet, "store_unreachable"));
+    henge_topology_destroy(fleet->members[0].topology);
+    fleet->members[0].topology = NULL;
+    FLEET_AWAIT(fleet, !is_raised(fleet, "store_unreachable"));
+    fleet_destroy(fleet);
+}
