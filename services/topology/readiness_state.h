@@ -1,5 +1,5 @@
-/* services/topology/readiness_state.h - whether this member may answer requests, and in which epoch. Only
- * the thread that polls the topology uses it.
+/* services/topology/readiness_state.h - whether this member may answer requests, and in which
+ * epoch. Only the thread that polls the topology uses it.
  *
  * The roster says what the cluster knows about a member. Readiness is the member's own side of it:
  * whether that entry really describes this process and this disk. */
