@@ -1,4 +1,5 @@
-/* services/topology/conditions.c - the rules of the topology's health conditions. See health_state.h. */
+/* services/topology/conditions.c - the rules of the topology's health conditions. health.c samples
+ * their inputs (health_state.h), and posts their results. */
 #include "core/health/condition_epochs.h"
 #include "core/health/zone_balance.h"
 #include "services/topology/topology_internal.h"

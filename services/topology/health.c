@@ -1,5 +1,5 @@
-/* services/topology/health.c - samples the topology's health (health_state.h), and publishes it as the
- * node's metrics and conditions. */
+/* services/topology/health.c - samples the topology's health (health_state.h), and publishes it as
+ * the node's metrics and conditions. */
 #include "core/health/condition_posts.h"
 #include "services/topology/topology_internal.h"
 #include <stdio.h>

@@ -1,6 +1,6 @@
-/* services/topology/health_state.h - what a member has observed about its topology, and the rules of the
- * health conditions that it posts to its node (core/runtime/condition_list.h). The thread that
- * polls the topology. */
+/* services/topology/health_state.h - what a member has observed about its topology, and the rules
+ * of the health conditions that it posts to its node (core/runtime/condition_list.h). Only the
+ * thread that polls the topology uses it. */
 #ifndef SERVICES_TOPOLOGY_HEALTH_STATE_H
 #define SERVICES_TOPOLOGY_HEALTH_STATE_H
 

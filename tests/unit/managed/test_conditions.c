@@ -1,4 +1,4 @@
-/* tests/unit/managed/test_conditions.c - the rules of the conditions, and how they reach the node. */
+/* tests/unit/managed/test_conditions.c - the conditions' rules, and how they reach the node. */
 #include "core/health/condition_rules.h"
 #include "services/topology/topology_internal.h"
 #include "tests/unit/managed/fleet.h"
