@@ -101,8 +101,6 @@ struct peers {
 
 struct relaying {
     struct list_link calls;
-    uint64_t check_ns;    /* when to refresh has_failures */
-    bool has_failures;    /* on some link of this node */
     uint64_t write_epoch; /* in which this shard last sent a write through a relay */
     struct henge_record_version forgotten; /* the newest tombstone that it was asked to remove */
 };
