@@ -1,14 +1,10 @@
-/* services/replica/check/history.c - see history.h.
- *
- * A depth-first search for a valid order (Wing and Gong, "Testing and verifying concurrent
- * objects", 1993), which skips the states that it has visited (Lowe, "Testing for linearizability",
- * 2017). An operation in doubt may take effect at any time after it began, or never. */
+/* services/replica/check/history.c - see history.h. */
 #include "services/replica/check/history.h"
 #include "services/replica/check/expect.h"
+#include "services/simulation/array.h"
+#include "services/simulation/linearizability.h"
 #include <inttypes.h>
 #include <stdio.h>
-
-enum { VISITED_SLOTS = 1 << 14 };
 
 struct value {
     const void *bytes; /* NULL: absent */
@@ -83,70 +79,64 @@ static bool apply(struct arena *arena, const struct entry *entry, struct value *
             bytes_equal(result->value, result->value_bytes, step.reply.bytes, step.reply.size));
 }
 
-/* --- The search --- */
+/* --- The check --- */
 
-struct frame {
-    uint64_t left; /* the operations that have not been linearized yet */
-    struct value value;
-    uint32_t next; /* the operation to try */
+struct model {
+    const struct entry *entries[HISTORY_ENTRIES_MAX]; /* those that may have been executed */
+    struct arena arena;
+    struct value *values; /* the checker knows each by its index, and the first is absent */
+    uint32_t values_count;
 };
 
-/* Returns the operation that completed first, of those that are done, or NULL. */
-static const struct entry *first_done(const struct history *history, uint64_t set) {
-    const struct entry *first = NULL;
-    for (uint32_t i = 0; i < history->count; i++) {
-        const struct entry *entry = &history->entries[i];
-        if ((set >> i & 1) != 0 && entry->result.outcome == HENGE_DONE &&
-            (first == NULL || entry->ended < first->ended)) {
-            first = entry;
+static uint32_t number_of(struct model *model, struct value value) {
+    for (uint32_t i = 0; i < model->values_count; i++) {
+        const struct value *known = &model->values[i];
+        if ((known->bytes == NULL) == (value.bytes == NULL) &&
+            bytes_equal(known->bytes, known->size, value.bytes, value.size)) {
+            return i;
         }
     }
-    return first;
+    model->values = array_grow(model->values, model->values_count, sizeof(value));
+    model->values[model->values_count] = value;
+    return model->values_count++;
 }
 
-/* Two states may share a slot, which only repeats work. */
-static bool visit(uint64_t *visited, const struct frame *frame) {
-    const uint64_t hash =
-        hash64_pair(frame->left,
-                    frame->value.bytes != NULL ? hash64(frame->value.bytes, frame->value.size) : 0);
-    const bool is_new = visited[hash % VISITED_SLOTS] != hash;
-    visited[hash % VISITED_SLOTS] = hash;
-    return is_new;
+static bool execute(void *context, uint32_t index, uint32_t *number) {
+    struct model *model = context;
+    struct value value = model->values[*number];
+    if (!apply(&model->arena, model->entries[index], &value)) {
+        return false;
+    }
+    *number = number_of(model, value);
+    return true;
 }
 
 void history_check(const struct history *history) {
-    struct arena arena = {0};
-    uint64_t *visited = arena_alloc(&arena, VISITED_SLOTS * sizeof(*visited));
-    struct frame stack[HISTORY_ENTRIES_MAX + 1] = {0};
-    const struct entry *blocker = NULL; /* the latest operation that the search had to place */
-    struct value blocked_value = {0};
-    int depth = 0;
-    for (uint32_t i = 0; i < history->count; i++) {
-        stack[0].left |= (uint64_t)(history->entries[i].result.outcome != HENGE_NOT_EXECUTED) << i;
-    }
-    for (const struct entry *first;
-         depth >= 0 && (first = first_done(history, stack[depth].left)) != NULL;) {
-        struct frame *frame = &stack[depth];
-        const uint32_t i = frame->next++;
-        if (blocker == NULL || first->ended > blocker->ended) {
-            blocker = first;
-            blocked_value = frame->value;
-        }
-        /* An operation cannot precede one that had completed when it began. */
-        if (i == history->count || history->entries[i].began > first->ended) {
-            depth--;
-        } else if ((frame->left >> i & 1) != 0) {
-            frame[1] = (struct frame){frame->left & ~(UINT64_C(1) << i), frame->value, 0};
-            depth +=
-                apply(&arena, &history->entries[i], &frame[1].value) && visit(visited, &frame[1]);
+    struct register_operation operations[HISTORY_ENTRIES_MAX];
+    struct model model = {0};
+    struct register_history steps = {
+        .operations = operations, .execute = execute, .context = &model};
+    (void)number_of(&model, (struct value){0});
+    for (const struct entry *entry = history->entries; entry < history->entries + history->count;
+         entry++) {
+        if (entry->result.outcome != HENGE_NOT_EXECUTED) {
+            model.entries[steps.count] = entry;
+            operations[steps.count++] = (struct register_operation){
+                .begun = entry->began,
+                .ended = entry->result.outcome == HENGE_DONE ? entry->ended : ENDED_IN_DOUBT};
         }
     }
-    if (depth < 0 && blocker != NULL) {
+    const struct linearizability check = linearizability_check(&steps);
+    if (check.result == TOO_COMPLEX_TO_CHECK) {
+        world_fail(history->world, "the history of %s is too complex to check", history->key);
+    } else if (check.result == NOT_LINEARIZABLE) {
         world_fail(
             history->world,
             "not linearizable: no order of the operations explains \"%s\". In one valid order "
             "of the earlier ones, the key had %s",
-            entry_text(blocker).chars, value_text(blocked_value).chars);
+            entry_text(model.entries[check.operation]).chars,
+            value_text(model.values[check.value]).chars);
     }
-    arena_free(&arena);
+    free(model.values);
+    arena_free(&model.arena);
 }

@@ -6,7 +6,7 @@
 
 #include "services/replica/check/world.h"
 
-enum { HISTORY_ENTRIES_MAX = 64 }; /* a set of entries is a 64-bit mask */
+enum { HISTORY_ENTRIES_MAX = 64 };
 
 struct entry {
     struct history *history;

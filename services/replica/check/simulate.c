@@ -7,10 +7,12 @@
 #include "henge/henge.h"
 #include "services/replica/check/clients.h"
 #include "services/replica/check/disk.h"
-#include "services/replica/check/network.h"
+#include "services/simulation/network.h"
+#include "services/simulation/store.h"
 #include <errno.h>
 #include <stdio.h>
 
+enum { HOSTS = 4, WINDOW_BYTES = 1 << 24 };
 enum { SHARDS_MAX = 2, POLLS_MAX = 8, RECOVERY_MS = 120000, MAINTAIN_MS = 1000 };
 
 struct member {
@@ -20,19 +22,42 @@ struct member {
     struct henge_runtime *runtime; /* NULL while it is down */
     struct henge_node *node;
     struct henge_replica *replica;
+    bool is_stopping;   /* it sends nothing, so that its shutdown looks like a crash */
     uint64_t resume_ms; /* it is down or paused until then */
 };
 
 struct cluster {
     struct world world;
-    struct network network;
+    struct simnet *network;
+    struct simstore store;
     struct clients clients;
     struct member members[HOSTS];
+    uint32_t partitioned; /* a bit for each member that is not on the store's side */
     uint64_t heal_ms;
 };
 
 static bool is_running(const struct cluster *cluster) {
     return cluster->world.problem[0] == '\0';
+}
+
+/* --- The network and the topology store --- */
+
+static bool is_partitioned(const struct cluster *cluster, uint32_t member) {
+    return (cluster->partitioned >> member & 1) != 0;
+}
+
+static struct simnet_link link_between(void *context, uint32_t from, uint32_t to) {
+    const struct cluster *cluster = context;
+    return (struct simnet_link){
+        .faults = (is_partitioned(cluster, from) != is_partitioned(cluster, to) ? LINK_DOWN : 0) |
+                  (cluster->members[from].is_stopping ? LINK_SENDER_CRASHED : 0)};
+}
+
+static struct simstore_fate store_fate(void *cluster, uint32_t member,
+                                       const struct henge_store_request *request) {
+    (void)request;
+    return is_partitioned(cluster, member) ? simstore_rejection(HENGE_TIMEOUT)
+                                           : (struct simstore_fate){0};
 }
 
 /* --- Members --- */
@@ -60,7 +85,8 @@ static enum henge_status configure(struct world *world, const struct member *mem
                                    struct henge_config *config, char *reason) {
     henge_config_init(config, HENGE_PRESET_LAN);
     (void)snprintf(config->name, sizeof(config->name), "n%u", member->index);
-    (void)snprintf(config->bind, sizeof(config->bind), "127.0.0.1:%u", FIRST_PORT + member->index);
+    (void)snprintf(config->bind, sizeof(config->bind), "127.0.0.1:%u",
+                   SIMNET_FIRST_PORT + member->index);
     config->insecure = true;
     config->threads = 0;
     config->random_seed = random_u64(&world->random) | 1;
@@ -76,7 +102,7 @@ static enum henge_status configure(struct world *world, const struct member *mem
     for (uint32_t i = 1; i < HOSTS && status == HENGE_OK; i++) {
         char seed[HENGE_ADDRESS_TEXT_BYTES];
         (void)snprintf(seed, sizeof(seed), "127.0.0.1:%u",
-                       FIRST_PORT + (member->index + i) % HOSTS);
+                       SIMNET_FIRST_PORT + (member->index + i) % HOSTS);
         status = henge_config_set(config, "join", seed, reason, HENGE_REASON_BYTES);
     }
     return status;
@@ -94,8 +120,7 @@ static enum henge_status poll_runtime(const struct world *world, struct member *
 
 static enum henge_status start_node(struct cluster *cluster, struct member *member, char *reason) {
     struct world *world = &cluster->world;
-    const struct henge_transport_adapter adapter =
-        network_adapter(&cluster->network, member->index);
+    const struct henge_transport_adapter adapter = simnet_adapter(cluster->network, member->index);
     const struct henge_clock clock = {sizeof(clock), world, wall_ms, true};
     const struct henge_log log = {sizeof(log), world, world->log.level, world_log};
     const struct henge_runtime_options options = {
@@ -120,7 +145,7 @@ static enum henge_status start_node(struct cluster *cluster, struct member *memb
 static void member_start(struct cluster *cluster, struct member *member) {
     struct world *world = &cluster->world;
     struct henge_storage storages[SHARDS_MAX];
-    const struct henge_topology_store store = network_store(&cluster->network, member->index);
+    const struct henge_topology_store store = simstore_connect(&cluster->store, member->index);
     const struct henge_topology_options topology = {.size_bytes = sizeof(topology),
                                                     .store = &store,
                                                     .init_members = HOSTS,
@@ -139,7 +164,7 @@ static void member_start(struct cluster *cluster, struct member *member) {
                                                   .tombstone_age_s = 1};
     char reason[HENGE_REASON_BYTES] = "";
     world_note(world, "n%u starts", member->index);
-    cluster->network.hosts[member->index].is_down = false;
+    member->is_stopping = false;
     for (uint32_t i = 0; i < member->shards; i++) {
         storages[i] = disk_open(&member->disks[i]);
     }
@@ -154,8 +179,8 @@ static void member_start(struct cluster *cluster, struct member *member) {
     }
 }
 
-static void member_stop(struct cluster *cluster, struct member *member) {
-    cluster->network.hosts[member->index].is_down = true;
+static void member_stop(struct member *member) {
+    member->is_stopping = true;
     if (member->replica != NULL) {
         henge_replica_destroy(member->replica);
     }
@@ -198,7 +223,7 @@ static void crash(struct cluster *cluster, struct member *member, uint32_t down_
     if (member->runtime != NULL) {
         world_note(world, "n%u crashes", member->index);
         world->stats.crashes++;
-        member_stop(cluster, member);
+        member_stop(member);
         clients_abandon(&cluster->clients, member->index);
         for (uint32_t i = 0; i < member->shards; i++) {
             disk_crash(&member->disks[i]);
@@ -218,10 +243,10 @@ static void crash_all(struct cluster *cluster) {
 static void partition(struct cluster *cluster, uint32_t set, uint32_t ms) {
     char names[3 * HOSTS + 1] = " none";
     for (uint32_t i = 0, used = 0; i < HOSTS; i++) {
-        cluster->network.hosts[i].side = set >> i & 1;
         used += (set >> i & 1) != 0 ? (uint32_t)snprintf(names + used, 4, " n%u", i) : 0;
     }
     world_note(&cluster->world, "partitioned:%s", names);
+    cluster->partitioned = set;
     cluster->world.stats.partitions += set != 0;
     cluster->heal_ms = set != 0 ? cluster->world.now_ms + ms : TIME_NEVER;
 }
@@ -312,7 +337,7 @@ static void run_recovery(struct cluster *cluster) {
         tick(cluster);
     }
     for (uint32_t i = 0; i < HOSTS; i++) {
-        member_stop(cluster, &cluster->members[i]);
+        member_stop(&cluster->members[i]);
         clients_abandon(&cluster->clients, i);
     }
     for (const struct history *history = cluster->clients.histories; history != NULL;
@@ -331,6 +356,9 @@ static void run(struct cluster *cluster) {
     cluster->world.random = random_of_seed(cluster->world.options.seed);
     cluster->clients.world = &cluster->world;
     cluster->heal_ms = TIME_NEVER;
+    cluster->network = simnet_create(&(struct simnet_options){
+        .hosts = HOSTS, .window_bytes = WINDOW_BYTES, .context = cluster, .link = link_between});
+    cluster->store = (struct simstore){.context = cluster, .fate = store_fate};
     for (uint32_t i = 0; i < HOSTS; i++) {
         member_init(cluster, i);
     }
@@ -342,7 +370,8 @@ static void run(struct cluster *cluster) {
         }
         directory_remove(member->data_dir);
     }
-    network_free(&cluster->network);
+    simnet_destroy(cluster->network);
+    simstore_clear(&cluster->store);
 }
 
 unsigned henge_storage_simulate(const struct henge_storage_check *check,

@@ -2,10 +2,10 @@
  *
  *     simulate.c   members, faults and the main loop
  *     clients.c    random operations, and their history
- *     history.c    the linearizability checker
+ *     history.c    the model that the history is checked against
  *     disk.c       delays a shard's storage calls, and loses its unsynced writes
- *     network.c    the transport and the topology store
  *
+ * The network, the topology store and the linearizability checker are in services/simulation.
  * Everything runs on the calling thread, and takes its randomness from the seed. */
 #ifndef SERVICES_REPLICA_CHECK_WORLD_H
 #define SERVICES_REPLICA_CHECK_WORLD_H
