@@ -189,7 +189,7 @@ static int datagram_send(void *context, int endpoint, const struct henge_address
     (void)endpoint;
     if (peer != NULL) {
         const struct simnet_link link = link_between(network, host->index, peer->index);
-        if ((link.faults & (LINK_DOWN | LINK_DROPS_DATAGRAMS | LINK_SENDER_CRASHED)) == 0 &&
+        if ((link.faults & (SIMNET_DOWN | SIMNET_DROPS_DATAGRAMS | SIMNET_SENDER_CRASHED)) == 0 &&
             !chance(network, link.loss_percent)) {
             deliver(peer, host->index, bytes, count, network->now_ns + link.datagram_delay_ns);
         }
@@ -214,8 +214,8 @@ static int datagram_receive(void *context, int endpoint, struct henge_address *f
 static bool is_flowing(const struct simnet *network, int stream) {
     const uint32_t client = network->sockets[stream & ~1].host;
     const uint32_t server = network->sockets[stream | 1].host;
-    return !has_fault(network, client, server, LINK_DOWN | LINK_STALLS | LINK_TIMES_OUT) &&
-           !has_fault(network, server, client, LINK_DOWN);
+    return !has_fault(network, client, server, SIMNET_DOWN | SIMNET_STALLS | SIMNET_TIMES_OUT) &&
+           !has_fault(network, server, client, SIMNET_DOWN);
 }
 
 static int stream_connect(void *context, const struct henge_address *from,
@@ -250,7 +250,7 @@ static int stream_connected(void *context, int stream) {
         return 0;
     }
     if (!is_scheduled(host) || !is_flowing(network, stream) ||
-        has_fault(network, host->index, server->index, LINK_DROPS_CONNECTS)) {
+        has_fault(network, host->index, server->index, SIMNET_DROPS_CONNECTS)) {
         return -EAGAIN;
     }
     if (!server->is_listening) {
@@ -319,7 +319,7 @@ void simnet_reset_streams(struct simnet *network, uint32_t host) {
 static bool has_timed_out(const struct simnet *network, int stream) {
     const struct socket *own = &network->sockets[stream], *peer = &network->sockets[stream ^ 1];
     return stream % 2 == 0 && peer->input.bytes > 0 &&
-           has_fault(network, own->host, peer->host, LINK_TIMES_OUT);
+           has_fault(network, own->host, peer->host, SIMNET_TIMES_OUT);
 }
 
 static int read_input(struct simnet *network, int stream, uint8_t *buffer, size_t capacity) {
@@ -356,7 +356,7 @@ static int stream_read(void *context, int stream, void *buffer, size_t capacity)
     if (own->is_reset) {
         return -ECONNRESET;
     }
-    return has_fault(network, peer->host, own->host, LINK_HOLDS_BYTES)
+    return has_fault(network, peer->host, own->host, SIMNET_HOLDS_BYTES)
                ? -EAGAIN
                : read_input(network, stream, buffer, capacity);
 }
@@ -378,7 +378,7 @@ static int stream_write(void *context, int stream, const void *bytes, size_t cou
     struct simnet *network = host->network;
     struct socket *peer = &network->sockets[stream ^ 1];
     const struct simnet_link link = link_between(network, host->index, peer->host);
-    if ((link.faults & LINK_SENDER_CRASHED) != 0 ||
+    if ((link.faults & SIMNET_SENDER_CRASHED) != 0 ||
         ((peer->state == SOCKET_CLOSED || peer->is_reset) && is_flowing(network, stream))) {
         return -EPIPE;
     }

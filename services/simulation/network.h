@@ -7,7 +7,7 @@
  * one, so a partition or a firewall is a function of two host numbers, for any number of hosts:
  *
  *     static struct simnet_link isolate_host_0(void *context, uint32_t from, uint32_t to) {
- *         return (struct simnet_link){.faults = (from == 0) != (to == 0) ? LINK_DOWN : 0};
+ *         return (struct simnet_link){.faults = (from == 0) != (to == 0) ? SIMNET_DOWN : 0};
  *     }
  *
  * A network belongs to one thread, and its behavior is a function of its seed. */
@@ -21,22 +21,22 @@
 enum { SIMNET_FIRST_PORT = 7000 };
 
 /* Each applies to one direction. */
-enum link_fault {
-    LINK_DOWN = 1 << 0, /* no packet passes */
-    LINK_DROPS_DATAGRAMS = 1 << 1,
-    LINK_DROPS_CONNECTS = 1 << 2, /* established connections keep working */
-    LINK_STALLS = 1 << 3,         /* the connections that `from` opens to `to` */
-    /* Like LINK_STALLS, but a connection fails if `from` has bytes in flight. This stands in for
+enum simnet_fault {
+    SIMNET_DOWN = 1 << 0, /* no packet passes */
+    SIMNET_DROPS_DATAGRAMS = 1 << 1,
+    SIMNET_DROPS_CONNECTS = 1 << 2, /* established connections keep working */
+    SIMNET_STALLS = 1 << 3,         /* the connections that `from` opens to `to` */
+    /* Like SIMNET_STALLS, but a connection fails if `from` has bytes in flight. This stands in for
      * the kernel's report of unacknowledged packets, which a transport adapter cannot make. */
-    LINK_TIMES_OUT = 1 << 4,
-    LINK_HOLDS_BYTES = 1 << 5, /* streams deliver nothing to `to` */
+    SIMNET_TIMES_OUT = 1 << 4,
+    SIMNET_HOLDS_BYTES = 1 << 5, /* streams deliver nothing to `to` */
     /* Nothing that `from` sends leaves its host, so that its shutdown looks like a crash. */
-    LINK_SENDER_CRASHED = 1 << 6
+    SIMNET_SENDER_CRASHED = 1 << 6
 };
 
 /* A zeroed link is perfect. */
 struct simnet_link {
-    uint32_t faults;        /* enum link_fault */
+    uint32_t faults;        /* enum simnet_fault */
     uint32_t loss_percent;  /* of the datagrams */
     uint32_t stall_percent; /* of the writes to an idle stream are delayed by up to seconds */
     uint64_t datagram_delay_ns, stream_delay_ns;

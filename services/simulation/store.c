@@ -28,10 +28,16 @@ struct simstore_swap simstore_swap_at(const struct simstore *store, uint32_t swa
     return swap != 0 ? store->swaps[swap - 1] : (struct simstore_swap){.client = NO_CLIENT};
 }
 
-static uint32_t add_swap(struct simstore *store, struct simstore_swap swap, const void *record) {
-    swap.record = malloc(swap.record_bytes + 1);
-    ASSERT(swap.record != NULL);
-    memcpy(swap.record, record, swap.record_bytes);
+static void set_record(struct simstore_swap *swap, const void *record, size_t record_bytes) {
+    uint8_t *copy = malloc(record_bytes + 1);
+    ASSERT(copy != NULL);
+    memcpy(copy, record, record_bytes);
+    free(swap->record);
+    swap->record = copy;
+    swap->record_bytes = record_bytes;
+}
+
+static uint32_t add_swap(struct simstore *store, struct simstore_swap swap) {
     store->swaps = array_grow(store->swaps, store->swaps_count, sizeof(swap));
     store->swaps[store->swaps_count++] = swap;
     return store->swaps_count;
@@ -55,12 +61,12 @@ void simstore_set_time(struct simstore *store, uint64_t now_ns) {
 }
 
 void simstore_overwrite(struct simstore *store, const void *record, size_t record_bytes) {
-    const struct simstore_swap swap = {.client = NO_CLIENT,
-                                       .base = store->revision,
-                                       .due_ns = TIME_NEVER,
-                                       .is_applied = true,
-                                       .record_bytes = record_bytes};
-    store->revision = add_swap(store, swap, record);
+    if (store->revision == 0) {
+        store->revision = add_swap(
+            store,
+            (struct simstore_swap){.client = NO_CLIENT, .due_ns = TIME_NEVER, .is_applied = true});
+    }
+    set_record(&store->swaps[store->revision - 1], record, record_bytes);
 }
 
 void simstore_roll_back(struct simstore *store, uint32_t revision) {
@@ -108,11 +114,11 @@ static void begin(void *context, const struct henge_store_request *request) {
     client->fate = fate;
     client->reply_due_ns = store->now_ns + fate.reply_ns;
     if (request->is_swap && fate.effect_ns != TIME_NEVER) {
-        const struct simstore_swap swap = {.client = client->index,
-                                           .base = client->known,
-                                           .due_ns = store->now_ns + fate.effect_ns,
-                                           .record_bytes = request->record_bytes};
-        client->swap = add_swap(store, swap, request->record);
+        struct simstore_swap swap = {.client = client->index,
+                                     .base = client->known,
+                                     .due_ns = store->now_ns + fate.effect_ns};
+        set_record(&swap, request->record, request->record_bytes);
+        client->swap = add_swap(store, swap);
         simstore_set_time(store, store->now_ns);
     }
 }

@@ -56,7 +56,8 @@ void simstore_lose_reply(struct simstore *store, uint32_t client);
 
 /* Swap 0 has no record. */
 struct simstore_swap simstore_swap_at(const struct simstore *store, uint32_t swap);
-/* Replaces the record behind the clients' backs. */
+/* Replaces the record behind the clients' backs. It keeps its revision if it has one, as it can
+ * when a backup is restored. No client may be using the old record. */
 void simstore_overwrite(struct simstore *store, const void *record, size_t record_bytes);
 /* Restores an earlier revision, or wipes the store (0). Requests in flight are lost. */
 void simstore_roll_back(struct simstore *store, uint32_t revision);

@@ -14,7 +14,7 @@ function(henge_fuzzer name)
 endfunction()
 
 add_library(fuzz_hosts STATIC ${support}/hosts.c small_runtime.c)
-target_link_libraries(fuzz_hosts PUBLIC messenger)
+target_link_libraries(fuzz_hosts PUBLIC messenger simulation)
 target_link_options(fuzz_hosts INTERFACE LINKER:--wrap=pool_sizes_of,--undefined=__wrap_pool_sizes_of)
 
 # henged without its main function and its worker thread.
@@ -37,7 +37,7 @@ henge_fuzzer(http SOURCES ${tools}/http/circle.c ${tools}/http/clients.c ${tools
     ${tools}/http/henge_http.c ${tools}/http/routes.c LINK fuzz_daemon microhttpd WRAP MHD_start_daemon)
 set_property(SOURCE ${tools}/http/henge_http.c PROPERTY COMPILE_OPTIONS -Dmain=http_main -Wno-missing-prototypes)
 henge_fuzzer(keys SOURCES meddling.c LINK fuzz_hosts WRAP seal_open seal_box_open)
-henge_fuzzer(messenger LINK fuzz_hosts WRAP socketpair seal_session_close seal_session_open)
+henge_fuzzer(messenger LINK fuzz_hosts WRAP seal_session_close seal_session_open)
 henge_fuzzer(replica SOURCES ${support}/nodes.c ${support}/replicas.c LINK replica
     WRAP henge_reply_with_header)
 henge_fuzzer(reply LINK henge_command control_client fuzz_daemon WRAP control_client_ask)

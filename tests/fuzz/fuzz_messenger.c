@@ -4,21 +4,11 @@
 #include "io/crypto/seal_session.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/hosts.h"
-#include <sys/socket.h>
 
 enum { CLIENT = 0, SERVER = 1, REQUESTS = 3, TIMEOUT_MS = 20 };
 
 static struct henge_messenger *messengers[2];
-static int ends[2]; /* of the last connection */
 static int open_requests, received;
-
-int __real_socketpair(int domain, int type, int protocol, int made[2]);
-int __wrap_socketpair(int domain, int type, int protocol, int made[2]);
-int __wrap_socketpair(int domain, int type, int protocol, int made[2]) {
-    const int result = __real_socketpair(domain, type, protocol, made);
-    memcpy(ends, made, sizeof(ends));
-    return result;
-}
 
 void __wrap_seal_session_close(void);
 void __wrap_seal_session_close(void) {
@@ -80,8 +70,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         turn(false);
         ASSERT(open_requests == REQUESTS);
     }
-    if (size > 0) {
-        ASSERT(write(ends[data[0] % 2], data + 1, size - 1) == (ssize_t)size - 1);
+    if (size > 1) {
+        const int side = data[0] % 2;
+        ASSERT(host_write(side, hosts_last_stream + side, data + 1, size - 1) == (int)size - 1);
     }
     turn(true);
     turn(true);

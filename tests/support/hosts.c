@@ -1,147 +1,112 @@
-/* tests/support/hosts.c - see hosts.h. An endpoint is the number of its host, a stream one end of a
- * socket pair. */
+/* tests/support/hosts.c - see hosts.h. */
 #include "tests/support/hosts.h"
 #include "core/runtime/runtime_internal.h"
+#include "services/simulation/network.h"
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
-enum { FIRST_PORT = 7000, WAITING_MAX = 128, STEP_MS = 10 };
+enum { WINDOW_BYTES = 1 << 18, STEP_MS = 10 };
 
 struct host hosts[HOSTS_MAX];
 bool (*hosts_tap)(struct host_datagram *datagram);
 int (*hosts_stream_route)(int from, int to);
 void (*hosts_stream_tap)(const void *bytes, size_t count);
+int hosts_last_stream;
 
 static uint64_t now_ns;
-static struct port {
-    bool is_open;
-    struct host_datagram datagrams[WAITING_MAX];
-    size_t arrived, taken;
-    int streams[WAITING_MAX], callers[WAITING_MAX];
-    size_t streams_count;
-} ports[HOSTS_MAX];
+static struct simnet *network;
+static struct henge_transport_adapter ports[HOSTS_MAX]; /* without the taps */
 
-/* The network. */
+/* The network. Its links are perfect, and the faults are injected in front of it. */
+
+static struct simnet_link perfect_link(void *context, uint32_t from, uint32_t to) {
+    (void)context, (void)from, (void)to;
+    return (struct simnet_link){0};
+}
 
 struct henge_address host_address(int host) {
-    return (struct henge_address){
-        .family = 4, .bytes = {127, 0, 0, 1}, .port = (uint16_t)(FIRST_PORT + host)};
+    return simnet_address((uint32_t)host);
+}
+
+static int host_of(const void *context) {
+    int host = 0;
+    while (ports[host].context != context) {
+        host++;
+    }
+    return host;
 }
 
 static bool has_link(int from, int to) {
     return to >= 0 && to < HOSTS_MAX && !hosts[from].is_cut_off && !hosts[to].is_cut_off;
 }
 
-static int port_open(void *context, const struct henge_address *bind,
-                     struct henge_address *bound_out) {
-    (void)context;
-    *bound_out = *bind;
-    ports[bind->port - FIRST_PORT].is_open = true;
-    return bind->port - FIRST_PORT;
-}
-
-static void port_close(void *context, int host) {
-    struct port *port = &ports[host];
-    (void)context;
-    port->is_open = false;
-    port->taken = port->arrived;
-    while (port->streams_count > 0) {
-        close(port->streams[--port->streams_count]);
+/* As a descriptor would. */
+static void wake(int host) {
+    if (hosts[host].runtime != NULL) {
+        hosts[host].runtime->loop.next_ns = 0;
     }
 }
 
 void hosts_deliver(const struct host_datagram *datagram) {
-    struct port *port = &ports[datagram->to];
-    if (port->is_open && port->arrived - port->taken < WAITING_MAX) {
-        port->datagrams[port->arrived++ % WAITING_MAX] = *datagram;
-        hosts[datagram->to].runtime->loop.next_ns = 0; /* as a descriptor would tell it */
-    }
+    simnet_inject(network, (uint32_t)datagram->from, (uint32_t)datagram->to, datagram->data,
+                  datagram->bytes);
+    wake(datagram->to);
 }
 
-static int port_send(void *context, int host, const struct henge_address *to, const void *bytes,
-                     size_t count) {
-    struct host_datagram datagram = {.from = host, .to = to->port - FIRST_PORT, .bytes = count};
-    (void)context;
+static int tapped_send(void *context, int endpoint, const struct henge_address *to,
+                       const void *bytes, size_t count) {
+    struct host_datagram datagram = {
+        .from = host_of(context), .to = to->port - SIMNET_FIRST_PORT, .bytes = count};
+    (void)endpoint;
     memcpy(datagram.data, bytes, count);
-    if (has_link(host, datagram.to) && (hosts_tap == NULL || hosts_tap(&datagram))) {
+    if (has_link(datagram.from, datagram.to) && (hosts_tap == NULL || hosts_tap(&datagram))) {
         hosts_deliver(&datagram);
     }
     return 0;
 }
 
-static int port_receive(void *context, int host, struct henge_address *from_out, void *room,
-                        size_t room_bytes) {
-    struct port *port = &ports[host];
-    (void)context;
-    if (port->taken == port->arrived) {
-        return -EAGAIN;
-    }
-    const struct host_datagram *datagram = &port->datagrams[port->taken++ % WAITING_MAX];
-    const size_t bytes = datagram->bytes < room_bytes ? datagram->bytes : room_bytes;
-    *from_out = host_address(datagram->from);
-    memcpy(room, datagram->data, bytes);
-    return (int)bytes;
-}
-
-static int port_connect(void *context, const struct henge_address *from,
-                        const struct henge_address *to) {
-    const int caller = (int)((struct host *)context - hosts), dialed = to->port - FIRST_PORT;
+/* A connection is established or fails immediately. */
+static int routed_connect(void *context, const struct henge_address *from,
+                          const struct henge_address *to) {
+    const int caller = host_of(context), dialed = to->port - SIMNET_FIRST_PORT;
     const int host = hosts_stream_route != NULL ? hosts_stream_route(caller, dialed) : dialed;
-    int ends[2];
-    (void)from;
-    if (!has_link(caller, host) || !ports[host].is_open || hosts[host].has_no_streams ||
-        hosts[caller].has_no_streams || ports[host].streams_count == WAITING_MAX ||
-        socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) != 0) {
+    const struct henge_address address = host_address(host);
+    if (!has_link(caller, host) || hosts[host].has_no_streams || hosts[caller].has_no_streams) {
         return -EHOSTUNREACH;
     }
-    ports[host].callers[ports[host].streams_count] = caller;
-    ports[host].streams[ports[host].streams_count++] = ends[1];
-    return ends[0];
+    const int stream = ports[caller].connect(context, from, &address);
+    if (ports[caller].connected(context, stream) != 0) {
+        host_close(caller, stream);
+        return -EHOSTUNREACH;
+    }
+    return hosts_last_stream = stream;
+}
+
+static int tapped_write(void *context, int stream, const void *from, size_t count) {
+    const int bytes = host_write(host_of(context), stream, from, count);
+    if (bytes > 0 && hosts_stream_tap != NULL) {
+        hosts_stream_tap(from, (size_t)bytes);
+    }
+    return bytes;
 }
 
 int hosts_connect(int from, int to) {
     const struct henge_address address = host_address(to);
-    hosts[to].runtime->loop.next_ns = 0;
-    return port_connect(&hosts[from], NULL, &address);
+    wake(to);
+    return routed_connect(ports[from].context, NULL, &address);
 }
 
-static int port_accept(void *context, int host, struct henge_address *from_out) {
-    struct port *port = &ports[host];
-    (void)context;
-    if (port->streams_count == 0) {
-        return -EAGAIN;
-    }
-    *from_out = host_address(port->callers[--port->streams_count]);
-    return port->streams[port->streams_count];
+int host_read(int host, int stream, void *buffer, size_t capacity) {
+    return ports[host].read(ports[host].context, stream, buffer, capacity);
 }
 
-static int end_connected(void *context, int end) {
-    (void)context;
-    (void)end;
-    return 0;
+int host_write(int host, int stream, const void *bytes, size_t count) {
+    return ports[host].write(ports[host].context, stream, bytes, count);
 }
 
-static int end_read(void *context, int end, void *room, size_t room_bytes) {
-    const ssize_t bytes = recv(end, room, room_bytes, 0);
-    (void)context;
-    return bytes >= 0 ? (int)bytes : -errno;
-}
-
-static int end_write(void *context, int end, const void *from, size_t count) {
-    const ssize_t bytes = send(end, from, count, MSG_NOSIGNAL);
-    (void)context;
-    if (bytes > 0 && hosts_stream_tap != NULL) {
-        hosts_stream_tap(from, (size_t)bytes);
-    }
-    return bytes >= 0 ? (int)bytes : -errno;
-}
-
-static void end_close(void *context, int end) {
-    (void)context;
-    close(end);
+void host_close(int host, int stream) {
+    ports[host].close_stream(ports[host].context, stream);
 }
 
 /* Time. */
@@ -200,12 +165,18 @@ void hosts_begin(uint64_t seed) {
     hosts_tap = NULL;
     hosts_stream_route = NULL;
     hosts_stream_tap = NULL;
+    if (network != NULL) {
+        simnet_destroy(network);
+    }
+    network = simnet_create(&(struct simnet_options){
+        .hosts = HOSTS_MAX, .window_bytes = WINDOW_BYTES, .link = perfect_link});
     for (int i = 0; i < HOSTS_MAX; i++) {
         struct henge_config *config = &hosts[i].config;
         hosts[i] = (struct host){0};
+        ports[i] = simnet_adapter(network, (uint32_t)i);
         henge_config_init(config, HENGE_PRESET_LAN);
         snprintf(config->name, sizeof(config->name), "h%d", i);
-        snprintf(config->bind, sizeof(config->bind), "127.0.0.1:%d", FIRST_PORT + i);
+        snprintf(config->bind, sizeof(config->bind), "127.0.0.1:%d", SIMNET_FIRST_PORT + i);
         hosts_key(1, config->key);
         config->has_key = 1;
         config->threads = 0;
@@ -225,19 +196,10 @@ void hosts_end(void) {
 
 enum henge_status host_start(int number) {
     struct host *host = &hosts[number];
-    const struct henge_transport_adapter adapter = {.size_bytes = sizeof(adapter),
-                                                    .context = host,
-                                                    .name = "hosts",
-                                                    .open = port_open,
-                                                    .close = port_close,
-                                                    .send = port_send,
-                                                    .receive = port_receive,
-                                                    .accept = port_accept,
-                                                    .connect = port_connect,
-                                                    .connected = end_connected,
-                                                    .read = end_read,
-                                                    .write = end_write,
-                                                    .close_stream = end_close};
+    struct henge_transport_adapter adapter = ports[number];
+    adapter.send = tapped_send;
+    adapter.connect = routed_connect;
+    adapter.write = tapped_write;
     const struct henge_clock clock = {
         .size_bytes = sizeof(clock), .wall_ms = wall_ms, .is_simulated = true};
     const struct henge_runtime_options options = {.size_bytes = sizeof(options),

@@ -33,6 +33,8 @@ extern bool (*hosts_tap)(struct host_datagram *datagram);
 extern int (*hosts_stream_route)(int from, int to);
 /* Sees what is written to a stream. */
 extern void (*hosts_stream_tap)(const void *bytes, size_t count);
+/* The client's end of the newest connection. The server's is the next number. */
+extern int hosts_last_stream;
 
 void hosts_begin(uint64_t seed);
 void hosts_end(void);
@@ -46,8 +48,12 @@ struct henge_stats host_stats(int host);
 
 /* Past the tap. */
 void hosts_deliver(const struct host_datagram *datagram);
-/* A descriptor for the test to use and to close; below 0: refused. */
+/* Returns a stream for the test to use and to close; below 0: refused. */
 int hosts_connect(int from, int to);
+/* As in struct henge_transport_adapter. */
+int host_read(int host, int stream, void *buffer, size_t capacity);
+int host_write(int host, int stream, const void *bytes, size_t count);
+void host_close(int host, int stream);
 struct henge_address host_address(int host);
 uint64_t hosts_now_ms(void);
 void hosts_run(uint64_t ms);

@@ -1,6 +1,7 @@
 /* tests/support/replicas.c - see replicas.h. */
 #include "tests/support/replicas.h"
 #include "base/clock.h"
+#include "services/simulation/store.h"
 #include "tests/support/nodes.h"
 #include <ftw.h>
 #include <stdio.h>
@@ -8,16 +9,12 @@
 #include <string.h>
 #include <sys/stat.h>
 
-enum { TICK_MS = 10, POLLS_PER_TICK = 16, RECORD_BYTES = 1 << 16 };
+enum { TICK_MS = 10, POLLS_PER_TICK = 16 };
 
 struct replicas replicas;
 
 static char directory[] = "/tmp/henge-replicas-XXXXXX";
-static struct {
-    uint32_t revision;
-    size_t size;
-    uint8_t record[RECORD_BYTES], copies[REPLICAS_MEMBERS][RECORD_BYTES];
-} store;
+static struct simstore store;
 
 void replicas_require(bool is_true, const char *what) {
     if (!is_true) {
@@ -233,33 +230,6 @@ uint64_t replicas_count(uint32_t index) {
     return count;
 }
 
-/* --- The topology store --- */
-
-static void store_begin(void *context, const struct henge_store_request *request) {
-    struct replica_member *member = context;
-    struct henge_store_result *result = &member->store_result;
-    *result = (struct henge_store_result){.status = store.size > 0 ? HENGE_OK : HENGE_NOT_FOUND};
-    if (!request->is_swap) {
-        result->record = memcpy(store.copies[member - replicas.members], store.record, store.size);
-        result->record_bytes = store.size;
-    } else if (strtoul(request->revision, NULL, 10) == store.revision) {
-        store.size = request->record_bytes;
-        memcpy(store.record, request->record, store.size);
-        store.revision++;
-        result->status = HENGE_OK;
-    } else {
-        result->status = HENGE_STALE;
-    }
-    if (result->status == HENGE_OK) {
-        snprintf(result->revision, sizeof(result->revision), "%u", store.revision);
-    }
-}
-
-static bool store_take_result(void *member, struct henge_store_result *result_out) {
-    *result_out = ((struct replica_member *)member)->store_result;
-    return true;
-}
-
 /* --- Members --- */
 
 static uint64_t wall_ms(void *context) {
@@ -316,12 +286,7 @@ struct replica_member *replicas_add(uint32_t index, uint32_t shards) {
 }
 
 enum henge_status replicas_open(struct replica_member *member, uint32_t shards) {
-    const struct henge_topology_store callbacks = {.size_bytes = sizeof(callbacks),
-                                                   .context = member,
-                                                   .name = "memory",
-                                                   .fd = -1,
-                                                   .begin = store_begin,
-                                                   .take_result = store_take_result};
+    const struct henge_topology_store callbacks = simstore_connect(&store, store.clients_count);
     const struct henge_topology_options topology = {.size_bytes = sizeof(topology),
                                                     .store = &callbacks,
                                                     .init_members = replicas.init_members,
@@ -370,6 +335,7 @@ void replicas_end(void) {
         }
     }
     henge_runtime_destroy(replicas.runtime);
+    simstore_clear(&store);
     (void)nftw(directory, remove_path, 4, FTW_DEPTH | FTW_PHYS);
 }
 

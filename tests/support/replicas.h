@@ -31,7 +31,6 @@ struct replica_member {
     uint32_t shards;
     struct table *tables;
     struct henge_storage storages[HENGE_SHARDS_MAX];
-    struct henge_store_result store_result;
     char reason[HENGE_REASON_BYTES];
 };
 

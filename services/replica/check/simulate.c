@@ -49,8 +49,8 @@ static bool is_partitioned(const struct cluster *cluster, uint32_t member) {
 static struct simnet_link link_between(void *context, uint32_t from, uint32_t to) {
     const struct cluster *cluster = context;
     return (struct simnet_link){
-        .faults = (is_partitioned(cluster, from) != is_partitioned(cluster, to) ? LINK_DOWN : 0) |
-                  (cluster->members[from].is_stopping ? LINK_SENDER_CRASHED : 0)};
+        .faults = (is_partitioned(cluster, from) != is_partitioned(cluster, to) ? SIMNET_DOWN : 0) |
+                  (cluster->members[from].is_stopping ? SIMNET_SENDER_CRASHED : 0)};
 }
 
 static struct simstore_fate store_fate(void *cluster, uint32_t member,

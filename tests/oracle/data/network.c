@@ -21,13 +21,13 @@ static struct simnet_link link_between(void *context, uint32_t from, uint32_t to
     const bool stalls = set_has(world.firewalled, from) || set_has(world.firewalled, to);
     (void)context;
     return (struct simnet_link){
-        .faults = (is_down(from, to) ? LINK_DOWN : 0) |
-                  (drops_datagrams ? LINK_DROPS_DATAGRAMS : 0) |
-                  (drops_connects && from != to ? LINK_DROPS_CONNECTS : 0) |
-                  (stalls && from != to ? LINK_STALLS : 0) |
-                  (set_has(world.severed[from], to) ? LINK_TIMES_OUT : 0) |
-                  (set_has(world.delayed[from], to) ? LINK_HOLDS_BYTES : 0) |
-                  (world.members[from].state == MEMBER_DOWN ? LINK_SENDER_CRASHED : 0),
+        .faults = (is_down(from, to) ? SIMNET_DOWN : 0) |
+                  (drops_datagrams ? SIMNET_DROPS_DATAGRAMS : 0) |
+                  (drops_connects && from != to ? SIMNET_DROPS_CONNECTS : 0) |
+                  (stalls && from != to ? SIMNET_STALLS : 0) |
+                  (set_has(world.severed[from], to) ? SIMNET_TIMES_OUT : 0) |
+                  (set_has(world.delayed[from], to) ? SIMNET_HOLDS_BYTES : 0) |
+                  (world.members[from].state == MEMBER_DOWN ? SIMNET_SENDER_CRASHED : 0),
         .loss_percent = world.loss_percent,
         .stall_percent = world.slow_streams_percent,
         .datagram_delay_ns = TICK_MS * UINT64_C(1000000),

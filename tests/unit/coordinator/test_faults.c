@@ -72,7 +72,7 @@ static void disturb(void) {
         disturb_member(node);
     }
     world_run(below(20) == 0 ? OUT_AFTER_MS : below(1000));
-    model_store_land_late();
+    store_land_late();
 }
 
 static void heal(void) {

@@ -17,9 +17,9 @@ static void expect_health(enum henge_store_health health, const char *reason) {
 
 Test(store, the_load_does_not_grow_with_the_cluster) {
     world_begin_managed(NODES_MAX, 1);
-    world.store.requests = 0;
+    world.store_requests = 0;
     world_run(20000);
-    cr_assert(world.store.requests <= UINT64_C(3) * 21);
+    cr_assert(world.store_requests <= UINT64_C(3) * 21);
 }
 
 Test(store, a_swap_that_timed_out_after_landing_is_reported_as_done_once) {
@@ -35,13 +35,13 @@ Test(store, a_swap_that_lands_late_takes_effect_once) {
     world.store.lands_late = 100;
     cr_assert(change_begin('e', "hold", 0) == HENGE_OK);
     world_run(3000);
-    cr_assert(world.store.late_count > 1u);
-    model_store_land_late();
+    cr_assert(world.simstore.swaps_count - world.simstore.swaps_ended > 1u);
+    store_land_late();
     cr_assert(change_wait() == HENGE_OK);
     cr_assert(change('e', "release") == HENGE_TIMEOUT);
-    model_store_land_late();
+    store_land_late();
     world_run(2000);
-    cr_assert(latest()->epoch == 3u && node_of('e')->held == world.store.current);
+    cr_assert(latest()->epoch == 3u && &node_of('e')->held->record == latest());
 }
 
 Test(store, a_request_is_not_refused_while_its_swap_may_land) {
@@ -86,10 +86,10 @@ Test(store, a_doubtful_change_names_the_last_error) {
 Test(store, a_store_that_always_conflicts_is_not_flooded) {
     world_begin_managed(5, 1);
     world.store.swap_error = HENGE_STALE;
-    world.store.requests = 0;
+    world.store_requests = 0;
     node_kill('e');
     world_run(20000);
-    cr_assert(world.store.requests < 250u);
+    cr_assert(world.store_requests < 250u);
     expect_text(node_of('a')->store_reason, "linearizable");
 }
 
@@ -112,7 +112,7 @@ Test(store, a_doubtful_swap_that_has_left_the_history_is_not_repeated) {
 
 Test(store, a_wiped_store_needs_a_recovery_that_hears_from_everyone) {
     world_begin_managed(5, 1);
-    world.store.current = NULL;
+    simstore_roll_back(&world.simstore, 0);
     expect_health(HENGE_STORE_BEHIND, "has no record");
     cr_assert(change('a', "init") == HENGE_REFUSED);
     cr_assert(change('a', "recover") == HENGE_REFUSED);
@@ -135,7 +135,7 @@ Test(store, a_recovery_is_refused_while_another_coordinator_has_a_current_store)
 Test(store, a_recovery_waits_for_the_other_coordinators_to_notice_the_damage) {
     world_begin_managed(5, 1);
     node_of('b')->is_stalled = true;
-    world.store.current = NULL;
+    simstore_roll_back(&world.simstore, 0);
     cr_assert(change_begin('e', "recover", 0) == HENGE_OK);
     world_run(3000);
     cr_assert(!world.has_change_ended);
@@ -147,7 +147,7 @@ Test(store, a_recovery_waits_for_the_other_coordinators_to_notice_the_damage) {
 Test(store, a_hung_coordinator_does_not_block_a_recovery) {
     world_begin_managed(5, 1);
     node_of('b')->is_stalled = true;
-    world.store.current = NULL;
+    simstore_roll_back(&world.simstore, 0);
     fault_report_write(&(struct fault_report){.flags = FAULT_STALLED}, node_of('b')->faults);
     cr_assert(change('e', "recover") == HENGE_OK, "%s", world.reason);
 }
@@ -156,7 +156,7 @@ Test(store, a_restored_store_is_noticed_even_if_its_revision_repeats) {
     world_begin_managed(5, 1);
     cr_assert(change('a', "hold") == HENGE_OK);
     world_run(2000);
-    world.store.current = &world.epochs[0];
+    store_restore_first_epoch();
     expect_health(HENGE_STORE_BEHIND, "the store is at epoch 1");
     node_start('e');
     cr_assert(change('a', "recover") == HENGE_OK);
@@ -168,7 +168,7 @@ Test(store, a_lagging_coordinator_learns_from_the_census_that_the_store_is_behin
     world_begin_managed(5, 1);
     node_kill('a');
     world_settle();
-    world.store.current = &world.epochs[0];
+    store_restore_first_epoch();
     node_of('a')->is_deaf = true;
     node_start('a');
     expect_health(HENGE_STORE_BEHIND, "the cluster is at epoch 2");
@@ -179,7 +179,7 @@ Test(store, a_paused_coordinator_repeats_the_census) {
     node_of('a')->is_stalled = node_of('a')->is_deaf = true;
     cr_assert(change('b', "hold") == HENGE_OK);
     world_run(6000);
-    world.store.current = &world.epochs[0];
+    store_restore_first_epoch();
     node_of('a')->is_stalled = false;
     expect_health(HENGE_STORE_BEHIND, "the cluster is at epoch 2");
 }
@@ -192,7 +192,7 @@ Test(store, a_coordinator_that_has_noticed_nothing_does_not_reuse_an_epoch) {
     cr_assert(change('b', "hold") == HENGE_OK);
     world_run(100);
     const uint32_t epochs = world.epochs_count;
-    world.store.current = &world.epochs[0];
+    store_restore_first_epoch();
     stale->is_stalled = false;
     cr_assert(change('a', "weight:a:3") == HENGE_REFUSED);
     expect_text(world.reason, "reaches too few");
@@ -234,7 +234,7 @@ Test(store, a_fork_stops_every_coordinator_until_a_recovery) {
 
 Test(store, a_damaged_record_is_overwritten_only_by_a_recovery) {
     world_begin_managed(5, 1);
-    world.store.garbage = "not a record";
+    simstore_overwrite(&world.simstore, "not a record", 12);
     expect_health(HENGE_STORE_CORRUPT, "damaged");
     cr_assert(change('a', "recover lost:e") == HENGE_OK);
     world_settle();
@@ -317,7 +317,7 @@ Test(store, a_recovery_revives_a_cluster_that_has_lost_its_majority) {
 
 Test(store, coordinators_without_a_record_report_a_wiped_store) {
     world_begin_managed(3, 1);
-    world.store.current = NULL;
+    simstore_roll_back(&world.simstore, 0);
     node_wipe('a');
     node_of('a')->is_deaf = true; /* a record that is restored from data_dir is not gossiped */
     node_start('a');

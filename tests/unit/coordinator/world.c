@@ -138,9 +138,7 @@ void world_end(void) {
     for (int i = 0; i < NODES_MAX; i++) {
         node_kill(world.nodes[i].name[0]);
     }
-    for (uint32_t i = 0; i < world.store.late_count; i++) {
-        free(world.store.late[i].bytes);
-    }
+    simstore_clear(&world.simstore);
     for (uint32_t i = 0; i < world.epochs_count; i++) {
         topology_record_release(&memory, &world.epochs[i].record);
         free(world.epochs[i].bytes);
@@ -206,7 +204,7 @@ static void step(struct node *node) {
     if (node->request != NULL && world.now_ms >= node->result_ms) {
         result = (struct henge_store_result){.status = node->store_error};
         if (node->store_error == HENGE_OK) {
-            model_store_serve(node->request, &result);
+            store_serve(node->request, &result);
         }
         node->request = NULL;
         input.store_result = &result;
@@ -217,7 +215,7 @@ static void step(struct node *node) {
         cr_assert(node->request == NULL, "two store operations are in flight");
         node->request = output.store_request;
         node->result_ms = world.now_ms + random_below(&world.random, 2 * (uint64_t)TICK_MS);
-        world.store.requests++;
+        world.store_requests++;
     }
     if (output.record != NULL) {
         adopt(node, committed(output.record, output.record_bytes));

@@ -8,21 +8,16 @@
 #include "base/random.h"
 #include "ring/fault_report.h"
 #include "ring/space_report.h"
+#include "services/simulation/store.h"
 #include "services/topology/coordinator/interface.h"
 #include <criterion/criterion.h>
 
-enum { NODES_MAX = 10, EPOCHS_MAX = 2048, LATE_MAX = 16, VNODES = 4, OUT_AFTER_MS = 20000 };
+enum { NODES_MAX = 10, EPOCHS_MAX = 2048, VNODES = 4, OUT_AFTER_MS = 20000 };
 
 struct epoch {
     uint8_t *bytes;
     size_t size;
     struct topology_record record;
-};
-
-struct swap {
-    char revision[HENGE_REVISION_BYTES];
-    uint8_t *bytes;
-    size_t size;
 };
 
 struct node {
@@ -55,16 +50,10 @@ struct node {
     char store_reason[HENGE_REASON_BYTES];
 };
 
-struct model_store {
-    const struct epoch *current;
-    const char *garbage; /* if not NULL, reads return this instead */
-    uint64_t revision;
+struct store_faults {
     enum henge_status swap_error; /* the result of every swap, unless HENGE_OK */
     /* Percentages of swaps that time out after landing, and before landing later. */
     uint32_t lands_unconfirmed, lands_late;
-    struct swap late[LATE_MAX];
-    uint32_t late_count;
-    uint64_t requests;
 };
 
 struct world {
@@ -78,7 +67,9 @@ struct world {
     size_t installed_bytes;
     uint64_t installed_version;
     struct node nodes[NODES_MAX];
-    struct model_store store;
+    struct simstore simstore;
+    struct store_faults store;
+    uint64_t store_requests;
     struct epoch epochs[EPOCHS_MAX]; /* in the order of their commits */
     uint32_t epochs_count;
 
@@ -117,9 +108,10 @@ enum henge_status plan(char letter, const char *text, struct henge_topology_plan
 #define expect_text(text, part) cr_assert(strstr(text, part) != NULL, "the text is \"%s\"", text)
 
 /* model_store.c */
-void model_store_serve(const struct henge_store_request *request,
-                       struct henge_store_result *result_out);
-void model_store_land_late(void);
+void store_serve(const struct henge_store_request *request, struct henge_store_result *result_out);
+void store_land_late(void);
+/* The revision stays the same. */
+void store_restore_first_epoch(void);
 
 /* invariants.c; `before` is the record that `after` has replaced, or NULL. */
 void invariants_check(const struct topology_record *before, const struct topology_record *after);

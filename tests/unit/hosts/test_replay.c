@@ -2,7 +2,6 @@
 #include "core/roles/io_role_internal.h"
 #include "tests/unit/hosts/attacker.h"
 #include <criterion/criterion.h>
-#include <unistd.h>
 
 TestSuite(replay, .fini = hosts_end, .timeout = 280);
 
@@ -119,10 +118,10 @@ Test(replay, of_a_stream_gets_no_byte) {
     for (int to = 0; to < 2; to++) {
         uint8_t byte;
         const int stream = hosts_connect(ATTACKER, to);
-        cr_assert_eq(write(stream, request, request_bytes), (ssize_t)request_bytes);
+        cr_assert_eq(host_write(ATTACKER, stream, request, request_bytes), (int)request_bytes);
         hosts_run(500);
-        cr_expect_eq(read(stream, &byte, 1), 0, "closed, without a byte");
-        close(stream);
+        cr_expect_eq(host_read(ATTACKER, stream, &byte, 1), 0, "closed, without a byte");
+        host_close(ATTACKER, stream);
     }
     cr_expect_eq(host_stats(0).packets_refused_replay + host_stats(1).packets_refused_replay, 1);
 }

@@ -1,7 +1,6 @@
 /* Somebody without the key, and clusters that are not this one. */
 #include "tests/unit/hosts/attacker.h"
 #include <criterion/criterion.h>
-#include <unistd.h>
 
 TestSuite(strangers, .fini = hosts_end, .timeout = 280);
 
@@ -102,9 +101,9 @@ Test(strangers, from_outside_of_the_networks_are_refused_even_with_the_key) {
     cr_expect_gt(host_stats(1).packets_refused_network, 0);
     const int stream = hosts_connect(ATTACKER, 1);
     hosts_run(100);
-    cr_expect_eq(read(stream, &byte, 1), 0);
+    cr_expect_eq(host_read(ATTACKER, stream, &byte, 1), 0);
     cr_expect_eq(host_stats(1).packets_sent, 0);
-    close(stream);
+    host_close(ATTACKER, stream);
 }
 
 /* Each sends one byte, 500 of them in a second. The two members can only ping over streams. */
@@ -119,12 +118,13 @@ Test(strangers, ten_thousand_slow_connections_keep_no_member_out) {
     for (int i = 0; i < CONNECTIONS + OPEN_MAX; i++) {
         int *stream = &streams[i % OPEN_MAX];
         if (i >= OPEN_MAX) {
-            cr_assert(i >= CONNECTIONS || read(*stream, &byte, 1) == 0, "%d is still open", i);
-            close(*stream);
+            cr_assert(i >= CONNECTIONS || host_read(ATTACKER, *stream, &byte, 1) == 0,
+                      "%d is still open", i);
+            host_close(ATTACKER, *stream);
         }
         if (i < CONNECTIONS) {
             *stream = hosts_connect(ATTACKER, 0);
-            cr_assert_eq(write(*stream, &byte, 1), 1);
+            cr_assert_eq(host_write(ATTACKER, *stream, &byte, 1), 1);
         }
         if (i % AT_ONCE == AT_ONCE - 1) {
             hosts_run(200);

@@ -4,7 +4,7 @@ henge_unit_test(test_managed
         outage.c test_restores.c test_advice_walks.c test_stop_check.c test_watchdog.c
         test_partitions.c ../transfers/failing_allocator.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
-    LINK topology stores sessions messenger)
+    LINK simulation topology stores sessions messenger)
 henge_unit_test(test_agreement
     SOURCES test_agreement.c bare_coordinator.c brute_force.c random_cluster.c
         ${PROJECT_SOURCE_DIR}/tests/support/sample_record.c

@@ -33,41 +33,18 @@ const char *fleet_log_tail(const struct fleet *fleet) {
 
 /* --- The topology store --- */
 
-static void store_begin(void *context, const struct henge_store_request *request) {
-    struct fleet_member *member = context;
-    struct fleet *fleet = member->fleet;
-    struct henge_store_result *result = &member->result;
-    cr_assert(!member->has_result);
-    member->has_result = true;
-    *result = (struct henge_store_result){.status = HENGE_OK};
-    if (fleet->record_bytes > 0) {
-        snprintf(result->revision, sizeof(result->revision), "%u", fleet->revision);
+static struct simstore_fate store_fate(void *context, uint32_t member,
+                                       const struct henge_store_request *request) {
+    const struct fleet *fleet = context;
+    (void)request;
+    if (fleet->is_store_down || fleet->members[member].has_other_store) {
+        return simstore_rejection(fleet->is_store_down ? HENGE_TIMEOUT : HENGE_NOT_FOUND);
     }
-    if (fleet->is_store_down) {
-        *result = (struct henge_store_result){.status = HENGE_TIMEOUT, .reason = "no answer"};
-    } else if (member->has_other_store) {
-        *result = (struct henge_store_result){.status = HENGE_NOT_FOUND};
-    } else if (!request->is_swap) {
-        memcpy(member->record_read, fleet->record, fleet->record_bytes);
-        result->status = fleet->record_bytes > 0 ? HENGE_OK : HENGE_NOT_FOUND;
-        result->record = member->record_read;
-        result->record_bytes = fleet->record_bytes;
-    } else if (strcmp(request->revision, result->revision) != 0) {
-        result->status = HENGE_STALE;
-    } else {
-        cr_assert(request->record_bytes <= sizeof(fleet->record));
-        memcpy(fleet->record, request->record, request->record_bytes);
-        fleet->record_bytes = request->record_bytes;
-        snprintf(result->revision, sizeof(result->revision), "%u", ++fleet->revision);
-    }
+    return (struct simstore_fate){.repeats_record = true};
 }
 
-static bool store_take_result(void *context, struct henge_store_result *result_out) {
-    struct fleet_member *member = context;
-    cr_assert(member->has_result);
-    member->has_result = false;
-    *result_out = member->result;
-    return true;
+struct simstore_swap fleet_stored(const struct fleet *fleet) {
+    return simstore_swap_at(&fleet->store, fleet->store.revision);
 }
 
 /* --- Members --- */
@@ -86,6 +63,7 @@ struct fleet *fleet_create(uint64_t seed, const struct henge_allocator *allocato
     snprintf(fleet->directory, sizeof(fleet->directory), "/tmp/henge-managed-XXXXXX");
     cr_assert_not_null(mkdtemp(fleet->directory));
     fleet->now_ns = NS_PER_S;
+    fleet->store = (struct simstore){.context = fleet, .fate = store_fate};
     fleet->config = nodes_config("fleet", 0);
     fleet->config.random_seed = seed;
     fleet->config.vnodes = 8;
@@ -139,6 +117,7 @@ void fleet_destroy(struct fleet *fleet) {
         }
     }
     henge_runtime_destroy(fleet->runtime);
+    simstore_clear(&fleet->store);
     cr_expect_eq(nftw(fleet->directory, remove_entry, 4, FTW_DEPTH | FTW_PHYS), 0);
     free(fleet);
 }
@@ -171,15 +150,9 @@ void fleet_start_node(struct fleet *fleet, uint32_t index, bool joins) {
 enum henge_status fleet_start_topology(struct fleet *fleet, uint32_t index,
                                        char reason[HENGE_REASON_BYTES]) {
     struct fleet_member *member = &fleet->members[index];
-    const struct henge_topology_store store = {.size_bytes = sizeof(store),
-                                               .context = member,
-                                               .name = "memory",
-                                               .fd = -1,
-                                               .begin = store_begin,
-                                               .take_result = store_take_result};
+    const struct henge_topology_store store = simstore_connect(&fleet->store, index);
     struct henge_topology_options options = fleet->options;
     options.store = options.is_observer || member->has_no_store ? NULL : &store;
-    member->has_result = false;
     member->next_ns = 0;
     memset(member->fetches, 0, sizeof(member->fetches));
     memset(member->tokens, 0, sizeof(member->tokens));

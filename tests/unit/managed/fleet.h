@@ -2,11 +2,12 @@
  * simulated time.
  *
  * Each member stores the versions of some keys, and uses only the public API to write them and to
- * move them. The topology store is a register in memory. */
+ * move them. */
 #ifndef TESTS_UNIT_MANAGED_FLEET_H
 #define TESTS_UNIT_MANAGED_FLEET_H
 
 #include "henge/henge.h"
+#include "services/simulation/store.h"
 
 enum { FLEET_MEMBERS = 6, FLEET_KEYS = 96, FLEET_FETCHES = 16, FLEET_KEEP_MS = 3000 };
 enum { FLEET_LOG_BYTES = 1 << 18, FLEET_RECORD_BYTES = 1 << 16, FLEET_PATH_BYTES = 128 };
@@ -24,11 +25,8 @@ struct fleet_member {
     struct henge_reader *reader;
     struct henge_topology *topology;
     uint64_t next_ns;
-    struct henge_store_result result;
-    bool has_result;
     bool has_other_store; /* its topology.store names a key that does not exist */
     bool has_no_store;    /* for the next start */
-    uint8_t record_read[FLEET_RECORD_BYTES];
 
     uint64_t versions[FLEET_KEYS]; /* epoch << 32 | counter; 0: not stored */
     uint64_t tokens[FLEET_KEYS];   /* according to GAINED and LOST; 0: it is not the primary */
@@ -50,9 +48,7 @@ struct fleet {
     struct fleet_member members[FLEET_MEMBERS];
 
     bool is_store_down;
-    uint32_t revision;
-    size_t record_bytes; /* 0: the store is empty */
-    uint8_t record[FLEET_RECORD_BYTES];
+    struct simstore store;
 
     size_t log_bytes;
     char log[FLEET_LOG_BYTES];
@@ -96,6 +92,8 @@ struct henge_topology_status fleet_status(struct fleet *fleet, uint32_t index);
 struct henge_roster_member fleet_roster(struct fleet *fleet, uint32_t index, uint32_t other);
 /* The sum over all members, which are then reset. */
 struct fleet_counts fleet_take_counts(struct fleet *fleet);
+/* The swap that wrote the stored record. Its record_bytes is 0 if the store is empty. */
+struct simstore_swap fleet_stored(const struct fleet *fleet);
 const char *fleet_log_tail(const struct fleet *fleet);
 
 /* Writes every `step`th key through its primary. Returns how many writes were acknowledged. */

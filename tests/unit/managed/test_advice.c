@@ -104,7 +104,7 @@ Test(managed_advice, one_intact_member_is_enough_although_another_has_lost_its_d
 
 Test(managed_advice, a_recovery_counts_an_empty_disk_that_could_not_be_recorded) {
     struct fleet *fleet = fleet_settled(5);
-    fleet->record_bytes = 0;
+    simstore_roll_back(&fleet->store, 0);
     FLEET_AWAIT(fleet, advises(fleet, "'henge topology recover'"));
     fleet_kill(fleet, 4);
     fleet_kill(fleet, 3);
@@ -118,7 +118,7 @@ Test(managed_advice, a_recovery_counts_an_empty_disk_that_could_not_be_recorded)
 
 Test(managed_advice, a_recovery_without_a_member_warns_of_backups_too) {
     struct fleet *fleet = fleet_settled(3);
-    fleet->record_bytes = 0;
+    simstore_roll_back(&fleet->store, 0);
     for (uint32_t i = 0; i < 3; i++) {
         fleet_kill(fleet, i);
     }
@@ -137,7 +137,7 @@ Test(managed_advice, one_backup_among_current_disks_needs_no_restore) {
     fleet_kill(fleet, 2);
     fleet_start(fleet, 2);
     fleet_settle(fleet, 3);
-    fleet->record_bytes = 0;
+    simstore_roll_back(&fleet->store, 0);
     fleet_kill(fleet, 2);
     cr_assert_eq(rename(backup, fleet_file(fleet, 2)), 0);
     fleet_start(fleet, 2);
@@ -247,7 +247,7 @@ Test(managed_advice, the_last_holder_of_the_topology_needs_the_store) {
     for (uint32_t i = 0; i < 3; i++) {
         fleet_kill(fleet, i);
     }
-    fleet->record_bytes = 0;
+    simstore_roll_back(&fleet->store, 0);
     fleet->members[0].has_no_store = true;
     fleet_start(fleet, 0);
     fleet_start(fleet, 3);

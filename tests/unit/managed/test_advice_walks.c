@@ -64,7 +64,7 @@ static void cause_trouble(struct walk *walk, struct random *random) {
         plan_change(walk, victim, choice);
     } else if (choice == 3) {
         tell(walk, "wipe", "the store");
-        fleet->record_bytes = 0;
+        simstore_roll_back(&fleet->store, 0);
     } else if (victim->node != NULL) {
         tell(walk, choice < 6 ? "crash" : choice < 8 ? "destroy" : "wipe", victim->name);
         fleet_kill(fleet, index);

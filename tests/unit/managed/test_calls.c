@@ -70,14 +70,17 @@ Test(managed_calls, a_destroyed_topology_admits_nothing_and_is_marked_down) {
 
 Test(managed_calls, a_seed_reproduces_the_record) {
     static uint8_t first[FLEET_RECORD_BYTES];
+    size_t first_bytes = 0;
     for (int round = 0; round < 2; round++) {
         struct fleet *fleet = fleet_settled(3);
         fleet_kill(fleet, 0);
         fleet_start(fleet, 0);
         fleet_start(fleet, 3);
         fleet_settle(fleet, 4);
-        cr_expect(round == 0 || memcmp(first, fleet->record, sizeof(first)) == 0);
-        memcpy(first, fleet->record, sizeof(first));
+        const struct simstore_swap stored = fleet_stored(fleet);
+        cr_expect(round == 0 || (stored.record_bytes == first_bytes &&
+                                 memcmp(first, stored.record, first_bytes) == 0));
+        memcpy(first, stored.record, first_bytes = stored.record_bytes);
         fleet_destroy(fleet);
     }
 }

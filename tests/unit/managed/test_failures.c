@@ -124,10 +124,8 @@ Test(managed_failures, two_wiped_owners_wait_for_the_operator) {
 
 Test(managed_failures, an_epoch_that_was_reused_stops_the_coordinators_until_a_recovery) {
     static struct file_copy backups[2];
-    static uint8_t record[FLEET_RECORD_BYTES];
     struct fleet *fleet = fleet_settled(3);
-    const size_t record_bytes = fleet->record_bytes;
-    memcpy(record, fleet->record, record_bytes);
+    const struct simstore_swap backup = fleet_stored(fleet);
     file_read(fleet_file(fleet, 0), &backups[0]);
     file_read(fleet_file(fleet, 1), &backups[1]);
     cr_assert_eq(fleet_change(fleet, 2, HENGE_CHANGE_HOLD, NULL, NULL), HENGE_OK);
@@ -136,8 +134,7 @@ Test(managed_failures, an_epoch_that_was_reused_stops_the_coordinators_until_a_r
         fleet_kill(fleet, i);
     }
     /* Only m2 has that epoch now, and the others reuse its number. */
-    memcpy(fleet->record, record, record_bytes);
-    fleet->record_bytes = record_bytes;
+    simstore_overwrite(&fleet->store, backup.record, backup.record_bytes);
     for (uint32_t i = 0; i < 2; i++) {
         file_write(fleet_file(fleet, i), &backups[i]);
         fleet_start(fleet, i);
@@ -245,9 +242,9 @@ Test(managed_failures, writes_continue_during_a_store_outage) {
 Test(managed_failures, a_wiped_store_needs_a_recovery) {
     struct fleet *fleet = fleet_settled(3);
     const struct henge_topology_status before = fleet_status(fleet, 0);
-    fleet->record_bytes = 0;
+    simstore_roll_back(&fleet->store, 0);
     FLEET_AWAIT(fleet, fleet_status(fleet, 2).store == HENGE_STORE_BEHIND);
-    cr_expect(fleet->record_bytes == 0 && fleet_write(fleet, 1) == FLEET_KEYS);
+    cr_expect(fleet_stored(fleet).record_bytes == 0 && fleet_write(fleet, 1) == FLEET_KEYS);
     cr_assert_eq(fleet_change(fleet, 1, HENGE_CHANGE_RECOVER, NULL, NULL), HENGE_OK);
     FLEET_AWAIT(fleet, fleet_status(fleet, 2).store == HENGE_STORE_OK);
     fleet_settle(fleet, 3);

@@ -86,7 +86,7 @@ Test(managed_outages, a_coordinator_without_a_record_does_not_advise_wiping_its_
         fleet_kill(fleet, i);
     }
     fleet_wipe(fleet, 0);
-    fleet->record_bytes = 0;
+    simstore_roll_back(&fleet->store, 0);
     fleet->options.init_members = 2;
     fleet->members[1].has_no_store = true;
     fleet_start(fleet, 0);

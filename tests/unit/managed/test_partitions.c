@@ -15,7 +15,7 @@ static bool has_condition(const struct fleet *fleet, uint32_t index, const char 
 }
 
 static uint8_t format_of(const struct fleet *fleet) {
-    return fleet->record[4];
+    return fleet_stored(fleet).record[4];
 }
 
 static void pause_fetches(struct fleet *fleet, bool is_paused) {

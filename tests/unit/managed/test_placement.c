@@ -50,15 +50,15 @@ static void make_legacy(struct fleet *fleet, uint32_t count) {
     struct memory memory;
     memory_init(&memory, NULL);
     kill_all(fleet);
-    fleet->record[CLUSTER_ID_AT] |= 1;
-    topology_record_seal(fleet->record, fleet->record_bytes);
+    fleet_stored(fleet).record[CLUSTER_ID_AT] |= 1;
+    topology_record_seal(fleet_stored(fleet).record, fleet_stored(fleet).record_bytes);
     for (uint32_t i = 0; i < count; i++) {
         const struct fleet_member *member = &fleet->members[i];
         const struct data_file file = {member->data_dir, member->name, "topology", false};
         struct member_file content;
         cr_assert_eq(member_file_load(&memory, &file, &content), HENGE_OK);
-        cr_assert(member_file_save(&memory, &file, &content.identity, fleet->record,
-                                   fleet->record_bytes));
+        cr_assert(member_file_save(&memory, &file, &content.identity, fleet_stored(fleet).record,
+                                   fleet_stored(fleet).record_bytes));
         member_file_release(&memory, &content);
     }
 }
@@ -71,7 +71,7 @@ Test(managed_placement, another_salt_is_refused) {
 
 Test(managed_placement, members_without_their_disks_refuse_a_record_with_another_salt) {
     struct fleet *fleet = fleet_settled(MEMBERS);
-    const uint32_t revision = fleet->revision;
+    const uint32_t revision = fleet->store.revision;
     kill_all(fleet);
     for (uint32_t i = 0; i < MEMBERS; i++) {
         fleet_wipe(fleet, i);
@@ -79,7 +79,7 @@ Test(managed_placement, members_without_their_disks_refuse_a_record_with_another
     restart_all(fleet, 1, MEMBERS);
     FLEET_AWAIT(fleet, strstr(fleet->log, "made with another ring_salt") != NULL);
     fleet_run(fleet, 5000);
-    cr_expect(fleet->revision == revision && fleet_status(fleet, 0).epoch == 0);
+    cr_expect(fleet->store.revision == revision && fleet_status(fleet, 0).epoch == 0);
     fleet_destroy(fleet);
 }
 
@@ -193,7 +193,7 @@ Test(managed_placement, a_conversion_at_a_restart_needs_the_ring_of_the_data) {
     fleet->options.replicas = 2;
     restart_all(fleet, 0, MEMBERS);
     FLEET_AWAIT(fleet, strstr(fleet->log, "uses a replica count of 3") != NULL);
-    cr_expect_eq(fleet->record_bytes, 0);
+    cr_expect_eq(fleet_stored(fleet).record_bytes, 0);
     fleet->options.replicas = 3;
     restart_all(fleet, 0, MEMBERS);
     fleet_settle(fleet, MEMBERS);
@@ -248,11 +248,11 @@ static void convert_unchecked(struct fleet *fleet, uint8_t replicas) {
     }
     struct memory memory;
     uint8_t *bytes;
+    size_t size;
     memory_init(&memory, NULL);
-    cr_assert_eq(topology_record_encode(&memory, &record, &bytes, &fleet->record_bytes), HENGE_OK);
-    memcpy(fleet->record, bytes, fleet->record_bytes);
-    memory_release(&memory, bytes, fleet->record_bytes, HENGE_MEMORY_RING);
-    fleet->revision++;
+    cr_assert_eq(topology_record_encode(&memory, &record, &bytes, &size), HENGE_OK);
+    simstore_overwrite(&fleet->store, bytes, size);
+    memory_release(&memory, bytes, size, HENGE_MEMORY_RING);
 }
 
 static bool has_condition(struct fleet *fleet, uint32_t index, const char *name) {
@@ -274,7 +274,7 @@ Test(managed_placement, members_refuse_an_old_coordinators_wrong_conversion) {
         cr_expect_eq(fleet_admitted(fleet, i), 0);
     }
     kill_all(fleet);
-    fleet->record_bytes = 0;
+    simstore_roll_back(&fleet->store, 0);
     fleet->options.init_members = MEMBERS;
     restart_all(fleet, 0, MEMBERS);
     fleet_settle(fleet, MEMBERS);

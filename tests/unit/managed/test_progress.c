@@ -215,10 +215,10 @@ Test(managed_progress, the_record_stays_within_the_lowest_limit_of_any_member) {
     fleet_settle(fleet, 4);
     for (uint32_t i = 0; i < 70; i++) { /* fills the history */
         cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_HOLD, NULL, NULL), HENGE_OK);
-        cr_assert_leq(fleet->record_bytes, 2200);
+        cr_assert_leq(fleet_stored(fleet).record_bytes, 2200);
     }
     expect_failover(fleet, 0, 4);
-    cr_assert_leq(fleet->record_bytes, 2200);
+    cr_assert_leq(fleet_stored(fleet).record_bytes, 2200);
     fleet_destroy(fleet);
 }
 
@@ -259,7 +259,8 @@ Test(managed_progress, a_limit_that_no_record_fits_prevents_the_initialization) 
         fleet_start(fleet, i);
     }
     FLEET_AWAIT(fleet, is_reported_full(fleet));
-    cr_expect(fleet->record_bytes == 0 && count_in_log(fleet, "cannot be initialized") > 0);
+    cr_expect(fleet_stored(fleet).record_bytes == 0 &&
+              count_in_log(fleet, "cannot be initialized") > 0);
     fleet_destroy(fleet);
 }
 

@@ -6,17 +6,14 @@
 
 TestSuite(managed_restores, .timeout = 240);
 
-static uint8_t backup[FLEET_RECORD_BYTES];
-static size_t backup_bytes;
+static struct simstore_swap backup;
 
 static void back_up_store(const struct fleet *fleet) {
-    backup_bytes = fleet->record_bytes;
-    memcpy(backup, fleet->record, backup_bytes);
+    backup = fleet_stored(fleet);
 }
 
 static void restore_store(struct fleet *fleet) {
-    memcpy(fleet->record, backup, backup_bytes);
-    fleet->record_bytes = backup_bytes;
+    simstore_overwrite(&fleet->store, backup.record, backup.record_bytes);
 }
 
 static void add_epochs(struct fleet *fleet, uint32_t count) {
@@ -43,12 +40,12 @@ Test(managed_restores, members_without_their_disks_do_not_continue_from_a_restor
         }
     }
     restore_store(fleet);
-    const uint32_t revision = fleet->revision;
+    const uint32_t revision = fleet->store.revision;
     for (uint32_t i = 0; i < 3; i++) {
         fleet_start(fleet, i);
         fleet_run(fleet, 10000);
     }
-    cr_assert_eq(fleet->revision, revision);
+    cr_assert_eq(fleet->store.revision, revision);
     for (uint32_t i = 0; i < 3; i++) {
         remount(fleet, i, &volumes[i]);
     }
@@ -76,7 +73,7 @@ static double recovery_loss(struct fleet *fleet) {
 
 Test(managed_restores, a_recovery_warns_if_nothing_could_reveal_a_rollback) {
     struct fleet *fleet = fleet_settled(3);
-    fleet->record_bytes = 0;
+    simstore_roll_back(&fleet->store, 0);
     for (uint32_t i = 0; i < 3; i++) {
         FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "'henge topology recover'"));
         cr_expect(!recovery_plan(fleet).may_be_rolled_back, "m2 has kept running");
@@ -123,7 +120,8 @@ static void check_fork_is_reported(uint32_t epochs) {
     cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_RECOVER, NULL, NULL), HENGE_OK);
     fleet_settle(fleet, 4);
 
-    fleet->record_bytes = 0; /* a fork that has been resolved does not affect later recoveries */
+    simstore_roll_back(&fleet->store,
+                       0); /* a fork that has been resolved does not affect later recoveries */
     FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "wiped"));
     fleet_run(fleet, 3000);
     cr_expect(!has_condition(fleet, "store_unusable", "back up") && recovery_loss(fleet) == 0);
@@ -146,7 +144,7 @@ Test(managed_restores, volumes_that_may_hold_a_later_record_come_before_a_recove
     for (uint32_t i = 0; i < 2; i++) {
         unmount(fleet, i + 1, &volumes[i]);
     }
-    fleet->record_bytes = 0;
+    simstore_roll_back(&fleet->store, 0);
     start_all(fleet);
     FLEET_AWAIT(fleet,
                 has_condition(fleet, "store_unusable", "restart m1, m2 with their original"));
@@ -164,7 +162,7 @@ Test(managed_restores, that_also_holds_if_the_store_looks_current) {
     start_all(fleet);
     FLEET_AWAIT(fleet, has_condition(fleet, "keys_unavailable", "lost m1 m2"));
     cr_expect(recovery_loss(fleet) == 1);
-    fleet->record_bytes = 0;
+    simstore_roll_back(&fleet->store, 0);
     FLEET_AWAIT(fleet, has_condition(fleet, "store_unusable", "may hold a later topology"));
     cr_expect(recovery_loss(fleet) == 1);
 
@@ -192,13 +190,13 @@ static void check_outdated_disk(uint64_t seed) {
         unmount(fleet, i, &volumes[i]);
     }
     restore_store(fleet);
-    const uint32_t revision = fleet->revision;
+    const uint32_t revision = fleet->store.revision;
     for (uint32_t i = 0; i < 5; i++) {
         fleet_start(fleet, (i + (uint32_t)seed) % 5);
         fleet_run(fleet, seed % 2 == 0 ? 0 : 4000);
     }
     FLEET_AWAIT(fleet, has_condition(fleet, "keys_unavailable", "m1, m2 with their original"));
-    cr_assert_eq(fleet->revision, revision);
+    cr_assert_eq(fleet->store.revision, revision);
     cr_expect(strstr(fleet_status(fleet, 0).advice, "every write since that backup"));
 
     for (uint32_t i = 1; i < 5; i++) {
@@ -207,7 +205,7 @@ static void check_outdated_disk(uint64_t seed) {
         fleet_run(fleet, 5000);
     }
     FLEET_AWAIT(fleet, fleet_status(fleet, 1).store == HENGE_STORE_BEHIND);
-    cr_assert_eq(fleet->revision, revision);
+    cr_assert_eq(fleet->store.revision, revision);
     cr_assert_eq(fleet_change(fleet, 1, HENGE_CHANGE_RECOVER, NULL, NULL), HENGE_OK);
     fleet_settle(fleet, 4);
     fleet_expect_in_place(fleet);

@@ -73,12 +73,12 @@ Test(network, each_fault_stops_only_its_traffic) {
         uint32_t faults;
         bool datagrams, connects, reverse_connects, bytes;
     } cases[] = {{0, true, true, true, true},
-                 {LINK_DOWN, false, false, false, false},
-                 {LINK_DROPS_DATAGRAMS, false, true, true, true},
-                 {LINK_DROPS_CONNECTS, true, false, true, true},
-                 {LINK_STALLS, true, false, true, false},
-                 {LINK_TIMES_OUT, true, false, true, false},
-                 {LINK_HOLDS_BYTES, true, true, true, false}};
+                 {SIMNET_DOWN, false, false, false, false},
+                 {SIMNET_DROPS_DATAGRAMS, false, true, true, true},
+                 {SIMNET_DROPS_CONNECTS, true, false, true, true},
+                 {SIMNET_STALLS, true, false, true, false},
+                 {SIMNET_TIMES_OUT, true, false, true, false},
+                 {SIMNET_HOLDS_BYTES, true, true, true, false}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         const struct connection established = connect_to(0, 1);
         from_0.faults = cases[i].faults;
@@ -88,7 +88,7 @@ Test(network, each_fault_stops_only_its_traffic) {
         cr_assert_eq(client_write(established, 5), 5);
         cr_assert_eq(server_read(established), cases[i].bytes ? 5 : -EAGAIN, "%zu", i);
         cr_assert_eq(hosts[0].read(hosts[0].context, established.client, buffer, 1),
-                     cases[i].faults == LINK_TIMES_OUT ? -ETIMEDOUT : -EAGAIN);
+                     cases[i].faults == SIMNET_TIMES_OUT ? -ETIMEDOUT : -EAGAIN);
         from_0.faults = 0;
         cr_assert_eq(server_read(established), cases[i].bytes ? -EAGAIN : 5, "%zu", i);
     }

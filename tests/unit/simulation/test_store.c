@@ -53,6 +53,8 @@ Test(store, is_a_compare_and_swap_register) {
     next_fate = simstore_rejection(HENGE_REFUSED);
     cr_assert_eq(call("1", "c"), HENGE_REFUSED);
     cr_assert_str_eq(stored(), "a");
+    simstore_overwrite(&store, "d", 2);
+    cr_assert(strcmp(stored(), "d") == 0 && strcmp(result.revision, "1") == 0);
 }
 
 Test(store, applies_a_swap_after_its_timeout) {
