@@ -1,7 +1,7 @@
 # Decides the epochs of a managed topology. It does no I/O, so the simulator runs it too.
 henge_room(coordinator
     SOURCES aside.c assignment.c planned_tables.c blame.c
-        census.c change.c checkpoints.c conversion.c coordinator.c draft.c
+        census.c change.c checkpoints.c co_owners.c conversion.c coordinator.c draft.c
         election.c fences.c init.c limits.c liveness.c
         moves.c plan.c policy.c proposals.c quorums.c report.c requests.c restore.c ring_pair.c
         seal.c space.c stages.c store_session.c survey.c suspension.c watches.c

@@ -1,131 +1,217 @@
 /* services/topology/coordinator/aside.c - see aside.h. */
 #include "services/topology/coordinator/aside.h"
-#include "base/clock.h"
 #include "base/mutant.h"
-#include "services/topology/coordinator/transitions.h"
 
-/* How long a member must have been failing. The delay gives other members with the same problem
- * time to report it too. */
-#define FAILING_NS (2 * NS_PER_S)
-/* The same delay for a reported fault. A single failing link waits longer, because it may be the
- * first of several with the same member at the other end. */
-#define BLAMED_NS NS_PER_S
-#define ONE_LINK_NS (2500 * NS_PER_MS)
-#define SETTLED_NS NS_PER_S /* by when reports about an earlier process have been withdrawn */
-enum { REPLICAS_MIN = 3 };  /* with fewer, every quorum needs the faulty member */
-enum { EXAMINED_MAX = BLOCKERS_MAX - 4 };
+/* --- The rules --- */
 
-static bool can_vote(const struct topology_member *member, const struct peer *peer) {
-    return peer_is_live(peer) && peer_is_recorded(peer, member) && !member_is_empty(member) &&
-           peer->blame < BLAME_ISOLATED;
+enum guard {
+    TAKEOVER = 1 << 0, /* others can take over some of its ranges, and are not overloaded */
+    PRIMARY = 1 << 1,  /* no range with a quorum loses its last primary */
+    MAJORITY = 1 << 2, /* every range has a healthy quorum without it */
+    CAPACITY = 1 << 3  /* the network is not saturated */
+};
+
+struct rule {
+    const char *reason; /* for the history */
+    /* How long it must have been at fault. This gives other members with the same problem time to
+     * report it too. */
+    uint32_t wait_ms;
+    uint8_t guards, guards_to_stay;
+    bool is_own_report; /* the evidence comes from the member itself */
+};
+
+/* docs/failure-detection.md has the same table. */
+static const struct rule rules[] = {
+    /* A hung or isolated member serves nothing, so no range can lose a primary. */
+    [BLAME_HUNG] = {"stalled", 1000, TAKEOVER, TAKEOVER, true},
+    /* A storage error does not indicate overload, so faults elsewhere do not bring it back. */
+    [BLAME_STORAGE] = {"failing", 1000, TAKEOVER | PRIMARY, PRIMARY, true},
+    [BLAME_FULL] = {"failing", 1000, TAKEOVER | PRIMARY, TAKEOVER | PRIMARY, true},
+    [BLAME_ISOLATED] = {"unreachable", 1000, TAKEOVER, TAKEOVER, false},
+    [BLAME_LINKS] = {"unreachable", 1000, TAKEOVER | PRIMARY, TAKEOVER | PRIMARY, false},
+    /* The link may be the first of several with the same member at the other end. */
+    [BLAME_ONE_LINK] = {"unreachable", 2500, TAKEOVER | PRIMARY, TAKEOVER | PRIMARY, false},
+    [BLAME_LAGGING] = {"lagging", 1000, TAKEOVER | PRIMARY | CAPACITY, TAKEOVER | PRIMARY, false},
+    /* These members may still be serving most of their keys. */
+    [BLAME_PINNED] = {"view pinned", 1000, MAJORITY | PRIMARY, MAJORITY | PRIMARY, true},
+    [BLAME_FAILING] = {"failing", 2000, MAJORITY | PRIMARY, MAJORITY | PRIMARY, true},
+    /* It has recovered, and waits for its relapse delay. */
+    [BLAME_NONE] = {.reason = "backoff", .guards_to_stay = TAKEOVER | PRIMARY},
+};
+
+/* The reports name no process, so they may concern one that has just been replaced. The wait
+ * therefore counts from when the member became UP. */
+static const struct rule silence_rule = {.wait_ms = 1000, .guards = TAKEOVER | PRIMARY};
+
+enum { REPLICAS_MIN = 3 }; /* with fewer, every quorum needs the faulty member */
+
+/* --- The guards --- */
+
+/* The member in question, and its co-owners. */
+struct subject {
+    const struct draft *draft;
+    uint32_t index;
+    struct owner_group group;
+};
+
+/* What a guard assumes about an owner. */
+typedef enum owner_state owner_judge(const struct topology_member *member, const struct peer *peer);
+
+/* A storage fault may concern a single key, so that member still votes. */
+static enum owner_state by_blame(const struct topology_member *member, const struct peer *peer) {
+    if (!peer_is_live(peer) || !peer_is_recorded(peer, member) || peer->blame == BLAME_ISOLATED ||
+        peer->blame == BLAME_HUNG) {
+        return OWNER_ABSENT;
+    }
+    return peer->blame == BLAME_FULL || peer->blame == BLAME_STORAGE ? OWNER_VOTING : OWNER_SERVING;
 }
 
-/* The test for a member that may still be serving most of its keys. Returns true if the other
- * owners of each of its ranges are certain to include a healthy majority whose status is no worse
- * than `worst`. */
-static bool are_others_healthy(const struct draft *draft, const struct topology_member *member,
-                               enum topology_status worst, bool ignores_leavers) {
-    const struct topology_record *record = &draft->record;
-    uint32_t owners = 0, impaired = 1;
-    /* A joiner is the primary of no range. */
-    if (member->weight == 0 && member->next_weight != 0) {
-        return true;
+/* Even a primary with a bad disk is better than none. */
+static enum owner_state leniently(const struct topology_member *member, const struct peer *peer) {
+    return by_blame(member, peer) == OWNER_ABSENT ? OWNER_ABSENT : OWNER_SERVING;
+}
+
+/* An owner that is catching up may be waiting for a member with a pinned view. The ranges of one
+ * that is leaving have new tokens, which that member already rejects. So both count as healthy. */
+static enum owner_state strictly(const struct topology_member *member, const struct peer *peer) {
+    const bool is_healthy = member->status != TOPOLOGY_DOWN &&
+                            by_blame(member, peer) == OWNER_SERVING && peer->blame == BLAME_NONE;
+    return is_healthy || member->next_weight == 0 ? OWNER_SERVING : OWNER_ABSENT;
+}
+
+static const struct peer *peer_at(const struct subject *subject, uint32_t place) {
+    const struct draft *draft = subject->draft;
+    return survey_find(draft->situation->survey,
+                       draft->record.members[subject->group.members[place]].name);
+}
+
+/* Of the subject's ranges in the current ring. */
+struct range_counts {
+    uint32_t with_quorum;
+    uint32_t with_successor; /* they also have another owner that could be the primary */
+};
+
+static struct range_counts count_ranges(const struct subject *subject, owner_judge *judge,
+                                        bool subject_votes) {
+    const struct topology_record *record = &subject->draft->record;
+    const struct co_owners *co_owners = &subject->draft->situation->watches->co_owners;
+    uint8_t *states = subject->group.states;
+    states[subject->index] = subject_votes ? OWNER_VOTING : OWNER_ABSENT;
+    for (uint32_t i = 1; i < subject->group.count; i++) {
+        const uint32_t index = subject->group.members[i];
+        states[index] = (uint8_t)judge(&record->members[index], peer_at(subject, i));
     }
-    for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct topology_member *other = &record->members[i];
-        owners += other->weight != 0;
-        if (other != member && other->weight != 0 &&
-            (other->next_weight != 0 || !ignores_leavers)) {
-            const struct peer *peer = survey_find(draft->situation->survey, other->name);
-            impaired += other->status > worst || !can_vote(other, peer) ||
-                        peer->gossip.is_failing || peer->blame != BLAME_NONE;
+    struct range_counts counts = {0};
+    for (uint32_t i = 0; i < subject->group.ranges_count; i++) {
+        const struct owner_list owners = co_owners_range(co_owners, subject->index, i);
+        const struct range_service service =
+            quorum_evaluate(record, states, (struct owner_list[2]){owners, owners});
+        counts.with_quorum += service.has_quorum;
+        counts.with_successor += service.has_quorum && service.candidates != 0;
+    }
+    return counts;
+}
+
+/* Of the subject's group. */
+struct fault_counts {
+    uint32_t live;
+    uint32_t overloaded; /* they are hung, isolated or full, all of which load can cause */
+    uint32_t congested;  /* they report lossy links, and do not lag themselves */
+};
+
+static struct fault_counts count_faults(const struct subject *subject) {
+    struct fault_counts counts = {0};
+    for (uint32_t i = 0; i < subject->group.count; i++) {
+        const struct peer *peer = peer_at(subject, i);
+        if (peer_is_live(peer) && peer_has_report(peer)) {
+            counts.live++;
+            counts.overloaded += peer->blame >= BLAME_ISOLATED && peer->blame != BLAME_STORAGE;
+            counts.congested +=
+                peer->blame != BLAME_LAGGING && (peer->faults.flags & FAULT_LOSSY_LINKS) != 0;
         }
-        if (2 * impaired >= record->replicas) {
+    }
+    return counts;
+}
+
+/* If most of the group is overloaded, a failover would only add load. */
+static bool can_take_over(const struct subject *subject) {
+    const struct fault_counts faults = count_faults(subject);
+    const struct topology_member *member = &subject->draft->record.members[subject->index];
+    const bool votes = by_blame(member, peer_at(subject, 0)) != OWNER_ABSENT;
+    return 2 * faults.overloaded <= faults.live &&
+           count_ranges(subject, by_blame, votes).with_successor > 0;
+}
+
+static bool keeps_primaries(const struct subject *subject) {
+    const struct range_counts counts = count_ranges(subject, leniently, true);
+    return counts.with_successor == counts.with_quorum;
+}
+
+static bool has_healthy_majorities(const struct subject *subject) {
+    return count_ranges(subject, strictly, false).with_quorum == subject->group.ranges_count;
+}
+
+/* On a saturated network, a failover would only spread the load. */
+static bool has_capacity(const struct subject *subject) {
+    const struct draft *draft = subject->draft;
+    for (uint32_t i = 1; i < subject->group.count; i++) {
+        const struct watch *watch = &draft->situation->watches->all[subject->group.members[i]];
+        if (!draft_is_due(draft, watch->lag_end_ns)) {
             return false;
         }
     }
-    return 2 * impaired < owners;
+    const struct fault_counts faults = count_faults(subject);
+    return 2 * faults.congested < faults.live;
 }
 
-/* The test for a member that serves nothing, so that marking it down loses nothing. Returns true if
- * some range would benefit. If most members are in that state, the cause is shared, and a failover
- * would only add load. */
-static bool can_others_serve(const struct draft *draft) {
-    const struct topology_record *record = &draft->record;
-    const struct survey *survey = draft->situation->survey;
-    uint32_t voters = 0;
-    if (2 * survey->unusable_owners > survey->live_owners) {
-        return false;
-    }
-    for (uint32_t i = 0; i < record->members_count && 2 * voters <= record->replicas; i++) {
-        const struct topology_member *other = &record->members[i];
-        voters += other->weight != 0 && can_vote(other, survey_find(survey, other->name));
-    }
-    return 2 * voters > record->replicas;
+static bool guards_hold(const struct draft *draft, const struct watch *watch, uint32_t guards) {
+    struct watches *watches = draft->situation->watches;
+    const uint32_t index = (uint32_t)(watch - watches->all);
+    const struct subject subject = {
+        .draft = draft, .index = index, .group = co_owners_group(&watches->co_owners, index)};
+    /* A joiner is the primary of no range, so setting it aside cannot harm one. */
+    return subject.group.ranges_count == 0 ||
+           (((guards & TAKEOVER) == 0 || can_take_over(&subject)) &&
+            ((guards & PRIMARY) == 0 || keeps_primaries(&subject)) &&
+            ((guards & MAJORITY) == 0 || has_healthy_majorities(&subject)) &&
+            ((guards & CAPACITY) == 0 || has_capacity(&subject)));
 }
 
-static bool still_votes(const struct draft *draft, const struct topology_member *member) {
-    const struct peer *peer = survey_find(draft->situation->survey, member->name);
-    /* A storage error may concern a single key. */
-    return can_vote(member, peer) || (peer != NULL && peer->blame == BLAME_STORAGE);
-}
-
-/* The test for a member that still votes. Returns true if every range with a quorum keeps a
- * primary. A range loses it if all of its owners are marked down, although a majority of them can
- * vote. */
-static bool leaves_primaries(const struct draft *draft, const struct topology_member *member) {
-    const struct topology_record *record = &draft->record;
-    uint32_t down = 1, voters = 1;
-    for (uint32_t i = 0; i < record->members_count; i++) {
-        const struct topology_member *other = &record->members[i];
-        if (other != member && other->weight != 0) {
-            const bool votes = still_votes(draft, other);
-            down += !votes || other->status == TOPOLOGY_DOWN;
-            voters += votes && other->status == TOPOLOGY_DOWN;
-        }
-    }
-    /* With too few faults to affect all owners of any range, there is no need to examine the
-     * ranges. */
-    if (down < record->replicas || 2 * voters <= record->replicas) {
-        return true;
-    }
-    /* Each member that is set aside requires a ring to be built whenever a status changes, so their
-     * number is limited. */
-    return voters <= EXAMINED_MAX && !quorums_strand_a_range(draft, member, still_votes);
-}
-
-static bool is_harmless(const struct draft *draft, const struct topology_member *member,
-                        const struct peer *peer) {
-    const enum blame blame = peer->blame;
-    /* Unlike a stall, a storage error does not indicate overload, so faults elsewhere do not bring
-     * the member back. */
-    if (blame == BLAME_STORAGE) {
-        const bool stays =
-            member->status == TOPOLOGY_DOWN && (peer->faults.flags & FAULT_STORAGE_ERROR) != 0;
-        return (stays || can_others_serve(draft)) && leaves_primaries(draft, member);
-    }
-    if (blame >= BLAME_ISOLATED) {
-        return can_others_serve(draft);
-    }
-    /* A member that is catching up may be waiting for the one with the pinned view. The ranges of
-     * one that is leaving have new tokens, which the pinned member already rejects. */
-    return blame == BLAME_PINNED ? are_others_healthy(draft, member, TOPOLOGY_CATCHING_UP, true)
-                                 : can_others_serve(draft) && leaves_primaries(draft, member);
-}
-
-/* A member that has just returned is normally not marked down again for a while, because the
- * evidence may predate its return. That does not apply to a fault that the member itself has
- * reported since. */
-static bool may_reverse_return(const struct draft *draft, const struct peer *peer,
-                               const struct watch *watch) {
-    return (peer->blame >= BLAME_STORAGE && watch->blamed_ns > watch->return_ns) ||
-           draft_is_due(draft, watch_reversal_ns(watch));
-}
+/* --- Applying the rules --- */
 
 static bool heeds_reports(const struct draft *draft) {
     /* A coordinator that ignores fault reports would bring the member back immediately. */
     return !draft->situation->survey->has_older_coordinator &&
            draft->record.replicas >= REPLICAS_MIN && !MUTANT(FAULTS_IGNORED);
+}
+
+/* Evidence may predate a member's return, so that is not reversed for a while, unless the member
+ * itself has reported a fault since. */
+static bool has_waited(const struct draft *draft, const struct rule *rule,
+                       const struct watch *watch) {
+    return draft_is_due(draft, watch->blamed_ns + rule->wait_ms * NS_PER_MS) &&
+           ((rule->is_own_report && watch->blamed_ns > watch->return_ns) ||
+            draft_is_due(draft, watch_reversal_ns(watch)));
+}
+
+const char *aside_reason(const struct draft *draft, const struct topology_member *member,
+                         const struct peer *peer, const struct watch *watch) {
+    /* Every release acts on a member's health, which is not part of its fault report. */
+    if (!heeds_reports(draft) && !peer_asks_to_be_aside(peer)) {
+        return NULL;
+    }
+    const enum blame blame = heeds_reports(draft) ? peer->blame : BLAME_FAILING;
+    const struct rule *rule = &rules[blame];
+    const bool is_aside =
+        member->status == TOPOLOGY_DOWN
+            ? (blame != BLAME_NONE || !draft_is_due(draft, watch_relapse_ns(watch))) &&
+                  guards_hold(draft, watch, rule->guards_to_stay)
+            : blame != BLAME_NONE && member_is_in_a_ring(member) &&
+                  has_waited(draft, rule, watch) && guards_hold(draft, watch, rule->guards);
+    if (!is_aside) {
+        return NULL;
+    }
+    return (peer->faults.flags & FAULT_DISK_HUNG) != 0 ? "disk hung" : rule->reason;
 }
 
 bool aside_for_silence(const struct draft *draft, const struct topology_member *member,
@@ -136,50 +222,7 @@ bool aside_for_silence(const struct draft *draft, const struct topology_member *
     if (member->status != TOPOLOGY_UP) {
         return member->status == TOPOLOGY_DOWN;
     }
-    /* The reports name no process, so they may concern one that has just been replaced. */
-    return draft_is_due(draft, watch->status_ns + SETTLED_NS) &&
-           draft->situation->now_ns >= draft->situation->watches->cautious_ns &&
-           can_others_serve(draft) && leaves_primaries(draft, member);
-}
-
-static const char *fault_reason(const struct draft *draft, const struct topology_member *member,
-                                const struct peer *peer, const struct watch *watch) {
-    if (!heeds_reports(draft) ||
-        (!member_is_in_a_ring(member) && member->status != TOPOLOGY_DOWN)) {
-        return NULL;
-    }
-    if (peer->blame == BLAME_NONE) {
-        return member->status == TOPOLOGY_DOWN && !draft_is_due(draft, watch_backoff_ns(watch)) &&
-                       is_harmless(draft, member, peer)
-                   ? "backoff"
-                   : NULL;
-    }
-    const uint64_t wait_ns = peer->blame == BLAME_ONE_LINK ? ONE_LINK_NS : BLAMED_NS;
-    if ((member->status != TOPOLOGY_DOWN && (!draft_is_due(draft, watch->blamed_ns + wait_ns) ||
-                                             !may_reverse_return(draft, peer, watch))) ||
-        !is_harmless(draft, member, peer)) {
-        return NULL;
-    }
-    if (peer->blame == BLAME_HUNG) {
-        return (peer->faults.flags & FAULT_DISK_HUNG) != 0 ? "disk hung" : "stalled";
-    }
-    if (peer->blame == BLAME_STORAGE) {
-        return "failing";
-    }
-    return peer->blame == BLAME_PINNED    ? "view pinned"
-           : peer->blame == BLAME_LAGGING ? "lagging"
-                                          : "unreachable";
-}
-
-const char *aside_reason(const struct draft *draft, const struct topology_member *member,
-                         const struct peer *peer, const struct watch *watch) {
-    /* A member that asks to be drained must not be down, or its request would be ignored. */
-    const bool must_stay = peer->gossip.ring_state == HENGE_RING_DRAINING;
-    if (peer->gossip.is_failing && !must_stay &&
-        (member->status == TOPOLOGY_DOWN || (draft_is_due(draft, watch->failing_ns + FAILING_NS) &&
-                                             draft_is_due(draft, watch_reversal_ns(watch)))) &&
-        are_others_healthy(draft, member, TOPOLOGY_UP, false)) {
-        return "failing";
-    }
-    return fault_reason(draft, member, peer, watch);
+    return draft_is_due(draft, watch->status_ns + silence_rule.wait_ms * NS_PER_MS) &&
+           draft->situation->now_ns >= watch_wrong_mark_ns(watch) &&
+           guards_hold(draft, watch, silence_rule.guards);
 }

@@ -3,7 +3,10 @@
  *
  * A member that is set aside is marked down, so its keys fail over and no data moves. It still
  * votes, as far as it can. The same rules apply for as long as it is down, so it returns early if
- * it is needed after further failures. */
+ * it is needed after further failures.
+ *
+ * The rules are a table in aside.c. They look only at the member's own ranges and co-owners. The
+ * draft's roster must still be that of its base. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_ASIDE_H
 #define SERVICES_TOPOLOGY_COORDINATOR_ASIDE_H
 

@@ -35,11 +35,6 @@ static bool is_joiner(const struct survey *survey, const struct peer *peer) {
            (member == NULL || (member->weight == 0 && !member_is_excluded(member)));
 }
 
-static bool is_live_owner(const struct survey *survey, const struct peer *peer) {
-    return peer_is_live(peer) && peer_has_report(peer) && peer->gossip.weight != 0 &&
-           !is_joiner(survey, peer);
-}
-
 /* New members often share a wrong firewall rule, and may outnumber the owners. Their links
  * therefore do not count against an owner, unless the report points to that owner. */
 static void count_link(const struct survey *survey, struct peer *from, struct peer *to) {
@@ -94,31 +89,17 @@ static bool is_lagging(const struct peer *peer) {
     return peer->lag_reports > 0 && peer->lag_reports + peer->links_in >= 2;
 }
 
-/* A slow member's own reports say nothing about the others. */
-static void note_lag(const struct survey *survey, struct peer *from, struct peer *to) {
-    (void)survey;
-    to->has_backlog |= is_lagging(to) || !is_lagging(from);
-}
-
-/* If several members lag, or half of the owners report other congested links, the network may be
- * saturated, and a failover would only spread the load. A member without primaries is left to
- * finish its join or to catch up. */
-static void blame_lag(const struct survey *survey) {
-    struct peer *const end = survey->peers + survey->count;
-    uint32_t owners = 0, backlogs = 0, congested = 0;
-    for (const struct peer *peer = survey->peers; peer < end; peer++) {
-        owners += is_live_owner(survey, peer);
-        backlogs += peer->has_backlog;
-        congested += !is_lagging(peer) && (peer->faults.flags & FAULT_LOSSY_LINKS) != 0;
+/* A member without primaries is left to finish its join or to catch up. */
+static void blame_lag(const struct survey *survey, struct peer *from, struct peer *to) {
+    const struct topology_member *member = member_of(survey, to);
+    /* A slow member's own reports say nothing about the others. */
+    if (is_lagging(from) && !is_lagging(to)) {
+        return;
     }
-    const bool is_saturated = backlogs > 1 || 2 * congested >= owners;
-    for (struct peer *peer = survey->peers; peer < end; peer++) {
-        const struct topology_member *member = peer->has_backlog ? member_of(survey, peer) : NULL;
-        if (member != NULL && member->weight != 0 &&
-            (member->status == TOPOLOGY_DOWN ||
-             (member->status == TOPOLOGY_UP && is_lagging(peer) && !is_saturated))) {
-            raise_blame(peer, BLAME_LAGGING);
-        }
+    to->has_backlog = true;
+    if (member != NULL && member->weight != 0 &&
+        (member->status == TOPOLOGY_DOWN || (member->status == TOPOLOGY_UP && is_lagging(to)))) {
+        raise_blame(to, BLAME_LAGGING);
     }
 }
 
@@ -158,36 +139,33 @@ static bool blame_links(const struct survey *survey) {
         visit_links(survey, &by_id, 0, count_link);
         visit_links(survey, &by_id, 0, blame_link);
         visit_links(survey, &by_id, FAULT_LAGGING, count_lag);
-        visit_links(survey, &by_id, FAULT_LAGGING, note_lag);
-        blame_lag(survey);
+        visit_links(survey, &by_id, FAULT_LAGGING, blame_lag);
         count_silence_reports(survey, &by_id);
     }
     map_deinit(&by_id);
     return has_memory;
 }
 
+static enum blame own_blame(const struct peer *peer) {
+    const uint32_t flags = peer->faults.flags;
+    return (flags & FAULTS_HUNG) != 0                          ? BLAME_HUNG
+           : (flags & FAULT_STORAGE_ERROR) != 0                ? BLAME_STORAGE
+           : (flags & FAULT_STORAGE_FULL) != 0                 ? BLAME_FULL
+           : (flags & FAULT_VIEW_PINNED) != 0                  ? BLAME_PINNED
+           : peer_is_live(peer) && peer_asks_to_be_aside(peer) ? BLAME_FAILING
+                                                               : BLAME_NONE;
+}
+
 static bool blame_assign(struct survey *survey) {
-    struct peer *const end = survey->peers + survey->count;
     bool has_failing_links = false;
-    for (struct peer *peer = survey->peers; peer < end; peer++) {
+    for (struct peer *peer = survey->peers; peer < survey->peers + survey->count; peer++) {
         peer->faults = fault_report_read(peer_is_live(peer) ? peer->gossip.faults : NULL);
-        peer->blame = (peer->faults.flags & FAULTS_HUNG) != 0         ? BLAME_HUNG
-                      : (peer->faults.flags & FAULTS_STORAGE) != 0    ? BLAME_STORAGE
-                      : (peer->faults.flags & FAULT_VIEW_PINNED) != 0 ? BLAME_PINNED
-                                                                      : BLAME_NONE;
+        peer->blame = own_blame(peer);
         has_failing_links |= peer->faults.peers_count > 0 || peer->faults.silent_peer != 0;
-    }
-    if (has_failing_links && !blame_links(survey)) {
-        return false;
-    }
-    for (const struct peer *peer = survey->peers; peer < end; peer++) {
-        const bool is_owner = is_live_owner(survey, peer);
-        survey->live_owners += is_owner;
-        survey->unusable_owners += is_owner && peer->blame >= BLAME_ISOLATED;
         survey->has_older_coordinator |=
             peer_is_live(peer) && peer->report.may_propose && peer->report.ignores_faults;
     }
-    return true;
+    return !has_failing_links || blame_links(survey);
 }
 
 bool blame_take_survey(struct memory *memory, const struct coordinator_cluster *cluster,

@@ -9,7 +9,7 @@
 
 #include "services/topology/coordinator/survey.h"
 
-/* Like survey_take, but also sets each peer's faults and blame, and the survey's counts. Takes
+/* Like survey_take, but also sets each peer's faults and blame. Takes
  * O(members + reported links) time. */
 bool blame_take_survey(struct memory *memory, const struct coordinator_cluster *cluster,
                        struct survey *survey_out);

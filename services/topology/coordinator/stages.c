@@ -170,7 +170,8 @@ void stages_prune(struct draft *draft) {
         const bool is_down = member->status == TOPOLOGY_DOWN;
         const struct watch *watch = watches_find(draft->situation->watches, member->name);
         /* A joiner that crashes repeatedly must be recognized when it returns. */
-        const bool has_setbacks = watch != NULL && watch->setbacks > 0;
+        const bool has_setbacks =
+            watch != NULL && backoff_strikes(&watch->setback, draft->situation->now_ns) > 0;
         if (is_down && member_role(member) == TOPOLOGY_ROLE_STANDBY && !has_setbacks) {
             draft_note(draft, "forgotten", member->name);
             draft_remove(draft, member);

@@ -9,12 +9,14 @@
 /* The fault attributed to a live member, in order of severity. See blame.h. */
 enum blame {
     BLAME_NONE = 0,
+    BLAME_FAILING,  /* see peer_asks_to_be_aside */
     BLAME_PINNED,   /* it rejects requests for some keys */
     BLAME_LAGGING,  /* it answers, but has fallen behind the writes of several primaries */
     BLAME_ONE_LINK, /* it does not answer one member */
     BLAME_LINKS,
     BLAME_ISOLATED, /* it gets no answer from any member */
-    BLAME_STORAGE,  /* its storage is full, or reports errors */
+    BLAME_FULL,
+    BLAME_STORAGE, /* its storage reports errors */
     BLAME_HUNG
 };
 
@@ -34,8 +36,7 @@ struct survey {
     const struct coordinator_cluster *cluster;
     struct peer *peers; /* in name order */
     size_t count;
-    uint32_t live_owners, unusable_owners; /* the latter have BLAME_ISOLATED or worse */
-    bool has_older_coordinator;            /* a coordinator that can act ignores fault reports */
+    bool has_older_coordinator; /* a coordinator that can act ignores fault reports */
 };
 
 /* Returns false if out of memory. */
@@ -60,6 +61,11 @@ static inline bool peer_is_alive(const struct peer *peer) {
  * enough, because that member may be the faulty one. */
 static inline bool peer_is_silent(const struct peer *peer) {
     return peer != NULL && peer->silence_reports >= 2;
+}
+
+/* A member that asks to be drained must not be down, or its request would be ignored. */
+static inline bool peer_asks_to_be_aside(const struct peer *peer) {
+    return peer->gossip.is_failing && peer->gossip.ring_state != HENGE_RING_DRAINING;
 }
 
 static inline bool peer_has_report(const struct peer *peer) {

@@ -78,10 +78,6 @@ void member_describe(struct topology_member *member, const struct peer *peer);
 enum henge_status quorums_check_running(const struct draft *draft);
 /* The same, but assumes that members which have recently disrupted a change will do so again. */
 enum henge_status quorums_check_starting(const struct draft *draft);
-/* Returns whether marking the member down would leave one of its ranges with a quorum of owners for
- * which `votes` holds, but without a primary. Also returns true if out of memory. */
-bool quorums_strand_a_range(const struct draft *draft, const struct topology_member *member,
-                            bool (*votes)(const struct draft *, const struct topology_member *));
 /* Returns whether some range has too few witnesses to be copied, and so depends on another owner's
  * disk. Also returns true if out of memory. */
 bool quorums_lack_witnesses(const struct draft *draft);

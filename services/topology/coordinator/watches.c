@@ -1,4 +1,4 @@
-/* services/topology/coordinator/watches.c - per-member timers, flap counts and gainers. */
+/* services/topology/coordinator/watches.c - per-member timers, backoffs and gainers. */
 #include "services/topology/coordinator/watches.h"
 #include "base/clock.h"
 #include "services/topology/coordinator/ring_pair.h"
@@ -6,29 +6,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The third down mark in quick succession delays a promotion by 1 s, and each further one doubles
- * the delay, up to 16 s. One mark is forgotten every FLAP_DECAY_NS. */
-enum { FLAPS_FREE = 2, FLAPS_MAX = 7 };
-#define FLAP_DECAY_NS (30 * NS_PER_S)
-/* The delay before a return is reversed. It doubles with each further down mark, up to 16 s. */
-#define REVERSAL_NS (2 * NS_PER_S)
-enum { REVERSAL_DOUBLINGS_MAX = 3 };
-/* How long a member must have been back before a change depends on it. This doubles with each
- * further setback, up to 320 s. Setbacks are forgotten after SETBACK_MEMORY_NS without one. */
-#define PROBATION_NS (5 * NS_PER_S)
-#define SETBACK_MEMORY_NS (900 * NS_PER_S)
-enum { SETBACKS_MAX = 7 };
-/* How long a member that was set aside must be healthy. This doubles with each relapse, up to 64 s.
- * Relapses are forgotten after RELAPSE_MEMORY_NS of health. */
-#define BACKOFF_NS (2 * NS_PER_S)
-#define RELAPSE_MEMORY_NS (300 * NS_PER_S)
-enum { RELAPSES_MAX = 6 };
-/* How long silence reports are ignored once a member that was marked down has turned out to be
- * running. This applies to all members, because the cause may be an overloaded cluster. It doubles
- * each time, up to 16 minutes, and starts over once reports have counted for CAUTION_MEMORY_NS. */
-#define CAUTION_NS (30 * NS_PER_S)
-#define CAUTION_MEMORY_NS (1800 * NS_PER_S)
-enum { WRONG_MARKS_MAX = 6 };
+/* docs/failure-detection.md has the same table. */
+static const struct backoff_policy
+    /* Being set aside delays the member's return. */
+    relapses = {.first_s = 2, .doublings_max = 5, .memory_s = 300},
+    /* A down mark delays the next one after the member has returned, */
+    reversals = {.first_s = 2, .doublings_max = 3, .memory_s = 30},
+    /* and its promotion to UP. */
+    promotions = {.free_strikes = 2, .first_s = 1, .doublings_max = 4, .memory_s = 30},
+    /* Failing while it gains ranges delays the next change that depends on it. */
+    setbacks = {.first_s = 5, .doublings_max = 6, .memory_s = 900},
+    /* After a member has turned out to be running, reports of silence are ignored. */
+    wrong_marks = {.first_s = 30, .doublings_max = 5, .memory_s = 1800};
+
+/* Reports of lag come and go on a saturated network, so one counts for this much longer. */
+#define LAG_HOLD_NS NS_PER_S
 /* After a longer gap between updates, this member was paused and has observed nothing. */
 #define PAUSE_NS (10 * NS_PER_S)
 
@@ -44,6 +36,7 @@ struct watch *watches_find(const struct watches *watches, const char *name) {
 
 void watches_release(struct watches *watches, struct memory *memory) {
     memory_release(memory, watches->all, watches->count * sizeof(*watches->all), HENGE_MEMORY_RING);
+    co_owners_release(&watches->co_owners, memory);
     *watches = (struct watches){0};
 }
 
@@ -71,81 +64,82 @@ static bool follow_roster(struct watches *watches, struct memory *memory,
         next.all[i] = (struct watch){.alive_ns = TIME_NEVER,
                                      .missing_ns = TIME_NEVER,
                                      .down_ns = TIME_NEVER,
-                                     .failing_ns = TIME_NEVER,
                                      .blamed_ns = TIME_NEVER,
                                      .return_ns = TIME_NEVER,
                                      .status_ns = now_ns,
                                      .run = record->members[i].run,
+                                     .relapse.policy = &relapses,
+                                     .reversal.policy = &reversals,
+                                     .promotion.policy = &promotions,
+                                     .setback.policy = &setbacks,
+                                     .wrong_mark.policy = &wrong_marks,
                                      .status = record->members[i].status};
         (void)snprintf(next.all[i].name, HENGE_NAME_BYTES, "%s", record->members[i].name);
     }
-    watches_release(watches, memory);
+    memory_release(memory, watches->all, watches->count * sizeof(*watches->all), HENGE_MEMORY_RING);
     *watches = next;
     return true;
 }
 
-static void count_setbacks(struct watch *watch, const struct topology_member *member,
-                           bool is_gaining, uint64_t now_ns) {
-    if (is_gaining && member->status == TOPOLOGY_DOWN && watch->status != TOPOLOGY_DOWN) {
-        watch->setbacks = watch->setbacks < SETBACKS_MAX ? watch->setbacks + 1 : SETBACKS_MAX;
-        watch->setback_ns = now_ns;
-    } else if (now_ns - watch->setback_ns >= SETBACK_MEMORY_NS) {
-        watch->setbacks = 0;
+static void count_down_mark(struct watch *watch, bool is_changing, uint64_t now_ns) {
+    backoff_strike(&watch->reversal, now_ns);
+    backoff_strike(&watch->promotion, now_ns);
+    if (watch->blamed_ns != TIME_NEVER) {
+        backoff_strike(&watch->relapse, now_ns);
+    }
+    if (is_changing && watch->is_gainer) {
+        backoff_strike(&watch->setback, now_ns);
     }
 }
 
-/* A member that catches up without having restarted was marked down, even if this coordinator has
- * missed that epoch. */
-static void count_wrong_marks(struct watches *watches, struct watch *watch,
-                              const struct topology_member *member, uint64_t now_ns) {
-    const bool has_returned = member->run == watch->run && member->status != TOPOLOGY_DOWN &&
-                              member->status != watch->status &&
-                              watch->status != TOPOLOGY_CATCHING_UP;
+/* The cause may be overload, which would affect the member's co-owners too. Further returns during
+ * the delay belong to the same incident. */
+static void count_wrong_mark(struct watches *watches, uint32_t index, uint64_t now_ns) {
+    const struct owner_group group = co_owners_group(&watches->co_owners, index);
+    for (uint32_t i = 0; i < group.count; i++) {
+        struct watch *watch = &watches->all[group.members[i]];
+        if (now_ns >= watch_wrong_mark_ns(watch)) {
+            backoff_strike(&watch->wrong_mark, now_ns);
+        }
+    }
+}
+
+static void observe_status(struct watches *watches, const struct topology_record *record,
+                           uint32_t index, uint64_t now_ns) {
+    const struct topology_member *member = &record->members[index];
+    struct watch *watch = &watches->all[index];
+    const bool has_restarted = member->run != watch->run;
     watch->run = member->run;
-    if (!has_returned || now_ns < watches->cautious_ns) {
+    if (member->status == watch->status) {
         return;
     }
-    if (now_ns - watches->cautious_ns >= CAUTION_MEMORY_NS) {
-        watches->wrong_marks = 0;
+    if (member->status == TOPOLOGY_DOWN) {
+        count_down_mark(watch, record->change_epoch != 0, now_ns);
+    } else if (!has_restarted && watch->status != TOPOLOGY_CATCHING_UP) {
+        /* It was running while marked down, even if this coordinator has missed that epoch. */
+        count_wrong_mark(watches, index, now_ns);
     }
-    watches->wrong_marks += watches->wrong_marks < WRONG_MARKS_MAX;
-    watches->cautious_ns = now_ns + (CAUTION_NS << (watches->wrong_marks - 1));
+    if (watch->status == TOPOLOGY_DOWN) {
+        watch->return_ns = now_ns;
+    }
+    watch->status = member->status;
+    watch->status_ns = now_ns;
 }
 
-static void observe_blame(struct watch *watch, const struct topology_member *member,
-                          const struct peer *peer, uint64_t now_ns) {
-    const bool was_blamed = watch->blamed_ns != TIME_NEVER;
-    if (was_blamed && member->status == TOPOLOGY_DOWN && watch->status != TOPOLOGY_DOWN) {
-        watch->relapses = watch->relapses < RELAPSES_MAX ? watch->relapses + 1 : RELAPSES_MAX;
+static void observe_faults(struct watch *watch, const struct peer *peer, uint64_t now_ns) {
+    const bool is_blamed = peer != NULL && peer->blame != BLAME_NONE;
+    if (is_blamed || watch->blamed_ns != TIME_NEVER) {
+        backoff_hold(&watch->relapse, now_ns);
     }
-    if (peer != NULL && peer->blame != BLAME_NONE) {
-        watch->blamed_ns = time_earlier(watch->blamed_ns, now_ns);
-    } else if (was_blamed) {
-        watch->blamed_ns = TIME_NEVER;
-        watch->cleared_ns = now_ns;
-    } else if (now_ns - watch->cleared_ns >= RELAPSE_MEMORY_NS) {
-        watch->relapses = 0;
-    }
+    watch->blamed_ns = is_blamed ? time_earlier(watch->blamed_ns, now_ns) : TIME_NEVER;
+    watch->lag_end_ns = peer != NULL && peer->has_backlog
+                            ? TIME_NEVER
+                            : time_earlier(watch->lag_end_ns, now_ns + LAG_HOLD_NS);
 }
 
-static void observe(struct watch *watch, const struct topology_member *member,
-                    const struct peer *peer, uint64_t now_ns) {
+static void observe_process(struct watch *watch, const struct topology_member *member,
+                            const struct peer *peer, uint64_t now_ns) {
     const bool is_down = member->status == TOPOLOGY_DOWN;
-    observe_blame(watch, member, peer, now_ns);
-    for (; watch->flaps > 0 && now_ns - watch->flap_ns >= FLAP_DECAY_NS; watch->flaps--) {
-        watch->flap_ns += FLAP_DECAY_NS;
-    }
-    if (member->status != watch->status) {
-        if (watch->status == TOPOLOGY_DOWN) {
-            watch->return_ns = now_ns;
-        }
-        watch->status = member->status;
-        watch->status_ns = now_ns;
-        if (is_down) {
-            watch->flaps = watch->flaps < FLAPS_MAX ? watch->flaps + 1 : FLAPS_MAX;
-            watch->flap_ns = now_ns;
-        }
-    }
     const bool is_recorded = peer_is_recorded(peer, member);
     if (is_recorded && peer_is_alive(peer)) {
         watch->alive_ns = now_ns;
@@ -155,9 +149,6 @@ static void observe(struct watch *watch, const struct topology_member *member,
     }
     watch->missing_ns =
         is_recorded || is_down ? TIME_NEVER : time_earlier(watch->missing_ns, now_ns);
-    watch->failing_ns = peer != NULL && peer->gossip.is_failing
-                            ? time_earlier(watch->failing_ns, now_ns)
-                            : TIME_NEVER;
     /* Aborting a member's removal restarts the full delay. A member that is marked down but running
      * has only been set aside: it still has its data, and would rejoin as soon as it was
      * removed. */
@@ -172,40 +163,46 @@ bool watches_update(struct watches *watches, const struct survey *survey,
         !follow_roster(watches, survey->memory, record, now_ns)) {
         return false;
     }
+    if (!co_owners_follow(&watches->co_owners, survey, record)) {
+        return false;
+    }
     if (now_ns - watches->updated_ns > PAUSE_NS) {
         watches_restart_out_delay(watches);
     }
     watches->updated_ns = now_ns;
     for (uint32_t i = 0; i < watches->count; i++) {
         const struct topology_member *member = &record->members[i];
-        const bool is_gaining = record->change_epoch != 0 && watches->all[i].is_gainer;
-        count_setbacks(&watches->all[i], member, is_gaining, now_ns);
-        count_wrong_marks(watches, &watches->all[i], member, now_ns);
-        observe(&watches->all[i], member, survey_find(survey, member->name), now_ns);
+        const struct peer *peer = survey_find(survey, member->name);
+        observe_status(watches, record, i, now_ns);
+        observe_faults(&watches->all[i], peer, now_ns);
+        observe_process(&watches->all[i], member, peer, now_ns);
     }
     return true;
 }
 
 uint64_t watch_promotion_ns(const struct watch *watch) {
-    return watch->flaps <= FLAPS_FREE
-               ? 0
-               : watch->status_ns + (NS_PER_S << (watch->flaps - FLAPS_FREE - 1));
+    return backoff_end_ns(&watch->promotion, watch->status_ns);
 }
 
-uint64_t watch_backoff_ns(const struct watch *watch) {
-    return watch->relapses == 0 ? 0 : watch->cleared_ns + (BACKOFF_NS << (watch->relapses - 1));
+/* The backoff is held for as long as the member is blamed. */
+uint64_t watch_relapse_ns(const struct watch *watch) {
+    return backoff_end_ns(&watch->relapse, watch->relapse.since_ns);
 }
 
+/* Gossip needs time to report a return, so the first delay applies even without a strike. */
 uint64_t watch_reversal_ns(const struct watch *watch) {
-    const unsigned repeats = watch->flaps > 0 ? watch->flaps - 1U : 0;
-    const unsigned doublings = repeats < REVERSAL_DOUBLINGS_MAX ? repeats : REVERSAL_DOUBLINGS_MAX;
-    return watch->return_ns == TIME_NEVER ? 0 : watch->return_ns + (REVERSAL_NS << doublings);
+    return watch->return_ns == TIME_NEVER
+               ? 0
+               : time_later(backoff_end_ns(&watch->reversal, watch->return_ns),
+                            watch->return_ns + reversals.first_s * NS_PER_S);
 }
 
 uint64_t watch_reliable_ns(const struct watch *watch) {
-    return watch->setbacks == 0 || watch->return_ns == TIME_NEVER
-               ? 0
-               : watch->return_ns + (PROBATION_NS << (watch->setbacks - 1));
+    return watch->return_ns == TIME_NEVER ? 0 : backoff_end_ns(&watch->setback, watch->return_ns);
+}
+
+uint64_t watch_wrong_mark_ns(const struct watch *watch) {
+    return backoff_end_ns(&watch->wrong_mark, watch->wrong_mark.since_ns);
 }
 
 bool watches_find_gainers(struct watches *watches, const struct survey *survey,

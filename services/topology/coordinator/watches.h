@@ -6,7 +6,8 @@
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_WATCHES_H
 #define SERVICES_TOPOLOGY_COORDINATOR_WATCHES_H
 
-#include "services/topology/coordinator/survey.h"
+#include "services/topology/coordinator/backoff.h"
+#include "services/topology/coordinator/co_owners.h"
 
 /* A time is TIME_NEVER if it does not apply. */
 struct watch {
@@ -15,21 +16,17 @@ struct watch {
     uint64_t missing_ns; /* since when gossip has not listed its recorded run */
     uint64_t status_ns;  /* since when it has had `status` */
     uint64_t down_ns;    /* since when it has been DOWN and gone, while this member could propose */
-    uint64_t failing_ns; /* since when it has reported HENGE_FAILING */
-    uint64_t blamed_ns;  /* since when the fault reports have pointed to it */
-    uint64_t cleared_ns; /* when they last stopped doing so, or 0 */
-    uint64_t flap_ns;    /* when `flaps` last changed */
+    uint64_t blamed_ns;  /* since when it has had a blame */
+    uint64_t lag_end_ns; /* when it stops counting as lagging for the sake of its co-owners */
     uint64_t return_ns;  /* when it last stopped being DOWN */
-    uint64_t setback_ns; /* when `setbacks` last grew */
     uint64_t synced_epoch; /* the latest that a recorded run has reported, or 0 */
     uint64_t run;          /* as recorded at the last update */
-    uint8_t setbacks;      /* recent down marks while it was gaining ranges */
-    uint8_t status;        /* enum topology_status */
-    uint8_t flaps;         /* recent down marks */
-    uint8_t relapses;      /* recent down marks for a reported fault */
-    bool is_gainer;        /* it gains ranges in the change of `gainers_epoch` */
-    bool has_answered;     /* in the current census */
-    bool is_witness;       /* in the census that began the store session; see census.h */
+    /* watches.c has their policies. */
+    struct backoff relapse, reversal, promotion, setback, wrong_mark;
+    uint8_t status;    /* enum topology_status */
+    bool is_gainer;    /* it gains ranges in the change of `gainers_epoch` */
+    bool has_answered; /* in the current census */
+    bool is_witness;   /* in the census that began the store session; see census.h */
 };
 
 /* A cached result of quorums.c. */
@@ -44,8 +41,7 @@ struct watches {
     uint32_t count;
     uint64_t epoch, gainers_epoch;
     uint64_t updated_ns;
-    uint64_t cautious_ns; /* until when silence reports are ignored, after a wrong down mark */
-    uint32_t wrong_marks; /* recent ones */
+    struct co_owners co_owners;
     struct blocker blockers[BLOCKERS_MAX];
     uint32_t blockers_added;
 };
@@ -68,11 +64,13 @@ struct watch *watches_find(const struct watches *watches, const char *name);
  * flapping. */
 uint64_t watch_promotion_ns(const struct watch *watch);
 /* Returns when a member that was set aside for a reported fault, and has recovered, may return. */
-uint64_t watch_backoff_ns(const struct watch *watch);
+uint64_t watch_relapse_ns(const struct watch *watch);
 /* Returns when a member that has come back may be marked down again on evidence from before its
  * return. */
 uint64_t watch_reversal_ns(const struct watch *watch);
 /* Returns when a change may again depend on a member that failed during an earlier one. */
 uint64_t watch_reliable_ns(const struct watch *watch);
+/* Returns when reports that the member is silent count again. */
+uint64_t watch_wrong_mark_ns(const struct watch *watch);
 
 #endif
