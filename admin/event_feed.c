@@ -26,11 +26,11 @@ static void name_conflict_check(struct henge_admin *admin, const struct henge_ev
 /* Continues "did not answer probes": " of n4 and 2 others; last contact 2.4 s before" */
 static void evidence_text(const struct henge_view *view, const struct henge_event *event,
                           const struct henge_member *member, char *text_out, size_t bytes) {
-    struct henge_member accuser;
+    struct henge_member reporter;
     char others[32] = "";
     char contact[64] = "";
     const char *name =
-        henge_members_by_slot(view, event->by, &accuser) == HENGE_OK ? accuser.name : "a member";
+        henge_members_by_slot(view, event->by, &reporter) == HENGE_OK ? reporter.name : "a member";
     if (event->accusers > 1) {
         snprintf(others, sizeof(others), " and %u other%s", event->accusers - 1u,
                  event->accusers > 2 ? "s" : "");
@@ -54,7 +54,7 @@ static void reason_text(const struct henge_view *view, const struct henge_event 
         snprintf(more, sizeof(more), " on %s", by.name);
     }
     const char *cause = event->cause == HENGE_CAUSE_LEFT
-                            ? "told to leave, or stopped normally"
+                            ? "asked to leave, or stopped normally"
                             : henge_event_cause_text((enum henge_event_cause)event->cause);
     snprintf(text_out, bytes, "%s%s", cause, more);
 }

@@ -10,7 +10,7 @@
 #include <string.h>
 
 enum {
-    EVENTS_CAPACITY = 1024, /* a join of a thousand members makes as many events at once */
+    EVENTS_CAPACITY = 1024, /* a thousand joins cause a burst of that many events */
     /* How long the HTTP port may be in use at the start. An application's thread waits meanwhile,
      * and it has taken longer than henged to get this far. */
     IN_USE_MS = 5000,

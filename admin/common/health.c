@@ -231,7 +231,7 @@ static json_t *features_waiting(const json_t *info, const json_t *members) {
     return waiting;
 }
 
-/* An older daemon tells no versions. */
+/* An older daemon reports no versions. */
 static void versions_put(json_t *document, const json_t *info, const json_t *reply) {
     const json_t *members = json_object_get(reply, "members");
     json_t *features = json_object_get(reply, "features");

@@ -20,9 +20,9 @@ void control_client_close(struct control_client *client);
 /* The descriptor, for poll(2). Lines may also wait in the buffer: read them all first. */
 int control_client_fd(const struct control_client *client);
 
-/* Removes the deadline: a stream of events may be silent for long. From now on the client also
- * watches `output_fd`. When its reader has closed it, the program gets SIGPIPE at once, not at the
- * next event. */
+/* Removes the deadline, because a stream of events may be silent for a long time. The client then
+ * also watches `output_fd`: if its reader closes it, the process gets SIGPIPE immediately instead
+ * of at the next event. */
 void control_client_follow(struct control_client *client, int output_fd);
 
 /* The next line, a new reference. NULL at the end of the stream, with an empty reason, or on an

@@ -47,7 +47,7 @@ short control_connection_events(const struct control_connection *client) {
     return events;
 }
 
-/* Makes room for `bytes` more. False if that would be more than `limit` unsent bytes. */
+/* Reserves `bytes` more. Returns false if that would exceed `limit` unsent bytes. */
 static bool output_reserve(struct control_connection *client, size_t bytes, size_t limit) {
     size_t unsent = client->output_end - client->output_begin;
     if (bytes > limit || unsent > limit - bytes) {
@@ -82,7 +82,7 @@ static bool output_append(struct control_connection *client, const char *bytes, 
     return true;
 }
 
-/* Tells a follower that reads again how many events it has lost. */
+/* Reports how many events a follower has missed, once it reads again. */
 static void resync_append(struct control_connection *client) {
     size_t unsent = client->output_end - client->output_begin;
     if (client->lost == 0 || unsent > CONTROL_FOLLOW_BYTES_MAX / 2) {
@@ -135,9 +135,9 @@ static bool input_read(struct control_connection *client) {
             return false;
         }
     }
-    size_t room = CONTROL_REQUEST_BYTES_MAX - client->input_bytes;
+    size_t available = CONTROL_REQUEST_BYTES_MAX - client->input_bytes;
     char *at = client->input + client->input_bytes;
-    ssize_t got = recv(client->fd, at, room, 0);
+    ssize_t got = recv(client->fd, at, available, 0);
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) {
         return false;
     }
@@ -157,8 +157,8 @@ static bool input_read(struct control_connection *client) {
 }
 
 bool control_connection_turn(struct control_connection *client, short revents, uint64_t now_ms) {
-    /* With POLLHUP the peer has closed the connection: nobody would read the reply, so the request
-     * is not carried out. */
+    /* POLLHUP means that the peer has closed the connection and cannot read a reply, so the request
+     * is not executed. */
     if (client->state == CONNECTION_READING && (revents & (POLLIN | POLLHUP)) == POLLIN) {
         return input_read(client);
     }
@@ -178,7 +178,7 @@ void control_connection_forget_request(struct control_connection *client) {
 
 void control_connection_wait(struct control_connection *client) {
     client->state = CONNECTION_WAITING;
-    client->deadline_ms = UINT64_MAX; /* the job has a deadline of its own */
+    client->deadline_ms = UINT64_MAX; /* the job enforces its deadline */
 }
 
 void control_connection_reply(struct control_connection *client, json_t *reply, bool is_following,
@@ -200,9 +200,9 @@ void control_connection_reply(struct control_connection *client, json_t *reply, 
     client->state = is_following ? CONNECTION_FOLLOWING : CONNECTION_REPLYING;
     client->deadline_ms = is_following ? UINT64_MAX : now_ms + CONTROL_IDLE_MS;
     client->active_ms = now_ms;
-    bool has_room = output_append(client, line, bytes, CONTROL_REPLY_BYTES_MAX);
+    bool fits = output_append(client, line, bytes, CONTROL_REPLY_BYTES_MAX);
     free(line);
-    if (!has_room) {
+    if (!fits) {
         control_connection_close(client);
         return;
     }

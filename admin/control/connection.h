@@ -34,7 +34,7 @@ void control_connection_open(struct control_connection *client, int fd, uint64_t
 /* Does nothing if it is not in use. */
 void control_connection_close(struct control_connection *client);
 
-/* True while it waits for its peer: for the request, or for room to send the reply. */
+/* True while it waits for its peer to send the request or to read the reply. */
 bool control_connection_is_idle(const struct control_connection *client);
 
 /* The events for poll(2). */

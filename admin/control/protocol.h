@@ -1,4 +1,4 @@
-/* protocol.h - what `henge` and `henged` say to each other over the control socket.
+/* protocol.h - the protocol between `henge` and `henged` on the control socket.
  *
  * The socket is a Unix stream socket of mode 0600. Each connection carries one request, which is
  * one line of JSON,
@@ -44,14 +44,14 @@
  *     topology ok-to-stop                     see admin/requests/stop_request.h
  *     on          member, request, [timeout_ms]  the reply of that member: admin/requests/remote.h
  *
- * A reply may hold a "hint": a sentence that says why the answer may be out of date (this node is
- * alone, cut off, or no longer a member), and what to do about it. */
+ * A reply may include a "hint": a sentence that says why the answer may be out of date (this node
+ * is alone, partitioned, or no longer a member), and what to do about it. */
 #ifndef ADMIN_CONTROL_PROTOCOL_H
 #define ADMIN_CONTROL_PROTOCOL_H
 
 #include <jansson.h>
 
-/* Limits. Reaching one is an ordinary result; server.h tells what happens then. */
+/* Limits. Reaching one is not an error; server.h describes what happens then. */
 enum {
     CONTROL_REQUEST_BYTES_MAX = 64 * 1024,
     CONTROL_REPLY_BYTES_MAX = 64 * 1024 * 1024, /* a ring of some three million points */

@@ -34,9 +34,9 @@ static size_t clients_that_fit(void) {
     return spare > 0 && spare < CONTROL_CLIENTS_MAX ? (size_t)spare : CONTROL_CLIENTS_MAX;
 }
 
-/* When several daemons start at once, only the holder of this lock file may replace a stale socket.
- * The holder deletes the file when it is done; so after locking it, check that the path still names
- * the locked file. -1 if the lock cannot be had. */
+/* When several daemons start concurrently, only the holder of this lock file may replace a stale
+ * socket. The holder deletes the file when it is done, so after locking, the path must still name
+ * the locked file. Returns -1 if the lock is not available. */
 static int start_lock(const char *path) {
     for (int tries = 0; tries < LOCK_TRIES; tries++) {
         struct stat held, named;

@@ -30,7 +30,7 @@ enum { CONTROL_SPARED_DESCRIPTORS = 32 };
 enum { CONTROL_POLL_MAX = CONTROL_CLIENTS_MAX + 1 /* the listener too */ };
 
 /* The number of no client: an answer to it is dropped. */
-enum { CONTROL_NOBODY = 0 };
+enum { CONTROL_NO_CLIENT = 0 };
 
 struct control_server;
 
@@ -59,8 +59,8 @@ bool control_server_is_unlinked(const struct control_server *server);
  * false with the reason. */
 bool control_server_relisten(struct control_server *server, uint64_t now_ms, struct reason *reason);
 
-/* Fills `fds` (room for CONTROL_POLL_MAX) and the time until the next deadline, -1 for none.
- * Returns the number of entries. */
+/* Fills `fds`, whose capacity is CONTROL_POLL_MAX, and the time until the next deadline, or -1 if
+ * there is none. Returns the number of entries. */
 size_t control_server_prepare(struct control_server *server, uint64_t now_ms, struct pollfd *fds,
                               int *timeout_ms_out);
 /* Handles what poll(2) reported in those entries. */

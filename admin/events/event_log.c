@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { MESSAGE_BYTES = 1024, KIND_RESTART = HENGE_EVENT_TYPE_COUNT, KIND_ILL, KIND_WELL };
+enum { MESSAGE_BYTES = 1024, KIND_RESTART = HENGE_EVENT_TYPE_COUNT, KIND_UNHEALTHY, KIND_HEALTHY };
 
 /* The level of each kind, and the text after the number in a summary. */
 static const struct event_kind {
@@ -28,8 +28,8 @@ static const struct event_kind {
     [HENGE_NAME_CONFLICT] = {HENGE_LOG_ERROR, "more name conflicts"},
     [HENGE_RESYNC] = {HENGE_LOG_WARN, "more gaps in the event stream"},
     [KIND_RESTART] = {HENGE_LOG_INFO, "more members restarted"},
-    [KIND_ILL] = {HENGE_LOG_WARN, "more reports of unhealthy or slow members"},
-    [KIND_WELL] = {HENGE_LOG_INFO, "more reports of members that are healthy again"},
+    [KIND_UNHEALTHY] = {HENGE_LOG_WARN, "more reports of unhealthy or slow members"},
+    [KIND_HEALTHY] = {HENGE_LOG_INFO, "more reports of members that are healthy again"},
 };
 
 /* Some causes of MEMBER_UPDATED matter more than others, and are kinds of their own. */
@@ -41,11 +41,11 @@ static size_t kind_of(const struct henge_event *event) {
     case HENGE_CAUSE_FAILING:
     case HENGE_CAUSE_REDUCED:
     case HENGE_CAUSE_FOUND_SLOW:
-        return KIND_ILL;
+        return KIND_UNHEALTHY;
     case HENGE_CAUSE_HEALTHY:
     case HENGE_CAUSE_RESTORED:
     case HENGE_CAUSE_FOUND_FAST:
-        return KIND_WELL;
+        return KIND_HEALTHY;
     default:
         return event->type;
     }

@@ -33,7 +33,7 @@ static json_t *features_json(uint32_t features) {
     return list;
 }
 
-/* "" and no features for a member that is too old to tell them. */
+/* A member that is too old to advertise its version gets "" and no features. */
 static void put_version(json_t *object, const struct henge_member *member) {
     struct henge_version version = {0};
     char text[16] = "";
@@ -104,7 +104,7 @@ static struct henge_member member_of(const struct henge_view *view, uint32_t slo
     return (struct henge_member){.name = name != NULL ? name : "", .zone = "", .slot = slot};
 }
 
-/* NULL if nobody has the slot. */
+/* Returns NULL if the slot is unused. */
 static json_t *owner_json(const struct henge_view *view, uint16_t slot, uint16_t flags) {
     const struct henge_member member = member_of(view, slot);
     if (member.name[0] == '\0') {
@@ -216,15 +216,15 @@ json_t *json_explain(const struct henge_view *view, const struct henge_route *ro
             break;
         }
         const uint32_t index = owner_index(route, range.slot);
-        char verdict[32] = "zone taken";
+        char outcome[32] = "zone taken";
         if (index < route->owners_count && (met >> index & 1) != 0) {
-            snprintf(verdict, sizeof(verdict), "again");
+            snprintf(outcome, sizeof(outcome), "again");
         } else if (index < route->owners_count) {
-            snprintf(verdict, sizeof(verdict), "owner %u", index + 1);
+            snprintf(outcome, sizeof(outcome), "owner %u", index + 1);
             met |= 1u << index;
         }
         json_t *step = step_json(view, number, &range);
-        json_put_text(step, "verdict", verdict);
+        json_put_text(step, "verdict", outcome);
         (void)json_array_append_new(walk, step);
     }
     if (henge_ring_range_at(ring, first, &range) == HENGE_OK) {

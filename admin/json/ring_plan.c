@@ -146,8 +146,8 @@ static bool add_all(struct side *side, const struct ring_plan *plan, const json_
 
 static bool side_init(struct side *side, const struct ring_plan *plan, size_t added,
                       struct reason *reason) {
-    const size_t room = plan->count + added + 1; /* calloc(0) may return NULL */
-    side->members = calloc(room, sizeof(*side->members));
+    const size_t capacity = plan->count + added + 1; /* calloc(0) may return NULL */
+    side->members = calloc(capacity, sizeof(*side->members));
     if (side->members == NULL) {
         return reason_set(reason, "out of memory");
     }

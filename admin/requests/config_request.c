@@ -51,8 +51,8 @@ static bool is_commanded(const struct henge_member *self, const struct henge_con
                   {"region", self->region, config->region},
                   {"zone", self->zone, config->zone}};
     if (strcmp(out->key, "weight") == 0) {
-        const bool is_ill = self->weight == 0 && henge_member_is_reduced(self);
-        out->command = is_ill ? "henge set-health" : "henge set-weight";
+        const bool is_unhealthy = self->weight == 0 && henge_member_is_reduced(self);
+        out->command = is_unhealthy ? "henge set-health" : "henge set-weight";
         snprintf(out->value, sizeof(out->value), "%u", (unsigned)self->weight);
         return self->weight != config->weight;
     }
@@ -98,26 +98,26 @@ static json_t *setting_json(const struct admin_options *options, size_t index,
                             const struct henge_member *self) {
     struct admin_options defaults, preset;
     const char *key = admin_option_describe(index)->key;
-    char value[OPTION_BYTES], usual[OPTION_BYTES], of_preset[OPTION_BYTES], from[ORIGIN_BYTES];
+    char value[OPTION_BYTES], of_default[OPTION_BYTES], of_preset[OPTION_BYTES], from[ORIGIN_BYTES];
     struct commanded commanded = {.key = key};
     json_t *object = json_object();
     defaults_of(HENGE_PRESET_LAN, options, &defaults);
     defaults_of(options->config.preset, options, &preset);
     admin_option_get(options, key, value);
-    admin_option_get(&defaults, key, usual);
+    admin_option_get(&defaults, key, of_default);
     admin_option_get(&preset, key, of_preset);
     const char *source = admin_option_origin(options, index, from);
     if (self != NULL && is_commanded(self, &options->config, &commanded)) {
         source = "command";
         snprintf(from, sizeof(from), "%s", commanded.command);
         snprintf(value, sizeof(value), "%s", commanded.value);
-    } else if (strcmp(source, "default") == 0 && strcmp(value, usual) != 0 &&
+    } else if (strcmp(source, "default") == 0 && strcmp(value, of_default) != 0 &&
                strcmp(value, of_preset) == 0) {
         source = "preset";
-        admin_option_get(options, "preset", usual);
-        snprintf(from, sizeof(from), "preset = %.16s", usual);
+        admin_option_get(options, "preset", of_default);
+        snprintf(from, sizeof(from), "preset = %.16s", of_default);
     } else if (strcmp(source, "default") == 0 && options->is_embedded &&
-               strcmp(value, usual) != 0) {
+               strcmp(value, of_default) != 0) {
         source = "application";
     }
     json_put_text(object, "key", key);

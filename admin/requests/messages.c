@@ -57,7 +57,7 @@ void messages_turn(struct henge_admin *admin, uint64_t now_ms) {
         henge_messenger_poll(admin->messenger, now_ms * NS_PER_MS, &next_ns) != HENGE_OK) {
         return;
     }
-    admin->messages_due_ms = next_ns / NS_PER_MS; /* at once after events: answers leave then */
+    admin->messages_due_ms = next_ns / NS_PER_MS; /* immediately after events, to send replies */
     while (henge_messenger_next(admin->messenger, &event) == HENGE_OK) {
         if (event.type == HENGE_REQUEST_RECEIVED) {
             remote_serve(&admin->remote, admin->messenger, &event);

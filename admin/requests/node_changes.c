@@ -52,7 +52,7 @@ static unsigned timeout_of(const json_t *request) {
 
 /* ---- join and leave ---- */
 
-/* In short rounds, so that a daemon that is told to stop does not wait for the whole timeout. */
+/* Joins in short rounds, so that a daemon that is stopping need not wait for the whole timeout. */
 static enum henge_status join_rounds(struct worker_context *context, const char *const *seeds,
                                      size_t count, unsigned timeout_ms) {
     const uint64_t until_ms = clock_ms() + timeout_ms;

@@ -131,7 +131,7 @@ static json_t *replicas_read(struct own_topology *own, uint64_t client, const js
 
 void own_topology_learn_replicas(struct own_topology *own) {
     if (own->topology != NULL && own->replicas == 0) {
-        json_decref(own_topology_run(own, replicas_read, CONTROL_NOBODY, NULL));
+        json_decref(own_topology_run(own, replicas_read, CONTROL_NO_CLIENT, NULL));
     }
 }
 
@@ -149,7 +149,7 @@ static json_t *weights_read(struct own_topology *own, uint64_t client, const jso
 
 void own_topology_learn_weights(struct own_topology *own) {
     if (own->topology != NULL) {
-        json_decref(own_topology_run(own, weights_read, CONTROL_NOBODY, NULL));
+        json_decref(own_topology_run(own, weights_read, CONTROL_NO_CLIENT, NULL));
     }
 }
 
@@ -190,7 +190,7 @@ static json_t *standing_read(struct own_topology *own, uint64_t client, const js
 
 void own_topology_recheck(struct own_topology *own) {
     if (own->is_borrowed) {
-        json_decref(own_topology_run(own, standing_read, CONTROL_NOBODY, NULL));
+        json_decref(own_topology_run(own, standing_read, CONTROL_NO_CLIENT, NULL));
     }
 }
 
@@ -203,7 +203,7 @@ static json_t *summary_read(struct own_topology *own, uint64_t client, const jso
 
 json_t *own_topology_summary(struct own_topology *own, bool is_managed) {
     json_t *summary =
-        own->topology != NULL ? own_topology_run(own, summary_read, CONTROL_NOBODY, NULL) : NULL;
+        own->topology != NULL ? own_topology_run(own, summary_read, CONTROL_NO_CLIENT, NULL) : NULL;
     if (!own->is_borrowed) {
         return summary;
     }

@@ -10,7 +10,7 @@ enum { NS_PER_MS = 1000000 };
 
 /* ---- asking ---- */
 
-/* Only the numbers of the member outlast the call. */
+/* Only the member's numeric identifiers are kept after the call returns. */
 _Static_assert(CONTROL_FOLLOWERS_MAX + WORKER_JOBS_MAX + REMOTE_CALLS_MAX + 8 <=
                    CONTROL_CLIENTS_MAX,
                "waiting clients must leave control connections for health probes");
@@ -50,7 +50,7 @@ static json_t *failed(const char *name, enum henge_status status, bool in_doubt)
 
 static struct remote_call *call_find(struct remote *remote, bool is_open) {
     for (size_t i = 0; i < REMOTE_CALLS_MAX; i++) {
-        if ((remote->calls[i].client != CONTROL_NOBODY) == is_open) {
+        if ((remote->calls[i].client != CONTROL_NO_CLIENT) == is_open) {
             return &remote->calls[i];
         }
     }
@@ -131,7 +131,7 @@ void remote_turn(struct remote *remote, uint64_t now_ms) {
         if (event.type == HENGE_REQUEST_ENDED) {
             struct remote_call *call = event.context;
             control_server_answer(remote->server, call->client, reply_of(remote, &event), now_ms);
-            call->client = CONTROL_NOBODY;
+            call->client = CONTROL_NO_CLIENT;
         }
     }
     if (call_find(remote, true) == NULL) {

@@ -18,7 +18,7 @@ enum { REMOTE_CALLS_MAX = 16 }; /* at a time, in each direction */
 #define REMOTE_CLIENT (UINT64_C(1) << 63)
 
 struct remote_call {
-    uint64_t client; /* of the control socket; CONTROL_NOBODY: not in use */
+    uint64_t client; /* of the control socket; CONTROL_NO_CLIENT: not in use */
     char name[HENGE_NAME_BYTES];
     bool is_leave;
 };

@@ -335,7 +335,7 @@ static json_t *read_lookup(struct henge_admin *admin, const struct henge_view *v
     if (uses_own_hash(view, &route)) {
         return control_error(henge_status_text(HENGE_UNSUPPORTED),
                              "the application hashes keys with its own function, so henge cannot "
-                             "tell who owns one; ask the application (in kv: PRIMARY key)");
+                             "find their owners; ask the application (in kv: PRIMARY key)");
     }
     json_t *document = json_lookup(view, key, hash, &route);
     json_put_primary(document, view, hash);
@@ -401,7 +401,7 @@ static void ring_amend(struct henge_admin *admin, const json_t *request, json_t 
     if (json_object_get(reply, "epoch") != NULL) {
         json_t *both = json_pack("{sO sO*}", "reply", reply, "placement_of",
                                  json_object_get(request, "placement_of"));
-        json_decref(own_topology_run(&admin->topology, roster_put, CONTROL_NOBODY, both));
+        json_decref(own_topology_run(&admin->topology, roster_put, CONTROL_NO_CLIENT, both));
         json_decref(both);
     }
 }

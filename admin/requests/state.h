@@ -1,6 +1,6 @@
 /* state.h - the parts of a running operator interface, and the handlers of its requests. Owned by
- * the thread that runs server.h; the worker has a thread of its own and is called through worker.h.
- */
+ * the thread that runs server.h; the worker has a dedicated thread and is called through
+ * worker.h. */
 #ifndef ADMIN_REQUESTS_STATE_H
 #define ADMIN_REQUESTS_STATE_H
 

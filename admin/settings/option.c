@@ -11,7 +11,7 @@ enum { OWN_SETTINGS = 10 };
 
 static const char *const remote_words[REMOTE_ACCESS_COUNT] = {"read", "change", "none"};
 
-/* Beside the rows of henge_config_describe; own_set reads their values. */
+/* These add to the rows of henge_config_describe. own_set parses their values. */
 const struct henge_config_key admin_own_settings[OWN_SETTINGS + 1] = {
     {"control", "path; default $XDG_RUNTIME_DIR/henge-NAME.sock, or /tmp/henge-UID/NAME.sock",
      "Unix socket through which the henge command reaches this daemon."},
@@ -225,7 +225,7 @@ static const char *quotes_around(const char *value) {
     return strchr(value, '\'') == NULL ? "'" : NULL;
 }
 
-/* The values of `meta` hold one pair per line; in a file each is a line of its own. */
+/* The value of `meta` has one pair per line. In a file, each pair is a separate setting. */
 static void setting_print(FILE *out, const char *key, char *value) {
     char *rest = value;
     char *line;

@@ -19,7 +19,7 @@ enum { FLAG_NAME_BYTES = 64 };
 enum { FROM_FILE = 1, FROM_ENVIRONMENT = 2, FROM_FLAG = 4, ORIGINS_MAX = 128 };
 
 struct origin {
-    uint8_t sources; /* 0: nobody */
+    uint8_t sources; /* 0: not set */
     uint16_t line;   /* of the file */
 };
 
@@ -29,7 +29,7 @@ enum remote_access { REMOTE_READ = 0, REMOTE_CHANGE, REMOTE_NONE, REMOTE_ACCESS_
 struct admin_options {
     struct henge_config config;
     char control[CONTROL_PATH_BYTES]; /* path of the control socket */
-    bool is_control_default;          /* nobody named one: its directory may have to be made */
+    bool is_control_default;          /* its directory may then have to be created */
     enum henge_log_level log_level;
     bool log_as_json;
     enum remote_access remote;
@@ -105,8 +105,8 @@ void admin_flag_name(const char *key, char name_out[FLAG_NAME_BYTES]);
 /* "probe.period_ms" -> "HENGE_PROBE_PERIOD_MS" */
 void admin_variable_name(const char *key, char name_out[FLAG_NAME_BYTES]);
 
-/* Anything else, as a pipe, can be read only once. A file that is not there counts as regular:
- * whoever reads it reports it. */
+/* Any other kind of file, such as a pipe, can be read only once. A missing file counts as regular,
+ * so that its reader reports the error. */
 bool admin_is_regular(const char *path);
 
 #endif

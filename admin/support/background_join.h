@@ -1,8 +1,8 @@
-/* background_join.h - tries to join the cluster, again and again, until a seed has answered or the
- * node has been told to leave.
+/* background_join.h - retries joining the cluster until a seed answers or the node is asked to
+ * leave.
  *
- * The seeds are those of the configuration and, in turn with them, those of a `henge join` that was
- * not answered in time. Owned by the worker's thread, except background_join_is_alone. */
+ * It alternates between the configured seeds and those of a `henge join` that timed out. Owned by
+ * the worker's thread, except background_join_is_alone. */
 #ifndef ADMIN_SUPPORT_BACKGROUND_JOIN_H
 #define ADMIN_SUPPORT_BACKGROUND_JOIN_H
 

@@ -1,4 +1,4 @@
-/* callback.h - runs application code on a thread of its own, so that code which hangs costs its
+/* callback.h - runs application code on a dedicated thread, so that code which hangs costs its
  * caller one timeout and nothing more. One thread at a time may use a struct callback. */
 #ifndef ADMIN_SUPPORT_CALLBACK_H
 #define ADMIN_SUPPORT_CALLBACK_H

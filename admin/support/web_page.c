@@ -83,7 +83,7 @@ bool web_page_validate(const char *address, struct reason *reason) {
 
 /* Standard input is the pipe that ends with the parent, descriptor 3 the socket, and no other one
  * is open there but standard output and error. Returns an errno. */
-static int child_start(pid_t *pid_out, int life_fd, int listen_fd, const char *control) {
+static int child_start(pid_t *pid_out, int keepalive_fd, int listen_fd, const char *control) {
     char path[PATH_MAX];
     char search[PATH_MAX];
     char listen_option[] = "--listen-fd=3";
@@ -102,7 +102,7 @@ static int child_start(pid_t *pid_out, int life_fd, int listen_fd, const char *c
     }
     error = posix_spawnattr_init(&attributes);
     if (error == 0) {
-        (void)posix_spawn_file_actions_adddup2(&actions, life_fd, STDIN_FILENO);
+        (void)posix_spawn_file_actions_adddup2(&actions, keepalive_fd, STDIN_FILENO);
         (void)posix_spawn_file_actions_adddup2(&actions, listen_fd, CHILD_LISTEN_FD);
         (void)posix_spawn_file_actions_addclosefrom_np(&actions, CHILD_LISTEN_FD + 1);
         (void)posix_spawnattr_setsigmask(&attributes, &none);
@@ -117,27 +117,28 @@ static int child_start(pid_t *pid_out, int life_fd, int listen_fd, const char *c
 }
 
 bool web_page_start(struct web_page *page, const char *control) {
-    int life[2];
+    int keepalive[2];
     page->started_ms = clock_ms();
-    if (pipe2(life, O_CLOEXEC) != 0) {
+    if (pipe2(keepalive, O_CLOEXEC) != 0) {
         admin_log(HENGE_LOG_ERROR, "http: %s", strerror(errno));
         return false;
     }
     /* If standard input was closed, the socket may be descriptor 0, which the child replaces. */
     const int listen_fd = fcntl(page->listen_fd, F_DUPFD_CLOEXEC, CHILD_LISTEN_FD);
-    const int error = listen_fd >= 0 ? child_start(&page->pid, life[0], listen_fd, control) : errno;
+    const int error =
+        listen_fd >= 0 ? child_start(&page->pid, keepalive[0], listen_fd, control) : errno;
     if (listen_fd >= 0) {
         close(listen_fd);
     }
-    close(life[0]);
+    close(keepalive[0]);
     if (error != 0) {
-        close(life[1]);
+        close(keepalive[1]);
         page->pid = 0;
         admin_log(HENGE_LOG_ERROR, "http: cannot run %s, which must be next to %s or in PATH: %s",
                   program, program_invocation_short_name, strerror(error));
         return false;
     }
-    page->life_fd = life[1];
+    page->keepalive_fd = keepalive[1];
     return true;
 }
 
@@ -194,7 +195,7 @@ void web_page_check(struct web_page *page, const char *control) {
     if (page->pid != 0 && has_ended(page)) {
         pause_set(page);
         admin_log(HENGE_LOG_WARN, "http: %s exited; restarting it", program);
-        close(page->life_fd);
+        close(page->keepalive_fd);
         page->pid = 0;
     }
     if (page->pid == 0 && clock_ms() - page->started_ms >= page->pause_ms &&
@@ -210,7 +211,7 @@ void web_page_close(struct web_page *page) {
     }
     close(page->listen_fd);
     if (page->pid != 0) {
-        close(page->life_fd);
+        close(page->keepalive_fd);
         if (!has_ended(page)) {
             (void)kill(page->pid, SIGKILL);
             (void)waitpid(page->pid, NULL, 0);

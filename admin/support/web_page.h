@@ -16,9 +16,9 @@
 struct web_page {
     bool is_open;
     char url[HTTP_URL_BYTES];
-    pid_t pid;     /* 0: it is not running; web_page_check starts it */
-    int listen_fd; /* kept, so that no other process can take the address */
-    int life_fd;   /* the child ends when this one is closed, even if its parent crashes */
+    pid_t pid;        /* 0: it is not running; web_page_check starts it */
+    int listen_fd;    /* kept, so that no other process can take the address */
+    int keepalive_fd; /* the child ends when this one is closed, even if its parent crashes */
     uint64_t started_ms;
     unsigned pause_ms; /* between two starts, at least */
 };

@@ -63,7 +63,7 @@ static void job_log(const json_t *request, const json_t *reply) {
     free(text);
 }
 
-/* Without the lock: nobody else looks at the job until it is done. */
+/* Runs without the lock, because no other thread accesses the job until it is done. */
 static void job_run(struct worker *worker, struct worker_job *job) {
     json_t *reply = job->run(&worker->context, job->document);
     (void)json_object_del(job->document, "secret");
@@ -246,16 +246,16 @@ bool worker_submit(struct worker *worker, uint64_t client, worker_function *run,
     /* A copy: two threads must not share jansson's reference counts. */
     struct worker_job job = {.client = client, .run = run, .document = json_deep_copy(request)};
     pthread_mutex_lock(&worker->lock);
-    bool has_room = job.document != NULL && worker->submitted - worker->taken < WORKER_JOBS_MAX;
-    if (has_room) {
+    bool is_accepted = job.document != NULL && worker->submitted - worker->taken < WORKER_JOBS_MAX;
+    if (is_accepted) {
         worker->jobs[worker->submitted++ % WORKER_JOBS_MAX] = job;
         pthread_cond_signal(&worker->changed);
     }
     pthread_mutex_unlock(&worker->lock);
-    if (!has_room) {
+    if (!is_accepted) {
         json_decref(job.document);
     }
-    return has_room;
+    return is_accepted;
 }
 
 void worker_save(struct worker *worker, enum worker_file which, const char *path,

@@ -9,9 +9,9 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Replaces this process by `program`. That is beside this program where it is installed, at `built`
- * from here in a build directory, or in PATH. `title` stands for its name in usage lines. Returns
- * an exit code if it cannot be started. */
+/* Replaces this process with `program`, which is in this program's directory when installed, at the
+ * relative path `built` in a build directory, or in PATH. `title` is its name in usage lines.
+ * Returns an exit code if it cannot be started. */
 static int program_run(const char *program, const char *built, char *title, char **argv) {
     const char *const places[] = {program, built};
     char path[PATH_MAX];

@@ -413,8 +413,8 @@ void henged_flags_parse(int argc, char **argv, const struct henge_config_key *ow
     /* Assigned, not defined: a definition of ours would be hidden from libc's argp. */
     argp_program_version = "henged " HENGE_VERSION;
     argp_err_exit_status = 2;
-    /* The column in which help begins, behind the longest flag. Where a flag is longer than argp's
-     * usual 29, glibc 2.36 now and then prints the help in front of it. */
+    /* Starts the help text after the longest flag. If a flag is longer than argp's default of 29
+     * columns, glibc 2.36 sometimes prints the help before it. */
     (void)setenv("ARGP_HELP_FMT", "opt-doc-col=36", 0);
     const error_t error = argp_parse(&argp, argc, argv, ARGP_IN_ORDER, NULL, flags_out);
     free(table);

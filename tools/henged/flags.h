@@ -26,9 +26,9 @@ struct henged_flags {
     bool validate;
 };
 
-/* Reads the command line; the values point into argv. `own` are the settings that henged has beside
- * the library's, ended by a row without a key. --help, --version and bad usage end the process with
- * 0, 0 and 2. */
+/* Parses the command line; the values point into argv. `own` lists henged's settings in addition to
+ * the library's, and ends with a row without a key. --help and --version exit with 0, and invalid
+ * usage exits with 2. */
 void henged_flags_parse(int argc, char **argv, const struct henge_config_key *own,
                         struct henged_flags *flags_out);
 

@@ -61,7 +61,7 @@ static void announce(const struct own_node *own) {
 /* As `henge reload`, but no client waits for the reply: the log has the result. */
 static void reload_order(const struct henge_admin *admin) {
     json_t *request = json_pack("{ss}", "verb", "reload");
-    if (!worker_submit(admin->worker, CONTROL_NOBODY, change_reload, request)) {
+    if (!worker_submit(admin->worker, CONTROL_NO_CLIENT, change_reload, request)) {
         admin_log(HENGE_LOG_WARN, "settings: too many calls are pending; try again later");
     }
     json_decref(request);

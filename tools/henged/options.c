@@ -26,7 +26,7 @@ struct assembly {
     unsigned errors;
 };
 
-/* Names each line of `reasons` on a line of its own. */
+/* Reports each line of `reasons` separately. */
 static void complain(struct assembly *assembly, const char *where, const char *reasons) {
     char text[HENGE_REASON_BYTES + 256];
     char *rest = text;
@@ -87,14 +87,14 @@ static void preset_apply(struct assembly *assembly, const struct henged_flags *f
     }
 }
 
-/* The library also looks for a key file beside the file that names it. */
+/* The library also looks for a key file in the directory of the file that names it. */
 static bool is_key_file_readable_again(const struct assembly *assembly, const char *path) {
     const char *file = assembly->options->file;
     const char *slash = strrchr(file, '/');
-    char beside[PATH_MAX];
-    snprintf(beside, sizeof(beside), "%.*s%s", slash != NULL ? (int)(slash + 1 - file) : 0, file,
+    char sibling[PATH_MAX];
+    snprintf(sibling, sizeof(sibling), "%.*s%s", slash != NULL ? (int)(slash + 1 - file) : 0, file,
              path);
-    return is_readable_again(assembly, access(path, F_OK) == 0 || path[0] == '/' ? path : beside);
+    return is_readable_again(assembly, access(path, F_OK) == 0 || path[0] == '/' ? path : sibling);
 }
 
 /* henge_config_take: takes henged's own settings out of the file, and a preset that the environment
@@ -191,8 +191,8 @@ static void flags_apply(struct assembly *assembly, const struct henged_flags *fl
     }
 }
 
-/* What nobody has given: the threads, the host's name, and the control socket that follows from the
- * name. */
+/* Fills in the defaults of unset values: the threads, the host's name, and the control socket,
+ * which is derived from the name. */
 static void defaults_fill(struct assembly *assembly) {
     struct admin_options *options = assembly->options;
     if (options->config.threads == THREADS_NOT_GIVEN) {

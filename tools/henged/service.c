@@ -150,8 +150,8 @@ static void on_signal_again(int number) {
     _exit(128 + number); /* in process 1 of a container the kernel ignores the raised signal */
 }
 
-/* Leaving may wait for a resolver, or for members that do not answer. One more signal ends henged
- * at once. */
+/* Leaving may wait for a resolver, or for members that do not answer, so a second signal terminates
+ * henged immediately. */
 static void second_signal_allow(void) {
     static const int numbers[] = {SIGTERM, SIGINT};
     /* SA_NODEFER: the handler raises the signal again, which must not be blocked. */

@@ -1,6 +1,6 @@
 /* service.h - henged as a service: what the shell or service manager that starts it expects.
  *
- *     SIGTERM, SIGINT   leave the cluster and end; one more, at least a second later, ends at once
+ *     SIGTERM, SIGINT   leave the cluster and exit; another, at least a second later, skips leaving
  *     SIGHUP            the same if the terminal on which henged was started is closed; otherwise
  *                       read the settings again (reload.h)
  *
@@ -22,22 +22,22 @@ int service_signals_open(void);
 
 enum service_order { SERVICE_GO_ON = 0, SERVICE_STOP, SERVICE_RELOAD };
 
-/* Takes one signal. SERVICE_STOP: henged must leave and end; one more ends it at once. */
+/* Reads one signal. After SERVICE_STOP, henged must leave and exit, and a second signal terminates
+ * it immediately. */
 enum service_order service_order_take(int signal_fd);
 
 /* Call it every few seconds. After a terminal has closed without a SIGHUP, as with disown, a later
  * SIGHUP does not end henged. */
 void service_check_terminal(void);
 
-/* Tells that henged is up: "READY=1" as sd_notify(3) does, and the line "ready" on the descriptor
- * of
- * --ready-fd, which is then closed; -1: none. Failures are only logged. */
+/* Reports that henged is up: sends "READY=1" as sd_notify(3) does, and writes the line "ready" to
+ * the descriptor of --ready-fd (-1: none), which it then closes. Failures are only logged. */
 void service_ready(int ready_fd, const char *status_text);
 
 /* Sends a watchdog keep-alive: "WATCHDOG=1". */
 void service_alive(void);
 
-/* Tells that henged has begun to leave: "STOPPING=1". */
+/* Reports that henged has started to leave: "STOPPING=1". */
 void service_stopping(void);
 
 /* True once a second signal has asked henged to stop without further waiting. */

@@ -9,8 +9,8 @@
 enum { CIRCLE_PARTS = 1440 };
 
 /* Reads the "saved" ring of a reply to `ring`. {"ring_fingerprint","members":["n1",..],
- * "parts":[0,2,..]}: part i is owned by members[parts[i]], or by nobody if that is -1. NULL if the
- * reply has no ring. */
+ * "parts":[0,2,..]}: part i is owned by members[parts[i]], or has no owner if that is -1. NULL if
+ * the reply has no ring. */
 json_t *circle_json(const json_t *reply);
 
 #endif

@@ -1,6 +1,6 @@
-/* henge_http.c - a web page, metrics and health checks of one henged. A process of its own: it has
- * neither the cluster's key nor a way to change anything, and what it does costs the node nothing
- * but answers over the control socket. `henged --http` starts it, and so does `henge http`.
+/* henge_http.c - a web page, metrics and health checks of one henged. It is a separate process,
+ * which has neither the cluster key nor a way to change anything, and costs the node only its
+ * replies on the control socket. `henged --http` starts it, and so does `henge http`.
  *
  * One thread runs libmicrohttpd and takes a sample for the history every few seconds. It blocks
  * while it waits for the daemon, so all requests except /healthz are queued and served one at a
@@ -98,7 +98,7 @@ static enum MHD_Result request_answer(void *context, struct MHD_Connection *conn
         *state = &has_headers;
         return MHD_YES;
     }
-    if (*upload_bytes > 0) { /* a body that nobody reads */
+    if (*upload_bytes > 0) { /* the body is ignored */
         *upload_bytes = 0;
         return MHD_YES;
     }
@@ -244,7 +244,7 @@ int main(int argc, char **argv) {
     (void)signal(SIGPIPE, SIG_IGN); /* a client may have gone */
     if (is_child) {
         (void)signal(SIGINT, SIG_IGN); /* of the terminal: henged still leaves its cluster */
-        /* At once, as the next henged wants the same port. */
+        /* Exit immediately with the parent, because the next henged needs the same port. */
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     }
     const int fd = is_child ? options.listen_fd : http_listen(options.address, &reason);

@@ -83,7 +83,7 @@ static void shrink(const struct command *command, struct scenario *scenario,
         fprintf(stderr, "shrinking the failing scenario ...\n");
     }
     shrink_scenario(scenario, options, invariant, command->shrink_ms);
-    /* Beside JSON, which stands alone on standard output. */
+    /* With JSON, nothing else may be written to standard output. */
     FILE *out = command->is_json ? stderr : stdout;
     fprintf(out,
             "# Smaller scenario that still fails %s. Save it and run: henge sim --scenario FILE\n",

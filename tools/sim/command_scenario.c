@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { NODES_USUAL = 5 };
+enum { NODES_DEFAULT = 5 };
 
 /* NULL with errno. *bytes_out: there may be a NUL before the one behind the last. */
 static char *read_file(const char *path, size_t *bytes_out) {
@@ -112,7 +112,7 @@ static bool check_limits(struct scenario *scenario, const struct command *comman
 
 bool command_scenario(const struct command *command, uint64_t seed, struct scenario *scenario) {
     struct sim_settings settings;
-    sim_settings_init(&settings, command->nodes > 0 ? command->nodes : NODES_USUAL, seed);
+    sim_settings_init(&settings, command->nodes > 0 ? command->nodes : NODES_DEFAULT, seed);
     settings.profile = command->profile;
     scenario_init(scenario, &settings);
     scenario->fixed = command->fixed;

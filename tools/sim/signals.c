@@ -42,7 +42,7 @@ int signals_noted(void) {
 static void on_fatal(int number) {
     ssize_t written = write(STDERR_FILENO, last_words, strlen(last_words));
     (void)written;
-    raise(number); /* SA_RESETHAND: the usual end */
+    raise(number); /* SA_RESETHAND has restored the default action */
 }
 
 void signals_last_words(const char *words) {

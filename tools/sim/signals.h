@@ -2,9 +2,9 @@
 #ifndef TOOLS_SIM_SIGNALS_H
 #define TOOLS_SIM_SIGNALS_H
 
-/* From now on SIGINT and SIGTERM are noted, and whoever runs looks for them; another one, more
- * than a second later, ends the program. What was ignored at the start (a shell's `&`) stays
- * ignored. */
+/* Records SIGINT and SIGTERM for the running code to poll. A second signal, more than a second
+ * later, terminates the process. A signal that was ignored at the start, as after a shell's `&`,
+ * stays ignored. */
 void signals_note(void);
 /* The number of the first one, 0: none. */
 int signals_noted(void);

@@ -2,8 +2,8 @@
  * and the output. `henge` has one thread.
  *
  * A command parses its options with command_parse, sends a request with command_ask, and prints the
- * reply with command_show. A new command is a file of its own, a row in the table of henge.c with
- * its declaration in verbs.h, and a handler in admin/requests/requests.c. */
+ * reply with command_show. A new command needs a new file, a row in the table of henge.c with its
+ * declaration in verbs.h, and a handler in admin/requests/requests.c. */
 #ifndef TOOLS_HENGE_CLI_COMMAND_H
 #define TOOLS_HENGE_CLI_COMMAND_H
 
@@ -57,7 +57,7 @@ json_t *command_request(const char *verb);
  * does not know --on refuses that, instead of acting on itself. */
 json_t *command_addressed(json_t *request, unsigned timeout_ms);
 
-enum { COMMAND_ASK_MS = 10000 }; /* for requests that the daemon answers at once */
+enum { COMMAND_ASK_MS = 10000 }; /* for requests that the daemon answers immediately */
 
 /* Sends the request, which it takes over, and returns the reply without its "ok". NULL after an
  * error message. */
@@ -78,7 +78,7 @@ const char *command_failure(void);
 /* command_fail for a failed write to standard output, with the text of errno. */
 int command_fail_output(void);
 
-/* Prints JSON on one line, except that each element of "members" has a line of its own. */
+/* Prints JSON on one line, except that each element of "members" gets a separate line. */
 int command_print_json(const json_t *document);
 
 /* Prints the daemon's warning and hint on standard error. Call it last, so that they appear below a

@@ -18,8 +18,8 @@
 #include <unistd.h>
 
 enum {
-    /* From the `henged &` of a shell until /proc shows a process named henged. Not in milliseconds:
-     * a machine that stands still keeps both processes from running. */
+    /* Covers the time from a shell's `henged &` until /proc shows a process named henged. This
+     * counts attempts instead of milliseconds, because a stalled machine delays both processes. */
     FORK_LOOKS = 25,
     START_MS = 10000, /* from there until it listens */
     POLL_MS = 20,

@@ -39,7 +39,7 @@ struct verb_table {
 /* Runs the command that argv[0] names. An unknown name is a usage error with a suggestion. */
 int verb_table_run(const struct verb_table *table, int argc, char **argv);
 
-/* For a command with a table of its own: argv[1] names the command of that table, or is --help. */
+/* For a command with subcommands: argv[1] names one in `table`, or is --help. */
 int verb_table_run_group(const struct verb_table *table, int argc, char **argv);
 
 /* The commands, one per line in columns. */

@@ -83,7 +83,7 @@ bool cluster_wait_ready(struct cluster *cluster, uint64_t deadline_ms, struct re
 bool cluster_wait_gone(const struct cluster_daemon *daemon, uint64_t deadline_ms);
 /* Sends SIGTERM to all daemons, and SIGKILL to those that still run after `timeout_ms`. */
 void cluster_stop_all(struct cluster *cluster, unsigned timeout_ms);
-/* The henged beside this program, or else the one in PATH. */
+/* Finds henged in this program's directory, or else in PATH. */
 void cluster_find_henged(char path_out[PATH_MAX]);
 
 /* Set by the first SIGINT or SIGTERM after cluster_signals_catch. */

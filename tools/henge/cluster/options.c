@@ -10,12 +10,12 @@ void cluster_dir_parse(char dir_out[CONTROL_PATH_BYTES], const char *argument,
 }
 
 struct cluster *cluster_at(const char *dir) {
-    char usual[CONTROL_PATH_BYTES];
-    if (dir[0] == '\0' && !control_path_find(NULL, usual)) {
+    char default_path[CONTROL_PATH_BYTES];
+    if (dir[0] == '\0' && !control_path_find(NULL, default_path)) {
         (void)command_fail("the default directory's path is too long; specify another with --dir");
         return NULL;
     }
-    struct cluster *cluster = cluster_create(dir[0] != '\0' ? dir : usual);
+    struct cluster *cluster = cluster_create(dir[0] != '\0' ? dir : default_path);
     if (cluster == NULL) {
         (void)command_fail("out of memory");
     }

@@ -168,7 +168,7 @@ bool cluster_spawn(struct cluster *cluster, struct cluster_daemon *daemon, const
     }
     arguments[used++] = cluster->henged;
     for (size_t i = 0; i < OWN; i++) {
-        if (own[i][1][0] != '\0') { /* no zone, or nobody to join */
+        if (own[i][1][0] != '\0') { /* empty without a zone or a seed */
             arguments[used++] = own[i][0];
             arguments[used++] = own[i][1];
         }
@@ -260,7 +260,7 @@ static void signal_note(int signal) {
 }
 
 void cluster_signals_catch(void) {
-    struct sigaction action = {.sa_handler = signal_note}; /* no SA_RESTART: waits end at once */
+    struct sigaction action = {.sa_handler = signal_note}; /* no SA_RESTART: interrupts waits */
     (void)sigaction(SIGINT, &action, NULL);
     (void)sigaction(SIGTERM, &action, NULL);
 }

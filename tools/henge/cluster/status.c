@@ -167,23 +167,23 @@ static bool row_differs(const json_t *a, const json_t *b) {
 
 /* Marks `most` daemons: first those whose answers differ from the majority, then the others. */
 static void rows_choose(const json_t *rows, size_t most, bool chosen_out[CLUSTER_DAEMONS_MAX]) {
-    const json_t *usual = NULL;
-    size_t usual_count = 0;
+    const json_t *typical = NULL;
+    size_t typical_count = 0;
     const size_t count = json_array_size(rows);
     for (size_t i = 0; i < count; i++) {
         size_t same = 0;
         for (size_t j = 0; j < count; j++) {
             same += !row_differs(json_array_get(rows, i), json_array_get(rows, j));
         }
-        if (same > usual_count) {
-            usual = json_array_get(rows, i);
-            usual_count = same;
+        if (same > typical_count) {
+            typical = json_array_get(rows, i);
+            typical_count = same;
         }
     }
     memset(chosen_out, 0, CLUSTER_DAEMONS_MAX * sizeof(*chosen_out));
     for (int turn = 0; turn < 2; turn++) {
         for (size_t i = 0; i < count && most > 0; i++) {
-            if (!chosen_out[i] && (turn == 1 || row_differs(json_array_get(rows, i), usual))) {
+            if (!chosen_out[i] && (turn == 1 || row_differs(json_array_get(rows, i), typical))) {
                 chosen_out[i] = true;
                 most--;
             }
@@ -265,10 +265,10 @@ static size_t table_draw(const json_t *rows, size_t lines_before) {
     enum { OTHER_LINES = 3 }; /* headings, summary, cursor */
     static const char no_wrap[] = "\033[?7l";
     static const char wrap[] = "\033[?7h";
-    const size_t room = terminal_lines();
-    const size_t most = room > OTHER_LINES + 1 ? room - OTHER_LINES : 1;
+    const size_t height = terminal_lines();
+    const size_t most = height > OTHER_LINES + 1 ? height - OTHER_LINES : 1;
     if (lines_before > 0) {
-        printf("\033[%zuA\r\033[J", lines_before < room ? lines_before : room - 1);
+        printf("\033[%zuA\r\033[J", lines_before < height ? lines_before : height - 1);
     }
     fputs(no_wrap, stdout);
     size_t lines = cluster_table_print(rows, most, stdout);

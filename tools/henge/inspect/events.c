@@ -35,10 +35,10 @@ void show_event(const json_t *event, FILE *out) {
                 json_text(event, "name", "?"), json_text(event, "address", "?"),
                 json_number(event, "generation", 0));
     } else {
-        /* The reason "left" of "member-left" tells nothing new. */
-        const bool has_news = reason[0] != '\0' && strstr(type, reason) == NULL;
+        /* The reason "left" would only repeat the type "member-left". */
+        const bool adds_detail = reason[0] != '\0' && strstr(type, reason) == NULL;
         fprintf(out, "  %s  %s", json_text(event, "name", "?"),
-                has_news ? reason : json_text(event, "address", "?"));
+                adds_detail ? reason : json_text(event, "address", "?"));
     }
     fputc('\n', out);
 }

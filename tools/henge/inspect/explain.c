@@ -129,17 +129,17 @@ static int member_explain(const char *name) {
 
 /* An installed ring has its own zones, so the zone that a member advertises is not cited. */
 static void step_explain(const json_t *step, bool is_installed, FILE *out) {
-    const char *verdict = json_text(step, "verdict", "");
+    const char *outcome = json_text(step, "verdict", "");
     const char *zone = is_installed ? "" : json_text(step, "zone", "");
     const char *name = json_text(step, "name", "?");
-    if (strcmp(verdict, "again") == 0) {
+    if (strcmp(outcome, "again") == 0) {
         return; /* another point of a member that is already an owner */
     }
-    if (strcmp(verdict, "zone taken") == 0) {
+    if (strcmp(outcome, "zone taken") == 0) {
         fprintf(out, "  %s is skipped: %s%s already has an owner\n", name,
                 zone[0] != '\0' ? "zone " : "its zone", zone);
     } else {
-        fprintf(out, "  %s is %s (%s%s%spoint %s)\n", name, verdict, zone[0] != '\0' ? "zone " : "",
+        fprintf(out, "  %s is %s (%s%s%spoint %s)\n", name, outcome, zone[0] != '\0' ? "zone " : "",
                 zone, zone[0] != '\0' ? ", " : "", json_text(step, "until", "?"));
     }
 }

@@ -29,7 +29,7 @@ void show_info(const json_t *document, FILE *out) {
         "name",          "address",      "status",           "ring_state", "weight",
         "members_alive", "ring_version", "ring_fingerprint", "agreement",  "transport",
         "is_joined",     "health_state", "henge_version"};
-    /* Shown only if they are set: they tell that something is wrong or unusual. */
+    /* Shown only if they are set, since they indicate something wrong or unusual. */
     static const char *const remarkable[] = {"zone",
                                              "label",
                                              "topology_epoch",

@@ -289,7 +289,7 @@ static int by_name(const void *a, const void *b) {
     return strverscmp(json_text(*first, "name", ""), json_text(*second, "name", ""));
 }
 
-/* Where not all have room: those that are not simply alive and active come first. */
+/* For lists that are truncated: members that are not alive and active come first. */
 static int by_trouble(const void *a, const void *b) {
     const json_t *const *members[] = {a, b};
     int calm[2];

@@ -116,7 +116,7 @@ static void versions_print(const json_t *document, FILE *out) {
     (void)wrapped_print(text, out);
 }
 
-/* Zones with trouble come first where not all have room. */
+/* If not all zones fit, those with problems come first. */
 static bool is_troubled(const json_t *zone) {
     return json_number(zone, "dead", 0) + json_number(zone, "suspect", 0) > 0;
 }
@@ -125,18 +125,18 @@ static void zones_print(const json_t *zones, FILE *out) {
     static const char *const headings[] = {"ZONE",  ">ALIVE",   ">SUSPECT", ">DEAD",
                                            ">LEFT", ">SHARE %", NULL};
     const size_t count = json_array_size(zones);
-    size_t room = ZONES_SHOWN;
+    size_t remaining = ZONES_SHOWN;
     if (count < 2) {
         return;
     }
     struct table *table = table_create(headings);
     for (int turn = 0; turn < 2; turn++) {
-        for (size_t i = 0; i < count && room > 0; i++) {
+        for (size_t i = 0; i < count && remaining > 0; i++) {
             const json_t *zone = json_array_get(zones, i);
             if (count > ZONES_SHOWN ? is_troubled(zone) != (turn == 0) : turn == 1) {
                 continue;
             }
-            room--;
+            remaining--;
             table_cell(table, "%s", json_text(zone, "zone", ""));
             table_cell(table, "%" PRId64, json_number(zone, "alive", 0));
             table_cell(table, "%" PRId64, json_number(zone, "suspect", 0));

@@ -1,8 +1,8 @@
-/* top.c - `henge top`: the members on a full screen, anew every second, sorted and filtered by
- * keys.
+/* top.c - `henge top`: a full-screen member list with sorting and filtering, refreshed every
+ * second.
  *
- * Only a few escape sequences are used, which all terminals of today know. The terminal is restored
- * by terminal_leave: at the end, and by a handler before a signal ends or stops the program. */
+ * It uses only a few escape sequences, which all current terminals support. terminal_leave restores
+ * the terminal on exit, and from a handler before a signal terminates or stops the process. */
 #include "tools/henge/inspect/top.h"
 #include "admin/common/clock.h"
 #include "admin/common/health.h"

@@ -10,7 +10,7 @@
 
 enum {
     HEAD_LINES = 8, /* four of the summary, a finding, a blank line, headings, and the keys */
-    ADDRESS_COLUMNS = 110, /* narrower terminals have no room for addresses */
+    ADDRESS_COLUMNS = 110, /* narrower terminals omit the addresses */
     OTHER_COLUMNS = 59,    /* of a narrow one, without the name */
     LABEL_COLUMNS = 8,     /* there, for a zone or a role */
     NAME_LEAST = 12,
@@ -207,8 +207,9 @@ static void row_print(struct table *table, const struct row *row, const char *se
     char cell[CELL_BYTES];
     const json_t *member = row->member;
     const char *name = json_text(member, "name", "?");
-    const size_t room = columns > OTHER_COLUMNS + NAME_LEAST ? columns - OTHER_COLUMNS : NAME_LEAST;
-    table_cell(table, "%.*s", cut(name, room), name);
+    const size_t space =
+        columns > OTHER_COLUMNS + NAME_LEAST ? columns - OTHER_COLUMNS : NAME_LEAST;
+    table_cell(table, "%.*s", cut(name, space), name);
     table_cell(table, "%s", json_text(member, "status", "?"));
     table_cell(table, "%s", json_text(member, "ring_state", ""));
     label_cell(table, json_text(member, "zone", ""), columns);
@@ -221,7 +222,7 @@ static void row_print(struct table *table, const struct row *row, const char *se
     }
 }
 
-static void rows_print(struct top *top, size_t room, size_t columns, FILE *out) {
+static void rows_print(struct top *top, size_t space, size_t columns, FILE *out) {
     static const char *const headings[] = {"NAME",     "STATUS", "RING",  "ZONE",    "ROLE",
                                            ">SHARE %", ">RTT",   ">SEEN", "ADDRESS", NULL};
     static const char *const narrow[] = {"NAME",     "STATUS", "RING",  "ZONE", "ROLE",
@@ -232,13 +233,13 @@ static void rows_print(struct top *top, size_t room, size_t columns, FILE *out) 
     struct row *rows = calloc(most + 1, sizeof(*rows));
     json_t *shares = shares_of(top->ring);
     const size_t count = rows != NULL ? rows_gather(top, shares, rows) : 0;
-    const size_t last = count > room ? count - room : 0;
+    const size_t last = count > space ? count - space : 0;
     top->first = top->first < last ? top->first : last;
     struct table *table = table_create(columns >= ADDRESS_COLUMNS ? headings : narrow);
-    for (size_t i = top->first; i < count && i < top->first + room; i++) {
+    for (size_t i = top->first; i < count && i < top->first + space; i++) {
         row_print(table, &rows[top->is_reversed ? count - 1 - i : i], self, columns);
     }
-    for (size_t used = table_finish(table, out); used < room + 1; used++) {
+    for (size_t used = table_finish(table, out); used < space + 1; used++) {
         fputc('\n', out);
     }
     free(rows);
@@ -272,8 +273,8 @@ void top_print(struct top *top, size_t lines, size_t columns, FILE *out) {
     rows_print(top, lines > HEAD_LINES ? lines - HEAD_LINES : 1, columns, out);
     if (top->is_typing || top->filter[0] != '\0') {
         const char *help = top->is_typing ? "_   Enter: apply   Esc: clear" : "   / to edit";
-        const size_t room = columns > strlen(help) ? columns - strlen(help) - 1 : 0;
-        fprintf(out, "/%.*s%s", cut(top->filter, room), top->filter, help);
+        const size_t space = columns > strlen(help) ? columns - strlen(help) - 1 : 0;
+        fprintf(out, "/%.*s%s", cut(top->filter, space), top->filter, help);
     } else {
         fprintf(out, "%.*s", cut(keys_help, columns), keys_help);
     }

@@ -1,6 +1,6 @@
-/* changes.c - the commands that change the daemon's node or its membership, or tell all members
- * something: join, leave, set-meta, set-weight, set-health, broadcast, drain and activate.
- * One row of the table says what each takes and tells. */
+/* changes.c - the commands that change the daemon's node or its membership, or send a message to
+ * all members: join, leave, set-meta, set-weight, set-health, broadcast, drain and activate. Each
+ * row of the table describes one command's arguments and output. */
 #include "admin/common/json_tools.h"
 #include "tools/henge/cli/command.h"
 #include "tools/henge/cli/verbs.h"

@@ -17,18 +17,18 @@ enum { READ_BYTES_MIN = 64 * 1024 };
 
 /* Reads the whole file. Stops once it is larger than any saved ring. NULL without memory. */
 static char *read_all(FILE *file, size_t *bytes_out) {
-    size_t room = 0;
+    size_t capacity = 0;
     size_t bytes = 0;
     char *buffer = NULL;
-    while (bytes == room && room <= RING_FILE_BYTES_MAX) {
-        room = room == 0 ? READ_BYTES_MIN : 2 * room;
-        char *bigger = realloc(buffer, room);
+    while (bytes == capacity && capacity <= RING_FILE_BYTES_MAX) {
+        capacity = capacity == 0 ? READ_BYTES_MIN : 2 * capacity;
+        char *bigger = realloc(buffer, capacity);
         if (bigger == NULL) {
             free(buffer);
             return NULL;
         }
         buffer = bigger;
-        bytes += fread(buffer + bytes, 1, room - bytes, file);
+        bytes += fread(buffer + bytes, 1, capacity - bytes, file);
     }
     *bytes_out = bytes;
     return buffer;

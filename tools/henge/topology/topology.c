@@ -253,7 +253,7 @@ static bool loss_confirm(const struct change_input *input) {
     return is_confirmed;
 }
 
-/* Nothing can tell a member that is gone from one that is partitioned, except the operator. */
+/* Only the operator can distinguish a member that is gone from one that is partitioned. */
 static bool may_declare_lost(const struct change_input *input) {
     fputs("henge: warning: members that are declared lost must have been stopped for good, or have "
           "lost their disks. If they are only partitioned, they keep acknowledging writes, which "

@@ -18,7 +18,7 @@ extern const struct invariant checkers_invariants[CHECKERS_INVARIANTS];
 struct violation {
     uint64_t at_ns;
     uint32_t host;    /* where it was seen; SIM_NOBODY: in all together */
-    uint32_t subject; /* whom it is about; SIM_NOBODY: nobody in particular */
+    uint32_t subject; /* the member concerned, or SIM_NOBODY */
     uint8_t invariant;
     char text[CHECKERS_TEXT_BYTES];
 };
@@ -27,8 +27,8 @@ struct violation {
 #define CHECKERS_BIT(number) (UINT32_C(1) << (number))
 #define CHECKERS_ALL UINT32_C(0xffffe)
 
-/* What is counted, never forbidden by itself. A verdict: a node's own DEAD about another, not
- * one that was reported to it. */
+/* Events that are counted, but are not violations. `verdicts` counts the times that a node itself
+ * declared a member dead, as opposed to learning of the death through gossip. */
 struct checkers_counts {
     uint64_t verdicts;
     uint64_t false_positives;         /* FP: about a member that never was in the fault set */

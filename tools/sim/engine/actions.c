@@ -179,7 +179,8 @@ static void act_on_host(struct host *host, const struct scheduled *scheduled) {
     }
 }
 
-/* Cuts: one way. Each host has its own, so that healing some hosts mends what they send. */
+/* A partition is one-way. Each host has a list of them, so healing a host restores what it
+ * sends. */
 
 static void cut_begins(struct host *host, const struct scheduled *scheduled) {
     struct cut *cut = sim_zeroed(1, sizeof(*cut));

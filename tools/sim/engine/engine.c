@@ -16,7 +16,7 @@
 enum {
     INBOX_DEFAULT = 1024,
     VIEWS_UP_TO_HOSTS = 64,
-    MEMBERS_SPARE = 16, /* beside the hosts */
+    MEMBERS_SPARE = 16, /* in addition to the hosts */
     SEED_NETWORK = 0x6e6574
 };
 

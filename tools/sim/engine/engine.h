@@ -3,18 +3,18 @@
  *
  *     engine.c          creates a simulation, runs its events, answers questions about it
  *     trace.c           the running hash over all that happens, and the observers
- *     actions.c         actions of a scenario: their beginning and their end
- *     host.c            a host's addresses; start and end of its node
+ *     actions.c         actions of a scenario: starting and ending them
+ *     host.c            a host's addresses; starting and stopping its node
  *     host_clock.c      a host's clocks
  *     inbox.c           the socket: packets for a host that does not read them yet
  *     node_scheduler.c  the two halves of a node: their input, and when they step
  *     managed.c         a host's application under a managed topology
- *     network.c         datagrams under way
- *     stream.c          streams under way
+ *     network.c         datagrams in flight
+ *     stream.c          open streams
  *
  * An instant has two phases. First everything that happens at this time: packets are handed to the
- * halves of their nodes, which may answer. Then every host that was touched steps both halves, and
- * again as long as one has told the other something. */
+ * halves of their nodes, which may answer. Then every host that was touched steps both halves,
+ * repeatedly while either has sent the other a message. */
 #ifndef TOOLS_SIM_ENGINE_ENGINE_H
 #define TOOLS_SIM_ENGINE_ENGINE_H
 
@@ -33,7 +33,7 @@ enum {
     SIM_STREAMS_PER_HOST = 128,  /* as in the runtime */
     SIM_LINK_BYTES = 256 * 1024, /* wait for a host's limited link */
     SIM_PORT = 7946,
-    SIM_PORT_OF_CLIENTS = 40000, /* connections come from a port where nobody listens */
+    SIM_PORT_OF_CLIENTS = 40000, /* the source port of connections, which has no listener */
     SIM_ADDRESSES_MAX = 1 << 24, /* three bytes of an address */
     SIM_HELD_MAX = 65536         /* packets that wait in the network for one deaf host */
 };
@@ -54,7 +54,7 @@ enum sim_event_kind {
     EVENT_RESTART,     /* item: struct scheduled; host */
     EVENT_REQUEST,     /* item: struct scheduled; a stalled host is asked again */
     EVENT_PACKET,      /* item: struct packet */
-    EVENT_REFUSED,     /* item: struct packet that nobody took, on its way back */
+    EVENT_REFUSED,     /* item: an undeliverable struct packet, returning to its sender */
     EVENT_READ,        /* a slow host has read one packet */
     EVENT_WAKE_GOSSIP, /* a deadline; ignored unless it is the one that is armed */
     EVENT_WAKE_DETECTOR,
@@ -123,9 +123,9 @@ struct host {
 
     struct packet_chain inbox; /* waits in the socket */
     uint32_t inbox_datagrams;
-    uint64_t read_number;     /* of the EVENT_READ under way, 0 = none */
+    uint64_t read_number;     /* of the pending EVENT_READ; 0: none */
     struct packet_chain held; /* waits in the network, while it is deaf */
-    uint64_t inbox_drops;     /* not yet told to the detector */
+    uint64_t inbox_drops;     /* not yet reported to the detector */
     uint64_t link_free_ns;    /* SIM_CAPACITY: when all that waits will have left */
     uint32_t streams;
 
@@ -257,7 +257,7 @@ void scheduler_packet(struct host *host, struct packet *packet);
 void scheduler_io_message(struct host *host, enum host_role to, const struct role_message *message);
 /* The host steps at the end of this instant. */
 void scheduler_touch(struct host *host);
-void scheduler_detector_told(struct host *host);
+void scheduler_detector_notified(struct host *host);
 /* Steps with all that has waited while the host was stalled. */
 void scheduler_resume(struct host *host);
 void scheduler_wake(struct host *host, enum host_role role, uint64_t number);
@@ -271,16 +271,16 @@ bool scheduler_to_gossip(void *context, const struct role_message *message);
 /* network.c */
 struct outbox network_outbox(struct host *host);
 void network_arrive(struct sim *sim, struct packet *packet);
-/* Tells the sender that nobody listens there. */
+/* Notifies the sender that the destination port is closed. */
 void network_refused(struct sim *sim, struct packet *packet);
-/* How long a packet of the host is under way, from now on. */
+/* The delay of a packet that the host sends now. */
 uint64_t network_delay_ns(struct host *host);
 /* When the last of these bytes leaves the host's own link; false: too many wait. */
 bool network_link_ns(struct host *host, size_t bytes, bool may_drop, uint64_t *left_ns_out);
 
 size_t network_payload_max(const struct sim *sim);
-/* Appends what a later version might add to a message, if there is room. Returns the new length. */
-size_t network_later_append(struct host *host, uint8_t *message, size_t bytes, size_t room);
+/* Appends what a later version might add to a message, if it fits. Returns the new length. */
+size_t network_later_append(struct host *host, uint8_t *message, size_t bytes, size_t capacity);
 
 /* stream.c. These three are hooks of an outbox: `context` is the host that opens or answers. */
 bool stream_open(void *context, const struct packet_target *target, const uint8_t *stream_payload,

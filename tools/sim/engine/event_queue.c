@@ -16,7 +16,7 @@ static bool is_before(const struct event *left, const struct event *right) {
 
 uint64_t event_queue_push(struct event_queue *queue, const struct event *event) {
     queue->events =
-        sim_with_room(queue->events, queue->count, &queue->capacity, sizeof(*queue->events));
+        sim_reserve_one(queue->events, queue->count, &queue->capacity, sizeof(*queue->events));
     struct event pushed = *event;
     pushed.number = ++queue->pushed;
     size_t at = queue->count++;

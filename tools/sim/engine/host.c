@@ -69,8 +69,8 @@ static uint32_t address_new(struct sim *sim) {
     if (sim->addresses_count == SIM_ADDRESSES_MAX) {
         return UINT32_MAX;
     }
-    sim->residents = sim_with_room(sim->residents, sim->addresses_count, &sim->addresses_capacity,
-                                   sizeof(*sim->residents));
+    sim->residents = sim_reserve_one(sim->residents, sim->addresses_count, &sim->addresses_capacity,
+                                     sizeof(*sim->residents));
     return (uint32_t)sim->addresses_count++;
 }
 
@@ -99,8 +99,8 @@ void host_move(struct host *host) {
         return;
     }
     sim->free_addresses =
-        sim_with_room(sim->free_addresses, sim->free_addresses_count, &sim->free_addresses_capacity,
-                      sizeof(*sim->free_addresses));
+        sim_reserve_one(sim->free_addresses, sim->free_addresses_count,
+                        &sim->free_addresses_capacity, sizeof(*sim->free_addresses));
     sim->free_addresses[sim->free_addresses_count++] = host->address;
     sim->residents[host->address] = SIM_NOBODY;
     sim->residents[address] = host->number;
@@ -120,7 +120,7 @@ static void bytes_of_seed(const struct host *host, uint64_t use, uint8_t out[16]
     }
 }
 
-/* Of proofs that nobody here tries to forge: it need not be hard to turn back. */
+/* No simulated node forges proofs, so this function need not be hard to invert. */
 static void one_way(const uint8_t secret[RECORD_PROOF_BYTES], uint8_t out[RECORD_PROOF_BYTES]) {
     for (uint32_t i = 0; i < RECORD_PROOF_BYTES; i++) {
         out[i] = (uint8_t)hash64_seeded(secret, RECORD_PROOF_BYTES, i + 1);

@@ -23,8 +23,8 @@ static void commit(struct model_store *store, struct record_store *blobs,
     store->record =
         topology_blob_get(blobs, cluster_id, epoch, request->record, request->record_bytes);
     ASSERT(store->record != NULL); /* sim_memory.h */
-    store->commits = sim_with_room(store->commits, store->commits_count, &store->commits_capacity,
-                                   sizeof(*store->commits));
+    store->commits = sim_reserve_one(store->commits, store->commits_count, &store->commits_capacity,
+                                     sizeof(*store->commits));
     store->commits[store->commits_count++] = (struct sim_commit){store->record->id, now_ns};
 }
 

@@ -115,10 +115,10 @@ static void transmit(struct host *from, const struct flight *flight) {
 }
 
 /* A host of a later version sends extra bytes after the known ones, and unknown types. */
-size_t network_later_append(struct host *host, uint8_t *message, size_t bytes, size_t room) {
+size_t network_later_append(struct host *host, uint8_t *message, size_t bytes, size_t capacity) {
     struct random *random = &host->sim->random;
     size_t more = 1 + (size_t)random_below(random, LATER_BYTES_MAX);
-    more = bytes + more <= room ? more : room - bytes;
+    more = bytes + more <= capacity ? more : capacity - bytes;
     for (size_t i = 0; i < more; i++) {
         message[bytes + i] = (uint8_t)random_u64(random);
     }
@@ -205,7 +205,7 @@ void network_refused(struct sim *sim, struct packet *packet) {
         !scheduler_is_stalled(sender, HOST_DETECTOR) && !host_has(sender, SIM_DEAF)) {
         struct henge_address address = host_address_of(packet->to_address);
         detector_refused(sender->detector->detector, &address, host_node_ns(sender, sim->now_ns));
-        scheduler_detector_told(sender);
+        scheduler_detector_notified(sender);
     }
     packet_free(packet);
 }

@@ -1,7 +1,6 @@
-/* tools/sim/engine/node_scheduler.c - the two halves of a node: their input, what they tell each
- * other, and when they step. In the runtime this is the work of role_loop.c, gossip_role.c and
- * detector_role.c.
- */
+/* tools/sim/engine/node_scheduler.c - the two halves of a node: their input, the messages between
+ * them, and when they step. In the runtime this is the work of role_loop.c, gossip_role.c and
+ * detector_role.c. */
 #include "base/assert.h"
 #include "core/node/node_halves.h"
 #include "membership/wire/message.h"
@@ -10,8 +9,7 @@
 #include <string.h>
 
 enum {
-    ROUNDS_MAX = 8, /* at one instant; if the halves still have something to tell, they go on a
-                       moment later */
+    ROUNDS_MAX = 8, /* per instant; further messages between the halves wait a moment */
     UNKNOWN_TYPE = 199
 };
 
@@ -40,7 +38,7 @@ void scheduler_io_message(struct host *host, enum host_role to,
     scheduler_touch(host);
 }
 
-static bool tell(struct host *host, enum host_role to, const struct role_message *message) {
+static bool role_send(struct host *host, enum host_role to, const struct role_message *message) {
     if (host->roles[to].messages >= GOSSIP_DETECTOR_CAPACITY) {
         return false;
     }
@@ -50,11 +48,11 @@ static bool tell(struct host *host, enum host_role to, const struct role_message
 }
 
 bool scheduler_to_detector(void *context, const struct role_message *message) {
-    return tell(context, HOST_DETECTOR, message);
+    return role_send(context, HOST_DETECTOR, message);
 }
 
 bool scheduler_to_gossip(void *context, const struct role_message *message) {
-    return tell(context, HOST_GOSSIP, message);
+    return role_send(context, HOST_GOSSIP, message);
 }
 
 /* Packets. */
@@ -170,8 +168,8 @@ static void arm_after_step(struct host *host, enum host_role which, struct node_
                   virtual_ns > sim->now_ns ? virtual_ns : sim->now_ns + SIM_STEP_MIN_NS);
 }
 
-/* As the runtime does, tells the detector how late its steps are and how full its queues. */
-static void strain_tell(struct host *host) {
+/* Like the runtime, reports to the detector how late its steps and how full its queues are. */
+static void strain_report(struct host *host) {
     struct role *role = &host->roles[HOST_DETECTOR];
     uint64_t now_ns = host->sim->now_ns;
     uint64_t lateness_ns = role->deadline_ns < now_ns ? now_ns - role->deadline_ns : 0;
@@ -199,7 +197,7 @@ static void step(struct host *host, enum host_role which) {
         }
         arm_after_step(host, which, gossip_node_timer(gossip), now_ns);
     } else {
-        strain_tell(host);
+        strain_report(host);
         detector_node_step(host->detector, now_ns, watermark_ns, &outbox);
         arm_after_step(host, which, detector_node_timer(host->detector), now_ns);
     }
@@ -255,7 +253,7 @@ void scheduler_wake(struct host *host, enum host_role which, uint64_t number) {
     }
 }
 
-void scheduler_detector_told(struct host *host) {
+void scheduler_detector_notified(struct host *host) {
     host->roles[HOST_DETECTOR].is_dirty = true;
     scheduler_touch(host);
 }

@@ -1,4 +1,4 @@
-/* tools/sim/engine/packet.h - packets under way, and chains of them for whoever holds some back. */
+/* tools/sim/engine/packet.h - packets in flight, and chains for code that delays them. */
 #ifndef TOOLS_SIM_ENGINE_PACKET_H
 #define TOOLS_SIM_ENGINE_PACKET_H
 
@@ -16,7 +16,7 @@ struct packet {
     uint32_t stream; /* id of the stream that it is a frame of, 0 = datagram */
     uint16_t bytes;
     uint8_t channel;
-    bool is_from_client; /* of a stream: sent from a port where nobody listens */
+    bool is_from_client; /* of a stream: its source port has no listener */
     bool is_message;     /* no packet: the body is a struct role_message of this host */
     uint8_t body[];
 };

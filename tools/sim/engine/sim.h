@@ -43,7 +43,7 @@ struct sim_network {
 struct sim_settings {
     uint64_t seed;
     uint32_t hosts; /* numbers 0..hosts-1; all are down at first. Host i is named "n<i>" */
-    uint64_t zones; /* host i lives in zone "z<i % zones>"; 0: no zones */
+    uint64_t zones; /* host i is in zone "z<i % zones>"; 0: no zones */
     struct henge_config config; /* of every node; name, addresses and seeds are the engine's */
     const struct profile *profile;
     struct sim_network network;
@@ -69,8 +69,8 @@ void sim_hosts_trim(struct sim_hosts *set, uint32_t hosts);
 enum sim_action_kind {
     /* What is asked of nodes. */
     SIM_START = 1, /* amount: host to join through, -1 = none. One that is up is left alone */
-    SIM_CRASH,     /* ends without a word; what it had sent still arrives. Every second time the
-                      machine goes with it: else it says that nobody listens */
+    SIM_CRASH,    /* exits without leaving; sent packets still arrive. Every second crash also takes
+                     the machine down; otherwise it reports the closed port */
     SIM_RESTART,  /* crashes (if up) and starts again after duration_ns, joining through `amount` as
                      START does; flag: enum sim_restart */
     SIM_LEAVE,    /* gracefully; ends when the leave is done */
@@ -79,7 +79,7 @@ enum sim_action_kind {
     SIM_EVICT,    /* each of `who` evicts host `amount`, if it knows it */
     /* Faults: last for duration_ns, 0 = until HEAL. A second one of a kind replaces the first. */
     SIM_PAUSE,          /* SIGSTOP: nothing runs; packets wait in the socket, up to its size */
-    SIM_STALL_GOSSIP,   /* that role alone stands still; its packets and messages wait */
+    SIM_STALL_GOSSIP,   /* only that role stalls; its packets and messages wait */
     SIM_STALL_DETECTOR, /* likewise */
     SIM_DEAF,     /* what is sent to it waits in the network until the end; its timers run on and it
                      sends */
@@ -148,7 +148,7 @@ struct sim_observer {
                       const struct member_change *change);
     void (*on_event)(void *context, struct sim *sim, uint32_t host,
                      const struct henge_event *event);
-    /* The program of this host gets a broadcast, of its own node or another one. */
+    /* The application on this host receives a broadcast, from its own node or another one. */
     void (*on_broadcast)(void *context, struct sim *sim, uint32_t host,
                          const struct broadcast_message *message);
     /* A turn of this host is over. */
@@ -176,7 +176,7 @@ void sim_schedule(struct sim *sim, const struct sim_action *actions, size_t coun
 void sim_act(struct sim *sim, const struct sim_action *action); /* now; at_ns is not looked at */
 /* Runs all that happens up to and at until_ns; the time is then until_ns. */
 void sim_run(struct sim *sim, uint64_t until_ns);
-/* Ends sim_run after the event under way; for observers that have seen enough. */
+/* Ends sim_run after the current event; for observers that have seen enough. */
 void sim_stop(struct sim *sim);
 
 const struct sim_settings *sim_settings(const struct sim *sim);
@@ -218,7 +218,7 @@ const struct sim_traffic *sim_traffic(const struct sim *sim, uint32_t host);
 /* What became of packets, over the whole run. */
 struct sim_counts {
     uint64_t arrived;           /* at the socket of one that is up */
-    uint64_t lost, cut, nobody; /* on the way; at a cut; to an address where nobody listens */
+    uint64_t lost, cut, nobody; /* in transit; at a partition; sent to a closed port */
     uint64_t duplicated, replayed;
     uint64_t link_full;  /* dropped: too many wait to leave */
     uint64_t inbox_full; /* dropped: too many wait for one who does not read */

@@ -18,9 +18,9 @@ void sim_no_memory(void) {
     exit(SIM_EXIT_ERROR);
 }
 
-/* Each packet is for another node, with tables of its own. With thousands of nodes nearly every
- * access to one misses the TLB, unless the heap has huge pages. So all blocks come from the heap,
- * it grows in large steps, and each step is asked for in huge pages. */
+/* Consecutive packets go to different nodes, each with separate tables. With thousands of nodes,
+ * nearly every access misses the TLB unless the heap has huge pages. So all blocks come from the
+ * heap, which grows in large steps, and each step requests huge pages. */
 static void follow_heap(void) {
     static char *start, *end;
     char *now = sbrk(0);
@@ -53,7 +53,7 @@ void *sim_resized(void *block, size_t bytes) {
     return there(realloc(block, bytes));
 }
 
-void *sim_with_room(void *array, size_t count, size_t *capacity, size_t size) {
+void *sim_reserve_one(void *array, size_t count, size_t *capacity, size_t size) {
     if (count < *capacity) {
         return array;
     }
@@ -61,10 +61,10 @@ void *sim_with_room(void *array, size_t count, size_t *capacity, size_t size) {
     return sim_resized(array, *capacity * size);
 }
 
-/* Small blocks of one size lie together. Else each shared record would lie beside the node that
- * made it, on a page of its own, and a pass over a table would miss the TLB for every member. Pools
- * never shrink. AddressSanitizer has to see each block, so it gets none. */
-enum { POOL_STEP_BYTES = 64, POOLS_COUNT = 8, POOL_BLOCKS_AT_ONCE = 256 };
+/* Small blocks of one size are pooled. Otherwise each shared record would be next to the node that
+ * created it, on a different page, and a pass over a table would miss the TLB for every member.
+ * Pools never shrink. They are not used under AddressSanitizer, which must see each block. */
+enum { POOL_STEP_BYTES = 64, POOLS_COUNT = 8, POOL_BATCH_BLOCKS = 256 };
 static void *pools[POOLS_COUNT]; /* lists of free blocks */
 
 static bool is_pooled(size_t bytes, enum henge_memory_tag tag) {
@@ -81,8 +81,8 @@ static void *pool_take(size_t bytes) {
     void **pool = &pools[bytes / POOL_STEP_BYTES];
     if (*pool == NULL) {
         const size_t each = (bytes / POOL_STEP_BYTES + 1) * POOL_STEP_BYTES;
-        char *blocks = there(aligned_alloc(POOL_STEP_BYTES, each * POOL_BLOCKS_AT_ONCE));
-        for (size_t i = POOL_BLOCKS_AT_ONCE; i-- > 0;) {
+        char *blocks = there(aligned_alloc(POOL_STEP_BYTES, each * POOL_BATCH_BLOCKS));
+        for (size_t i = POOL_BATCH_BLOCKS; i-- > 0;) {
             pool_put(blocks + i * each, bytes);
         }
     }

@@ -14,9 +14,9 @@ extern const struct henge_allocator sim_allocator;
 /* calloc and realloc likewise, for free(). */
 void *sim_zeroed(size_t count, size_t bytes);
 void *sim_resized(void *block, size_t bytes);
-/* An array that has room for one more element of `size` bytes than `count`: twice as long when it
- * was full. */
-void *sim_with_room(void *array, size_t count, size_t *capacity, size_t size);
+/* Returns an array with capacity for `count` + 1 elements of `size` bytes, doubling it if it is
+ * full. */
+void *sim_reserve_one(void *array, size_t count, size_t *capacity, size_t size);
 
 /* Ends the program with SIM_EXIT_ERROR (sim.h). */
 _Noreturn void sim_no_memory(void);

@@ -30,7 +30,7 @@ enum {
 enum stream_state { STREAM_FREE = 0, STREAM_CONNECTING, STREAM_OPEN, STREAM_ENDING };
 
 /* The part of a stream that an event is about. */
-enum stream_part { TO_SERVER = 0, TO_CLIENT, LIFE, PARTS };
+enum stream_part { TO_SERVER = 0, TO_CLIENT, CONNECTION, PARTS };
 enum { FLOWS = 2 };
 
 struct flow {
@@ -50,7 +50,7 @@ struct stream {
     uint32_t sides[FLOWS]; /* receiving hosts by flow: server, client; SIM_NOBODY = gone */
     uint32_t server_address;
     uint64_t generation;
-    uint64_t request_token; /* 0: nobody is told of the end */
+    uint64_t request_token; /* 0: the end is not reported */
     uint8_t channel;
     struct flow flows[FLOWS];
     uint64_t armed[PARTS]; /* numbers of the events that are meant */
@@ -80,8 +80,8 @@ static struct stream *take(struct sim *sim) {
     if (sim->streams_count == SLOTS_MAX) {
         return NULL;
     }
-    sim->streams = sim_with_room(sim->streams, sim->streams_count, &sim->streams_capacity,
-                                 sizeof(*sim->streams));
+    sim->streams = sim_reserve_one(sim->streams, sim->streams_count, &sim->streams_capacity,
+                                   sizeof(*sim->streams));
     stream = sim_zeroed(1, sizeof(*stream));
     sim->streams[sim->streams_count++] = stream;
     stream->id = (uint32_t)sim->streams_count;
@@ -103,7 +103,7 @@ static struct host *sender(struct sim *sim, const struct stream *stream, enum st
     return side(sim, stream, flow == TO_SERVER ? TO_CLIENT : TO_SERVER);
 }
 
-static void tell(struct host *host, uint8_t kind, uint64_t token, bool failed) {
+static void notify(struct host *host, uint8_t kind, uint64_t token, bool failed) {
     struct role_message message = {.kind = kind, .flag = failed, .node = host->number};
     message.as.token = token;
     scheduler_io_message(host, token & TOKEN_DETECTOR ? HOST_DETECTOR : HOST_GOSSIP, &message);
@@ -114,7 +114,7 @@ static void give_back(struct sim *sim, struct stream *stream, enum stream_part p
     struct flow *flow = &stream->flows[part];
     struct host *lender = sender(sim, stream, part);
     if (flow->is_lent && lender) {
-        tell(lender, ROLE_STREAM_PAYLOAD_DONE, flow->token, false);
+        notify(lender, ROLE_STREAM_PAYLOAD_DONE, flow->token, false);
     }
     flow->is_lent = false;
 }
@@ -127,7 +127,7 @@ static void finish(struct sim *sim, struct stream *stream) {
     if (client) {
         client->streams--;
         if (stream->request_token != 0) {
-            tell(client, ROLE_STREAM_ENDED, stream->request_token, stream->has_failed);
+            notify(client, ROLE_STREAM_ENDED, stream->request_token, stream->has_failed);
         }
     }
     if (server) {
@@ -144,7 +144,7 @@ static void end_at(struct sim *sim, struct stream *stream, uint64_t time_ns, boo
     if (stream->state != STREAM_ENDING) {
         stream->state = STREAM_ENDING;
         stream->has_failed = has_failed;
-        arm(sim, stream, LIFE, time_ns);
+        arm(sim, stream, CONNECTION, time_ns);
     }
 }
 
@@ -215,7 +215,7 @@ static void connect_event(struct sim *sim, struct stream *stream) {
     if (!server || server->is_machine_down || is_blocked(sim, client, server) ||
         is_lost(sim, client, server) || is_lost(sim, server, client)) {
         uint64_t retry_ns = sim->now_ns + NS_PER_S;
-        arm(sim, stream, LIFE, retry_ns < timeout_ns ? retry_ns : timeout_ns);
+        arm(sim, stream, CONNECTION, retry_ns < timeout_ns ? retry_ns : timeout_ns);
         return;
     }
     uint64_t back_ns = sim->now_ns + network_delay_ns(server);
@@ -228,10 +228,10 @@ static void connect_event(struct sim *sim, struct stream *stream) {
     stream->state = STREAM_OPEN;
     stream->moved_ns = back_ns;
     record_sets_out(sim, stream, TO_SERVER, back_ns - sim->now_ns + network_delay_ns(client));
-    arm(sim, stream, LIFE, back_ns + IDLE_NS);
+    arm(sim, stream, CONNECTION, back_ns + IDLE_NS);
 }
 
-static void life_event(struct sim *sim, struct stream *stream) {
+static void connection_event(struct sim *sim, struct stream *stream) {
     if (stream->state == STREAM_CONNECTING) {
         connect_event(sim, stream);
     } else if (stream->state == STREAM_ENDING) {
@@ -240,7 +240,7 @@ static void life_event(struct sim *sim, struct stream *stream) {
         stream->has_failed = true;
         finish(sim, stream);
     } else {
-        arm(sim, stream, LIFE, stream->moved_ns + IDLE_NS);
+        arm(sim, stream, CONNECTION, stream->moved_ns + IDLE_NS);
     }
 }
 
@@ -273,7 +273,8 @@ void stream_prefetch(struct sim *sim, const struct event *event, uint32_t stage)
         prefetch_bytes(stream, sizeof(*stream));
         return;
     }
-    if (part == LIFE || side(sim, stream, part) == NULL || sender(sim, stream, part) == NULL) {
+    if (part == CONNECTION || side(sim, stream, part) == NULL ||
+        sender(sim, stream, part) == NULL) {
         return;
     }
     host_prefetch(side(sim, stream, part), stage - 1);
@@ -292,8 +293,8 @@ void stream_event(struct sim *sim, const struct event *event) {
         return;
     }
     stream->armed[part] = 0;
-    if (part == LIFE) {
-        life_event(sim, stream);
+    if (part == CONNECTION) {
+        connection_event(sim, stream);
         return;
     }
     struct flow *flow = &stream->flows[part];
@@ -363,7 +364,7 @@ bool stream_open(void *context, const struct packet_target *target, const uint8_
     if (address == UINT32_MAX) {
         end_at(sim, stream, sim->now_ns + CONNECT_NS, true);
     } else {
-        arm(sim, stream, LIFE, sim->now_ns + network_delay_ns(client));
+        arm(sim, stream, CONNECTION, sim->now_ns + network_delay_ns(client));
     }
     return true;
 }

@@ -3,7 +3,7 @@
 #include "base/hash.h"
 
 /* Calls a hook of every observer that has it. */
-#define TELL(sim, hook, ...)                                                                       \
+#define NOTIFY(sim, hook, ...)                                                                     \
     for (uint32_t i = 0; i < (sim)->observers_count; i++) {                                        \
         if ((sim)->observers[i].hook != NULL) {                                                    \
             (sim)->observers[i].hook((sim)->observers[i].context, (sim), __VA_ARGS__);             \
@@ -20,7 +20,7 @@ void trace_send(struct host *from, uint32_t to, uint8_t channel, const uint8_t *
     struct sim *sim = from->sim;
     trace_note(sim, TRACE_SEND, from->number,
                hash64_seeded(message, bytes, to + (uint64_t)channel));
-    TELL(sim, on_send, from->number, to, channel, message, bytes);
+    NOTIFY(sim, on_send, from->number, to, channel, message, bytes);
 }
 
 void trace_change(void *context, const struct member_change *change) {
@@ -33,7 +33,7 @@ void trace_change(void *context, const struct member_change *change) {
                     (uint64_t)change->status << 16 | (uint64_t)change->origin << 8 | flags;
     trace_note(sim, TRACE_CHANGE, host->number, what);
     managed_peers_changed(host);
-    TELL(sim, on_change, host->number, change);
+    NOTIFY(sim, on_change, host->number, change);
 }
 
 void trace_event(void *context, const struct henge_event *event) {
@@ -43,30 +43,30 @@ void trace_event(void *context, const struct henge_event *event) {
     trace_note(sim, TRACE_EVENT, host->number, what ^ (uint64_t)event->type);
     struct henge_event stamped = *event;
     stamped.time_ms = host_wall_ms(host);
-    TELL(sim, on_event, host->number, &stamped);
+    NOTIFY(sim, on_event, host->number, &stamped);
 }
 
 void trace_broadcast(void *context, const struct broadcast_message *message) {
     const struct host *host = context;
     struct sim *sim = host->sim;
     trace_note(sim, TRACE_BROADCAST, host->number, hash64_pair(message->origin, message->sequence));
-    TELL(sim, on_broadcast, host->number, message);
+    NOTIFY(sim, on_broadcast, host->number, message);
 }
 
 void trace_step(struct host *host) {
     struct sim *sim = host->sim;
     trace_note(sim, TRACE_STEP, host->number, 0);
-    TELL(sim, on_step, host->number);
+    NOTIFY(sim, on_step, host->number);
 }
 
 void trace_boot(struct host *host, bool is_end) {
     struct sim *sim = host->sim;
     trace_note(sim, is_end ? TRACE_END : TRACE_BOOT, host->number, host->boots);
-    TELL(sim, on_boot, host->number, is_end);
+    NOTIFY(sim, on_boot, host->number, is_end);
 }
 
 void trace_action(struct sim *sim, const struct sim_action *action, bool is_end) {
     trace_note(sim, is_end ? EVENT_ACTION_ENDS : EVENT_ACTION, action->kind,
                (uint64_t)action->amount ^ (uint64_t)action->who.first << 32);
-    TELL(sim, on_action, action, is_end);
+    NOTIFY(sim, on_action, action, is_end);
 }

@@ -31,7 +31,7 @@ static void note_sent(struct broadcast_measures *measures, uint32_t origin, uint
     }
 }
 
-/* Its origin gets it first, at once. */
+/* Its origin receives it first, without delay. */
 static void on_broadcast(void *context, struct sim *sim, uint32_t host,
                          const struct broadcast_message *message) {
     struct broadcast_measures *measures = context;

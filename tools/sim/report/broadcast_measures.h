@@ -1,5 +1,5 @@
-/* tools/sim/report/broadcast_measures.h - the figures of broadcasts: who gets them, how soon, at
- * what cost. A part of measures.h, with the same beginning. */
+/* tools/sim/report/broadcast_measures.h - measures which nodes receive broadcasts, how soon, and at
+ * what cost. It is part of measures.h, and starts at the same mark. */
 #ifndef TOOLS_SIM_REPORT_BROADCAST_MEASURES_H
 #define TOOLS_SIM_REPORT_BROADCAST_MEASURES_H
 

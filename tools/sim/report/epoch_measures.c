@@ -32,8 +32,8 @@ static void note_commits(struct epoch_measures *measures, const struct model_sto
         for (uint32_t host = 0; host < sim_settings(measures->sim)->hosts; host++) {
             progress.expected += sim_is_up(measures->sim, host);
         }
-        measures->epochs = sim_with_room(measures->epochs, measures->epochs_count,
-                                         &measures->epochs_capacity, sizeof(progress));
+        measures->epochs = sim_reserve_one(measures->epochs, measures->epochs_count,
+                                           &measures->epochs_capacity, sizeof(progress));
         measures->epochs[measures->epochs_count++] = progress;
     }
 }

@@ -1,5 +1,5 @@
-/* tools/sim/report/measures.c - gathers what measures.h tells while the simulator runs, and sums it
- * up. */
+/* tools/sim/report/measures.c - collects the measurements of measures.h while the simulator runs,
+ * and summarizes them. */
 #include "tools/sim/report/measures.h"
 #include "base/clock.h"
 #include "tools/sim/report/distinct.h"
@@ -287,7 +287,7 @@ void measures_second(struct measures *measures) {
     }
 }
 
-/* The figures. */
+/* The results. */
 
 static struct spread spread_of(struct samples *samples) {
     size_t count = samples->count;

@@ -1,8 +1,8 @@
-/* tools/sim/report/measures.h - the figures of a run: how soon crashes and updates are known, at
- * what cost.
+/* tools/sim/report/measures.h - the results of a run: how soon nodes learn of crashes and updates,
+ * and at what cost.
  *
- * Begins with the mark of its scenario: what happened before is not in the figures. Traffic is UDP
- * payload with SIM_PACKET_OVERHEAD; IP and UDP headers are not counted. */
+ * Measuring starts at the scenario's mark, so earlier events do not count. Traffic is UDP payload
+ * with SIM_PACKET_OVERHEAD; IP and UDP headers are not counted. */
 #ifndef TOOLS_SIM_REPORT_MEASURES_H
 #define TOOLS_SIM_REPORT_MEASURES_H
 
@@ -17,7 +17,7 @@ struct measures;
  * action. */
 struct measures *measures_create(struct sim *sim, const struct checkers *checkers);
 void measures_destroy(struct measures *measures);
-/* Figures begin here. */
+/* Starts measuring. */
 void measures_mark(struct measures *measures);
 /* Once per virtual second: what peaks are taken from. */
 void measures_second(struct measures *measures);

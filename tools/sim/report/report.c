@@ -200,7 +200,7 @@ static void text_topology(const struct figures *figures, uint32_t nodes, FILE *o
     row(out, "nodes behind the last epoch", topology->behind);
 }
 
-static void text_figures(const struct run_result *result, FILE *out) {
+static void text_results(const struct run_result *result, FILE *out) {
     const struct figures *figures = &result->figures;
     const struct checkers_counts *counts = &result->counts;
     row(out, "false positives (FP)", counts->false_positives);
@@ -261,7 +261,7 @@ void report_text(const struct report_head *head, const struct run_result *result
     if (result->liveness_unjudged != NULL) {
         fprintf(out, "  liveness: not evaluated: %s\n", result->liveness_unjudged);
     }
-    text_figures(result, out);
+    text_results(result, out);
     text_broadcasts(result, settings->hosts, out);
     if (settings->topology_stores > 0) {
         text_topology(&result->figures, settings->hosts, out);

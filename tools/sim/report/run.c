@@ -16,7 +16,7 @@ struct run {
     const struct run_options *options;
     bool is_marked;
     bool is_stopped;
-    uint64_t until_ns; /* of the part under way */
+    uint64_t until_ns; /* of the current part */
     uint64_t turns;
 };
 

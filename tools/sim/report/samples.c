@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 void samples_add(struct samples *samples, uint64_t value) {
-    samples->values = sim_with_room(samples->values, samples->count, &samples->capacity,
-                                    sizeof(*samples->values));
+    samples->values = sim_reserve_one(samples->values, samples->count, &samples->capacity,
+                                      sizeof(*samples->values));
     samples->values[samples->count++] = value;
 }
 

@@ -1,4 +1,4 @@
-/* tools/sim/report/samples.h - many values of one figure. */
+/* tools/sim/report/samples.h - the samples of one metric. */
 #ifndef TOOLS_SIM_REPORT_SAMPLES_H
 #define TOOLS_SIM_REPORT_SAMPLES_H
 

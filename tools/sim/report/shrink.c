@@ -135,19 +135,19 @@ static bool narrow_hosts(struct shrink *shrink) {
     return is_smaller;
 }
 
-/* The usual network instead of the drawn one, setting by setting. */
+/* Tries the default for each of the randomly drawn network settings. */
 static bool calm_network(struct shrink *shrink) {
-    struct sim_settings usual;
+    struct sim_settings defaults;
     struct sim_settings *now = &shrink->scenario->settings;
     bool is_smaller = false;
-    sim_settings_init(&usual, now->hosts, now->seed);
+    sim_settings_init(&defaults, now->hosts, now->seed);
     for (int part = 0; part < 4 && !is_out_of_time(shrink); part++) {
         if (part == 0) {
-            now->network = usual.network;
+            now->network = defaults.network;
         } else if (part == 1) {
             now->network.loss_ppm = 0;
         } else if (part == 2) {
-            now->network.delay_random_ns = usual.network.delay_random_ns;
+            now->network.delay_random_ns = defaults.network.delay_random_ns;
         } else {
             now->zones = 0;
         }

@@ -5,10 +5,11 @@
 
 #include "tools/sim/report/run.h"
 
-/* Takes out actions (halves, then smaller parts: delta debugging, Zeller and Hildebrandt, TSE
- * 2002), drops hosts, from the last, and from what befalls many, shortens faults, cuts the end off,
- * takes the usual network. Changes `scenario` in place; stops when nothing helps any more, the time
- * is over or a run is interrupted; but for such an end the same run gives the same result. */
+/* Removes actions, first in halves and then in smaller parts (delta debugging; Zeller and
+ * Hildebrandt, TSE 2002). It also removes the last hosts, narrows actions that affect many hosts,
+ * shortens faults and the run, and restores the default network. Changes `scenario` in place. Stops
+ * when no step helps, the time is up or a run is interrupted; only in the first case is the result
+ * deterministic. */
 void shrink_scenario(struct scenario *scenario, const struct run_options *options,
                      uint8_t invariant, uint64_t budget_ms);
 

@@ -7,7 +7,7 @@
 
 /* How others hold a host. */
 enum timeline_status {
-    TIMELINE_UNKNOWN = 0, /* nobody else is up, or knows of it */
+    TIMELINE_UNKNOWN = 0, /* no other node is up, or none knows of it */
     TIMELINE_ALIVE,
     TIMELINE_SUSPECT,
     TIMELINE_DEAD,

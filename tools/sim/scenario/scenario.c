@@ -28,8 +28,8 @@ bool scenario_add(struct scenario *scenario, const struct sim_action *action) {
     if (scenario->count == SCENARIO_ACTIONS_MAX) {
         return scenario_fail(scenario, "more than %d actions", SCENARIO_ACTIONS_MAX);
     }
-    scenario->actions = sim_with_room(scenario->actions, scenario->count, &scenario->capacity,
-                                      sizeof(*scenario->actions));
+    scenario->actions = sim_reserve_one(scenario->actions, scenario->count, &scenario->capacity,
+                                        sizeof(*scenario->actions));
     struct sim_action *added = &scenario->actions[scenario->count++];
     *added = *action;
     /* One way to say it: written and read back, it is the same action. */
@@ -135,7 +135,7 @@ static bool expand(struct scenario *scenario, const char *line, size_t bytes, ch
     return true;
 }
 
-/* The words of a line; SCENARIO_WORDS_MAX + 1: it has more than there is room for. */
+/* Splits a line into words. Returns SCENARIO_WORDS_MAX + 1 if there are too many. */
 static uint32_t split(char *line, char **words) {
     static const char blanks[] = " \t\r";
     uint32_t count = 0;

@@ -49,9 +49,9 @@ enum scenario_fixed {
 struct scenario {
     struct sim_settings settings;
     uint64_t duration_ns; /* 0: not said */
-    uint64_t mark_ns;     /* figures are about what comes after */
+    uint64_t mark_ns;     /* measuring starts here */
     bool is_settling;     /* at the end: everything is healed, liveness is demanded in time */
-    bool is_booting; /* nobody is started but by actions; else all join through host 0 at once */
+    bool is_booting;      /* only actions start hosts; otherwise all join through host 0 */
     struct sim_action *actions;
     size_t count, capacity;
     /* While it is read. */
@@ -88,7 +88,7 @@ bool scenario_declare_variable(struct scenario *scenario, const char *name, cons
 bool scenario_read(struct scenario *scenario, const char *file, const char *text);
 /* An action more; false: too many. */
 bool scenario_add(struct scenario *scenario, const struct sim_action *action);
-/* Everything joins through host 0 at once, unless the scenario boots by itself. */
+/* Makes all hosts join concurrently through host 0, unless the scenario starts them itself. */
 bool scenario_complete(struct scenario *scenario);
 
 /* scenario_settings.c: one line that is no "at". */

@@ -277,7 +277,7 @@ static void write_settings(struct sim_settings settings, FILE *out) {
     static const char *const units[] = {[NUMBER] = "", [TIME] = "ns", [SHARE] = "ppm"};
     struct sim_settings fresh;
     char value[SCENARIO_LINE_BYTES];
-    char usual[SCENARIO_LINE_BYTES];
+    char default_value[SCENARIO_LINE_BYTES];
     const struct henge_config_key *key;
     sim_settings_init(&fresh, settings.hosts, settings.seed);
     for (size_t i = 0; i < PLAINS; i++) {
@@ -288,8 +288,9 @@ static void write_settings(struct sim_settings settings, FILE *out) {
     }
     for (size_t i = 0; (key = henge_config_describe(i)) != NULL; i++) {
         if (henge_config_get(&settings.config, key->key, value, sizeof(value)) == HENGE_OK &&
-            henge_config_get(&fresh.config, key->key, usual, sizeof(usual)) == HENGE_OK &&
-            strcmp(value, usual) != 0) {
+            henge_config_get(&fresh.config, key->key, default_value, sizeof(default_value)) ==
+                HENGE_OK &&
+            strcmp(value, default_value) != 0) {
             write_set(key->key, value, out);
             (void)!henge_config_set(&fresh.config, key->key, value, NULL, 0);
         }

@@ -68,7 +68,7 @@ struct line {
     const struct verb *verb;
     struct sim_action action;
     struct host_list who, other;
-    bool is_cut_off; /* "from": both ways */
+    bool is_two_way; /* "from": both ways */
 };
 
 static bool read_amount(struct scenario *scenario, struct line *line, const char *word) {
@@ -117,7 +117,7 @@ static bool read_more(struct scenario *scenario, struct line *line, char **words
     if (strcmp(word, "through") == 0) {
         ok = read_through(scenario, line, words[*at]);
     } else if (strcmp(word, "to") == 0 || strcmp(word, "from") == 0) {
-        line->is_cut_off = strcmp(word, "from") == 0;
+        line->is_two_way = strcmp(word, "from") == 0;
         ok = scenario_hosts(scenario, words + *at, count - *at, &line->other, &used);
     } else {
         ok = scenario_time(scenario, words[*at], &line->action.duration_ns);
@@ -188,7 +188,7 @@ static bool spread(struct scenario *scenario, struct line *line) {
             back.who = action.other;
             back.other = action.who;
             if (!scenario_add(scenario, &action) ||
-                (line->is_cut_off && !scenario_add(scenario, &back))) {
+                (line->is_two_way && !scenario_add(scenario, &back))) {
                 return false;
             }
         }
@@ -235,7 +235,7 @@ bool scenario_verb(struct scenario *scenario, uint64_t at_ns, char **words, uint
     line.verb = &verbs[kind];
     line.action = (struct sim_action){.at_ns = at_ns, .kind = kind};
     line.other.count = 0;
-    line.is_cut_off = false;
+    line.is_two_way = false;
     if (at_ns >= scenario->last_ns) {
         scenario->last_ns = at_ns;
         scenario->last_line = scenario->line;

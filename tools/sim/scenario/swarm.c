@@ -77,20 +77,20 @@ static int64_t draw_amount(struct scenario *scenario, uint8_t kind) {
     }
 }
 
-/* Whom to join through: one that is not among them, else nobody could find anybody. */
+/* Chooses a seed outside `who`, since those hosts could not find the cluster through each other. */
 static int64_t draw_seed(struct scenario *scenario, const struct sim_hosts *who) {
     uint32_t hosts = scenario->settings.hosts;
     uint32_t last = who->first + (who->count - 1) * who->step;
-    uint32_t beside = hosts - (last - who->first + 1);
-    if (beside == 0) {
+    uint32_t outside = hosts - (last - who->first + 1);
+    if (outside == 0) {
         return who->first;
     }
-    uint32_t at = (uint32_t)random_below(&scenario->random, beside);
+    uint32_t at = (uint32_t)random_below(&scenario->random, outside);
     return at < who->first ? at : at + (last - who->first + 1);
 }
 
-/* Who evict each other while they are cut off have parted for good, as they were told to: one of
- * two is always the evictor, whichever is drawn first. */
+/* Members that evict each other during a partition stay apart forever, as requested. To avoid that,
+ * the same one of each pair is always the evictor, whichever is drawn first. */
 static void order_eviction(struct sim_action *action) {
     const uint32_t drawn = action->who.first;
     if (action->amount < (int64_t)drawn) {
@@ -160,8 +160,8 @@ static void draw_settings(struct scenario *scenario) {
     }
 }
 
-/* One who comes back at another address and remembers nobody finds the others by its seed alone:
- * that one must be there in the end. */
+/* A member that returns at another address without saved peers can find the others only through its
+ * seed, so that host must be up at the end. */
 static bool is_needed(const struct scenario *scenario, uint32_t host) {
     for (size_t i = 0; i < scenario->count; i++) {
         const struct sim_action *action = &scenario->actions[i];
