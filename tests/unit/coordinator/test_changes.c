@@ -30,7 +30,7 @@ Test(changes, drains_stop_at_the_number_of_replicas_and_resume_after_a_join) {
     cr_assert(entry('b')->weight == 1);
 }
 
-Test(changes, the_latest_weight_wins_whoever_asked_for_it) {
+Test(changes, the_latest_weight_wins_regardless_of_its_origin) {
     world_begin_managed(4, 1);
     cr_assert(change('a', "weight:b:3") == HENGE_OK);
     world_settle();

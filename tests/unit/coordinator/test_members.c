@@ -270,7 +270,7 @@ Test(members, a_disputed_member_that_has_failed_is_marked_down) {
     cr_assert(entry('a')->status == TOPOLOGY_DOWN);
 }
 
-Test(members, a_cold_start_takes_nobody_out_for_the_time_that_the_cluster_was_off) {
+Test(members, a_cold_start_does_not_count_the_outage_towards_taking_members_out) {
     world_begin_managed(5, 1);
     node_kill('a');
     world_settle();

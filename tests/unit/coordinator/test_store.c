@@ -110,7 +110,7 @@ Test(store, a_doubtful_swap_that_has_left_the_history_is_not_repeated) {
     cr_assert(!latest()->is_held);
 }
 
-Test(store, a_wiped_store_needs_a_recovery_that_hears_from_everyone) {
+Test(store, a_wiped_store_needs_a_recovery_that_every_member_answers) {
     world_begin_managed(5, 1);
     simstore_roll_back(&world.simstore, 0);
     expect_health(HENGE_STORE_BEHIND, "has no record");

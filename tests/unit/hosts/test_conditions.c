@@ -470,7 +470,7 @@ Test(conditions, unhealthy_members_count_while_they_are_members) {
     expect_all_healthy();
 }
 
-Test(conditions, a_node_that_is_not_in_the_cluster_says_why) {
+Test(conditions, a_node_that_is_not_in_the_cluster_reports_why) {
     begin(2);
     cr_assert_eq(henge_node_evict(hosts[0].node, "h1"), HENGE_OK);
     hosts_run(5000);

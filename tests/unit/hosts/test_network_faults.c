@@ -114,7 +114,7 @@ static bool block_outbound(struct host_datagram *datagram) {
     return datagram->from != victim;
 }
 
-Test(network, a_member_with_blocked_udp_says_so_and_keeps_its_ring_current) {
+Test(network, a_member_with_blocked_udp_reports_it_and_keeps_its_ring_current) {
     for (int i = 0; i < 2 * SIZES; i++) {
         reset();
         form(sizes[i / 2]);
@@ -145,7 +145,7 @@ static bool block_once_first_is_contacted(struct host_datagram *datagram) {
 
 /* In some cases, the first probe that fails is that of the healthy member. It is then suspected
  * before the block is diagnosed, and the next periodic probe of it may come too late. */
-Test(network, blocked_udp_and_a_cut_link_get_no_healthy_member_declared_dead) {
+Test(network, blocked_udp_and_a_failed_link_get_no_healthy_member_declared_dead) {
     for (int i = 0; i < 16; i++) {
         reset();
         form(i < SIZES ? sizes[i] : NOWHERE);
@@ -266,7 +266,7 @@ Test(network, a_crash_is_detected_although_udp_is_blocked_everywhere) {
     cr_assert_eq(alive_at(0), 4);
 }
 
-Test(network, a_node_that_starts_with_blocked_udp_says_so) {
+Test(network, a_node_that_starts_with_blocked_udp_reports_it) {
     for (int i = 0; i < 2; i++) {
         reset();
         form(3);
@@ -293,7 +293,7 @@ Test(network, a_node_on_the_tcp_transport_does_not_blame_udp) {
     cr_assert(becomes(victim, "address_unreachable", false));
 }
 
-Test(network, a_member_with_a_wrong_advertised_address_says_so) {
+Test(network, a_member_with_a_wrong_advertised_address_reports_it) {
     for (int i = 0; i < SIZES; i++) {
         reset();
         form(sizes[i] - 1);

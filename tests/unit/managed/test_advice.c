@@ -225,7 +225,7 @@ Test(managed_advice, a_queued_replacement_in_the_wrong_zone_is_not_waited_for) {
     fleet_destroy(fleet);
 }
 
-Test(managed_advice, a_failing_member_is_told_why_it_cannot_join) {
+Test(managed_advice, the_advice_explains_why_a_failing_member_cannot_join) {
     struct fleet *fleet = fleet_settled(4);
     cr_assert_eq(fleet_change(fleet, 0, HENGE_CHANGE_DRAIN, "m3", NULL), HENGE_OK);
     fleet_settle(fleet, 3);

@@ -146,7 +146,7 @@ Test(watchdog, a_link_that_answers_sometimes_is_not_failing) {
     fleet_destroy(fleet);
 }
 
-Test(watchdog, every_link_of_a_large_cluster_has_a_state_of_its_own) {
+Test(watchdog, every_link_of_a_large_cluster_has_a_separate_state) {
     enum { MEMBERS = 1000, RECOVERS = 65 };
     struct runtime_clock clock = {.is_simulated = true};
     struct link_table links = {.clock = &clock, .failing_ns = 2 * NS_PER_S, .slots_max = MEMBERS};

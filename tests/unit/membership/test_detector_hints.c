@@ -67,7 +67,7 @@ Test(hints, a_closed_port_shortens_the_probe_even_if_it_is_reported_late) {
     }
 }
 
-Test(hints, helpers_overrule_a_hint_and_a_closed_port, .fini = world_destroy) {
+Test(hints, indirect_probes_overrule_a_hint_and_a_closed_port, .fini = world_destroy) {
     settle(6);
     world.drops = world_drops_all_between_0_and_1;
     hint(1);

@@ -136,7 +136,7 @@ Test(returns, a_resumed_member_does_not_go_back_to_awaiting_data) {
     cr_assert_eq(cluster_look(cluster, 0, 2)->record->ring_state, HENGE_RING_ACTIVE);
 }
 
-Test(returns, a_restarted_member_that_is_told_to_be_joining_is_accepted_as_such) {
+Test(returns, a_member_that_restarts_as_joining_is_accepted_as_such) {
     restart_with_choices();
     cr_assert_eq(membership_set_ring_state(node(2), HENGE_RING_JOINING, cluster->now_ns), HENGE_OK);
     cluster_join(cluster, 2, 0);

@@ -351,7 +351,7 @@ Test(requests, a_deletion_supersedes_a_record_that_only_one_owner_has) {
     }
 }
 
-Test(requests, deleting_an_absent_key_leaves_a_tombstone_if_an_owner_cannot_tell) {
+Test(requests, deleting_an_absent_key_leaves_a_tombstone_if_an_owner_cannot_confirm_it) {
     const uint32_t key = KEYS;
     replicas_form(3, (uint32_t[]){1, 1, 1});
     const uint32_t primary = replicas_primary(&key, sizeof(key));

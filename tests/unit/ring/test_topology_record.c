@@ -275,7 +275,7 @@ Test(topology_record, a_replacement_takes_exactly_the_place_of_the_old_member) {
     }
 }
 
-Test(topology_record, only_a_foreign_token_name_changes_the_fingerprint) {
+Test(topology_record, only_another_members_token_name_changes_the_fingerprint) {
     struct ring_member member = topology_ring_member(&record.members[0], HENGE_RING_CURRENT);
     const uint64_t plain = ring_member_hash(&member);
     member.token_name = "m0000";
