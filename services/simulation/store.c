@@ -6,6 +6,7 @@
 #include <string.h>
 
 #define NO_CLIENT UINT32_MAX
+#define FOREIGN_REVISION UINT32_MAX
 
 struct simstore_client {
     struct simstore *store;
@@ -97,6 +98,13 @@ void simstore_clear(struct simstore *store) {
 
 /* --- Clients --- */
 
+static uint32_t revision_of(const char *text) {
+    char *end;
+    const unsigned long long number = strtoull(text, &end, 10);
+    const bool is_own = *end == '\0' && number < FOREIGN_REVISION && (number != 0 || end == text);
+    return is_own ? (uint32_t)number : FOREIGN_REVISION;
+}
+
 static void begin(void *context, const struct henge_store_request *request) {
     struct simstore_client *client = context;
     struct simstore *store = client->store;
@@ -109,7 +117,7 @@ static void begin(void *context, const struct henge_store_request *request) {
     }
     ASSERT(fate.error != HENGE_OK || fate.effect_ns <= fate.reply_ns);
     client->is_waiting = true;
-    client->known = (uint32_t)strtoul(request->revision, NULL, 10);
+    client->known = revision_of(request->revision);
     client->swap = 0;
     client->fate = fate;
     client->reply_due_ns = store->now_ns + fate.reply_ns;

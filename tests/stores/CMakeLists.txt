@@ -1,6 +1,6 @@
 # The conformance suite of the topology stores.
 add_executable(store_driver store_driver.c)
-target_link_libraries(store_driver PRIVATE henge_stores_static)
+target_link_libraries(store_driver PRIVATE henge_stores_static simulation)
 add_dependencies(integration_tests store_driver)
 
 # As in henged_static, store_open.c without HENGE_NETWORK_STORES supports only files.
@@ -8,7 +8,7 @@ set(offline_driver store_driver)
 if(HENGE_HAS_NETWORK_STORES)
     set(offline_driver store_driver_offline)
     add_executable(store_driver_offline store_driver.c ../../services/stores/network/store_open.c)
-    target_link_libraries(store_driver_offline PRIVATE stores)
+    target_link_libraries(store_driver_offline PRIVATE stores simulation)
     add_dependencies(integration_tests store_driver_offline)
     foreach(store credentials endpoints etcd etcd_faults kubernetes)
         henge_integration_test(store_${store} SCRIPT test_${store}.py ARGUMENTS $<TARGET_FILE:store_driver>)

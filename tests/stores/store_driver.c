@@ -6,7 +6,8 @@
  *   take N                                   STATUS REVISION RECORD REASON
  *   close N                                  an empty line
  *
- * The URL `memory` opens a store made of application callbacks. */
+ * The URL `memory` opens the simulation kit's store, which is made of application callbacks. */
+#include "services/simulation/store.h"
 #include <henge/topology_store.h>
 #include <poll.h>
 #include <stdio.h>
@@ -17,16 +18,10 @@ enum { STORES_MAX = 64, FIELDS_MAX = 7, RECORD_BYTES = 2 * HENGE_TOPOLOGY_RECORD
 
 static struct slot {
     struct henge_topology_store store;
-    struct henge_store_result result; /* of the callbacks */
     unsigned char *record;
 } slots[STORES_MAX];
 
-static struct {
-    unsigned swaps;
-    char revision[HENGE_REVISION_BYTES];
-    unsigned char record[HENGE_TOPOLOGY_RECORD_BYTES_MAX];
-    size_t record_bytes;
-} memory;
+static struct simstore memory;
 
 static void require(bool condition, const char *problem) {
     if (!condition) {
@@ -35,44 +30,13 @@ static void require(bool condition, const char *problem) {
     }
 }
 
-static void memory_begin(void *context, const struct henge_store_request *request) {
-    struct slot *slot = context;
-    const bool is_current = strcmp(request->revision, memory.revision) == 0;
-    slot->result = (struct henge_store_result){.status = HENGE_OK};
-    if (!request->is_swap) {
-        slot->result.status = memory.swaps == 0 ? HENGE_NOT_FOUND : HENGE_OK;
-        slot->result.record = is_current ? NULL : slot->record;
-        slot->result.record_bytes = is_current ? 0 : memory.record_bytes;
-        memcpy(slot->record, memory.record, memory.record_bytes);
-    } else if (request->record_bytes > sizeof(memory.record)) {
-        slot->result.status = HENGE_FULL;
-    } else if (!is_current) {
-        slot->result.status = HENGE_STALE;
-    } else {
-        memcpy(memory.record, request->record, request->record_bytes);
-        memory.record_bytes = request->record_bytes;
-        snprintf(memory.revision, sizeof(memory.revision), "%u", ++memory.swaps);
-    }
-    memcpy(slot->result.revision, memory.revision, sizeof(memory.revision));
-}
-
-static bool memory_take_result(void *context, struct henge_store_result *result_out) {
-    *result_out = ((const struct slot *)context)->result;
-    return true;
-}
-
 static void open_store(struct slot *slot, char *const *fields) {
     const struct henge_store_credentials credentials = {sizeof(credentials), fields[3], fields[4],
                                                         fields[5], fields[6]};
     char reason[HENGE_REASON_BYTES] = "";
     enum henge_status status = HENGE_OK;
     if (strcmp(fields[2], "memory") == 0) {
-        slot->store = (struct henge_topology_store){.size_bytes = sizeof(slot->store),
-                                                    .context = slot,
-                                                    .name = "memory",
-                                                    .fd = -1,
-                                                    .begin = memory_begin,
-                                                    .take_result = memory_take_result};
+        slot->store = simstore_connect(&memory, (uint32_t)(slot - slots));
     } else {
         status = henge_store_open(fields[2], &credentials, &slot->store, reason, sizeof(reason));
     }
@@ -141,6 +105,7 @@ int main(void) {
     for (size_t i = 0; i < STORES_MAX; i++) {
         close_store(&slots[i]);
     }
+    simstore_clear(&memory);
     free(line);
     return 0;
 }

@@ -95,7 +95,8 @@ static void write_record(struct engine *engine, const struct henge_record *recor
     if (henge_record_version_is_newer(stored->version, record->version)) {
         return;
     }
-    *stored = removes ? (struct henge_record){0} : *record;
+    const struct henge_record none = {0};
+    *stored = removes ? none : *record;
     stored->key = memchr(keys, key, KEYS);
     stored->value = &engine->values[key];
     if (stored->value_bytes > 0) {

@@ -16,6 +16,13 @@ static struct bytes_text value_text(struct value value) {
                                : (struct bytes_text){"no value"};
 }
 
+/* An absent value equals an empty one. */
+static bool has_same_bytes(struct value one, struct value other) {
+    return one.bytes != NULL && other.bytes != NULL
+               ? bytes_equal(one.bytes, one.size, other.bytes, other.size)
+               : one.size == 0 && other.size == 0;
+}
+
 struct entry_text entry_text(const struct entry *entry) {
     static const char *const kinds[] = {"get", "exists", "put", "delete", "update"};
     static const char *const outcomes[] = {"done", "not executed", "in doubt"};
@@ -76,7 +83,7 @@ static bool apply(struct arena *arena, const struct entry *entry, struct value *
     return result->outcome == HENGE_IN_DOUBT ||
            (result->existed == existed && result->code == code &&
             (operation->kind != HENGE_OP_GET || (result->value != NULL) == existed) &&
-            bytes_equal(result->value, result->value_bytes, step.reply.bytes, step.reply.size));
+            has_same_bytes((struct value){result->value, result->value_bytes}, step.reply));
 }
 
 /* --- The check --- */
@@ -91,8 +98,7 @@ struct model {
 static uint32_t number_of(struct model *model, struct value value) {
     for (uint32_t i = 0; i < model->values_count; i++) {
         const struct value *known = &model->values[i];
-        if ((known->bytes == NULL) == (value.bytes == NULL) &&
-            bytes_equal(known->bytes, known->size, value.bytes, value.size)) {
+        if ((known->bytes == NULL) == (value.bytes == NULL) && has_same_bytes(*known, value)) {
             return i;
         }
     }
