@@ -32,7 +32,7 @@ endforeach()
 henge_fuzzer(cluster SOURCES meddling.c LINK fuzz_hosts WRAP seal_open)
 henge_fuzzer(control LINK fuzz_daemon)
 henge_fuzzer(former LINK fuzz_daemon)
-henge_fuzzer(http SOURCES ${tools}/http/circle.c ${tools}/http/clients.c ${tools}/http/history.c ${tools}/http/listen.c
+henge_fuzzer(http SOURCES ${tools}/http/circle.c ${tools}/http/clients.c ${tools}/http/history.c ${PROJECT_SOURCE_DIR}/admin/support/listen.c
     ${tools}/http/readiness.c
     ${tools}/http/henge_http.c ${tools}/http/routes.c LINK fuzz_daemon microhttpd WRAP MHD_start_daemon)
 set_property(SOURCE ${tools}/http/henge_http.c PROPERTY COMPILE_OPTIONS -Dmain=http_main -Wno-missing-prototypes)
