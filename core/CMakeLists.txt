@@ -24,4 +24,4 @@ henge_room(runtime
         storage/node_files.c storage/ring_tally.c
         threads/affinity.c threads/priority.c threads/app_loop.c threads/thread.c
         threads/waker.c
-    LINK config node io membership ring base)
+    LINK config node io membership record ring base)

@@ -1,4 +1,4 @@
-/* ring/kernel_primary.h - the fast paths of primary_table.h, compiled into each kernel.
+/* ring/kernel_primary.h - the fast paths of primary_lookup.h, compiled into each kernel.
  *
  * A kernel includes this file after defining owner(); find_owner(), which returns false if the hash
  * needs a search; and second_owner() for the hashes that do not. Usually the first owner is up, so
@@ -7,7 +7,7 @@
 #ifndef RING_KERNEL_PRIMARY_H
 #define RING_KERNEL_PRIMARY_H
 
-#include "ring/primary_table.h"
+#include "ring/primary_lookup.h"
 
 static inline uint64_t with_fence(const struct primary_lookup *lookup, uint64_t hash,
                                   uint64_t since_epoch) {
@@ -51,7 +51,7 @@ __attribute__((noinline)) static uint32_t primary_retry(const struct primary_loo
                                                         uint64_t hash, uint64_t *since_epoch_out) {
     uint32_t slot = 0;
     const uint64_t since_epoch = retry_lookup(lookup, hash, &slot);
-    return since_epoch == 0 ? primary_search(lookup, hash, since_epoch_out)
+    return since_epoch == 0 ? lookup->search(lookup, hash, since_epoch_out)
                             : answer(slot, with_fence(lookup, hash, since_epoch), since_epoch_out);
 }
 
@@ -69,7 +69,7 @@ __attribute__((noinline)) static enum henge_status
 admit_retry(const struct primary_lookup *lookup, uint64_t hash, uint32_t sender, uint64_t epoch) {
     uint32_t slot = 0;
     const uint64_t since_epoch = retry_lookup(lookup, hash, &slot);
-    return since_epoch == 0 ? primary_search_admit(lookup, hash, sender, epoch)
+    return since_epoch == 0 ? lookup->search_admit(lookup, hash, sender, epoch)
                             : primary_check(lookup, with_fence(lookup, hash, since_epoch),
                                             sender == slot, epoch);
 }

@@ -2,7 +2,7 @@
 #include "henge/primary.h"
 #include "base/mutant.h"
 #include "core/node/view.h"
-#include "ring/quorum.h"
+#include "core/record/quorum.h"
 
 /* Acquire: pairs with node_topology_set_ready_epoch. */
 static uint64_t ready_epoch_of(const struct henge_view *view) {

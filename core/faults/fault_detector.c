@@ -2,7 +2,7 @@
 #include "core/faults/fault_detector.h"
 #include "core/faults/observations.h"
 #include "core/node/own_record.h"
-#include "ring/space_report.h"
+#include "core/record/space_report.h"
 #include <string.h>
 
 /* Samples are at most a second apart. After a longer gap, the whole process was paused or starved,

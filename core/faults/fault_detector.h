@@ -1,5 +1,5 @@
 /* core/faults/fault_detector.h - turns a node's evidence (core/runtime/evidence.h) into its fault
- * report (ring/fault_report.h), and advertises that.
+ * report (core/record/fault_report.h), and advertises that.
  *
  * It runs on the gossip thread, which keeps working when the application's threads hang. A healthy
  * node is sampled on the tick of its conditions, and so causes no additional wake-ups. */

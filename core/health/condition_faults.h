@@ -1,6 +1,6 @@
 /* core/health/condition_faults.h - the conditions about gray failures. They come from the members'
- * fault reports (ring/fault_report.h), so every node raises them. condition_rules.c lists them.
- * Gossip thread. */
+ * fault reports (core/record/fault_report.h), so every node raises them. condition_rules.c lists
+ * them. Gossip thread. */
 #ifndef CORE_HEALTH_CONDITION_FAULTS_H
 #define CORE_HEALTH_CONDITION_FAULTS_H
 

@@ -9,7 +9,7 @@
 #define CORE_NODE_VIEW_TOPOLOGY_H
 
 #include "membership/state/topology_blob.h"
-#include "ring/primary_table.h"
+#include "core/record/primary_table.h"
 
 struct installed_members;
 

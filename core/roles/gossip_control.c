@@ -23,7 +23,7 @@
 #include "core/roles/store_link.h"
 #include "core/roles/topology_link.h"
 #include "core/runtime/subscriptions.h"
-#include "ring/space_report.h"
+#include "core/record/space_report.h"
 #include <stdio.h>
 #include <string.h>
 

@@ -4,7 +4,7 @@
 
 #include "core/runtime/evidence.h"
 #include "membership/state/record.h"
-#include "ring/fault_report.h"
+#include "core/record/fault_report.h"
 
 #define FAULT_SAMPLE_NS (250 * NS_PER_MS) /* the interval while a fault is suspected */
 #define TOPOLOGY_POLL_NS NS_PER_S         /* how often a topology asks to be polled */

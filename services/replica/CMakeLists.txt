@@ -1,11 +1,17 @@
 # Replication on top of the managed topology: henge/replica.h and henge/storage.h.
 henge_room(replica
     SOURCES
-        absence.c blocks.c commit.c conditions.c copy.c damage.c digest.c dispatch.c epoch_file.c fence.c
-        forward.c handover.c
-        identity.c jobs.c lag.c lease.c lease_file.c legacy.c member.c monitor.c orders.c peers.c primary.c
-        purge.c queue.c relay.c repair.c replica.c restore.c round.c scrub.c serve.c shard.c
-        source.c space.c space_level.c space_meter.c stop.c storage.c tasks.c tombstones.c
-        check/clients.c check/disk.c check/driver.c check/expect.c check/history.c
-        check/rules.c check/simulate.c check/world.c
-    LINK simulation topology messenger runtime node io ring base)
+        replica.c shard.c
+        background/copy.c background/digest.c background/jobs.c background/purge.c
+        background/repair.c background/restore.c background/scrub.c background/source.c
+        background/tombstones.c
+        check/clients.c check/disk.c check/driver.c check/expect.c check/history.c check/rules.c
+        check/simulate.c check/world.c
+        member/conditions.c member/epoch_file.c member/identity.c member/lease_file.c
+        member/member.c member/monitor.c member/orders.c member/stop.c
+        plumbing/blocks.c plumbing/commit.c plumbing/damage.c plumbing/fence.c plumbing/legacy.c
+        plumbing/peers.c plumbing/relay.c plumbing/storage.c plumbing/tasks.c
+        requests/absence.c requests/dispatch.c requests/forward.c requests/handover.c requests/lag.c
+        requests/lease.c requests/primary.c requests/queue.c requests/round.c requests/serve.c
+        space/space.c space/space_level.c space/space_meter.c
+    LINK simulation topology messenger runtime node io record ring base)

@@ -3,7 +3,7 @@
 #include "core/runtime/runtime_internal.h"
 #include "io/transport/descriptor_set.h"
 #include "ring/partitions.h"
-#include "services/replica/background.h"
+#include "services/replica/background/background.h"
 #include <stdio.h>
 #include <unistd.h>
 

@@ -1,8 +1,8 @@
 /* services/replica/shard.c - a shard's poll, and the other public functions that take a shard. */
 #include "base/caller_struct.h"
 #include "core/runtime/runtime_internal.h"
-#include "services/replica/background.h"
-#include "services/replica/relay.h"
+#include "services/replica/background/background.h"
+#include "services/replica/plumbing/relay.h"
 
 /* Work that keeps generating more work, such as a source's reads, continues in the next poll after
  * this many passes. */

@@ -1,8 +1,13 @@
 # A member's side of a managed topology: henge/topology.h.
 henge_room(topology
     SOURCES
-        advice.c advice_text.c assessment.c availability.c backup.c calls.c conditions.c
-        existing.c fetches.c health.c holdings.c identity.c journal.c
-        member_file.c partition_health.c placement.c poll.c primaries.c readiness.c roll_call.c
-        status.c steering.c stop_batch.c stop_check.c stop_set.c topology.c
-    LINK coordinator transfers runtime node io ring base)
+        calls.c poll.c topology.c
+        advice/advice.c advice/advice_text.c
+        health/assessment.c health/availability.c health/conditions.c health/health.c
+        health/journal.c health/partition_health.c health/status.c
+        maintenance/backup.c maintenance/stop_batch.c maintenance/stop_check.c
+        maintenance/stop_set.c
+        member/existing.c member/fetches.c member/holdings.c member/identity.c member/member_file.c
+        member/placement.c member/primaries.c member/readiness.c member/roll_call.c
+        member/steering.c
+    LINK coordinator transfers runtime node io record ring base)

@@ -2,7 +2,7 @@
  *
  * The polling thread never waits for a caller. It takes the pending call with one atomic exchange,
  * and a caller that times out withdraws it with another, so exactly one of them succeeds. */
-#include "services/topology/topology_internal.h"
+#include "services/topology/member/topology_internal.h"
 #include <errno.h>
 #include <pthread.h>
 #include <time.h>

@@ -1,6 +1,6 @@
 /* services/topology/poll.c - henge_topology_poll, and this member's report to the coordinators. */
-#include "services/topology/extensions.h"
-#include "services/topology/topology_internal.h"
+#include "services/topology/member/extensions.h"
+#include "services/topology/member/topology_internal.h"
 
 #define IDLE_NS (1 * NS_PER_S)
 #define RETRY_NS (100 * NS_PER_MS)

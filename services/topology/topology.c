@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "core/roles/node_lifecycle.h"
 #include "ring/partitions.h"
-#include "services/topology/topology_internal.h"
+#include "services/topology/member/topology_internal.h"
 #include <stdio.h>
 #include <unistd.h>
 

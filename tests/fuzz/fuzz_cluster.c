@@ -3,7 +3,7 @@
 #include "base/hash.h"
 #include "core/runtime/node_census.h"
 #include "core/runtime/node_topology.h"
-#include "ring/topology_record.h"
+#include "core/record/topology_record.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/meddling.h"
 

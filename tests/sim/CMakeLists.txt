@@ -9,7 +9,7 @@ henge_unit_test(test_checkers SOURCES test_checkers.c LINK sim_checkers)
 if(HENGE_SANITIZE STREQUAL "")
     add_library(mutant_protocol OBJECT)
     henge_link_mutants(mutant_protocol
-        base ring membership config node coordinator sim sim_checkers sim_stage)
+        base ring membership config record node coordinator sim sim_checkers sim_stage)
     target_compile_definitions(mutant_protocol PUBLIC HENGE_MUTANTS=1)
     henge_sim_test(mutants SOURCES mutants.c scenes.c LINK mutant_protocol)
     henge_sim_test(swarm_mutants SOURCES swarm_mutants.c LINK mutant_protocol sim_runs)

@@ -1,5 +1,6 @@
 add_subdirectory(base)
 add_subdirectory(ring)
+add_subdirectory(record)
 add_subdirectory(membership)
 add_subdirectory(io)
 add_subdirectory(runtime)

@@ -5,4 +5,4 @@ henge_room(coordinator
         election.c fences.c init.c limits.c liveness.c
         moves.c plan.c policy.c proposals.c quorums.c report.c requests.c restore.c ring_pair.c
         seal.c space.c stages.c store_session.c survey.c suspension.c watches.c
-    LINK ring base)
+    LINK record ring base)

@@ -2,7 +2,7 @@
 #include "services/topology/coordinator/assignment.h"
 #include "base/hash.h"
 #include "ring/partitions.h"
-#include "ring/space_report.h"
+#include "core/record/space_report.h"
 #include <string.h>
 
 enum { IDS_COUNT = UINT16_MAX + 1 };

@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/mutant.h"
-#include "ring/quorum.h"
+#include "core/record/quorum.h"
 #include "services/topology/coordinator/election.h"
 #include <string.h>
 

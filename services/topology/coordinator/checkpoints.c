@@ -1,5 +1,5 @@
 /* services/topology/coordinator/checkpoints.c - records which epoch each member has synced, so that
- * a disk that has been rolled back can detect that (services/topology/identity.c).
+ * a disk that has been rolled back can detect that (services/topology/member/identity.c).
  *
  * The synced epochs are normally piggybacked on epochs that are issued anyway. While an owner is
  * down, however, a write may be stored on only a bare majority, and no coordinator may survive the

@@ -1,7 +1,7 @@
 /* services/topology/coordinator/co_owners.c - see co_owners.h. */
 #include "services/topology/coordinator/co_owners.h"
 #include "base/hash.h"
-#include "ring/range_walk.h"
+#include "core/record/range_walk.h"
 
 static void release_array(struct memory *memory, void *array, size_t count, size_t size) {
     memory_release(memory, array, count * size, HENGE_MEMORY_RING);

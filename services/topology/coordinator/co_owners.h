@@ -7,7 +7,7 @@
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_CO_OWNERS_H
 #define SERVICES_TOPOLOGY_COORDINATOR_CO_OWNERS_H
 
-#include "ring/quorum.h"
+#include "core/record/quorum.h"
 #include "services/topology/coordinator/survey.h"
 
 /* Start with zeros. */

@@ -1,6 +1,6 @@
 /* services/topology/coordinator/election.c - elects coordinators by name. */
 #include "services/topology/coordinator/election.h"
-#include "ring/quorum.h"
+#include "core/record/quorum.h"
 #include <string.h>
 
 /* A coordinator runs on its application's thread and syncs each epoch to disk, so it hangs if

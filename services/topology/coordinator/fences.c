@@ -2,7 +2,7 @@
  * fences of the previous epoch. */
 #include "services/topology/coordinator/fences.h"
 #include "base/mutant.h"
-#include "ring/range_walk.h"
+#include "core/record/range_walk.h"
 #include "services/topology/coordinator/ring_pair.h"
 #include <stdlib.h>
 

@@ -12,7 +12,7 @@
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_INTERFACE_H
 #define SERVICES_TOPOLOGY_COORDINATOR_INTERFACE_H
 
-#include "ring/topology_record.h"
+#include "core/record/topology_record.h"
 #include "services/topology/coordinator/report.h"
 
 struct coordinator; /* opaque */

@@ -3,7 +3,7 @@
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_PLANNED_TABLES_H
 #define SERVICES_TOPOLOGY_COORDINATOR_PLANNED_TABLES_H
 
-#include "ring/topology_record.h"
+#include "core/record/topology_record.h"
 
 struct planned_table {
     struct planned_table *older;

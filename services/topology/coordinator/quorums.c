@@ -1,7 +1,7 @@
 /* services/topology/coordinator/quorums.c - checks what a draft would cost individual ranges,
- * according to ring/quorum.h. */
+ * according to core/record/quorum.h. */
 #include "base/hash.h"
-#include "ring/range_walk.h"
+#include "core/record/range_walk.h"
 #include "services/topology/coordinator/assignment.h"
 #include "services/topology/coordinator/ring_pair.h"
 #include "services/topology/coordinator/transitions.h"

@@ -3,7 +3,7 @@
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_RESTORE_H
 #define SERVICES_TOPOLOGY_COORDINATOR_RESTORE_H
 
-#include "ring/topology_record.h"
+#include "core/record/topology_record.h"
 
 /* A recovery skips between one and two times this many epochs, to get past those that only lost
  * members have seen. The random part separates it from an earlier recovery that was itself lost. */

@@ -5,7 +5,8 @@
  *
  *     16 bits label | 28 bits random | 16 bits hash of the salt | 0xe
  *
- * The IDs of 0.2.0 are odd and have no such hash. services/topology/placement.c covers those. */
+ * The IDs of 0.2.0 are odd and have no such hash. services/topology/member/placement.c covers
+ * those. */
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_SALT_TAG_H
 #define SERVICES_TOPOLOGY_COORDINATOR_SALT_TAG_H
 

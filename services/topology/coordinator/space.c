@@ -3,8 +3,8 @@
  *
  * Keys are spread evenly over the hashes, so a range's size follows from its share of them and from
  * what the owners report that they store. That is an estimate, and clients keep writing, so a
- * receiver also stops by itself when it runs short (services/replica/space.h). */
-#include "ring/space_report.h"
+ * receiver also stops by itself when it runs short (services/replica/space/space.h). */
+#include "core/record/space_report.h"
 #include "services/topology/coordinator/ring_pair.h"
 #include "services/topology/coordinator/transitions.h"
 

@@ -3,7 +3,7 @@
 #ifndef SERVICES_TOPOLOGY_COORDINATOR_SURVEY_H
 #define SERVICES_TOPOLOGY_COORDINATOR_SURVEY_H
 
-#include "ring/fault_report.h"
+#include "core/record/fault_report.h"
 #include "services/topology/coordinator/interface.h"
 
 /* The fault attributed to a live member, in order of severity. See blame.h. */

@@ -6,8 +6,8 @@
 #define TESTS_UNIT_COORDINATOR_WORLD_H
 
 #include "base/random.h"
-#include "ring/fault_report.h"
-#include "ring/space_report.h"
+#include "core/record/fault_report.h"
+#include "core/record/space_report.h"
 #include "services/simulation/store.h"
 #include "services/topology/coordinator/interface.h"
 #include <criterion/criterion.h>

@@ -1,5 +1,6 @@
 /* tests/unit/managed/brute_force.h - what a random cluster can serve, computed without
- * ring/quorum.h and ring/range_walk.h. Sets of members have the bit 1 << roster index. */
+ * core/record/quorum.h and core/record/range_walk.h. Sets of members have the bit 1 << roster
+ * index. */
 #ifndef TESTS_UNIT_MANAGED_BRUTE_FORCE_H
 #define TESTS_UNIT_MANAGED_BRUTE_FORCE_H
 

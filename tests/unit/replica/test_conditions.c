@@ -1,6 +1,6 @@
 /* The conditions that a replica raises, and that they clear once the cause is gone. */
 #include "core/health/condition_rules.h"
-#include "services/replica/conditions.h"
+#include "services/replica/member/conditions.h"
 #include "tests/support/replicas.h"
 #include <criterion/criterion.h>
 #include <string.h>

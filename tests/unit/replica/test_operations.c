@@ -1,7 +1,7 @@
 /* Every kind of operation, executed on its primary and forwarded to it, and the kinds that one side
  * does not know. */
 #include "henge/versions.h"
-#include "services/replica/requests.h"
+#include "services/replica/requests/requests.h"
 #include "tests/support/replicas.h"
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Finite disks: the rules of services/replica/space.h, and the coordinator's use of them. */
+/* Finite disks: the rules of services/replica/space/space.h, and the coordinator's use of them. */
 #include "tests/support/replicas.h"
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,0 +1,177 @@
+/* background.h - the background work that moves, repairs and removes data, and the
+ * work that shard 0 does for the whole member. See state.h. */
+#ifndef SERVICES_REPLICA_BACKGROUND_BACKGROUND_H
+#define SERVICES_REPLICA_BACKGROUND_BACKGROUND_H
+
+#include "services/replica/requests/requests.h"
+
+enum {
+    PAGE_RECORDS = 1024, /* examined per local scan; bounds the delay of requests */
+    PAGE_BYTES_MIN = 4 << 10,
+    PAGE_BYTES_MAX = 128 << 10,
+    /* What repair and tombstone collection charge to the budget for each record that they read. */
+    SCAN_COST_BYTES = 256
+};
+
+#define BACKGROUND_RETRY_NS (100 * NS_PER_MS)
+
+/* --- source.c --- */
+
+/* Handles a COMPARE or COPY. */
+void source_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                    uint64_t id);
+void source_free(struct henge_shard *shard);
+
+/* --- copy.c --- */
+
+struct copy;
+
+struct copy_options {
+    uint32_t source; /* a slot */
+    uint64_t first, last;
+    uint64_t epoch;        /* the epoch that the source must have adopted */
+    uint64_t missed_since; /* as in the FETCH */
+    bool is_repair;        /* it fails if the rings change */
+    bool is_restore;       /* it also takes what is left of the source's damaged ranges */
+    _Atomic uint64_t *received_bytes; /* incremented, unless NULL */
+    void (*ended)(struct henge_shard *shard, void *owner, bool is_complete);
+    void *owner;
+};
+
+/* Returns NULL if out of memory. */
+struct copy *copy_create(struct henge_shard *shard, const struct copy_options *options);
+/* Starts the copy, or resumes it where the last run failed. `ended` is called once, by a later
+ * poll. When the copy is complete, the records that it has merged are durable, but those that it
+ * has only compared may not be. */
+void copy_run(struct henge_shard *shard, struct copy *copy);
+bool copy_had_intact_source(const struct copy *copy);
+/* Merges that it has queued are still applied. NULL is ignored. */
+void copy_destroy(struct henge_shard *shard, struct copy *copy);
+
+/* --- purge.c --- */
+
+/* Removes the versions in a range whose epoch is below `drop_before`. Embedded in its owner. */
+struct purge {
+    struct task task;
+    uint64_t cursor, last, drop_before, covered;
+    uint64_t removed;
+    uint64_t failures; /* the storage's failure count when the page started */
+    struct henge_storage_call *scan;
+    struct call *commit;
+    void (*ended)(struct henge_shard *shard, struct purge *purge);
+};
+
+/* The caller sets cursor, last, drop_before and `ended`, and zeroes the rest. The purge retries
+ * until it is done, and `ended` is called by a later poll. */
+void purge_begin(struct henge_shard *shard, struct purge *purge);
+void purge_cancel(struct purge *purge);
+
+/* --- jobs.c --- */
+
+enum order_kind {
+    ORDER_FETCH,
+    ORDER_DELETE,
+    ORDER_SAVE,    /* save the state */
+    ORDER_INSPECT, /* find out whether the storage has any record */
+    ORDER_DIGEST   /* sum up the records from before the storage was replicated */
+};
+
+/* Work for every shard. In replica->orders, until shard 0 finds that all have finished. */
+struct order {
+    struct list_link link;
+    uint64_t number;
+    enum order_kind kind;
+    struct henge_topology_event event;
+    struct henge_storage_state state;
+    struct existing_records question; /* of a DIGEST, which fails if the ring has changed */
+    /* Relaxed, and followed by a change of orders_version or of `unfinished`. */
+    _Atomic bool is_cancelled, has_failed, has_records;
+    _Atomic uint64_t received_bytes, contents, balance;
+    _Atomic uint32_t unfinished; /* shards; release and acquire */
+};
+
+/* digest.c: adds a listing to the sums of a DIGEST. Returns false if the ring has changed. */
+bool digest_add_page(const struct henge_shard *shard, struct order *order,
+                     const struct byte_buffer *page);
+
+/* Takes new orders and cancellations, and begins the jobs that may run. */
+void jobs_step(struct henge_shard *shard);
+void jobs_free(struct henge_shard *shard);
+
+/* --- restore.c --- */
+
+void restore_step(struct henge_shard *shard);
+
+/* --- scrub.c --- */
+
+/* Begins a scrub if one has been requested, or if `is_periodic` and the last is long enough ago. */
+void scrub_step(struct henge_shard *shard, bool is_periodic);
+
+/* --- repair.c --- */
+
+void repair_init(struct henge_shard *shard);
+/* Call this when another shard reports writes that this one has missed. */
+void repair_receive(struct henge_shard *shard, uint64_t regions, uint64_t id);
+void repair_step(struct henge_shard *shard);
+
+/* --- tombstones.c --- */
+
+void sweep_init(struct henge_shard *shard);
+/* Ends the pause between two sweeps. */
+void sweep_hurry(struct henge_shard *shard);
+void sweep_free(struct henge_shard *shard);
+
+/* --- orders.c; shard 0 only, like all that follows --- */
+
+/* Copies the order, and wakes the shards. Returns NULL if out of memory. */
+struct order *order_issue(struct henge_replica *replica, const struct order *order);
+static inline bool order_is_finished(const struct order *order) {
+    /* Acquire: pairs with job_finish. */
+    return atomic_load_explicit(&order->unfinished, memory_order_acquire) == 0;
+}
+void order_free(struct henge_replica *replica, struct order *order);
+void orders_cancel_fetch(struct henge_replica *replica, uint64_t id);
+/* Reports the fetches that have arrived, and frees them and the finished deletions. Returns whether
+ * the topology has to be polled. */
+bool orders_collect(struct henge_replica *replica);
+
+/* --- identity.c --- */
+
+/* Checks that the storages belong together, and describes them in the topology's options. */
+enum henge_status identity_check(struct henge_replica *replica,
+                                 struct henge_topology_options *options,
+                                 char reason[HENGE_REASON_BYTES]);
+/* Call it after polling the topology. Returns whether the topology has to be polled again. */
+bool identity_step(struct henge_replica *replica);
+/* Returns false, and ends the replica, if a refill would be merged with old records. */
+bool identity_allows_fetch(struct henge_replica *replica);
+
+/* --- stop.c --- */
+
+enum stop_step {
+    STOP_NONE = 0,
+    STOP_QUIET,   /* the shard has no write in flight as a primary, and begins none */
+    STOP_FINISHED /* it has no primaries and no operations, and other shards know that */
+};
+
+/* Any shard. */
+void stop_shard_step(struct henge_shard *shard);
+void stop_member_step(struct henge_shard *shard);
+
+/* --- monitor.c --- */
+
+void monitor_step(struct henge_shard *shard);
+void monitor_close(struct henge_replica *replica);
+
+/* --- member.c --- */
+
+/* `is_idle` means that the poll found no messages, so the topology may have woken the shard. */
+void member_step(struct henge_shard *shard, bool is_idle);
+
+/* --- shard.c --- */
+
+enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
+                               const struct henge_storage *storage);
+void shard_destroy(struct henge_shard *shard);
+
+#endif

@@ -1,0 +1,395 @@
+/* copy.c - copies what this shard lacks in a range from one other owner.
+ *
+ * Fetches, repair and restore.c use it. For each of the source's shards that shares keys with this
+ * one, it works through the range a page at a time:
+ *
+ *     scan      list the local keys and versions
+ *     probe     send one digest of them; if the source has the same, the page is done
+ *     compare   send a digest of every 16; the source lists its keys where they differ
+ *     pull      request the records that are newer there, and merge them
+ *
+ * The bytes sent are thus proportional to the difference between the two copies, and no digests are
+ * stored. */
+#include "base/hash.h"
+#include "services/replica/background/background.h"
+
+enum { SEGMENT_RECORDS = 16, PULL_KEYS_BYTES_MIN = 256 };
+enum { TIMEOUT_MS_MIN = 10000, TIMEOUT_MS_MAX = 320000 };
+/* Pages shrink when answers take longer than this, so that requests do not queue behind them. */
+#define SLOW_ANSWER_NS (600 * NS_PER_MS)
+#define SKIPPED_PAUSE_NS (2 * NS_PER_S)
+
+struct copy {
+    struct task task; /* must be first */
+    struct copy_options options;
+    uint64_t rings_epoch;
+    uint32_t timeout_ms;
+
+    /* Progress, which survives a failure. */
+    uint32_t source_shards, source_shard;
+    uint64_t cursor;
+    bool has_damaged_source;
+    /* A value did not fit on the disk. The rest of the run copies only tombstones, and fails. */
+    bool has_skipped;
+
+    /* The current page. */
+    struct page page;
+    struct byte_buffer local;   /* a listing */
+    struct byte_buffer lacking; /* records without values, of which `pulled` bytes are done */
+    size_t pulled, pull_keys_bytes;
+    uint64_t charged, sent_ns;
+    struct pull_window window;
+    struct henge_storage_call *scan;
+    struct call *call;
+};
+
+static void page_begin(struct henge_shard *shard, struct task *task);
+static void pull(struct henge_shard *shard, struct task *task);
+
+static void page_end(struct henge_shard *shard, struct copy *copy) {
+    task_cancel(&copy->task);
+    storage_abandon(&copy->scan);
+    call_abandon(&copy->call);
+    list_remove(&copy->window.link);
+    byte_buffer_free(&shard->blocks, &copy->local);
+    byte_buffer_free(&shard->blocks, &copy->lacking);
+    pacer_settle(shard, &shard->receiving, copy->charged, 0);
+    copy->charged = copy->pulled = 0;
+}
+
+static void end(struct henge_shard *shard, struct copy *copy, bool is_complete) {
+    page_end(shard, copy);
+    copy->options.ended(shard, copy->options.owner, is_complete);
+}
+
+static void schedule(struct henge_shard *shard, struct copy *copy, uint64_t estimate,
+                     void (*run)(struct henge_shard *shard, struct task *task)) {
+    copy->charged = estimate;
+    copy->task.run = run;
+    task_schedule(shard, &copy->task, pacer_charge(shard, &shard->receiving, estimate));
+}
+
+static struct lane own_lane(const struct henge_shard *shard) {
+    return lane_of(shard->index, shard->replica->options.shards);
+}
+
+static void next_page(struct henge_shard *shard, struct copy *copy) {
+    const uint64_t last = copy->page.last;
+    page_end(shard, copy);
+    if (last != copy->options.last) {
+        copy->cursor = last + 1;
+    } else if (copy->source_shard < lane_index(own_lane(shard).last, copy->source_shards)) {
+        copy->source_shard++;
+        copy->cursor = copy->options.first;
+    } else {
+        copy->source_shards = 0; /* another run starts over */
+        end(shard, copy, !copy->has_skipped);
+        return;
+    }
+    schedule(shard, copy, 0, page_begin);
+}
+
+/* --- Requests --- */
+
+static uint32_t page_bytes(const struct henge_shard *shard) {
+    const uint64_t bytes = time_earlier(shard->page_bytes, pacer_rate(shard) / 16);
+    return (uint32_t)time_later(bytes, PAGE_BYTES_MIN);
+}
+
+static bool put_page(struct henge_shard *shard, struct copy *copy, struct byte_buffer *body) {
+    copy->page.bytes_max = page_bytes(shard);
+    return wire_put_page(&shard->blocks, body, &copy->page);
+}
+
+/* A source that lags behind this shard's epoch may no longer be an owner, and have versions whose
+ * tombstones are gone. */
+static void ask(struct henge_shard *shard, struct copy *copy, enum request_kind kind,
+                struct byte_buffer *body, bool is_built,
+                void (*ended)(struct henge_shard *, void *, const struct answer *)) {
+    const struct request request = {.kind = kind,
+                                    .token = time_later(copy->options.epoch, shard->epoch),
+                                    .flags = copy->options.is_restore ? REQUEST_RESTORES : 0,
+                                    .body = body->bytes,
+                                    .body_bytes = body->size,
+                                    .timeout_ms = copy->timeout_ms,
+                                    .missed_since = copy->options.missed_since};
+    if (is_built && peer_at(shard, copy->options.source)->shards == copy->source_shards) {
+        copy->call = call_send(shard, link_at(shard, copy->options.source, copy->source_shard),
+                               &request, ended, copy);
+    }
+    copy->sent_ns = shard->now_ns;
+    COUNT(shard, stream_bytes_sent, copy->call != NULL ? copy->call->bytes : 0);
+    byte_buffer_free(&shard->blocks, body);
+    if (copy->call == NULL) {
+        end(shard, copy, false);
+    }
+}
+
+/* Returns whether the answer has a page. */
+static bool account(struct henge_shard *shard, struct copy *copy, const struct answer *answer) {
+    const uint64_t elapsed_ns = shard->now_ns - copy->sent_ns;
+    const uint64_t bytes = WIRE_HEADER_BYTES + answer->body_bytes;
+    const bool is_incomplete = answer->status == ANSWER_INCOMPLETE && copy->options.is_restore;
+    copy->has_damaged_source |= is_incomplete;
+    copy->call = NULL;
+    pacer_settle(shard, &shard->receiving, copy->charged, bytes);
+    copy->charged = 0;
+    counter_add(&shard->pages_done, answer->status == ANSWER_DONE);
+    COUNT(shard, stream_bytes_received, answer->status != ANSWER_NONE ? bytes : 0);
+    if (answer->status == ANSWER_DONE && copy->options.received_bytes != NULL) {
+        atomic_fetch_add_explicit(copy->options.received_bytes, bytes, memory_order_relaxed);
+    }
+    if (answer->status == ANSWER_NONE) { /* one value may need longer than that */
+        const bool has_timed_out = 2 * elapsed_ns >= copy->timeout_ms * NS_PER_MS;
+        copy->timeout_ms <<= has_timed_out && copy->timeout_ms < TIMEOUT_MS_MAX;
+    } else if (elapsed_ns > SLOW_ANSWER_NS) {
+        shard->page_bytes =
+            (uint32_t)time_later((uint64_t)shard->page_bytes / 4 * 3, PAGE_BYTES_MIN);
+    } else if (elapsed_ns < SLOW_ANSWER_NS / 2) {
+        shard->page_bytes =
+            (uint32_t)time_earlier((uint64_t)shard->page_bytes / 4 * 5, PAGE_BYTES_MAX);
+    }
+    return answer->status == ANSWER_DONE || is_incomplete;
+}
+
+static bool is_in_page(const struct copy *copy, uint64_t hash) {
+    return hash >= copy->page.first && hash <= copy->page.last && lane_has(copy->page.lane, hash);
+}
+
+/* --- Pulling --- */
+
+static bool has_space(struct henge_shard *shard, struct copy *copy,
+                      const struct henge_record *record) {
+    copy->has_skipped = copy->has_skipped || !space_accept_copy(shard, record);
+    return record->is_deleted || !copy->has_skipped;
+}
+
+static void pull_or_advance(struct henge_shard *shard, struct copy *copy) {
+    if (copy->pulled < copy->lacking.size) {
+        schedule(shard, copy, page_bytes(shard), pull);
+    } else {
+        next_page(shard, copy);
+    }
+}
+
+static void merged(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct copy *copy = owner;
+    copy->call = NULL;
+    if (answer->status == ANSWER_DONE) {
+        pull_or_advance(shard, copy);
+    } else {
+        end(shard, copy, false);
+    }
+}
+
+/* If the member has lost the range, the records would be written after the range has been
+ * dropped. */
+static bool has_lost_range(const struct henge_shard *shard, const struct copy *copy) {
+    return copy->options.is_repair && !MUTANT(REPAIRS_LOST_RANGE) &&
+           shard->view->topology->record.rings_epoch != copy->rings_epoch;
+}
+
+static void pulled(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct copy *copy = owner;
+    struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
+    struct henge_record record;
+    struct batch *batch = NULL;
+    const bool has_page = account(shard, copy, answer);
+    list_remove(&copy->window.link);
+    if (has_page && answer->next > 0 && answer->next <= copy->lacking.size - copy->pulled &&
+        !has_lost_range(shard, copy)) {
+        batch = commit_open(shard, BATCH_MERGE, 0);
+        copy->pulled += answer->next;
+        copy->pull_keys_bytes = time_later(answer->next + answer->next / 4, PULL_KEYS_BYTES_MIN);
+    }
+    while (batch != NULL && wire_get_record(&reader, &record)) {
+        record.hash = key_hash(shard, &record);
+        if (!has_space(shard, copy, &record)) {
+            continue;
+        }
+        if (is_in_page(copy, record.hash) && !commit_add(shard, batch, &record)) {
+            batch = NULL;
+        }
+        counter_add(copy->options.is_repair ? STAT(shard, records_repaired)
+                                            : STAT(shard, records_fetched),
+                    1);
+    }
+    copy->call = commit_call(shard, batch, merged, copy);
+    if (copy->call == NULL) {
+        end(shard, copy, false);
+    }
+}
+
+/* Requests a few more keys than the last answer had space for. */
+static void pull(struct henge_shard *shard, struct task *task) {
+    struct copy *copy = (struct copy *)task;
+    const uint8_t *keys = copy->lacking.bytes + copy->pulled;
+    struct bytes_reader reader = bytes_reader_of(keys, copy->lacking.size - copy->pulled);
+    struct henge_record key;
+    struct byte_buffer body = {0};
+    size_t size = 0;
+    while (size < copy->pull_keys_bytes && wire_get_record(&reader, &key)) {
+        size = (size_t)(reader.at - keys);
+    }
+    copy->window.first = copy->page.first;
+    copy->window.last = copy->page.last;
+    list_insert_last(&shard->pulls, &copy->window.link);
+    const bool is_built =
+        put_page(shard, copy, &body) && byte_buffer_append(&shard->blocks, &body, keys, size);
+    ask(shard, copy, REQUEST_COPY, &body, is_built, pulled);
+}
+
+/* --- Comparing --- */
+
+/* Moves the listing up to the record's hash, and looks for its version or a newer one there. */
+static bool has_version(struct bytes_reader *listing, const struct henge_record *wanted) {
+    struct henge_record own;
+    struct bytes_reader ahead = *listing;
+    while (listing_next(&ahead, &own) && own.hash <= wanted->hash) {
+        if (own.hash < wanted->hash) {
+            *listing = ahead;
+        } else if (record_has_key(&own, wanted->key, wanted->key_bytes)) {
+            return !henge_record_version_is_newer(wanted->version, own.version);
+        }
+    }
+    return false;
+}
+
+static void compare(struct henge_shard *shard, struct copy *copy, bool is_probe);
+
+static void compared(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct copy *copy = owner;
+    struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
+    struct bytes_reader local = bytes_reader_of(copy->local.bytes, copy->local.size);
+    struct henge_record record;
+    const bool has_page = account(shard, copy, answer);
+    if (answer->status == ANSWER_DIFFERENT && copy->page.is_probe) {
+        compare(shard, copy, false);
+        return;
+    }
+    bool is_ok = has_page && answer->next >= copy->page.first && answer->next <= copy->page.last;
+    copy->page.last = answer->next;
+    while (is_ok && wire_get_record(&reader, &record)) {
+        record.hash = key_hash(shard, &record);
+        if (is_in_page(copy, record.hash) && !has_version(&local, &record) &&
+            has_space(shard, copy, &record) &&
+            !(record.is_deleted && MUTANT(TOMBSTONES_NOT_COPIED))) {
+            is_ok = wire_put_record(&shard->blocks, &copy->lacking, &record);
+        }
+    }
+    if (is_ok) {
+        pull_or_advance(shard, copy);
+    } else {
+        end(shard, copy, false);
+    }
+}
+
+static bool put_segments(struct henge_shard *shard, const struct copy *copy,
+                         struct byte_buffer *body) {
+    struct bytes_reader listing = bytes_reader_of(copy->local.bytes, copy->local.size);
+    struct henge_record record;
+    uint64_t digest = 0;
+    uint64_t last = 0;
+    for (uint32_t count = 0;; count++) {
+        const bool has_record = listing_next(&listing, &record);
+        if (!has_record ||
+            (!copy->page.is_probe && count >= SEGMENT_RECORDS && record.hash != last)) {
+            const uint64_t segment[] = {htole64(has_record ? last : copy->page.last),
+                                        htole64(digest)};
+            const bool has_memory =
+                byte_buffer_append(&shard->blocks, body, segment, sizeof(segment));
+            if (!has_record || !has_memory) {
+                return has_memory;
+            }
+            digest = count = 0;
+        }
+        digest += listing_digest(&record, copy->page.seed);
+        last = record.hash;
+    }
+}
+
+static void compare(struct henge_shard *shard, struct copy *copy, bool is_probe) {
+    struct byte_buffer body = {0};
+    copy->page.is_probe = is_probe;
+    const bool is_built = put_page(shard, copy, &body) && put_segments(shard, copy, &body);
+    ask(shard, copy, REQUEST_COMPARE, &body, is_built, compared);
+}
+
+static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct copy *copy = call->owner;
+    copy->scan = NULL;
+    if (call->status != HENGE_OK) {
+        end(shard, copy, false);
+        return;
+    }
+    if (copy->options.is_repair) {
+        (void)pacer_charge(shard, &shard->receiving, (uint64_t)call->examined * SCAN_COST_BYTES);
+    }
+    copy->page.last = call->covered;
+    byte_buffer_move(&shard->blocks, &copy->local, &call->output);
+    compare(shard, copy, call->examined > SEGMENT_RECORDS);
+}
+
+static void page_begin(struct henge_shard *shard, struct task *task) {
+    struct copy *copy = (struct copy *)task;
+    const uint32_t shards = peer_at(shard, copy->options.source)->shards;
+    const uint32_t own_shards = shard->replica->options.shards;
+    const struct lane own = own_lane(shard);
+    if (shards == 0 || has_lost_range(shard, copy)) {
+        end(shard, copy, false);
+        return;
+    }
+    if (shards != copy->source_shards) {
+        copy->source_shards = shards;
+        copy->source_shard = lane_index(own.first, shards);
+        copy->cursor = copy->options.first;
+    }
+    const struct lane other = lane_of(copy->source_shard, shards);
+    copy->page = (struct page){.first = copy->cursor,
+                               .lane = {own.first > other.first ? own.first : other.first,
+                                        own.last < other.last ? own.last : other.last},
+                               .seed = hash64_pair(shard->wall_offset_ns, shard->now_ns)};
+    /* A source with fewer shards has to examine more records for the same page. */
+    const struct scan scan = {copy->cursor, copy->options.last, copy->page.lane,
+                              shards < own_shards ? PAGE_RECORDS * shards / own_shards
+                                                  : PAGE_RECORDS};
+    copy->scan = storage_scan(shard, &scan, 0, scanned, copy);
+    if (copy->scan == NULL) {
+        end(shard, copy, false);
+    }
+}
+
+/* --- The object --- */
+
+struct copy *copy_create(struct henge_shard *shard, const struct copy_options *options) {
+    struct copy *copy = blocks_alloc(&shard->blocks, sizeof(*copy));
+    if (copy != NULL) {
+        *copy = (struct copy){.options = *options,
+                              .rings_epoch = shard->view->topology->record.rings_epoch,
+                              .timeout_ms = TIMEOUT_MS_MIN,
+                              .pull_keys_bytes = PAGE_BYTES_MIN};
+        task_init(&copy->task, page_begin);
+        list_init(&copy->window.link);
+    }
+    return copy;
+}
+
+void copy_run(struct henge_shard *shard, struct copy *copy) {
+    schedule(shard, copy, 0, page_begin);
+    if (copy->has_skipped && copy->source_shards == 0) {
+        copy->has_skipped = false;
+        task_schedule(shard, &copy->task,
+                      time_later(copy->task.due_ns, shard->now_ns + SKIPPED_PAUSE_NS));
+    }
+}
+
+bool copy_had_intact_source(const struct copy *copy) {
+    return !copy->has_damaged_source;
+}
+
+void copy_destroy(struct henge_shard *shard, struct copy *copy) {
+    if (copy != NULL) {
+        page_end(shard, copy);
+        blocks_release(&shard->blocks, copy, sizeof(*copy));
+    }
+}

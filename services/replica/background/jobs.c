@@ -1,0 +1,399 @@
+/* services/replica/background/jobs.c - executes this shard's part of each order.
+ *
+ *     FETCH     flush, drop the leftovers, copy from each source that is needed, flush
+ *     DELETE    flush, drop
+ *     INSPECT   flush, scan
+ *     DIGEST    scan everything, a page at a time, and get the records that predate replication
+ *
+ * A fetched record keeps its old version, so a drop that ran late would remove it. A job therefore
+ * waits for the earlier ones that overlap it, and its first flush waits for what they have queued.
+ * The last flush also makes durable the records that the copies found already present. */
+#include "base/hash.h"
+#include "services/replica/background/background.h"
+
+enum { DIGEST_GETS = 16 }; /* in flight */
+
+/* The page that a DIGEST is reading. */
+struct digest_page {
+    struct byte_buffer listing;
+    struct bytes_reader unread;
+    uint64_t covered;
+    struct byte_buffer existing; /* a listing of what was read, with a hash for each value */
+    struct henge_storage_call *gets[DIGEST_GETS];
+};
+
+struct job {
+    struct task task; /* must be first */
+    struct list_link link;
+    struct order *order;
+    uint64_t first, last;
+    bool is_begun;
+    uint64_t failures; /* the storage's failure count when the job started */
+    struct call *call;
+    struct henge_storage_call *scan;
+    struct purge purge;
+    struct digest_page page;
+    bool reads_singly; /* a get has failed, perhaps because the values did not fit in memory */
+    uint32_t source;   /* the one that is being copied */
+    uint32_t complete; /* a bit for each source */
+    struct copy *copies[HENGE_ROUTE_OWNERS_MAX];
+};
+
+/* --- Ending --- */
+
+static void job_reset(struct henge_shard *shard, struct job *job) {
+    task_cancel(&job->task);
+    call_abandon(&job->call);
+    storage_abandon(&job->scan);
+    purge_cancel(&job->purge);
+    for (uint32_t i = 0; i < HENGE_ROUTE_OWNERS_MAX; i++) {
+        copy_destroy(shard, job->copies[i]);
+        job->copies[i] = NULL;
+    }
+    job->source = job->complete = 0;
+    for (uint32_t i = 0; i < DIGEST_GETS; i++) {
+        storage_abandon(&job->page.gets[i]);
+    }
+    byte_buffer_free(&shard->blocks, &job->page.listing);
+    byte_buffer_free(&shard->blocks, &job->page.existing);
+    job->page = (struct digest_page){.covered = 0};
+}
+
+static void job_free(struct henge_shard *shard, struct job *job) {
+    job_reset(shard, job);
+    list_remove(&job->link);
+    blocks_release(&shard->blocks, job, sizeof(*job));
+}
+
+static void job_finish(struct henge_shard *shard, struct job *job) {
+    struct henge_replica *replica = shard->replica;
+    struct order *order = job->order;
+    job_free(shard, job);
+    shard->has_job_changes = true;
+    /* Release: pairs with order_is_finished, after which shard 0 frees the order. */
+    if (atomic_fetch_sub_explicit(&order->unfinished, 1, memory_order_acq_rel) == 1) {
+        /* Release: pairs with orders_collect. */
+        atomic_store_explicit(&replica->has_finished_orders, true, memory_order_release);
+        messenger_wake(replica->shards[0]->messenger);
+    }
+}
+
+static void begin(struct henge_shard *shard, struct task *task);
+
+static void start_over(struct henge_shard *shard, struct job *job) {
+    job_reset(shard, job);
+    job->task.run = begin;
+    task_schedule(shard, &job->task, shard->now_ns + BACKGROUND_RETRY_NS);
+}
+
+static void flush(struct henge_shard *shard, struct job *job,
+                  void (*ended)(struct henge_shard *, void *, const struct answer *)) {
+    job->call = commit_call(shard, commit_open(shard, BATCH_WAIT, 0), ended, job);
+    if (job->call == NULL) {
+        start_over(shard, job);
+    }
+}
+
+/* --- Fetching --- */
+
+static void fetch_flushed(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct job *job = owner;
+    job->call = NULL;
+    if (answer->status == ANSWER_DONE &&
+        (job->failures == shard->commit.failures || MUTANT(FETCH_IGNORES_ROLLBACK))) {
+        job_finish(shard, job);
+    } else {
+        start_over(shard, job);
+    }
+}
+
+static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete);
+
+static void fetch_continue(struct henge_shard *shard, struct task *task) {
+    struct job *job = (struct job *)task;
+    const struct henge_topology_event *event = &job->order->event;
+    if ((uint32_t)__builtin_popcount(job->complete) >= event->sources_needed) {
+        flush(shard, job, fetch_flushed);
+        return;
+    }
+    while ((job->complete >> job->source & 1) != 0) {
+        job->source = (job->source + 1) % event->sources_count;
+    }
+    const struct copy_options options = {.source = event->sources[job->source],
+                                         .first = job->first,
+                                         .last = job->last,
+                                         .epoch = event->epoch,
+                                         .missed_since = event->missed_since,
+                                         .received_bytes = &job->order->received_bytes,
+                                         .ended = copy_ended,
+                                         .owner = job};
+    struct copy **copy = &job->copies[job->source];
+    if (*copy != NULL || (*copy = copy_create(shard, &options)) != NULL) {
+        copy_run(shard, *copy);
+    } else {
+        task_schedule(shard, &job->task, shard->now_ns + BACKGROUND_RETRY_NS);
+    }
+}
+
+static void copy_ended(struct henge_shard *shard, void *owner, bool is_complete) {
+    struct job *job = owner;
+    job->complete |= (uint32_t)is_complete << job->source;
+    job->source = (job->source + 1) % job->order->event.sources_count;
+    task_schedule(shard, &job->task, is_complete ? 0 : shard->now_ns + BACKGROUND_RETRY_NS / 4);
+}
+
+/* --- Digests --- */
+
+static void digest_page_end(struct henge_shard *shard, struct job *job) {
+    if (!digest_add_page(shard, job->order, &job->page.existing)) {
+        atomic_store_explicit(&job->order->has_failed, true, memory_order_relaxed);
+        job_finish(shard, job);
+    } else if (job->page.covered == job->last) {
+        job_finish(shard, job);
+    } else {
+        job->first = job->page.covered + 1;
+        job_reset(shard, job);
+        task_schedule(shard, &job->task, 0);
+    }
+}
+
+/* Returns false if out of memory. */
+static bool digest_list(struct henge_shard *shard, struct byte_buffer *listing,
+                        const struct henge_storage_call *get) {
+    struct bytes_reader output = bytes_reader_of(get->output.bytes, get->output.size);
+    struct henge_record record;
+    if (get->output.size == 0 || !wire_get_record(&output, &record)) {
+        return true; /* it has been removed since the scan */
+    }
+    const uint64_t hash = htole64(get->key.hash);
+    const uint64_t value = htole64(hash64(record.value, record.value_bytes));
+    record.value = &value;
+    record.value_bytes = record.is_deleted ? 0 : sizeof(value);
+    return byte_buffer_append(&shard->blocks, listing, &hash, sizeof(hash)) &&
+           wire_put_record(&shard->blocks, listing, &record);
+}
+
+static void digest_got(struct henge_shard *shard, struct henge_storage_call *call);
+
+/* A scan may omit the values. */
+static void digest_continue(struct henge_shard *shard, struct job *job) {
+    struct digest_page *page = &job->page;
+    struct henge_record key;
+    bool is_reading = false;
+    for (uint32_t i = 0; i < (job->reads_singly ? 1 : DIGEST_GETS); i++) {
+        while (page->gets[i] == NULL && page->listing.size > 0 &&
+               listing_next(&page->unread, &key)) {
+            if (version_epoch(key.version) == 0 &&
+                (page->gets[i] = storage_get(shard, &key, 0, digest_got, job)) == NULL) {
+                start_over(shard, job);
+                return;
+            }
+        }
+        is_reading |= page->gets[i] != NULL;
+    }
+    if (!is_reading) {
+        digest_page_end(shard, job);
+    }
+}
+
+static void digest_got(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct job *job = call->owner;
+    for (uint32_t i = 0; i < DIGEST_GETS; i++) {
+        job->page.gets[i] = job->page.gets[i] == call ? NULL : job->page.gets[i];
+    }
+    if (call->status == HENGE_OK && digest_list(shard, &job->page.existing, call)) {
+        digest_continue(shard, job);
+    } else {
+        job->reads_singly = true;
+        start_over(shard, job);
+    }
+}
+
+/* After a failed read, the job resumes with the same page. */
+static void digest_scanned(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct job *job = call->owner;
+    job->scan = NULL;
+    if (call->status != HENGE_OK) {
+        start_over(shard, job);
+        return;
+    }
+    byte_buffer_move(&shard->blocks, &job->page.listing, &call->output);
+    job->page.unread = bytes_reader_of(job->page.listing.bytes, job->page.listing.size);
+    job->page.covered = call->covered;
+    digest_continue(shard, job);
+}
+
+static void digest_page(struct henge_shard *shard, struct job *job) {
+    const struct scan scan = {job->first, job->last, LANE_ALL, PAGE_RECORDS};
+    job->scan = storage_scan(shard, &scan, 0, digest_scanned, job);
+    if (job->scan == NULL) {
+        start_over(shard, job);
+    }
+}
+
+/* --- Beginning --- */
+
+static void dropped(struct henge_shard *shard, struct job *job) {
+    if (job->order->kind == ORDER_DELETE) {
+        COUNT(shard, records_dropped, job->purge.removed);
+        COUNT(shard, ranges_dropped, job->purge.removed > 0);
+        job_finish(shard, job);
+    } else {
+        job->task.run = fetch_continue;
+        task_schedule(shard, &job->task, 0);
+    }
+}
+
+static void purge_ended(struct henge_shard *shard, struct purge *purge) {
+    dropped(shard, LIST_ITEM(purge, struct job, purge));
+}
+
+static void inspected(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct job *job = call->owner;
+    job->scan = NULL;
+    if (call->status != HENGE_OK) {
+        start_over(shard, job);
+        return;
+    }
+    if (call->examined > 0) {
+        atomic_store_explicit(&job->order->has_records, true, memory_order_relaxed);
+    }
+    job_finish(shard, job);
+}
+
+static void begin_flushed(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct job *job = owner;
+    const struct order *order = job->order;
+    job->call = NULL;
+    job->failures = shard->commit.failures;
+    /* Even a failed flush has waited for the queued writes, and the drop may be what frees disk
+     * space. */
+    (void)answer;
+    if (order->kind == ORDER_INSPECT) {
+        job->scan =
+            storage_scan(shard, &(struct scan){0, UINT64_MAX, LANE_ALL, 1}, 0, inspected, job);
+        if (job->scan == NULL) {
+            start_over(shard, job);
+        }
+    } else if (order->event.drop_before == 0 ||
+               (order->kind == ORDER_FETCH && MUTANT(LEFTOVERS_KEPT))) {
+        dropped(shard, job);
+    } else {
+        job->purge = (struct purge){.cursor = job->first,
+                                    .last = job->last,
+                                    .drop_before = order->event.drop_before,
+                                    .ended = purge_ended};
+        purge_begin(shard, &job->purge);
+    }
+}
+
+static void saved(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct job *job = owner;
+    job->call = NULL;
+    if (answer->status != ANSWER_DONE) {
+        atomic_store_explicit(&job->order->has_failed, true, memory_order_relaxed);
+    }
+    job_finish(shard, job);
+}
+
+static void begin(struct henge_shard *shard, struct task *task) {
+    struct job *job = (struct job *)task;
+    if (job->order->kind == ORDER_DIGEST) {
+        digest_page(shard, job);
+        return;
+    }
+    if (job->order->kind != ORDER_SAVE) {
+        flush(shard, job, begin_flushed);
+        return;
+    }
+    struct henge_storage_state state = job->order->state;
+    state.shard = shard->index;
+    struct batch *batch = commit_open(shard, BATCH_SAVE, 0);
+    if (batch == NULL || !commit_add_state(shard, batch, &state) ||
+        (job->call = commit_call(shard, batch, saved, job)) == NULL) {
+        start_over(shard, job);
+    }
+}
+
+/* --- Orders --- */
+
+static bool job_create(struct henge_shard *shard, struct order *order) {
+    struct job *job = blocks_alloc(&shard->blocks, sizeof(*job));
+    if (job == NULL) {
+        return false;
+    }
+    /* The topology's ranges never wrap around, but the range of a zeroed event would. */
+    const bool has_range = order->kind == ORDER_FETCH || order->kind == ORDER_DELETE;
+    *job = (struct job){.order = order,
+                        .first = has_range ? order->event.after + 1 : 0,
+                        .last = has_range ? order->event.until : UINT64_MAX};
+    ASSERT(job->first <= job->last);
+    task_init(&job->task, begin);
+    list_insert_last(&shard->jobs, &job->link);
+    shard->last_order = order->number;
+    return true;
+}
+
+static bool take_orders(struct henge_shard *shard) {
+    struct henge_replica *replica = shard->replica;
+    bool has_memory = true;
+    pthread_mutex_lock(&replica->lock);
+    LIST_FOR_EACH(link, &replica->orders) {
+        struct order *order = LIST_ITEM(link, struct order, link);
+        /* A FETCH needs a view that is at least as new as its event. */
+        has_memory =
+            has_memory && (order->number <= shard->last_order ||
+                           (order->event.epoch <= shard->epoch && job_create(shard, order)));
+    }
+    pthread_mutex_unlock(&replica->lock);
+    return has_memory;
+}
+
+/* Deletions also wait for each other, because they are many and not urgent. */
+static bool may_begin(const struct henge_shard *shard, const struct job *job) {
+    const enum order_kind kind = job->order->kind;
+    for (struct list_link *link = job->link.previous; link != &shard->jobs && kind != ORDER_SAVE;
+         link = link->previous) {
+        const struct job *earlier = LIST_ITEM(link, struct job, link);
+        if ((kind == ORDER_DELETE && earlier->order->kind == ORDER_DELETE) ||
+            (earlier->first <= job->last && job->first <= earlier->last &&
+             !MUTANT(FETCH_OVERTAKES_DELETE))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void jobs_step(struct henge_shard *shard) {
+    const uint64_t version = counter_get(&shard->replica->orders_version);
+    uint64_t fetches = 0;
+    if (version != shard->orders_seen) {
+        if (take_orders(shard)) {
+            shard->orders_seen = version;
+        } else {
+            shard_wake_at(shard, shard->now_ns + BACKGROUND_RETRY_NS);
+        }
+    } else if (!shard->has_job_changes) {
+        return;
+    }
+    LIST_FOR_EACH(link, &shard->jobs) {
+        struct job *job = LIST_ITEM(link, struct job, link);
+        if (atomic_load_explicit(&job->order->is_cancelled, memory_order_relaxed)) {
+            job_finish(shard, job);
+            continue;
+        }
+        fetches += job->order->kind == ORDER_FETCH;
+        if (!job->is_begun && may_begin(shard, job)) {
+            job->is_begun = true;
+            task_schedule(shard, &job->task, 0);
+        }
+    }
+    counter_set(STAT(shard, fetches_running), fetches);
+    shard->has_job_changes = false;
+}
+
+void jobs_free(struct henge_shard *shard) {
+    LIST_FOR_EACH(link, &shard->jobs) {
+        job_free(shard, LIST_ITEM(link, struct job, link));
+    }
+}

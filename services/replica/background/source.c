@@ -1,0 +1,243 @@
+/* source.c - serves pages of a range to a shard that is copying it (copy.c).
+ *
+ * Requests are queued until the bandwidth budget allows them, and are admitted only then. */
+#include "services/replica/background/background.h"
+
+enum { SOURCE_RECORDS = 4 * PAGE_RECORDS, SLICE_GETS_MIN = 8 };
+
+struct serving {
+    struct task task; /* must be first */
+    struct list_link link;
+    uint64_t id, epoch;
+    bool wants_values, is_restore;
+    bool is_incomplete; /* some of its reads were */
+    uint32_t sender;    /* its slot */
+    uint32_t gets;
+    struct page page;
+    uint64_t missed_since; /* older versions are left out */
+    uint64_t charged;
+    struct byte_buffer rest;    /* the rest of the request: segments or keys */
+    struct bytes_reader unread; /* the keys that remain */
+    struct byte_buffer body;    /* the body of the answer */
+};
+
+static void serving_free(struct henge_shard *shard, struct serving *serving) {
+    task_cancel(&serving->task);
+    list_remove(&serving->link);
+    byte_buffer_free(&shard->blocks, &serving->rest);
+    byte_buffer_free(&shard->blocks, &serving->body);
+    blocks_release(&shard->blocks, serving, sizeof(*serving));
+}
+
+static void finish(struct henge_shard *shard, struct serving *serving, enum answer_status status,
+                   uint64_t next) {
+    struct answer answer = {.status = status, .next = next, .body = serving->body.bytes};
+    /* Other copies take a page as proof that they now have all of this shard's writes. */
+    if (status == ANSWER_DONE && serving->is_incomplete && !MUTANT(DAMAGED_COPY_SERVED)) {
+        answer.status = serving->is_restore ? ANSWER_INCOMPLETE : ANSWER_REJECTED;
+    }
+    if (answer.status == ANSWER_DONE || answer.status == ANSWER_INCOMPLETE) {
+        answer.body_bytes = serving->body.size;
+    }
+    respond(shard, (struct respondent){.id = serving->id}, &answer);
+    pacer_settle(shard, &shard->sending, serving->charged, WIRE_HEADER_BYTES + answer.body_bytes);
+    COUNT(shard, stream_bytes_sent, WIRE_HEADER_BYTES + answer.body_bytes);
+    serving_free(shard, serving);
+}
+
+/* A request for keys that another shard stores would get an incomplete answer. */
+static bool is_admitted(const struct henge_shard *shard, const struct serving *serving) {
+    const struct page *page = &serving->page;
+    return shard->is_open && shard_has(shard, page->lane.first) &&
+           shard_has(shard, page->lane.last) &&
+           (henge_view_admit_fetch(shard->view, page->first - 1, page->last, serving->epoch) ==
+                HENGE_OK ||
+            MUTANT(SOURCE_ADMITS_ALL));
+}
+
+/* --- Keys and versions --- */
+
+/* Moves past the records up to `last`, and returns their digest. */
+static uint64_t digest_through(struct bytes_reader *listing, uint64_t last, uint64_t seed) {
+    struct henge_record record;
+    uint64_t digest = 0;
+    for (struct bytes_reader ahead = *listing; listing_next(&ahead, &record) && record.hash <= last;
+         *listing = ahead) {
+        digest += listing_digest(&record, seed);
+    }
+    return digest;
+}
+
+/* Adds a segment's records to the answer. Lowers *covered if the answer fills up first. */
+static bool list_segment(struct henge_shard *shard, struct serving *serving,
+                         struct bytes_reader listing, uint64_t last, uint64_t *covered) {
+    struct henge_record record;
+    bool has_listed = false;
+    uint64_t listed = 0;
+    while (listing_next(&listing, &record) && record.hash <= last) {
+        if (serving->body.size >= serving->page.bytes_max &&
+            (!has_listed || record.hash != listed)) {
+            *covered = record.hash - 1;
+            return true;
+        }
+        if (version_epoch(record.version) >= serving->missed_since &&
+            !wire_put_record(&shard->blocks, &serving->body, &record)) {
+            return false;
+        }
+        has_listed = true;
+        listed = record.hash;
+    }
+    return true;
+}
+
+/* Lists the segments whose digests differ. Beyond the last segment, everything is listed. */
+static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct serving *serving = call->owner;
+    struct bytes_reader segments = bytes_reader_of(serving->rest.bytes, serving->rest.size);
+    struct bytes_reader listing = bytes_reader_of(call->output.bytes, call->output.size);
+    enum answer_status status = answer_of(call->status);
+    uint64_t covered = call->covered;
+    serving->is_incomplete = call->is_incomplete;
+    for (bool is_last = false; status == ANSWER_DONE && !is_last;) {
+        const struct bytes_reader start = listing;
+        uint64_t last = bytes_get_u64(&segments);
+        const uint64_t digest = bytes_get_u64(&segments);
+        last = segments.failed ? UINT64_MAX : last;
+        if (digest_through(&listing, last, serving->page.seed) != digest || segments.failed) {
+            status = serving->page.is_probe                                ? ANSWER_DIFFERENT
+                     : list_segment(shard, serving, start, last, &covered) ? ANSWER_DONE
+                                                                           : ANSWER_REJECTED;
+        }
+        is_last = last >= covered;
+    }
+    finish(shard, serving, status, covered);
+}
+
+/* --- Values --- */
+
+static void get_next(struct henge_shard *shard, struct serving *serving);
+
+static void got(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct serving *serving = call->owner;
+    serving->is_incomplete |= call->is_incomplete;
+    if (call->status != HENGE_OK) {
+        finish(shard, serving, answer_of(call->status), 0);
+    } else if (!byte_buffer_append(&shard->blocks, &serving->body, call->output.bytes,
+                                   call->output.size)) {
+        finish(shard, serving, ANSWER_REJECTED, 0);
+    } else if (++serving->gets % SLICE_GETS_MIN == 0 && must_yield(shard)) {
+        task_schedule(shard, &serving->task, 0);
+    } else {
+        const uint64_t began_ns = slice_begin(shard);
+        get_next(shard, serving);
+        slice_end(shard, began_ns);
+    }
+}
+
+/* The answer's `next` field is the number of bytes of requested keys that it covers. */
+static void get_next(struct henge_shard *shard, struct serving *serving) {
+    const uint64_t taken = serving->rest.size - bytes_left(&serving->unread);
+    struct henge_record key;
+    if (!is_admitted(shard, serving)) {
+        finish(shard, serving, ANSWER_REJECTED, 0);
+    } else if (serving->body.size >= serving->page.bytes_max ||
+               !wire_get_record(&serving->unread, &key)) {
+        finish(shard, serving, ANSWER_DONE, taken);
+    } else {
+        key.hash = key_hash(shard, &key);
+        if (storage_get(shard, &key, shard->epoch, got, serving) == NULL) {
+            finish(shard, serving, ANSWER_REJECTED, 0);
+        }
+    }
+}
+
+/* --- Requests --- */
+
+/* A member fetches over connections that it has opened, but must accept connections to serve. If a
+ * firewall prevents that, completing its fetches would make a joiner an owner that no primary
+ * reaches, and a returning member a primary that no request reaches. A refill does not wait,
+ * because it restores a missing copy. */
+static bool is_unreached(struct henge_shard *shard, uint32_t slot) {
+    const struct topology_member *member = roster_at(shard->view, slot);
+    if (member == NULL || (member->weight != 0 &&
+                           (member->status != TOPOLOGY_CATCHING_UP || member_is_empty(member)))) {
+        return false;
+    }
+    const uint64_t epoch =
+        member->weight == 0 ? shard->view->topology->record.change_epoch : member->status_epoch;
+    struct peer_link *link = link_at(shard, slot, 0);
+    if (link != NULL && link->reached_epoch != epoch &&
+        messenger_reaches(shard->messenger, slot, peer_at(shard, slot)->service)) {
+        link->reached_epoch = epoch;
+    }
+    return link == NULL || link->reached_epoch != epoch;
+}
+
+static void run(struct henge_shard *shard, struct task *task) {
+    struct serving *serving = (struct serving *)task;
+    const struct page *page = &serving->page;
+    const struct scan scan = {page->first, page->last, page->lane, SOURCE_RECORDS};
+    if (serving->wants_values) {
+        get_next(shard, serving);
+    } else if (!is_admitted(shard, serving) || is_unreached(shard, serving->sender) ||
+               storage_scan(shard, &scan, shard->epoch, scanned, serving) == NULL) {
+        finish(shard, serving, ANSWER_REJECTED, 0);
+    }
+}
+
+static void flushed(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct serving *serving = owner;
+    if (answer->status == ANSWER_DONE) {
+        serving->task.run = run;
+        task_schedule(shard, &serving->task, 0);
+    } else {
+        finish(shard, serving, ANSWER_REJECTED, 0);
+    }
+}
+
+/* The sender may have acknowledged and lost a write that is still queued here. */
+static void flush_and_run(struct henge_shard *shard, struct task *task) {
+    if (commit_call(shard, commit_open(shard, BATCH_WAIT, 0), flushed, task) == NULL) {
+        finish(shard, (struct serving *)task, ANSWER_REJECTED, 0);
+    }
+}
+
+void source_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                    uint64_t id) {
+    struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
+    struct serving *serving = blocks_admit(&shard->blocks, SHARE_FORWARDED, request->body_bytes)
+                                  ? blocks_alloc(&shard->blocks, sizeof(*serving))
+                                  : NULL;
+    if (serving == NULL) {
+        respond_with(shard, (struct respondent){.id = id}, ANSWER_REJECTED);
+        return;
+    }
+    *serving = (struct serving){.id = id,
+                                .sender = sender,
+                                .epoch = request->token,
+                                .is_restore = (request->flags & REQUEST_RESTORES) != 0,
+                                .wants_values = request->kind == REQUEST_COPY,
+                                .missed_since = request->missed_since};
+    const bool flushes =
+        serving->is_restore && !serving->wants_values && !MUTANT(RESTORE_OVERTAKES_WRITE);
+    task_init(&serving->task, flushes ? flush_and_run : run);
+    list_insert_last(&shard->servings, &serving->link);
+    serving->page = wire_get_page(&reader);
+    struct page *page = &serving->page;
+    if (reader.failed || page->first > page->last || page->bytes_max == 0 ||
+        page->bytes_max > WIRE_PAGE_ANSWER_BYTES_MAX ||
+        !byte_buffer_append(&shard->blocks, &serving->rest, reader.at, bytes_left(&reader))) {
+        finish(shard, serving, ANSWER_REJECTED, 0);
+        return;
+    }
+    serving->unread = bytes_reader_of(serving->rest.bytes, serving->rest.size);
+    serving->charged = serving->wants_values ? page->bytes_max : 0;
+    const uint64_t due_ns = pacer_charge(shard, &shard->sending, serving->charged);
+    task_schedule(shard, &serving->task, request->is_unpaced ? 0 : due_ns);
+}
+
+void source_free(struct henge_shard *shard) {
+    LIST_FOR_EACH(link, &shard->servings) {
+        serving_free(shard, LIST_ITEM(link, struct serving, link));
+    }
+}

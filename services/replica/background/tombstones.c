@@ -1,0 +1,239 @@
+/* services/replica/background/tombstones.c - collects old tombstones.
+ *
+ * Age alone is not enough, because an owner that missed the deletion would bring the key back. So
+ * the key's primary first writes the tombstone to every owner, and only then, under the same token,
+ * asks them to purge it. An owner refuses while it is copying that key (serve.c). After any failure
+ * the tombstone remains on some owner, and a later sweep tries again.
+ *
+ * Removing a tombstone exposes its deletion, so that must be final. Suppose that a deletion fails
+ * on owner A, and a later increment of the old value fails on B. If A removed its tombstone, one
+ * read would find nothing and the next the old value plus one. So the primary first reads such a
+ * key, which rewrites it under a version that is newer than both. */
+#include "core/record/fault_report.h"
+#include "services/replica/background/background.h"
+
+enum { EXPIRY_MS = 5000, SWEEPS_PER_AGE = 6, SCARCE_AGE_S = 3 };
+
+struct expiry {
+    struct list_link link;
+    struct henge_shard *shard;
+    struct henge_quorum quorum;
+    uint64_t hash;
+    struct byte_buffer record;
+    bool is_old; /* otherwise it is only rewritten, because its time is implausible */
+};
+
+static uint64_t age_ns(const struct henge_shard *shard) {
+    const uint64_t age_s = shard->replica->options.tombstone_age_s;
+    return (shard->space.is_scarce ? time_earlier(age_s, SCARCE_AGE_S) : age_s) * NS_PER_S;
+}
+
+static void schedule_next(struct henge_shard *shard) {
+    struct sweep *sweep = &shard->sweep;
+    if (list_is_empty(&sweep->expiries)) {
+        /* Even a new sweep waits for the budget, since frequent sweeps would otherwise starve the
+         * fetches. */
+        const uint64_t pause_ns = sweep->is_running ? 0 : age_ns(shard) / SWEEPS_PER_AGE;
+        task_schedule(
+            shard, &sweep->task,
+            time_later(pacer_charge(shard, &shard->receiving, 0), shard->now_ns + pause_ns));
+    }
+}
+
+/* --- One tombstone --- */
+
+static void expiry_free(struct henge_shard *shard, struct expiry *expiry) {
+    list_remove(&expiry->link);
+    byte_buffer_free(&shard->blocks, &expiry->record);
+    blocks_release(&shard->blocks, expiry, sizeof(*expiry));
+}
+
+static bool send_round(struct henge_shard *shard, struct expiry *expiry, enum request_kind kind,
+                       void (*ended)(struct henge_shard *, void *, struct round_result *)) {
+    const struct round_options options = {.kind = kind,
+                                          .quorum = &expiry->quorum,
+                                          .hash = expiry->hash,
+                                          .record = &expiry->record,
+                                          .timeout_ms = EXPIRY_MS,
+                                          .needs_all = !MUTANT(FORGETS_ON_QUORUM),
+                                          .ended = ended,
+                                          .owner = expiry};
+    return round_start(shard, &options) != NULL;
+}
+
+static void expiry_end(struct henge_shard *shard, struct expiry *expiry) {
+    expiry_free(shard, expiry);
+    schedule_next(shard);
+}
+
+static void forgotten(struct henge_shard *shard, void *owner, struct round_result *result) {
+    COUNT(shard, tombstones_collected, result->status == HENGE_OK);
+    expiry_end(shard, owner);
+}
+
+/* An operation in flight may have read an older version, which only the tombstone supersedes. */
+static bool is_in_use(struct henge_shard *shard, uint64_t hash) {
+    return queue_exists(shard, hash) && !MUTANT(FORGETS_DURING_READ);
+}
+
+static bool is_final(const struct henge_shard *shard, const struct henge_record *tombstone,
+                     uint64_t hash, const struct henge_quorum *quorum) {
+    return version_is_final(shard, hash, tombstone->version, quorum->since_epoch) ||
+           MUTANT(FORGETS_ORPHAN);
+}
+
+static void written(struct henge_shard *shard, void *owner, struct round_result *result) {
+    const struct expiry *expiry = owner;
+    const struct henge_record tombstone = record_in(&expiry->record);
+    if (result->status != HENGE_OK || is_in_use(shard, expiry->hash) ||
+        !is_final(shard, &tombstone, expiry->hash, &expiry->quorum) ||
+        !send_round(shard, owner, REQUEST_FORGET, forgotten)) {
+        expiry_end(shard, owner);
+    }
+}
+
+/* A full member stays set aside, or catching up, until tombstones are gone. It votes meanwhile. */
+static bool is_full_voter(struct henge_shard *shard, uint32_t slot) {
+    const struct topology_member *member = roster_at(shard->view, slot);
+    return member != NULL && !member_is_empty(member) && henge_view_is_up(shard->view, slot) &&
+           (peer_at(shard, slot)->faults & FAULT_SPACE_SHORT) != 0;
+}
+
+/* An owner that is not up may yet return with a disk that has an older version. */
+static bool are_all_up(struct henge_shard *shard, const struct henge_quorum *quorum) {
+    bool are_up = true;
+    for (uint32_t i = 0; i < quorum->count; i++) {
+        are_up &=
+            roster_is_up(shard->view, quorum->slots[i]) || is_full_voter(shard, quorum->slots[i]);
+    }
+    return are_up || MUTANT(FORGETS_ON_QUORUM);
+}
+
+static bool may_collect(struct henge_shard *shard, const struct henge_record *tombstone,
+                        uint64_t hash, struct henge_quorum *quorum_out) {
+    return shard_has(shard, hash) &&
+           henge_quorum_begin(shard->view, hash, quorum_out) == HENGE_OK &&
+           version_epoch(tombstone->version) <= quorum_out->epoch && are_all_up(shard, quorum_out);
+}
+
+/* The rewritten tombstone is not left to age again, because the token may change once more. */
+static void reloaded(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct expiry *expiry = call->owner;
+    byte_buffer_move(&shard->blocks, &expiry->record, &call->output);
+    const struct henge_record record = record_in(&expiry->record);
+    if (call->status != HENGE_OK || expiry->record.size == 0 || !record.is_deleted ||
+        !may_collect(shard, &record, expiry->hash, &expiry->quorum) ||
+        !send_round(shard, expiry, REQUEST_WRITE, written)) {
+        expiry_end(shard, expiry);
+    }
+}
+
+static void rewritten(void *context, const struct henge_result *result) {
+    struct expiry *expiry = context;
+    struct henge_record key = record_in(&expiry->record);
+    key.hash = expiry->hash;
+    if (result->outcome != HENGE_DONE || result->existed || !expiry->is_old ||
+        storage_get(expiry->shard, &key, 0, reloaded, expiry) == NULL) {
+        expiry_end(expiry->shard, expiry);
+    }
+}
+
+static bool rewrite(struct henge_shard *shard, struct expiry *expiry) {
+    const struct henge_record key = record_in(&expiry->record);
+    const struct henge_operation read = {.kind = HENGE_OP_EXISTS,
+                                         .key = key.key,
+                                         .key_bytes = key.key_bytes,
+                                         .done = rewritten,
+                                         .context = expiry};
+    struct operation *operation =
+        queue_add(shard, expiry->hash, &read, shard->now_ns + EXPIRY_MS * NS_PER_MS);
+    if (operation != NULL) {
+        operation->is_forwarded = true; /* so it is neither counted nor sent to another primary */
+    }
+    return operation != NULL;
+}
+
+static void examine(struct henge_shard *shard, const struct henge_record *tombstone) {
+    const struct henge_record_version version = tombstone->version;
+    const uint64_t written_ns = version.high >= VERSION_MANAGED ? version.low : version.high;
+    const uint64_t now_ns = shard_steady_ns(shard);
+    const bool is_old = written_ns <= now_ns && now_ns - written_ns >= age_ns(shard);
+    struct henge_quorum quorum;
+    if ((!is_old && written_ns <= now_ns) ||
+        !may_collect(shard, tombstone, tombstone->hash, &quorum)) {
+        return;
+    }
+    /* A time in the future is from another process's clock, so the rewrite starts its age. */
+    const bool needs_rewrite = !is_final(shard, tombstone, tombstone->hash, &quorum);
+    struct expiry *expiry =
+        is_old || needs_rewrite ? blocks_alloc(&shard->blocks, sizeof(*expiry)) : NULL;
+    if (expiry == NULL) {
+        return;
+    }
+    *expiry = (struct expiry){
+        .shard = shard, .quorum = quorum, .hash = tombstone->hash, .is_old = is_old};
+    list_insert_last(&shard->sweep.expiries, &expiry->link);
+    if (!wire_put_record(&shard->blocks, &expiry->record, tombstone) ||
+        !(needs_rewrite ? rewrite(shard, expiry)
+                        : send_round(shard, expiry, REQUEST_WRITE, written))) {
+        expiry_free(shard, expiry);
+    }
+}
+
+/* --- The sweep --- */
+
+static void scanned(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct sweep *sweep = &shard->sweep;
+    struct bytes_reader listing = bytes_reader_of(call->output.bytes, call->output.size);
+    struct henge_record record;
+    const bool is_ok = call->status == HENGE_OK;
+    while (is_ok && listing_next(&listing, &record)) {
+        if (record.is_deleted) {
+            shard->commit.may_have_tombstones = true;
+            examine(shard, &record);
+        }
+    }
+    (void)pacer_charge(shard, &shard->receiving, (uint64_t)call->examined * SCAN_COST_BYTES);
+    shard->commit.may_have_tombstones |= !is_ok;
+    sweep->is_running = is_ok && call->covered != UINT64_MAX;
+    sweep->cursor = is_ok ? call->covered + 1 : sweep->cursor;
+    schedule_next(shard);
+}
+
+static void scan_page(struct henge_shard *shard, struct task *task) {
+    struct sweep *sweep = &shard->sweep;
+    const struct scan scan = {sweep->cursor, UINT64_MAX, LANE_ALL, PAGE_RECORDS};
+    (void)task;
+    const bool is_needed = sweep->cursor != 0 || shard->commit.may_have_tombstones;
+    /* While ranges are moving, a tombstone may be the only thing that hides a stale copy. */
+    sweep->is_running = is_needed && fence_ready_epoch(shard) != 0 && !shard->is_stopping &&
+                        shard->view->topology != NULL &&
+                        shard->view->topology->record.change_epoch == 0 &&
+                        storage_scan(shard, &scan, 0, scanned, sweep) != NULL;
+    if (!sweep->is_running) {
+        schedule_next(shard);
+    } else if (sweep->cursor == 0) {
+        shard->commit.may_have_tombstones = false;
+    }
+}
+
+void sweep_init(struct henge_shard *shard) {
+    list_init(&shard->sweep.expiries);
+    task_init(&shard->sweep.task, scan_page);
+    shard->commit.may_have_tombstones = true;
+    if (shard->replica->options.tombstone_age_s != UINT32_MAX) {
+        task_schedule(shard, &shard->sweep.task, 0);
+    }
+}
+
+void sweep_hurry(struct henge_shard *shard) {
+    if (task_is_scheduled(&shard->sweep.task)) {
+        schedule_next(shard);
+    }
+}
+
+void sweep_free(struct henge_shard *shard) {
+    LIST_FOR_EACH(link, &shard->sweep.expiries) {
+        expiry_free(shard, LIST_ITEM(link, struct expiry, link));
+    }
+}

@@ -1,0 +1,108 @@
+/* member.c - drives the topology on shard 0, and turns its events into orders. */
+#include "core/runtime/runtime_internal.h"
+#include "services/replica/background/background.h"
+#include "services/topology/member/extensions.h"
+#include <stdio.h>
+
+/* A busy shard does not know whether the topology's descriptor is readable, so it polls at this
+ * interval. */
+#define BUSY_POLL_NS NS_PER_MS
+enum { DRAINED_STOP_MS = 5000 };
+
+/* Returns false if the event must wait, for memory or for the disk's identity. */
+static bool take_event(struct henge_shard *shard, const struct henge_topology_event *event) {
+    struct henge_replica *replica = shard->replica;
+    switch (event->type) {
+    case HENGE_TOPOLOGY_FETCH:
+        /* After a crash, records in a storage without an identity would count as old records.
+         * Only a coordinator of 0.2.0 gives it ranges that early. */
+        if (replica->member.saved.disk_id != topology_disk_of(replica->member.topology).disk_id) {
+            return false;
+        }
+        if (!identity_allows_fetch(replica)) {
+            break;
+        }
+        counter_add(event->missed_since == 0 ? STAT(shard, fetches_full)
+                                             : STAT(shard, fetches_catching_up),
+                    1);
+        return order_issue(replica, &(struct order){.kind = ORDER_FETCH, .event = *event}) != NULL;
+    case HENGE_TOPOLOGY_DELETE:
+        return order_issue(replica, &(struct order){.kind = ORDER_DELETE, .event = *event}) != NULL;
+    case HENGE_TOPOLOGY_CANCELLED:
+        orders_cancel_fetch(replica, event->id);
+        break;
+    case HENGE_TOPOLOGY_DRAINED:
+        if (!shard->is_stopping) {
+            counter_set(&replica->stop_timeout_ms, DRAINED_STOP_MS + 1);
+            replica_wake_all(replica);
+        }
+        break;
+    case HENGE_TOPOLOGY_PRIMARY_GAINED:
+    case HENGE_TOPOLOGY_PRIMARY_LOST:
+    case HENGE_TOPOLOGY_CHANGE_ENDED:
+        if (replica->options.topology_event != NULL) {
+            replica->options.topology_event(replica->options.context, event);
+        }
+        break;
+    }
+    return true;
+}
+
+static void poll_topology(struct henge_shard *shard) {
+    struct henge_replica *replica = shard->replica;
+    struct member_state *member = &replica->member;
+    member->polled_ns = shard->now_ns;
+    if (henge_topology_poll(member->topology, shard->now_ns, &member->topology_ns) ==
+            HENGE_STOPPED ||
+        !control_is_open(&replica->node->runtime->controls)) {
+        replica_end(replica, HENGE_STOPPED);
+        return;
+    }
+    const uint64_t wait_ns = lease_file_step(replica);
+    if (wait_ns != 0) {
+        member->topology_ns = time_earlier(member->topology_ns, shard->now_ns + wait_ns);
+    }
+    if (identity_step(replica)) {
+        member->topology_ns = 0;
+    }
+    while (member->has_deferred_event ||
+           henge_topology_next(member->topology, &member->deferred_event) == HENGE_OK) {
+        member->has_deferred_event = !take_event(shard, &member->deferred_event);
+        if (member->has_deferred_event) {
+            shard_wake_at(shard, shard->now_ns + BACKGROUND_RETRY_NS);
+            return;
+        }
+    }
+}
+
+/* A node that has lost its name never communicates again, so every operation would time out. */
+static void check_name(struct henge_replica *replica) {
+    if (counter_get(&replica->node->gossip->counters.has_name_conflict) != 0 &&
+        replica_status(replica) == HENGE_OK) {
+        (void)snprintf(replica->reason, sizeof(replica->reason),
+                       "another process has taken the name %s. Stop that process, or give one of "
+                       "the two a unique name and an empty data directory; then restart",
+                       henge_node_name(replica->node));
+        replica_end(replica, HENGE_CONFLICT);
+    }
+}
+
+void member_step(struct henge_shard *shard, bool is_idle) {
+    struct henge_replica *replica = shard->replica;
+    struct member_state *member = &replica->member;
+    if (orders_collect(replica) || is_idle || shard->now_ns >= member->topology_ns ||
+        shard->now_ns >= member->polled_ns + BUSY_POLL_NS) {
+        poll_topology(shard);
+    }
+    check_name(replica);
+    monitor_step(shard);
+    stop_member_step(shard);
+    shard_wake_at(shard, member->topology_ns);
+    /* The other shards pin their views, so they have to follow even when they are idle. */
+    if (member->view_number != shard->view->number) {
+        member->view_number = shard->view->number;
+        for (uint32_t i = 1; i < replica->options.shards; i++) {
+            messenger_wake(replica->shards[i]->messenger);
+        }
+    }
+}

@@ -1,0 +1,146 @@
+/* monitor.c - sums the shards' statistics, and derives the node's metrics, fault
+ * flags and conditions from them. */
+#include "base/caller_struct.h"
+#include "core/runtime/registry.h"
+#include "core/runtime/runtime_internal.h"
+#include "henge/health.h"
+#include "core/record/fault_report.h"
+#include "services/replica/background/background.h"
+#include "services/replica/member/conditions.h"
+
+#define SAMPLE_NS NS_PER_S
+#define RECENT_NS (5 * NS_PER_S)
+#define FAILING_NS (10 * NS_PER_S) /* after the last failure of a storage */
+#define FETCH_STALLED_NS (60 * NS_PER_S)
+/* Damage is often restored within a second, which no monitoring system would notice. */
+#define WAS_DAMAGED_NS (300 * NS_PER_S)
+
+void henge_replica_stats(const struct henge_replica *replica,
+                         struct henge_replica_stats *stats_out) {
+    uint64_t totals[COUNTERS_OF(struct henge_replica_stats)] = {0};
+    struct henge_replica_stats stats;
+    uint64_t passes = UINT64_MAX;
+    uint64_t pending = 0;
+    uint64_t memory_bytes = 0;
+    for (uint32_t i = 0; i < replica->options.shards; i++) {
+        const struct henge_shard *shard = replica->shards[i];
+        for (size_t j = 0; j < sizeof(totals) / sizeof(totals[0]); j++) {
+            totals[j] += counter_get(&shard->stats[j]);
+        }
+        passes = time_earlier(passes, counter_get(STAT(shard, repair_passes)));
+        pending +=
+            counter_get(&shard->repair.served_request) != counter_get(&replica->repair_requests);
+        memory_bytes += blocks_held(&shard->blocks);
+    }
+    memcpy(&stats, totals, sizeof(stats));
+    stats.repair_passes = passes;
+    stats.repairs_pending = pending;
+    stats.memory_bytes = memory_bytes;
+    stats.stream_bytes_per_s = counter_get(&replica->stream_bytes_per_s);
+    caller_struct_write(stats_out,
+                        CALLER_STRUCT_FIRST_BYTES(struct henge_replica_stats, memory_bytes), &stats,
+                        sizeof(stats));
+}
+
+/* Returns whether the value has changed within the period. */
+static bool has_changed(struct last_change *change, uint64_t value, uint64_t now_ns,
+                        uint64_t period_ns) {
+    if (value != change->value) {
+        *change = (struct last_change){value, now_ns};
+    }
+    return change->ns != 0 && now_ns < change->ns + period_ns;
+}
+
+static struct replica_health health_of(struct henge_replica *replica,
+                                       const struct henge_replica_stats *stats, uint64_t now_ns) {
+    struct monitor *monitor = &replica->member.monitor;
+    const struct henge_node *node = replica->node;
+    const bool has_gossip_mode =
+        replica->options.message_event != NULL && node->config.topology_init_members == 0;
+    struct replica_health health = {.config = &node->config,
+                                    .lacks_topology =
+                                        !has_gossip_mode &&
+                                        counter_get(&node->gossip->counters.topology_epoch) == 0};
+    uint64_t pages = stats->fetches_full + stats->fetches_catching_up;
+    bool is_overdue = false;
+    for (uint32_t i = 0; i < replica->options.shards; i++) {
+        const struct henge_shard *shard = replica->shards[i];
+        pages += counter_get(&shard->pages_done);
+        health.is_repair_incomplete |= counter_get(&shard->repair.has_failed) != 0;
+        is_overdue |= now_ns < counter_get(&shard->overdue_ns) + RECENT_NS;
+    }
+    /* A client that waits for each result fails only once per timeout. */
+    const uint64_t recent_ns =
+        RECENT_NS + (is_overdue ? replica->options.timeout_ms * NS_PER_MS : 0);
+    health.is_fetch_stalled = !has_changed(&monitor->pages, pages, now_ns, FETCH_STALLED_NS) &&
+                              stats->fetches_running > 0;
+    health.has_in_doubt =
+        has_changed(&monitor->in_doubt, stats->operations_in_doubt, now_ns, recent_ns);
+    health.has_not_executed =
+        has_changed(&monitor->not_executed, stats->operations_not_executed, now_ns, recent_ns);
+    health.has_rejected =
+        has_changed(&monitor->rejected, stats->operations_rejected, now_ns, RECENT_NS);
+    return health;
+}
+
+static uint32_t storage_faults_of(struct henge_replica *replica,
+                                  const struct henge_replica_stats *stats, uint64_t now_ns) {
+    struct monitor *monitor = &replica->member.monitor;
+    uint32_t faults = (stats->ranges_damaged > 0 ? FAULT_DAMAGED : 0u) |
+                      (stats->ranges_unrecoverable > 0 ? FAULT_UNRECOVERABLE : 0u);
+    if (has_changed(&monitor->damage_reports, stats->damage_reports, now_ns, WAS_DAMAGED_NS)) {
+        faults |= FAULT_WAS_DAMAGED;
+    }
+    if (has_changed(&monitor->storage_errors, stats->storage_errors, now_ns, FAILING_NS)) {
+        faults |= counter_get(&replica->storage_status) == HENGE_FULL ? FAULT_STORAGE_FULL
+                                                                      : FAULT_STORAGE_ERROR;
+    }
+    return faults;
+}
+
+static void report_health(struct henge_replica *replica, bool is_failing) {
+    struct monitor *monitor = &replica->member.monitor;
+    struct control control = {.kind = CONTROL_SET_HEALTH,
+                              .is_storage = true,
+                              .number = is_failing ? HENGE_FAILING : HENGE_HEALTHY};
+    if (is_failing != monitor->is_failing && node_call(replica->node, &control) == HENGE_OK) {
+        monitor->is_failing = is_failing;
+    }
+}
+
+void monitor_step(struct henge_shard *shard) {
+    struct henge_replica *replica = shard->replica;
+    struct monitor *monitor = &replica->member.monitor;
+    struct replica_counters *counters = &replica->node->services.replica;
+    struct henge_replica_stats stats = {.size_bytes = sizeof(stats)};
+    const bool has_new_error = !monitor->is_failing && counter_get(&replica->storage_status) != 0;
+    if (shard->now_ns < monitor->sample_ns && !has_new_error) {
+        return;
+    }
+    monitor->sample_ns = shard->now_ns + SAMPLE_NS;
+    henge_replica_stats(replica, &stats);
+    const struct replica_health health = health_of(replica, &stats, shard->now_ns);
+    const uint32_t faults =
+        storage_faults_of(replica, &stats, shard->now_ns) |
+        (replica_rules[CONDITION_OPERATIONS_FAILING].holds(&health) ? FAULT_OPERATIONS : 0u);
+    uint64_t words[COUNTERS_OF(struct henge_replica_stats)];
+    memcpy(words, &stats, sizeof(words));
+    counters_set(counters->stats, words, sizeof(words));
+    counter_set(&counters->shards, replica->options.shards);
+    counter_set(&counters->faults, faults);
+    replica_conditions_post(replica->node, &health);
+    /* A member whose storage fails reports HENGE_FAILING, so that others take over as primaries. */
+    const bool is_failing = (faults & FAULTS_STORAGE) != 0;
+    if (!is_failing) {
+        counter_set(&replica->storage_status, 0);
+    }
+    report_health(replica, is_failing);
+}
+
+void monitor_close(struct henge_replica *replica) {
+    struct replica_counters *counters = &replica->node->services.replica;
+    counter_set(&counters->shards, 0);
+    counter_set(&counters->faults, 0);
+    replica_conditions_post(replica->node, &(struct replica_health){0});
+    report_health(replica, false);
+}

@@ -1,0 +1,80 @@
+/* services/replica/member/stop.c - the graceful stop.
+ *
+ * - First, every shard finishes the writes that it has in flight as a primary, and starts no new
+ *   ones.
+ * - The member then withdraws its report, so that a coordinator marks it down and its primaries
+ *   move. It still votes, but rejects forwarded operations, which their senders retry.
+ * - It stops once its own operations have completed and nothing has been forwarded to it for a
+ *   while, because an operation that arrived as the connection closed would be in doubt. */
+#include "services/replica/background/background.h"
+#include "services/topology/member/extensions.h"
+
+#define LINGER_NS (250 * NS_PER_MS)
+#define CHECK_NS (10 * NS_PER_MS)
+
+static enum stop_step step_of(struct henge_shard *shard) {
+    const struct topology_member *self = roster_at(shard->view, shard->self);
+    if (dispatch_is_writing(shard)) {
+        return STOP_NONE;
+    }
+    if (shard->epoch == 0 ||
+        atomic_load_explicit(&shard->replica->has_no_successor, memory_order_relaxed)) {
+        return STOP_FINISHED;
+    }
+    if (self != NULL && self->weight > 0 && self->status != TOPOLOGY_DOWN) {
+        return STOP_QUIET;
+    }
+    shard->handed_over_ns = shard->handed_over_ns != 0 ? shard->handed_over_ns : shard->now_ns;
+    return list_is_empty(&shard->queues.all) &&
+                   shard->now_ns >=
+                       time_later(shard->handed_over_ns, shard->forwarded_ns) + LINGER_NS
+               ? STOP_FINISHED
+               : STOP_QUIET;
+}
+
+void stop_shard_step(struct henge_shard *shard) {
+    shard->is_stopping = counter_get(&shard->replica->stop_timeout_ms) != 0;
+    if (shard->is_stopping) {
+        atomic_store_explicit(&shard->stop_step, step_of(shard), memory_order_relaxed);
+        shard_wake_at(shard, shard->now_ns + CHECK_NS);
+    }
+}
+
+/* Returns whether another member could record that this one is down. */
+static bool has_other_coordinator(const struct henge_replica *replica) {
+    char name[HENGE_NAME_BYTES];
+    for (size_t i = 0;
+         henge_topology_store_member_at(replica->member.topology, i, name) == HENGE_OK; i++) {
+        if (strcmp(name, henge_node_name(replica->node)) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void stop_member_step(struct henge_shard *shard) {
+    struct henge_replica *replica = shard->replica;
+    struct member_state *member = &replica->member;
+    uint32_t step = STOP_FINISHED;
+    if (!shard->is_stopping) {
+        return;
+    }
+    member->stop_began_ns = member->stop_began_ns != 0 ? member->stop_began_ns : shard->now_ns;
+    for (uint32_t i = 0; i < replica->options.shards; i++) {
+        const uint32_t own =
+            atomic_load_explicit(&replica->shards[i]->stop_step, memory_order_relaxed);
+        step = own < step ? own : step;
+    }
+    const uint64_t elapsed_ns = shard->now_ns - member->stop_began_ns;
+    const uint64_t timeout_ns = (counter_get(&replica->stop_timeout_ms) - 1) * NS_PER_MS;
+    if (!member->has_withdrawn && (step >= STOP_QUIET || elapsed_ns >= timeout_ns / 2)) {
+        topology_withdraw(member->topology);
+        member->has_withdrawn = true;
+    }
+    if (!has_other_coordinator(replica)) {
+        atomic_store_explicit(&replica->has_no_successor, true, memory_order_relaxed);
+    }
+    if (step == STOP_FINISHED || elapsed_ns >= timeout_ns || MUTANT(STOPS_ABRUPTLY)) {
+        replica_end(replica, HENGE_STOPPED);
+    }
+}

@@ -1,0 +1,98 @@
+/* services/replica/plumbing/blocks.c - see blocks.h. */
+#include "services/replica/plumbing/blocks.h"
+#include "base/sanitizer.h"
+#include <string.h>
+
+/* The free lists hold at most this fraction of the limit. They are disabled under ASan, where they
+ * would hide a use after free. */
+#if SANITIZER_ADDRESS
+#define RECYCLED_BYTES_MAX(blocks) 0
+#else
+#define RECYCLED_BYTES_MAX(blocks) ((blocks)->bytes_max / 16)
+#endif
+
+/* Returns BLOCK_CLASSES or more for a size that is not recycled. */
+static unsigned class_of(size_t bytes) {
+    return bytes <= BLOCK_BYTES_MIN
+               ? 0
+               : (unsigned)(64 - __builtin_clzll((bytes - 1) / BLOCK_BYTES_MIN));
+}
+
+static size_t rounded(size_t bytes) {
+    const unsigned size_class = class_of(bytes);
+    return size_class < BLOCK_CLASSES ? (size_t)BLOCK_BYTES_MIN << size_class : bytes;
+}
+
+void blocks_init(struct blocks *blocks, const struct henge_allocator *allocator,
+                 uint64_t bytes_max) {
+    *blocks = (struct blocks){.bytes_max = bytes_max};
+    memory_init(&blocks->memory, allocator);
+}
+
+void blocks_deinit(struct blocks *blocks) {
+    for (unsigned i = 0; i < BLOCK_CLASSES; i++) {
+        while (blocks->recycled[i] != NULL) {
+            void *block = blocks->recycled[i];
+            blocks->recycled[i] = *(void **)block;
+            memory_release(&blocks->memory, block, (size_t)BLOCK_BYTES_MIN << i, HENGE_MEMORY_CORE);
+        }
+    }
+}
+
+void *blocks_alloc(struct blocks *blocks, size_t bytes) {
+    const unsigned size_class = class_of(bytes);
+    bytes = rounded(bytes);
+    if (size_class < BLOCK_CLASSES && blocks_is_owner(blocks) &&
+        blocks->recycled[size_class] != NULL) {
+        void *block = blocks->recycled[size_class];
+        blocks->recycled[size_class] = *(void **)block;
+        __builtin_prefetch(blocks->recycled[size_class], 1); /* it has probably left the cache */
+        blocks->recycled_bytes -= bytes;
+        return block;
+    }
+    return blocks_admit(blocks, SHARE_ALL, bytes)
+               ? memory_alloc(&blocks->memory, bytes, HENGE_MEMORY_CORE)
+               : NULL;
+}
+
+void blocks_release(struct blocks *blocks, void *block, size_t bytes) {
+    const unsigned size_class = class_of(bytes);
+    bytes = rounded(bytes);
+    if (block != NULL && size_class < BLOCK_CLASSES && blocks_is_owner(blocks) &&
+        blocks->recycled_bytes + bytes <= RECYCLED_BYTES_MAX(blocks)) {
+        *(void **)block = blocks->recycled[size_class];
+        blocks->recycled[size_class] = block;
+        blocks->recycled_bytes += bytes;
+    } else {
+        memory_release(&blocks->memory, block, bytes, HENGE_MEMORY_CORE);
+    }
+}
+
+uint8_t *byte_buffer_extend(struct blocks *blocks, struct byte_buffer *buffer, size_t more) {
+    const size_t size = buffer->size + more;
+    if (size > buffer->capacity || buffer->bytes == NULL) {
+        const size_t grown = buffer->capacity + buffer->capacity / 2;
+        const size_t capacity = rounded(size > grown ? size : grown);
+        uint8_t *bytes = blocks_alloc(blocks, capacity);
+        if (bytes == NULL) {
+            return NULL;
+        }
+        if (buffer->bytes != NULL) {
+            memcpy(bytes, buffer->bytes, buffer->size);
+            blocks_release(blocks, buffer->bytes, buffer->capacity);
+        }
+        buffer->bytes = bytes;
+        buffer->capacity = capacity;
+    }
+    buffer->size = size;
+    return buffer->bytes + size - more;
+}
+
+bool byte_buffer_append(struct blocks *blocks, struct byte_buffer *buffer, const void *bytes,
+                        size_t size) {
+    uint8_t *to = byte_buffer_extend(blocks, buffer, size);
+    if (to != NULL && size > 0) {
+        memcpy(to, bytes, size);
+    }
+    return to != NULL;
+}

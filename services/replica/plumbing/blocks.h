@@ -1,0 +1,95 @@
+/* blocks.h - a shard's memory pool, which has a size limit and recycles blocks so
+ * that the request path does not call the allocator.
+ *
+ * Any thread may allocate and free, because storage calls can complete on any thread. Only a
+ * thread that is inside one of the shard's functions uses the free lists. Having been there earlier
+ * means nothing, since a thread pool may run the shard on another thread next. */
+#ifndef SERVICES_REPLICA_PLUMBING_BLOCKS_H
+#define SERVICES_REPLICA_PLUMBING_BLOCKS_H
+
+#include "base/memory.h"
+#include <pthread.h>
+
+enum { BLOCK_BYTES_MIN = 64, BLOCK_CLASSES = 8 }; /* powers of two, up to 8 KiB */
+
+struct blocks {
+    struct memory memory;
+    uint64_t bytes_max;
+    /* 0: none. Relaxed: a thread can only see its own ID here if it has not left yet. */
+    _Atomic(pthread_t) owner;
+    void *recycled[BLOCK_CLASSES];
+    uint64_t recycled_bytes;
+};
+
+/* A zeroed struct is an empty buffer. */
+struct byte_buffer {
+    uint8_t *bytes;
+    size_t size, capacity;
+};
+
+void blocks_init(struct blocks *blocks, const struct henge_allocator *allocator,
+                 uint64_t bytes_max);
+void blocks_deinit(struct blocks *blocks);
+
+static inline bool blocks_is_owner(const struct blocks *blocks) {
+    return pthread_equal(atomic_load_explicit(&blocks->owner, memory_order_relaxed),
+                         pthread_self());
+}
+
+/* Makes this thread the owner, until it passes the result to blocks_leave. Calls may nest. */
+static inline pthread_t blocks_enter(struct blocks *blocks) {
+    const pthread_t outer = atomic_load_explicit(&blocks->owner, memory_order_relaxed);
+    atomic_store_explicit(&blocks->owner, pthread_self(), memory_order_relaxed);
+    return outer;
+}
+
+static inline void blocks_leave(struct blocks *blocks, pthread_t outer) {
+    atomic_store_explicit(&blocks->owner, outer, memory_order_relaxed);
+}
+
+static inline uint64_t blocks_held(const struct blocks *blocks) {
+    return atomic_load_explicit(&blocks->memory.held_bytes[HENGE_MEMORY_CORE],
+                                memory_order_relaxed);
+}
+
+/* New work stops at a fraction of the limit, which leaves memory to finish what was admitted. */
+enum block_share {
+    SHARE_OPERATIONS = 6,
+    SHARE_FORWARDED = 9,
+    SHARE_LOADS = 11,  /* a primary's reads of its own copy */
+    SHARE_WRITES = 13, /* its new versions, kept until the other owners accept them */
+    SHARE_REPLICATION = 15,
+    SHARE_ALL = 16
+};
+
+static inline bool blocks_admit(const struct blocks *blocks, enum block_share share, size_t bytes) {
+    return blocks_held(blocks) + bytes <= blocks->bytes_max / SHARE_ALL * share;
+}
+
+/* Returns uninitialized memory, or NULL at the limit. */
+void *blocks_alloc(struct blocks *blocks, size_t bytes);
+/* `bytes` is the size that was requested. NULL is ignored. */
+void blocks_release(struct blocks *blocks, void *block, size_t bytes);
+
+/* Appends `more` uninitialized bytes, and returns them. Returns NULL, with no effect, if out of
+ * memory. */
+uint8_t *byte_buffer_extend(struct blocks *blocks, struct byte_buffer *buffer, size_t more);
+bool byte_buffer_append(struct blocks *blocks, struct byte_buffer *buffer, const void *bytes,
+                        size_t size);
+
+static inline void byte_buffer_free(struct blocks *blocks, struct byte_buffer *buffer) {
+    if (buffer->bytes != NULL) {
+        blocks_release(blocks, buffer->bytes, buffer->capacity);
+        *buffer = (struct byte_buffer){0};
+    }
+}
+
+/* Frees `to`, and moves the contents of `from` there. */
+static inline void byte_buffer_move(struct blocks *blocks, struct byte_buffer *to,
+                                    struct byte_buffer *from) {
+    byte_buffer_free(blocks, to);
+    *to = *from;
+    *from = (struct byte_buffer){0};
+}
+
+#endif

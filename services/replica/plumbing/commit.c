@@ -1,0 +1,363 @@
+/* services/replica/plumbing/commit.c - the queue of writes, and the group commit.
+ *
+ *     queued --> applying --> applied --> syncing --> answered
+ *
+ * One batch is applied at a time, in order, while the previous ones are being synced. So whatever
+ * arrives meanwhile shares the next write and the next sync, and a removal never overtakes a merge.
+ *
+ * Invariant: DONE is answered only after a sync that started after the batch had been applied, and
+ * with no storage failure in between. */
+#include "core/runtime/runtime_internal.h"
+#include "services/replica/plumbing/plumbing.h"
+
+enum {
+    BATCH_BYTES = 4 << 20, /* beyond this, further writes start a new batch */
+    SPARE_BATCHES = 4,
+    SPARE_BYTES = 512 << 10 /* the capacity that a spare batch may keep */
+};
+
+struct batch {
+    struct list_link link;
+    enum batch_kind kind;
+    uint64_t hold;
+    bool has_tombstones;
+    bool has_background;        /* some of its records are copied or purged */
+    enum henge_status status;   /* a sync has failed while the batch was being applied */
+    struct byte_buffer records; /* struct henge_record, without pointers until it is applied */
+    struct byte_buffer bytes;   /* their keys and values, or the state */
+    struct byte_buffer respondents;
+};
+
+static void batch_free(struct henge_shard *shard, struct batch *batch) {
+    byte_buffer_free(&shard->blocks, &batch->records);
+    byte_buffer_free(&shard->blocks, &batch->bytes);
+    byte_buffer_free(&shard->blocks, &batch->respondents);
+    blocks_release(&shard->blocks, batch, sizeof(*batch));
+}
+
+static struct batch *batch_create(struct henge_shard *shard, struct list_link *list) {
+    struct commit *commit = &shard->commit;
+    struct batch *batch;
+    if (commit->spare_count > 0) {
+        batch = LIST_ITEM(commit->spare.next, struct batch, link);
+        list_remove(&batch->link);
+        commit->spare_count--;
+        batch->records.size = batch->bytes.size = batch->respondents.size = 0;
+    } else if ((batch = blocks_alloc(&shard->blocks, sizeof(*batch))) != NULL) {
+        *batch = (struct batch){.hold = 0};
+    } else {
+        return NULL;
+    }
+    batch->kind = BATCH_WAIT;
+    batch->status = HENGE_OK;
+    batch->has_tombstones = batch->has_background = false;
+    list_insert_last(list, &batch->link);
+    return batch;
+}
+
+static struct batch *last_of(const struct list_link *list) {
+    ASSERT(list->previous != NULL);
+    return list_is_empty(list) ? NULL : LIST_ITEM(list->previous, struct batch, link);
+}
+
+/* --- Adding --- */
+
+struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint64_t epoch) {
+    struct list_link *queued = &shard->commit.queued;
+    struct batch *batch = last_of(queued);
+    const bool fits =
+        batch != NULL &&
+        (kind == BATCH_WAIT || batch->kind == BATCH_WAIT ||
+         (batch->kind == kind && kind != BATCH_SAVE && batch->bytes.size < BATCH_BYTES));
+    if (!fits && (batch = batch_create(shard, queued)) == NULL) {
+        return NULL;
+    }
+    batch->kind = kind == BATCH_WAIT ? batch->kind : kind;
+    batch->has_background |= epoch == 0 && (kind == BATCH_MERGE || kind == BATCH_REMOVE);
+    if (epoch != 0 && (batch->hold == 0 || epoch < batch->hold) && !MUTANT(WRITE_NOT_HELD)) {
+        const uint64_t later = batch->hold;
+        batch->hold = fence_hold(shard, epoch);
+        fence_release(shard, later);
+    }
+    return batch;
+}
+
+bool commit_add(struct henge_shard *shard, struct batch *batch, const struct henge_record *record) {
+    const size_t size = record->key_bytes + record->value_bytes;
+    uint8_t *bytes = byte_buffer_extend(&shard->blocks, &batch->bytes, size);
+    if (bytes == NULL) {
+        return false;
+    }
+    if (!byte_buffer_append(&shard->blocks, &batch->records, record, sizeof(*record))) {
+        batch->bytes.size -= size;
+        return false;
+    }
+    struct bytes_writer writer = bytes_writer_of(bytes, size);
+    bytes_put(&writer, record->key, record->key_bytes);
+    bytes_put(&writer, record->value, record->value_bytes);
+    batch->has_tombstones |= record->is_deleted && batch->kind == BATCH_MERGE;
+    return true;
+}
+
+bool commit_add_state(struct henge_shard *shard, struct batch *batch,
+                      const struct henge_storage_state *state) {
+    return byte_buffer_append(&shard->blocks, &batch->bytes, state, sizeof(*state));
+}
+
+bool commit_wait(struct henge_shard *shard, struct batch *batch, struct respondent respondent) {
+    return batch != NULL &&
+           byte_buffer_append(&shard->blocks, &batch->respondents, &respondent, sizeof(respondent));
+}
+
+/* A queued batch would survive a failure that rolls back what the caller has read, so this joins a
+ * batch that fails with it. */
+bool commit_confirm(struct henge_shard *shard, struct respondent respondent) {
+    struct commit *commit = &shard->commit;
+    if (MUTANT(CONFIRMS_ROLLED_BACK)) {
+        return commit_wait(shard, commit_open(shard, BATCH_WAIT, 0), respondent);
+    }
+    if (commit->applying != NULL) {
+        return commit_wait(shard, commit->applying, respondent);
+    }
+    struct batch *batch = last_of(&commit->applied);
+    return commit_wait(shard, batch != NULL ? batch : batch_create(shard, &commit->applied),
+                       respondent);
+}
+
+struct call *commit_call(struct henge_shard *shard, struct batch *batch,
+                         void (*ended)(struct henge_shard *, void *, const struct answer *),
+                         void *owner) {
+    struct call *call = call_create(shard, ended, owner);
+    if (call != NULL && !commit_wait(shard, batch, (struct respondent){.call = call})) {
+        call->owner = NULL;
+        call_end(shard, call, &(struct answer){.status = ANSWER_REJECTED});
+        return NULL;
+    }
+    return call;
+}
+
+static void cut(struct byte_buffer *buffer, size_t at, size_t size) {
+    buffer->size -= size;
+    memmove(buffer->bytes + at, buffer->bytes + at + size, buffer->size - at);
+}
+
+static bool will_answer(const struct batch *batch, const struct call *call) {
+    const struct respondent *respondents = (const void *)batch->respondents.bytes;
+    bool has_call = MUTANT(WITHDRAWS_COPY) && batch->kind == BATCH_MERGE;
+    for (size_t i = 0; i < batch->respondents.size / sizeof(*respondents); i++) {
+        has_call |= call != NULL && respondents[i].call == call;
+    }
+    return has_call;
+}
+
+/* Once the storage has the record, a copy from another owner may queue it a second time. So only
+ * the batch of the original call counts. */
+bool commit_withdraw(struct henge_shard *shard, const struct call *call, uint64_t hash,
+                     struct henge_record_version version) {
+    LIST_FOR_EACH(link, &shard->commit.queued) {
+        struct batch *batch = LIST_ITEM(link, struct batch, link);
+        const struct henge_record *records = (const void *)batch->records.bytes;
+        const size_t count = will_answer(batch, call) ? batch->records.size / sizeof(*records) : 0;
+        for (size_t i = 0, at = 0; i < count; i++) {
+            const size_t size = records[i].key_bytes + records[i].value_bytes;
+            if (records[i].hash == hash &&
+                memcmp(&records[i].version, &version, sizeof(version)) == 0) {
+                cut(&batch->bytes, at, size);
+                cut(&batch->records, i * sizeof(*records), sizeof(*records));
+                return true;
+            }
+            at += size;
+        }
+    }
+    return false;
+}
+
+/* --- Answering --- */
+
+static void answer_all(struct henge_shard *shard, struct list_link *list,
+                       enum henge_status status) {
+    struct commit *commit = &shard->commit;
+    const struct answer answer = {.status = answer_of(status)};
+    struct list_link batches;
+    list_take_all(list, &batches);
+    LIST_FOR_EACH(link, &batches) {
+        struct batch *batch = LIST_ITEM(link, struct batch, link);
+        const struct respondent *respondents = (const void *)batch->respondents.bytes;
+        for (size_t i = 0; i < batch->respondents.size / sizeof(*respondents); i++) {
+            respond(shard, respondents[i], &answer);
+        }
+        if (commit->spare_count < SPARE_BATCHES &&
+            batch->bytes.capacity + batch->records.capacity <= SPARE_BYTES) {
+            list_insert_last(&commit->spare, &batch->link);
+            commit->spare_count++;
+        } else {
+            batch_free(shard, batch);
+        }
+    }
+}
+
+/* The engine may have rolled back everything that was not durable. */
+static void fail_unsynced(struct henge_shard *shard, enum henge_status status) {
+    struct commit *commit = &shard->commit;
+    commit->failures++;
+    commit->is_dirty = commit->may_have_tombstones = true;
+    if (commit->applying != NULL) {
+        commit->applying->status = status;
+    }
+    answer_all(shard, &commit->syncing, status);
+    if (!MUTANT(FAILURE_SPARES_UNSYNCED)) {
+        answer_all(shard, &commit->applied, status);
+    }
+}
+
+/* --- Applying --- */
+
+static void applied(struct henge_shard *shard, struct batch *batch) {
+    fence_release(shard, batch->hold);
+    batch->hold = 0;
+    list_insert_last(&shard->commit.applied, &batch->link);
+}
+
+static void write_ended(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct commit *commit = &shard->commit;
+    struct batch *batch = commit->applying;
+    const enum henge_status status = call->status != HENGE_OK ? call->status : batch->status;
+    commit->applying = NULL;
+    commit->is_dirty = true;
+    /* Set the flag no earlier than this, or a sweep that started in between would miss the
+     * tombstones and clear it. */
+    commit->may_have_tombstones |= batch->has_tombstones;
+    applied(shard, batch);
+    if (status != HENGE_OK) {
+        fail_unsynced(shard, status);
+    } else if (MUTANT(ANSWERS_UNSYNCED)) {
+        answer_all(shard, &commit->applied, HENGE_OK);
+    }
+}
+
+static void apply(struct henge_shard *shard, struct batch *batch, struct henge_storage_call *call) {
+    struct henge_record *records = (void *)batch->records.bytes;
+    const size_t count = batch->records.size / sizeof(*records);
+    const uint8_t *at = batch->bytes.bytes;
+    for (size_t i = 0; i < count; i++) {
+        records[i].key = at;
+        records[i].value = at + records[i].key_bytes;
+        at += records[i].key_bytes + records[i].value_bytes;
+    }
+    call->argument = batch->kind == BATCH_SAVE ? (const void *)batch->bytes.bytes : records;
+    call->count = count;
+    storage_issue(shard, call);
+}
+
+static void discard_ended(struct henge_shard *shard, struct henge_storage_call *call) {
+    shard->commit.is_dirty = true;
+    if (call->status != HENGE_OK) {
+        fail_unsynced(shard, call->status);
+    }
+    (void)commit_open(shard, BATCH_WAIT, 0); /* which causes a sync */
+}
+
+/* A discard goes before all queued batches, and before the rest of one that it has interrupted. */
+static bool may_apply(const struct henge_shard *shard) {
+    return shard->commit.applying == NULL && !list_is_empty(&shard->commit.queued) &&
+           shard->storage.discard == DISCARD_NONE;
+}
+
+static void apply_next(struct henge_shard *shard) {
+    static const enum storage_kind kinds[] = {[BATCH_MERGE] = STORAGE_MERGE,
+                                              [BATCH_REMOVE] = STORAGE_REMOVE,
+                                              [BATCH_SAVE] = STORAGE_SAVE};
+    struct commit *commit = &shard->commit;
+    struct henge_storage_call *discard =
+        storage_needs_discard(&shard->storage)
+            ? storage_begin(shard, STORAGE_DISCARD, discard_ended, shard)
+            : NULL;
+    if (discard != NULL) {
+        storage_issue(shard, discard);
+    }
+    while (may_apply(shard)) {
+        struct batch *batch = LIST_ITEM(commit->queued.next, struct batch, link);
+        if ((batch->kind == BATCH_SAVE ? batch->bytes.size : batch->records.size) == 0) {
+            list_remove(&batch->link);
+            applied(shard, batch);
+            continue;
+        }
+        struct henge_storage_call *call =
+            storage_begin(shard, kinds[batch->kind], write_ended, shard);
+        if (call == NULL) {
+            return;
+        }
+        list_remove(&batch->link);
+        commit->applying = batch;
+        const uint64_t began_ns = batch->has_background ? slice_begin(shard) : TIME_NEVER;
+        apply(shard, batch, call);
+        slice_end(shard, began_ns);
+    }
+}
+
+/* --- Syncing --- */
+
+static void sync_ended(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct commit *commit = &shard->commit;
+    commit->is_syncing = false;
+    henge_watchdog_sync_end(shard->watchdog);
+    COUNT(shard, syncs, 1);
+    COUNT(shard, sync_ns, runtime_now_ns(shard->replica->node->runtime) - commit->sync_began_ns);
+    if (call->status != HENGE_OK) {
+        fail_unsynced(shard, call->status);
+        return;
+    }
+    answer_all(shard, &commit->syncing, HENGE_OK);
+    if (MUTANT(SYNC_COVERS_LATER_WRITES)) {
+        answer_all(shard, &commit->applied, HENGE_OK);
+    }
+}
+
+static void sync_next(struct henge_shard *shard) {
+    struct commit *commit = &shard->commit;
+    if (commit->is_syncing || list_is_empty(&commit->applied)) {
+        return;
+    }
+    if (!commit->is_dirty) {
+        answer_all(shard, &commit->applied, HENGE_OK);
+        return;
+    }
+    struct henge_storage_call *call = storage_begin(shard, STORAGE_SYNC, sync_ended, shard);
+    if (call != NULL) {
+        list_take_all(&commit->applied, &commit->syncing);
+        commit->is_dirty = false;
+        commit->is_syncing = true;
+        commit->sync_began_ns = runtime_now_ns(shard->replica->node->runtime);
+        henge_watchdog_sync_begin(shard->watchdog);
+        storage_issue(shard, call);
+    }
+}
+
+bool commit_is_due(const struct henge_shard *shard) {
+    const struct commit *commit = &shard->commit;
+    return may_apply(shard) || storage_needs_discard(&shard->storage) ||
+           (!commit->is_syncing && !list_is_empty(&commit->applied));
+}
+
+void commit_step(struct henge_shard *shard) {
+    apply_next(shard);
+    /* If the engine has completed that write already, the sync should cover it too. */
+    if (shard->commit.applying != NULL && storage_complete(shard)) {
+        apply_next(shard);
+    }
+    sync_next(shard);
+}
+
+void commit_free(struct henge_shard *shard) {
+    struct commit *commit = &shard->commit;
+    struct list_link *lists[] = {&commit->queued, &commit->applied, &commit->syncing,
+                                 &commit->spare};
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+        LIST_FOR_EACH(link, lists[i]) {
+            batch_free(shard, LIST_ITEM(link, struct batch, link));
+        }
+    }
+    if (commit->applying != NULL) {
+        batch_free(shard, commit->applying);
+    }
+}

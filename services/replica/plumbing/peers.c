@@ -1,0 +1,297 @@
+/* peers.c - other shards, and the requests and answers exchanged with them. */
+#include "base/hash.h"
+#include "core/runtime/runtime_internal.h"
+#include "core/record/fault_report.h"
+#include "services/replica/plumbing/plumbing.h"
+
+/* An unresponsive shard must not use up the messenger's requests. */
+enum { LINK_CALLS_MAX = MESSENGER_REQUESTS_MAX / 4 };
+enum { HEADER_BYTES_MAX = WIRE_HEADER_BYTES + WIRE_ENVELOPE_BYTES };
+
+struct unsent_answer {
+    struct list_link link;
+    uint64_t id;
+    size_t size;
+    uint8_t bytes[];
+};
+
+/* --- Members and links --- */
+
+static struct peer peer_look_up(const struct henge_shard *shard, uint32_t slot) {
+    struct peer peer = {.view_number = shard->view->number};
+    struct henge_member member;
+    if (henge_members_by_slot(shard->view, slot, &member) != HENGE_OK) {
+        return peer;
+    }
+    const struct shard_offer offer =
+        shard_offer_of(&member, shard->replica->options.messenger != NULL);
+    peer.protocol = offer.protocol;
+    if (member.status > HENGE_SUSPECT) {
+        return peer;
+    }
+    peer.shards = offer.shards;
+    peer.service = offer.service;
+    const struct fault_report faults =
+        fault_report_read(henge_member_metadata_get(&member, FAULT_REPORT_KEY));
+    peer.faults = faults.flags;
+    peer.is_hung = (faults.flags & FAULTS_HUNG) != 0;
+    peer.loses_replies =
+        (faults.flags & FAULT_BLACK_HOLE) != 0 &&
+        fault_report_names(&faults, fault_peer_id(hash64_text(shard->replica->node->config.name)));
+    return peer;
+}
+
+const struct peer *peer_at(struct henge_shard *shard, uint32_t slot) {
+    static const struct peer none;
+    struct peers *peers = &shard->peers;
+    while (slot >= peers->slots_capacity) {
+        if (slot >= HENGE_NO_SLOT ||
+            !memory_grow_array(&shard->blocks.memory, &peers->by_slot, &peers->slots_capacity,
+                               peers->slots_capacity, HENGE_NO_SLOT, sizeof(struct peer),
+                               HENGE_MEMORY_CORE)) {
+            return &none;
+        }
+    }
+    struct peer *peer = &peers->by_slot[slot];
+    if (peer->view_number != shard->view->number) {
+        *peer = peer_look_up(shard, slot);
+    }
+    return peer;
+}
+
+static bool is_reported_silent(const struct henge_view *view, const char *name) {
+    const uint32_t id = fault_peer_id(hash64_text(name));
+    struct henge_member member;
+    for (size_t i = 0; id != 0 && henge_members_at(view, i, &member) == HENGE_OK; i++) {
+        if (member.status == HENGE_ALIVE &&
+            fault_report_read(henge_member_metadata_get(&member, FAULT_REPORT_KEY)).silent_peer ==
+                id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Another member's report comes a probe period before gossip suspects the member. Reading all
+ * reports is O(members), so it is done on first use in a view. */
+bool peer_is_silent(struct henge_shard *shard, uint32_t slot) {
+    const struct topology_member *member = roster_at(shard->view, slot);
+    if (member == NULL || member->status != TOPOLOGY_DOWN ||
+        peer_at(shard, slot)->view_number != shard->view->number) { /* out of memory */
+        return false;
+    }
+    struct peer *peer = &shard->peers.by_slot[slot];
+    if (peer->silence == SILENCE_UNKNOWN) {
+        peer->silence =
+            is_reported_silent(shard->view, member->name) ? SILENCE_REPORTED : SILENCE_NOT_REPORTED;
+    }
+    return peer->silence == SILENCE_REPORTED;
+}
+
+static struct peer_link *link_create(struct henge_shard *shard, uint64_t key, uint32_t slot,
+                                     uint32_t index) {
+    struct peers *peers = &shard->peers;
+    struct peer_link *link = blocks_alloc(&shard->blocks, sizeof(*link));
+    if (link == NULL ||
+        !memory_grow_array(&shard->blocks.memory, &peers->links, &peers->links_capacity,
+                           peers->links_count, UINT32_MAX / 2, sizeof(struct peer_link *),
+                           HENGE_MEMORY_CORE) ||
+        !map_set(&peers->link_index, key, peers->links_count)) {
+        blocks_release(&shard->blocks, link, sizeof(*link));
+        return NULL;
+    }
+    *link = (struct peer_link){.slot = slot, .index = index, .detour.relay = HENGE_NO_SLOT};
+    list_init(&link->unasked);
+    list_init(&link->asked);
+    list_init(&link->due);
+    peers->links[peers->links_count++] = link;
+    return link;
+}
+
+struct peer_link *link_at(struct henge_shard *shard, uint32_t slot, uint32_t index) {
+    const uint64_t key = (uint64_t)slot * HENGE_SHARDS_MAX + index;
+    if (index >= peer_at(shard, slot)->shards) {
+        return NULL;
+    }
+    const uint32_t *found = map_find(&shard->peers.link_index, key);
+    return found != NULL ? shard->peers.links[*found] : link_create(shard, key, slot, index);
+}
+
+struct peer_link *link_for(struct henge_shard *shard, uint32_t slot, uint64_t hash) {
+    return link_at(shard, slot, lane_index(hash, peer_at(shard, slot)->shards));
+}
+
+/* --- Calls --- */
+
+struct call *call_create(struct henge_shard *shard,
+                         void (*ended)(struct henge_shard *, void *, const struct answer *),
+                         void *owner) {
+    struct call *call = blocks_alloc(&shard->blocks, sizeof(*call));
+    if (call != NULL) {
+        *call = (struct call){.ended = ended, .owner = owner};
+        list_insert_last(&shard->peers.calls, &call->link);
+    }
+    return call;
+}
+
+static void call_free(struct henge_shard *shard, struct call *call) {
+    list_remove(&call->link);
+    blocks_release(&shard->blocks, call, sizeof(*call));
+}
+
+/* Writes what precedes request->body, and may rewrite the request for the target's protocol.
+ * Returns the size, or 0 if that protocol has no such request. */
+static size_t put_header(struct henge_shard *shard, uint8_t bytes[HEADER_BYTES_MAX],
+                         struct request *request, const struct peer_link *target) {
+    const struct envelope *envelope = request->envelope;
+    const bool is_translated = !peer_understands(shard, target->slot, request->kind);
+    if (is_translated && !legacy_encode(request, bytes + WIRE_HEADER_BYTES)) {
+        return 0;
+    }
+    struct bytes_writer writer = bytes_writer_of(bytes, HEADER_BYTES_MAX);
+    bytes_put_u64(&writer, request->token);
+    bytes_put_u32(&writer, envelope != NULL ? envelope->kind : request->kind);
+    bytes_put_u32(&writer, request->flags);
+    if (envelope == NULL) {
+        return WIRE_HEADER_BYTES + (is_translated ? LEGACY_PREFIX_BYTES : 0);
+    }
+    ASSERT(!is_translated); /* pages are not relayed */
+    bytes_put_u32(&writer, request->kind);
+    bytes_put_u32(&writer, target->index);
+    bytes_put(&writer, envelope->name, sizeof(envelope->name));
+    return HEADER_BYTES_MAX;
+}
+
+struct call *call_send(struct henge_shard *shard, struct peer_link *target,
+                       const struct request *request,
+                       void (*ended)(struct henge_shard *, void *, const struct answer *),
+                       void *owner) {
+    if (target == NULL || target->calls >= LINK_CALLS_MAX) {
+        return NULL;
+    }
+    const struct peer_link *hop = request->envelope != NULL ? request->envelope->next_hop : target;
+    struct request sent = *request;
+    uint8_t header[HEADER_BYTES_MAX];
+    const size_t header_bytes = put_header(shard, header, &sent, target);
+    const struct peer *peer = peer_at(shard, hop->slot);
+    struct call *call =
+        header_bytes > 0 && hop->index < peer->shards ? call_create(shard, ended, owner) : NULL;
+    if (call == NULL) {
+        return NULL;
+    }
+    /* An odd context distinguishes the request from those of the application. */
+    const struct henge_message message = {.size_bytes = sizeof(message),
+                                          .target = HENGE_TO_MEMBER,
+                                          .slot = hop->slot,
+                                          .timeout_ms = request->timeout_ms,
+                                          .payload = sent.body,
+                                          .payload_bytes = sent.body_bytes,
+                                          .context = (char *)call + 1};
+    if (messenger_request_to_service(shard->messenger, (uint16_t)(peer->service + hop->index),
+                                     &message, header, header_bytes, NULL) != HENGE_OK) {
+        call_free(shard, call);
+        return NULL;
+    }
+    call->target = target;
+    call->next_hop = hop->slot;
+    call->bytes = (uint32_t)(header_bytes + sent.body_bytes);
+    target->calls++;
+    shard->peers.has_unflushed = true;
+    return call;
+}
+
+void call_end(struct henge_shard *shard, struct call *call, const struct answer *answer) {
+    const struct call ended = *call;
+    call_free(shard, call);
+    if (ended.target != NULL) {
+        ended.target->calls--;
+        if (answer->status == ANSWER_NONE && answer->is_in_doubt) {
+            ended.target->lag.expired_bytes[ended.is_outrun] += ended.bytes;
+        }
+        if (ended.regions != 0 && answer->status != ANSWER_DONE) {
+            ended.target->missed |= ended.regions;
+            shard->peers.has_missed = true;
+            COUNT(shard, writes_missed, 1);
+        }
+    }
+    if (ended.owner != NULL) {
+        ended.ended(shard, ended.owner, answer);
+    }
+}
+
+bool calls_take(struct henge_shard *shard, const struct henge_message_event *event) {
+    if ((uintptr_t)event->context % 2 == 0) {
+        return false;
+    }
+    struct answer answer = {.status = ANSWER_NONE,
+                            .is_in_doubt = event->status == HENGE_OK || event->in_doubt};
+    if (event->status == HENGE_OK && event->payload_bytes >= WIRE_HEADER_BYTES) {
+        struct bytes_reader reader = bytes_reader_of(event->payload, event->payload_bytes);
+        answer.status = (uint32_t)bytes_get_u64(&reader);
+        answer.next = bytes_get_u64(&reader);
+        answer.body = reader.at;
+        answer.body_bytes = bytes_left(&reader);
+    }
+    call_end(shard, (struct call *)(void *)((char *)event->context - 1), &answer);
+    return true;
+}
+
+/* --- Answers --- */
+
+void respond(struct henge_shard *shard, struct respondent respondent, const struct answer *answer) {
+    if (respondent.call != NULL) {
+        call_end(shard, respondent.call, answer);
+        return;
+    }
+    const uint64_t header[] = {htole64((uint64_t)answer->status), htole64(answer->next)};
+    shard->peers.has_unflushed = true;
+    /* After any other error, or if out of memory, the request fails at its sender. */
+    if (henge_reply_with_header(shard->messenger, respondent.id, header, sizeof(header),
+                                answer->body, answer->body_bytes) != HENGE_FULL) {
+        return;
+    }
+    const size_t size = sizeof(header) + answer->body_bytes;
+    struct unsent_answer *unsent = blocks_alloc(&shard->blocks, sizeof(*unsent) + size);
+    if (unsent != NULL) {
+        struct bytes_writer writer = bytes_writer_of(unsent->bytes, size);
+        unsent->id = respondent.id;
+        unsent->size = size;
+        bytes_put(&writer, header, sizeof(header));
+        bytes_put(&writer, answer->body, answer->body_bytes);
+        list_insert_last(&shard->peers.unsent, &unsent->link);
+    }
+}
+
+static void unsent_free(struct henge_shard *shard, struct unsent_answer *unsent) {
+    list_remove(&unsent->link);
+    blocks_release(&shard->blocks, unsent, sizeof(*unsent) + unsent->size);
+}
+
+void peers_resend(struct henge_shard *shard) {
+    LIST_FOR_EACH(link, &shard->peers.unsent) {
+        struct unsent_answer *unsent = LIST_ITEM(link, struct unsent_answer, link);
+        if (henge_reply(shard->messenger, unsent->id, unsent->bytes, unsent->size) != HENGE_FULL) {
+            shard->peers.has_unflushed = true;
+            unsent_free(shard, unsent);
+        }
+    }
+}
+
+void peers_free(struct henge_shard *shard) {
+    struct peers *peers = &shard->peers;
+    struct memory *memory = &shard->blocks.memory;
+    LIST_FOR_EACH(link, &peers->unsent) {
+        unsent_free(shard, LIST_ITEM(link, struct unsent_answer, link));
+    }
+    LIST_FOR_EACH(link, &peers->calls) {
+        call_free(shard, LIST_ITEM(link, struct call, link));
+    }
+    for (uint32_t i = 0; i < peers->links_count; i++) {
+        blocks_release(&shard->blocks, peers->links[i], sizeof(struct peer_link));
+    }
+    map_deinit(&peers->link_index);
+    memory_release(memory, peers->links, peers->links_capacity * sizeof(struct peer_link *),
+                   HENGE_MEMORY_CORE);
+    memory_release(memory, peers->by_slot, peers->slots_capacity * sizeof(struct peer),
+                   HENGE_MEMORY_CORE);
+}

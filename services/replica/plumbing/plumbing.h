@@ -1,0 +1,301 @@
+/* plumbing.h - tasks, the fence, peers, storage calls and the group commit. Both
+ * the requests and the background work of a shard are built on these. See state.h. */
+#ifndef SERVICES_REPLICA_PLUMBING_PLUMBING_H
+#define SERVICES_REPLICA_PLUMBING_PLUMBING_H
+
+#include "services/replica/plumbing/legacy.h"
+#include "services/replica/plumbing/state.h"
+
+/* --- tasks.c --- */
+
+void task_init(struct task *task, void (*run)(struct henge_shard *shard, struct task *task));
+/* Schedules the task, replacing any previous time. It runs in a later call of tasks_run. */
+void task_schedule(struct henge_shard *shard, struct task *task, uint64_t due_ns);
+static inline void task_cancel(struct task *task) {
+    list_remove(&task->link);
+}
+static inline bool task_is_scheduled(const struct task *task) {
+    return !list_is_empty(&task->link);
+}
+/* Runs a few of the tasks that are due, unless background work must yield to requests. */
+void tasks_run(struct henge_shard *shard);
+/* Returns when tasks_run will next have something to do. */
+uint64_t tasks_due_ns(const struct henge_shard *shard);
+
+/* These enclose background work that occupies the thread, such as a synchronous storage call.
+ * slice_end takes the result of slice_begin. */
+uint64_t slice_begin(const struct henge_shard *shard);
+void slice_end(struct henge_shard *shard, uint64_t began_ns);
+/* Returns true if background work has used up its share of the thread, and should continue as a
+ * task. */
+bool must_yield(const struct henge_shard *shard);
+
+/* Returns this shard's share of stream_bytes_per_s. */
+uint64_t pacer_rate(const struct henge_shard *shard);
+/* Returns the time at which the budget allows these bytes. */
+uint64_t pacer_charge(struct henge_shard *shard, struct pacer *pacer, uint64_t bytes);
+/* Corrects an estimate that was charged earlier. */
+void pacer_settle(struct henge_shard *shard, struct pacer *pacer, uint64_t estimate,
+                  uint64_t bytes);
+
+/* --- fence.c ---
+ *
+ * A hold keeps this member from answering in any later epoch. It is identified by its epoch, and 0
+ * is no hold. */
+
+/* Returns the latest view, pinned, or NULL if the shard already has it. */
+const struct henge_view *fence_next_view(struct henge_shard *shard);
+/* Takes over the pin of that view. */
+void fence_switch(struct henge_shard *shard, const struct henge_view *view);
+uint64_t fence_hold(struct henge_shard *shard, uint64_t epoch);
+void fence_release(struct henge_shard *shard, uint64_t hold);
+/* Returns the epoch under which a fenced request is admitted, or 0. Hold that epoch until the
+ * storage engine has executed the request. */
+uint64_t fence_admit(const struct henge_shard *shard, uint64_t hash, uint32_t sender,
+                     uint64_t token, bool is_write);
+/* Returns the latest epoch in which this member admits requests, or 0. */
+uint64_t fence_ready_epoch(const struct henge_shard *shard);
+void fence_close(struct henge_shard *shard);
+
+/* --- peers.c --- */
+
+/* A member, as of shard->view. */
+struct peer {
+    uint64_t view_number;
+    uint32_t faults; /* enum fault_flag, from its own report */
+    uint16_t shards; /* 0 if the member is gone, or runs no replica */
+    uint16_t service;
+    enum shard_protocol protocol;
+    bool is_hung;       /* according to its own report */
+    bool loses_replies; /* it reports that its large packets to this member are dropped */
+    enum { SILENCE_UNKNOWN = 0, SILENCE_REPORTED, SILENCE_NOT_REPORTED } silence;
+};
+
+/* relay.c: the way around a failing link. */
+struct detour {
+    uint32_t relay;      /* a slot */
+    uint32_t cursor;     /* of the search in the roster */
+    uint64_t valid_ns;   /* until when that relay is known to work */
+    uint64_t test_ns;    /* when the next test is due */
+    uint64_t patient_ns; /* until when requests wait for a relay */
+    bool has_given_up;   /* the last search found none in that time */
+};
+
+/* lag.c: whether a link keeps up with the writes. */
+struct lag {
+    uint64_t outrun_ns; /* when a write last committed before this owner had answered */
+    uint64_t since_ns;  /* when its backlog began; 0: it has none */
+    uint64_t until_ns;  /* until when it counts as lagging; 0: it does not */
+    /* The bytes of the requests that have timed out in that backlog, by call.is_outrun. */
+    uint64_t expired_bytes[2];
+};
+
+/* A link to one shard of a member. It is freed only when this shard is. */
+struct peer_link {
+    uint32_t slot, index;
+    uint32_t calls;         /* in flight */
+    uint64_t served_ns;     /* when it last sent a request as a primary */
+    uint64_t missed;        /* the regions in which it has missed this shard's writes */
+    uint64_t reached_epoch; /* of the last join or return in which it accepted a connection */
+    /* round.c: the ballots that the next barrier will decide, and those of the one in flight. */
+    struct list_link unasked, asked;
+    struct list_link due; /* in shard->barrier_links */
+    bool is_asking;
+    struct detour detour;
+    struct lag lag;
+    struct lease lease;
+};
+
+/* An outstanding request to another shard, or to this one. */
+struct call {
+    struct list_link link;
+    void (*ended)(struct henge_shard *shard, void *owner, const struct answer *answer);
+    void *owner; /* NULL if abandoned; `ended` is then not called */
+    struct peer_link *target;
+    uint32_t next_hop; /* the slot of the target, or of a relay */
+    uint32_t bytes;    /* of the request */
+    uint64_t regions;  /* marked as missed unless the target answers DONE */
+    bool is_outrun;    /* a write that has committed without this answer */
+};
+
+/* Wraps a request on its way to or from a relay. */
+struct envelope {
+    enum request_kind kind;
+    struct peer_link *next_hop;
+    char name[HENGE_NAME_BYTES];
+};
+
+/* Where an answer goes: to a call of this shard, or else to a request of the messenger. */
+struct respondent {
+    struct call *call;
+    uint64_t id;
+};
+
+const struct peer *peer_at(struct henge_shard *shard, uint32_t slot);
+/* Returns whether a member that is marked down will not answer. It may instead be stopping or have
+ * been set aside, and then its answers are worth waiting for. */
+bool peer_is_silent(struct henge_shard *shard, uint32_t slot);
+static inline bool peer_understands(struct henge_shard *shard, uint32_t slot,
+                                    enum request_kind kind) {
+    return protocol_has_request(peer_at(shard, slot)->protocol, kind);
+}
+/* Returns NULL if the member has no such shard, or if out of memory. */
+struct peer_link *link_at(struct henge_shard *shard, uint32_t slot, uint32_t index);
+/* Like link_at, for the shard that stores this hash. */
+struct peer_link *link_for(struct henge_shard *shard, uint32_t slot, uint64_t hash);
+
+/* Creates a call to be used as a respondent. Returns NULL if out of memory. */
+struct call *call_create(struct henge_shard *shard,
+                         void (*ended)(struct henge_shard *, void *, const struct answer *),
+                         void *owner);
+/* Sends a request, in an older form if necessary. Returns NULL if that fails, if the target's
+ * protocol has no such request, or if `target` is NULL. */
+struct call *call_send(struct henge_shard *shard, struct peer_link *target,
+                       const struct request *request,
+                       void (*ended)(struct henge_shard *, void *, const struct answer *),
+                       void *owner);
+/* Frees the call, and then runs its callback. */
+void call_end(struct henge_shard *shard, struct call *call, const struct answer *answer);
+static inline void call_abandon(struct call **call) {
+    if (*call != NULL) {
+        (*call)->owner = NULL;
+        *call = NULL;
+    }
+}
+/* Handles a HENGE_REQUEST_ENDED event. Returns false if the request was the application's. */
+bool calls_take(struct henge_shard *shard, const struct henge_message_event *event);
+
+void respond(struct henge_shard *shard, struct respondent respondent, const struct answer *answer);
+static inline void respond_with(struct henge_shard *shard, struct respondent respondent,
+                                enum answer_status status) {
+    respond(shard, respondent, &(struct answer){.status = status});
+}
+/* Resends the queued answers. Call it after HENGE_MESSAGE_WRITABLE. */
+void peers_resend(struct henge_shard *shard);
+void peers_free(struct henge_shard *shard);
+
+/* --- storage.c --- */
+
+enum storage_kind {
+    STORAGE_GET,
+    STORAGE_SCAN,
+    STORAGE_SYNC,
+    STORAGE_MERGE, /* this and the rest are writes */
+    STORAGE_REMOVE,
+    STORAGE_SAVE,
+    STORAGE_DISCARD
+};
+
+typedef void storage_ended(struct henge_shard *shard, struct henge_storage_call *call);
+
+struct scan {
+    uint64_t first, last;
+    struct lane lane;     /* other records are examined, but not listed */
+    uint32_t records_max; /* to examine; exceeded only to finish the last hash */
+};
+
+struct henge_storage_call {
+    const struct call_handler *handler; /* must be first, and NULL: see call_handler.h */
+    struct list_link link, completed;
+    struct henge_storage_call *next; /* in completed_elsewhere */
+    struct henge_shard *shard;
+    enum storage_kind kind;
+    uint64_t number, hold;
+    storage_ended *ended;
+    void *owner; /* NULL if abandoned; `ended` is then not called */
+
+    /* The result. HENGE_NO_MEMORY does not come from the storage engine, so the call can be
+     * retried. */
+    enum henge_status status;
+    /* For a get, the record, if one was found. For a scan, a listing (see listing_next). */
+    struct byte_buffer output;
+    uint32_t examined;
+    uint64_t covered;   /* the scan has seen all hashes up to this one */
+    bool is_incomplete; /* the read overlaps a damaged range, so it may lack records */
+
+    bool has_damage, is_repeated;
+    struct hash_range damaged;
+    uint64_t discard_steps; /* when the engine last received the call */
+    const void *argument;   /* of a write: the records, or the state */
+    size_t count;
+    struct scan scan;
+    bool is_stopped;
+    struct henge_record key;
+    uint8_t key_bytes[];
+};
+
+/* These return NULL if out of memory. Otherwise `ended` is called by a later storage_complete.
+ * A nonzero `epoch` is held until then. */
+struct henge_storage_call *storage_get(struct henge_shard *shard, const struct henge_record *key,
+                                       uint64_t epoch, storage_ended *ended, void *owner);
+struct henge_storage_call *storage_scan(struct henge_shard *shard, const struct scan *scan,
+                                        uint64_t epoch, storage_ended *ended, void *owner);
+/* Creates a write or a sync. The caller sets its argument, and passes it to storage_issue. A
+ * discard may be issued only if storage_needs_discard, and other writes only if none is pending. */
+struct henge_storage_call *storage_begin(struct henge_shard *shard, enum storage_kind kind,
+                                         storage_ended *ended, void *owner);
+void storage_issue(struct henge_shard *shard, struct henge_storage_call *call);
+static inline bool storage_needs_discard(const struct storage *storage) {
+    return storage->discard == DISCARD_DUE && !storage->is_writing;
+}
+static inline void storage_abandon(struct henge_storage_call **call) {
+    if (*call != NULL) {
+        (*call)->owner = NULL;
+        *call = NULL;
+    }
+}
+/* Runs the callbacks of the calls that have completed so far. Returns false if there were none. */
+bool storage_complete(struct henge_shard *shard);
+bool storage_has_completions(const struct henge_shard *shard);
+/* Call this at the end of each poll. */
+void storage_watch(struct henge_shard *shard);
+void storage_free(struct henge_shard *shard);
+
+/* Reads the next record of a listing, with its hash but without its value. */
+static inline bool listing_next(struct bytes_reader *listing, struct henge_record *record_out) {
+    const uint64_t hash = bytes_get_u64(listing);
+    const bool has_record = wire_get_record(listing, record_out);
+    record_out->hash = hash;
+    return has_record;
+}
+/* A segment's digest is the sum of these over its records. */
+uint64_t listing_digest(const struct henge_record *record, uint64_t seed);
+
+static inline enum answer_status answer_of(enum henge_status status) {
+    return status == HENGE_OK          ? ANSWER_DONE
+           : status == HENGE_FULL      ? ANSWER_FULL
+           : status == HENGE_NO_MEMORY ? ANSWER_REJECTED
+                                       : ANSWER_STORAGE_ERROR;
+}
+
+/* --- commit.c --- */
+
+enum batch_kind { BATCH_WAIT /* writes nothing */, BATCH_MERGE, BATCH_REMOVE, BATCH_SAVE };
+
+/* Returns a batch that is applied after all earlier ones, or NULL if out of memory. Add to it
+ * immediately, before any other call. A nonzero `epoch` is held until it has been applied. */
+struct batch *commit_open(struct henge_shard *shard, enum batch_kind kind, uint64_t epoch);
+/* These copy their argument, and return false if out of memory. */
+bool commit_add(struct henge_shard *shard, struct batch *batch, const struct henge_record *record);
+bool commit_add_state(struct henge_shard *shard, struct batch *batch,
+                      const struct henge_storage_state *state);
+/* Answers the respondent once the batch and all earlier ones are durable, or when this batch fails.
+ * Returns false, and does not answer, if `batch` is NULL or out of memory. */
+bool commit_wait(struct henge_shard *shard, struct batch *batch, struct respondent respondent);
+/* Answers the respondent once everything that a read could have seen so far is durable, or when the
+ * storage fails before that. Returns false, and does not answer, if out of memory. */
+bool commit_confirm(struct henge_shard *shard, struct respondent respondent);
+/* Like commit_wait, but answers a new call. Returns NULL if out of memory. */
+struct call *commit_call(struct henge_shard *shard, struct batch *batch,
+                         void (*ended)(struct henge_shard *, void *, const struct answer *),
+                         void *owner);
+/* Takes a record out of the merge that will answer this call. Returns false if that merge is no
+ * longer queued, or the call is NULL. */
+bool commit_withdraw(struct henge_shard *shard, const struct call *call, uint64_t hash,
+                     struct henge_record_version version);
+bool commit_is_due(const struct henge_shard *shard);
+/* Starts the next write and the next sync, unless one is already in flight. */
+void commit_step(struct henge_shard *shard);
+void commit_free(struct henge_shard *shard);
+
+#endif

@@ -1,0 +1,430 @@
+/* state.h - the state behind henge/replica.h. docs/replication.md has the design.
+ *
+ * A shard belongs to the thread that polls it. Shards communicate only through struct
+ * henge_replica, and never on the request path. Each file calls only those listed before it:
+ *
+ *   plumbing/     blocks.c      memory
+ *                 tasks.c       timers and budgets of background work
+ *                 fence.c       pinned views, and admission
+ *                 legacy.c      translates to and from older protocols
+ *                 peers.c       other shards, and the requests and answers exchanged with them
+ *                 damage.c      the ranges in which records may have been lost
+ *                 storage.c     calls to the engine
+ *                 commit.c      the queue of writes, and the group commit
+ *   space/        space*.c      disk space
+ *   requests/     serve.c       an owner's side of a round
+ *                 round.c       one request to all owners of a key
+ *                 lag.c         notices an owner that falls behind the rounds
+ *                 handover.c    lets a former primary finish its writes
+ *                 lease.c       lets a primary read without a round
+ *                 absence.c     extends that to absent keys
+ *                 queue.c       the operations on one key
+ *                 primary.c     executes them: the linearizability protocol
+ *                 forward.c     sends them to another primary
+ *                 dispatch.c    chooses between the two, and enforces deadlines
+ *   background/   source.c      serves pages of a range
+ *                 copy.c        copies what this shard lacks in a range
+ *                 purge.c       removes the old versions in a range
+ *                 digest.c      sums up the records from before replication
+ *                 jobs.c        carries out this shard's part of an order
+ *                 restore.c     restores the damaged ranges
+ *                 scrub.c       has the engine verify its values
+ *                 repair.c      anti-entropy
+ *                 tombstones.c  collects tombstones
+ *   member/       orders.c      work that shard 0 hands to all shards
+ *                 epoch_file.c  an epoch that all storages have saved
+ *                 lease_file.c  keeps the promises of leases across a restart
+ *                 identity.c    ties the storages to the member's disk
+ *                 stop.c        the graceful stop
+ *                 monitor.c     statistics, metrics and conditions
+ *                 member.c      drives the topology
+ *   Public        shard.c, replica.c
+ *
+ * Running out of memory is a normal result everywhere: the work is rejected or retried. */
+#ifndef SERVICES_REPLICA_PLUMBING_STATE_H
+#define SERVICES_REPLICA_PLUMBING_STATE_H
+
+#include "base/assert.h"
+#include "base/clock.h"
+#include "base/list.h"
+#include "base/log.h"
+#include "base/log_pace.h"
+#include "base/map.h"
+#include "base/mutant.h"
+#include "core/node/counters.h"
+#include "core/node/view.h"
+#include "henge/health.h"
+#include "henge/members.h"
+#include "henge/replica.h"
+#include "henge/watchdog.h"
+#include "services/messenger/extensions.h"
+#include "services/replica/plumbing/damage.h"
+#include "services/replica/plumbing/leases.h"
+#include "services/replica/plumbing/space_state.h"
+#include "services/replica/plumbing/wire.h"
+#include "services/topology/member/extensions.h"
+
+enum { CACHE_LINE_BYTES = 128, QUEUE_BUCKETS = 1 << 13, DOUBT_STRIPES = 1 << 12 };
+enum { STREAM_BYTES_PER_S = 32 << 20, OPERATIONS_MAX = 1 << 16, MESSENGER_REQUESTS_MAX = 1 << 17 };
+
+/* A step of background work that is waiting for its time. Embedded in its owner. */
+struct task {
+    struct list_link link;
+    uint64_t due_ns;
+    void (*run)(struct henge_shard *shard, struct task *task);
+};
+
+/* A rate limiter. It stores the time at which the bytes charged so far will have been paid for. */
+struct pacer {
+    uint64_t spent_ns;
+};
+
+struct fence {
+    /* shard->view stays pinned. So does this view, until its holds have been released. */
+    const struct henge_view *previous;
+    uint64_t holds, previous_holds;
+    bool is_lenient; /* a handover is in progress: writes are also admitted under `previous` */
+};
+
+struct peers {
+    struct peer *by_slot;
+    uint32_t slots_capacity;
+    struct map link_index; /* slot and shard -> index in `links` */
+    struct peer_link **links;
+    uint32_t links_count, links_capacity;
+    struct list_link calls;  /* all of them */
+    struct list_link unsent; /* answers that await HENGE_MESSAGE_WRITABLE */
+    uint64_t lag_tick_ns;
+    bool has_unflushed;
+    bool has_missed; /* some link has `missed` regions */
+};
+
+struct relaying {
+    struct list_link calls;
+    uint64_t write_epoch; /* in which this shard last sent a write through a relay */
+    struct henge_record_version forgotten; /* the newest tombstone that it was asked to remove */
+};
+
+struct storage {
+    struct henge_storage engine;
+    struct list_link running, completed; /* `running` is in the order in which they began */
+    _Atomic(struct henge_storage_call *) completed_elsewhere; /* a stack */
+    uint64_t calls_begun, watched_call;
+    struct henge_watchdog *watchdog; /* times the oldest call other than a sync */
+    struct log_pace error_log, damage_log;
+    struct byte_buffer unreadable; /* the key of a failed get, which is retried until it succeeds */
+    struct task probe;
+
+    /* Damage is discarded one range at a time, while the calls that have found some are parked. */
+    enum { DISCARD_NONE = 0, DISCARD_DUE, DISCARD_RUNNING } discard;
+    struct hash_range discarded; /* the last range */
+    uint64_t discard_steps;      /* advances when a discard becomes due, and when it ends */
+    struct list_link parked;
+    bool is_writing;             /* the engine has a write in flight */
+    struct hash_range restoring; /* set by restore.c, and emptied by a report within it */
+    uint64_t damage_sequence;    /* shard->sequence at the last report */
+    struct damage damage;
+};
+
+struct commit {
+    struct list_link queued, applied, syncing, spare; /* batches, in the order of their states */
+    struct batch *applying;
+    uint32_t spare_count;
+    bool is_syncing, is_dirty;
+    uint64_t sync_began_ns;
+    uint64_t withheld_ns; /* until when nothing is applied after a pause; 0: there was none */
+    uint64_t failures;    /* each may have lost the unsynced writes */
+    bool may_have_tombstones;
+};
+
+struct handover {
+    uint64_t hold;              /* 0: none is in progress */
+    uint32_t awaited;           /* answers */
+    struct list_link questions; /* other shards' queries about this one's writes */
+};
+
+struct queues {
+    struct list_link all, scheduled, waiting;
+    uint32_t operations;
+    uint64_t tick_ns;
+    struct queue *buckets[QUEUE_BUCKETS];
+};
+
+/* What the failed writes of some keys imply for their versions under the current token. */
+struct doubts {
+    uint64_t last; /* the highest sequence that has failed; a copy above it is on a quorum */
+    /* A failed write was computed from a version that was older than an earlier failed write. If it
+     * became visible after the earlier one had been read, it would undo that one. A version with a
+     * sequence between these two is therefore rewritten before it is exposed. */
+    uint64_t fork_base, fork_last;
+};
+
+struct repair {
+    struct task task, report_task;
+    struct copy *copy;
+    uint64_t regions;        /* of the pass in progress; 0: there is none */
+    uint64_t missed_regions; /* for the next one */
+    uint64_t cursor;         /* the first hash that has not been compared with all owners */
+    uint32_t owner;          /* the next one to compare with */
+    uint32_t compared;       /* the earlier owners that were compared successfully */
+    uint64_t rings_epoch;    /* to which `owner` refers */
+    bool is_full;            /* the pass was periodic or requested */
+    uint64_t request;        /* the value of replica->repair_requests when it began */
+    uint64_t began_ns, periodic_ns, missed_ns; /* the last two: when such a pass may begin */
+    bool has_failures;                         /* in this pass */
+    counter has_failed;                        /* in the last one */
+    uint64_t passed_request;                   /* `request` of the last completed pass */
+    counter served_request;                    /* the last that a scrub has served too */
+};
+
+/* A walk over the damaged ranges. */
+struct restore {
+    struct task task;   /* must be first */
+    uint64_t rested_ns; /* when the next one may begin */
+    uint64_t cursor;
+    uint32_t unrecoverable; /* pieces */
+    bool is_running, is_at_end, has_restored;
+
+    /* The current piece. */
+    struct hash_range piece;
+    struct henge_route route;
+    uint32_t owner; /* the one that is being copied */
+    uint64_t rings_epoch, failures;
+    bool are_all_intact, has_intact, has_current; /* of the other owners so far */
+    struct copy *copy;
+};
+
+struct scrub {
+    struct task task;                 /* must be first */
+    uint64_t began_ns;                /* 0: none is running */
+    uint64_t rested_ns;               /* when a periodic one may begin */
+    uint64_t request, served_request; /* as in struct repair */
+    uint64_t cursor;
+    uint64_t bytes; /* that it has charged to the budget */
+    bool is_at_end;
+    struct byte_buffer listing;
+    struct bytes_reader unread;
+};
+
+enum { MISSES_PER_PASS = 250 }; /* reads of absent keys in a region, after which it is repaired */
+
+struct absence {
+    uint64_t epochs[REGIONS]; /* up to this token, a key that the shard lacks has no value */
+    uint8_t misses[REGIONS];
+    uint64_t last_call; /* the last storage call that began before `epochs` changed */
+    /* The latest repair pass: the regions that it can still prove, and the state at its start. */
+    uint64_t pass_regions, pass_epoch, pass_failures;
+    struct call *sync;
+};
+
+struct sweep {
+    struct task task;
+    struct list_link expiries;
+    uint64_t cursor;
+    bool is_running;
+};
+
+struct henge_shard {
+    struct henge_replica *replica;
+    uint32_t index;
+    int fd; /* of shard 0, which owns it; otherwise -1 */
+    struct henge_messenger *messenger;
+    struct henge_reader *reader;
+    struct henge_watchdog *watchdog;
+    struct blocks blocks;
+
+    uint64_t now_ns, next_ns;      /* of the current poll */
+    uint64_t polled_ns;            /* when it began by the runtime's clock, to notice pauses */
+    uint64_t wall_offset_ns;       /* see shard_steady_ns */
+    const struct henge_view *view; /* the latest as of that poll */
+    uint64_t epoch;                /* of the view */
+    uint32_t self;                 /* this member's slot */
+    bool is_open;                  /* the storages have saved the disk's identity */
+
+    struct list_link tasks; /* by due time */
+    struct pacer receiving, sending;
+    uint64_t requested_ns; /* when it last got a request that is not background work */
+    uint64_t yielded_ns;   /* background work is paused until then */
+    struct fence fence;
+    struct peers peers;
+    struct relaying relaying;
+    struct storage storage;
+    struct commit commit;
+    struct shard_space space;
+
+    struct list_link reads;                /* serve.c */
+    struct list_link rounds, ended_rounds; /* round.c; oldest first */
+    struct list_link barrier_links;        /* those with a barrier to send */
+    struct handover handover;
+    struct leases leases;
+    struct list_link origins; /* forward.c */
+    uint64_t forwarded_ns;    /* when the last FORWARD arrived */
+    uint64_t submitted_ns;    /* the time of the operations submitted since the last poll, or 0 */
+    counter overdue_ns;       /* when an attempt last took a second or more */
+    uint64_t sequence;        /* of the last version */
+    uint64_t last_doubt;      /* the highest `last` in `doubts` */
+
+    struct list_link servings; /* source.c */
+    struct list_link pulls;    /* struct pull_window */
+    uint32_t page_bytes;       /* copy.c adapts it to the network */
+    counter pages_done;        /* shows that copies and purges make progress */
+    struct list_link jobs;
+    uint64_t orders_seen, last_order; /* replica->orders_version, and the last order taken */
+    bool has_job_changes;
+    struct repair repair;
+    struct restore restore;
+    struct scrub scrub;
+    struct absence absence;
+    struct sweep sweep;
+
+    bool is_stopping, is_closed;
+    uint64_t handed_over_ns;    /* since when it has had no primaries; 0: it still has some */
+    _Atomic uint32_t stop_step; /* enum stop_step; relaxed, and followed by a wake-up */
+
+    counter stats[COUNTERS_OF(struct henge_replica_stats)];
+    struct queues queues;
+    struct doubts doubts[DOUBT_STRIPES]; /* by hash */
+};
+
+struct last_change {
+    uint64_t value, ns; /* 0: it has never changed */
+};
+
+struct monitor {
+    uint64_t sample_ns;
+    struct last_change pages, storage_errors, damage_reports, in_doubt, not_executed, rejected;
+    bool is_failing; /* as reported to the node */
+};
+
+/* What only shard 0 uses. */
+struct member_state {
+    struct henge_topology *topology;
+    uint64_t topology_ns, polled_ns;
+    uint64_t counted_ns;  /* when the topology last got the fetches' byte counts */
+    uint64_t view_number; /* of which the other shards have been notified */
+    struct henge_storage_state saved;
+    struct order *identity_order;
+    uint64_t inspected_refill, confirmed_refill;
+    uint64_t attempted_epoch; /* the last that the storages were asked to save */
+    bool has_old_records;
+    uint64_t lease_wait_ns;  /* when the previous process's promises end; 0: they have */
+    uint32_t saved_lease_ms; /* as found in data_dir */
+    struct monitor monitor;
+    uint64_t stop_began_ns; /* 0: it is not stopping */
+    bool has_withdrawn;
+    bool has_deferred_event; /* there was no memory for its order */
+    struct henge_topology_event deferred_event;
+};
+
+/* The atomics are read by every poll, and written rarely. Each write is followed by waking the
+ * shards, which orders it (messenger_wake), so they are relaxed unless noted. */
+struct henge_replica {
+    struct henge_node *node;
+    const struct henge_log *log;
+    struct henge_replica_options options; /* with defaults, and without the arrays */
+    struct henge_shard *shards[HENGE_SHARDS_MAX];
+    bool is_advertised;
+
+    _Atomic uint32_t status; /* enum henge_status; release and acquire, for `reason` */
+    _Atomic bool is_open, has_no_successor;
+    counter stop_timeout_ms; /* plus 1; 0: no stop was requested */
+    counter stream_bytes_per_s;
+    counter repair_requests;
+    counter orders_version;
+    counter storage_status; /* of a recent failure of a storage, or 0 */
+    _Atomic bool has_finished_orders;
+    char reason[HENGE_REASON_BYTES];
+    struct member_space space;
+
+    pthread_mutex_t lock; /* of the list */
+    struct list_link orders;
+    uint64_t orders_issued;
+
+    _Alignas(CACHE_LINE_BYTES) struct memory memory;
+    struct member_state member;
+};
+
+#define STAT(shard, field)                                                                         \
+    (&(shard)->stats[offsetof(struct henge_replica_stats, field) / sizeof(uint64_t)])
+#define COUNT(shard, field, more) counter_add(STAT(shard, field), more)
+
+#define LIST_FOR_EACH(link, head)                                                                  \
+    for (struct list_link *link = (head)->next, *link##_next = link->next; link != (head);         \
+         link = link##_next, link##_next = link->next)
+
+/* Call this only during a poll. */
+static inline void shard_wake_at(struct henge_shard *shard, uint64_t ns) {
+    shard->next_ns = time_earlier(shard->next_ns, ns);
+}
+
+/* The wall clock as of the shard's first poll, plus the time that has elapsed since. Versions never
+ * go back, so they would follow a wall clock that is briefly ahead into the future for good. */
+static inline uint64_t shard_steady_ns(const struct henge_shard *shard) {
+    return shard->now_ns + shard->wall_offset_ns;
+}
+
+/* Any thread. */
+static inline void replica_wake_all(const struct henge_replica *replica) {
+    for (uint32_t i = 0; i < replica->options.shards; i++) {
+        messenger_wake(replica->shards[i]->messenger);
+    }
+}
+
+/* Shard 0. Ends the replica, unless it has ended already. */
+static inline void replica_end(struct henge_replica *replica, enum henge_status status) {
+    uint32_t running = HENGE_OK;
+    /* Release: pairs with replica_status. */
+    atomic_compare_exchange_strong_explicit(&replica->status, &running, status,
+                                            memory_order_release, memory_order_relaxed);
+    replica_wake_all(replica);
+}
+
+/* Acquire: pairs with replica_end. */
+static inline enum henge_status replica_status(const struct henge_replica *replica) {
+    return (enum henge_status)atomic_load_explicit(&replica->status, memory_order_acquire);
+}
+
+static inline uint64_t key_hash(const struct henge_shard *shard,
+                                const struct henge_record *record) {
+    return shard->replica->options.hash(record->key, record->key_bytes);
+}
+
+static inline bool shard_has(const struct henge_shard *shard, uint64_t hash) {
+    return lane_index(hash, shard->replica->options.shards) == shard->index;
+}
+
+/* Returns NULL in gossip mode, or if the roster has no member in this slot. */
+static inline const struct topology_member *roster_at(const struct henge_view *view,
+                                                      uint32_t slot) {
+    const uint32_t index = view->topology == NULL || slot == HENGE_NO_SLOT
+                               ? HENGE_NO_SLOT
+                               : view_topology_index(view->topology, slot);
+    return index == HENGE_NO_SLOT ? NULL : &view->topology->record.members[index];
+}
+
+static inline bool roster_is_up(const struct henge_view *view, uint32_t slot) {
+    const struct topology_member *member = roster_at(view, slot);
+    return member != NULL && member->status == TOPOLOGY_UP && henge_view_is_up(view, slot);
+}
+
+/* Returns the last hash from this one on that is sure to have the same owners in the ring. */
+static inline uint64_t ring_range_last(const struct henge_ring *ring, uint64_t hash) {
+    struct henge_ring_range range;
+    return henge_ring_range_at(ring, henge_ring_range_of(ring, hash), &range) == HENGE_OK &&
+                   range.until >= hash
+               ? range.until
+               : UINT64_MAX;
+}
+
+/* The owners in the current ring; none in gossip mode. */
+static inline struct henge_route current_owners(const struct henge_view *view, uint64_t hash) {
+    struct henge_route route;
+    if (view->topology == NULL ||
+        henge_ring_owners(henge_view_ring(view, HENGE_RING_CURRENT), hash,
+                          view->topology->record.replicas, &route) != HENGE_OK) {
+        route.owners_count = route.pending_count = 0;
+    }
+    return route;
+}
+
+#endif

@@ -1,0 +1,420 @@
+/* services/replica/plumbing/storage.c - calls to the engine (henge/storage.h).
+ *
+ * A completion only queues the call. Its callback runs later in the poll, so the rest of the layer
+ * behaves the same whether the engine completes a call immediately or from another thread.
+ *
+ * A call that finds damage is parked, and repeated once that range has been listed (damage.h) and
+ * discarded. So its caller sees no error, only that a read is incomplete. */
+#include "base/hash.h"
+#include "core/runtime/runtime_internal.h"
+#include "services/replica/plumbing/call_handler.h"
+#include "services/replica/plumbing/plumbing.h"
+#include <inttypes.h>
+
+enum { LISTING_BYTES_MAX = 1 << 20 }; /* exceeded only to finish the last hash */
+#define PROBE_NS (2 * NS_PER_S)
+
+/* --- Beginning a call --- */
+
+static struct henge_storage_call *create(struct henge_shard *shard, enum storage_kind kind,
+                                         size_t key_bytes, storage_ended *ended, void *owner) {
+    struct henge_storage_call *call = blocks_alloc(&shard->blocks, sizeof(*call) + key_bytes);
+    if (call != NULL) {
+        call->handler = NULL;
+        call->shard = shard;
+        call->kind = kind;
+        call->number = ++shard->storage.calls_begun;
+        call->hold = 0;
+        call->ended = ended;
+        call->owner = owner;
+        call->is_repeated = false;
+        call->output = (struct byte_buffer){0};
+        call->key = (struct henge_record){.key = call->key_bytes, .key_bytes = key_bytes};
+        list_insert_last(&shard->storage.running, &call->link);
+    }
+    return call;
+}
+
+struct henge_storage_call *storage_begin(struct henge_shard *shard, enum storage_kind kind,
+                                         storage_ended *ended, void *owner) {
+    return create(shard, kind, 0, ended, owner);
+}
+
+/* The hashes that a call reads. */
+static struct hash_range range_of(const struct henge_storage_call *call) {
+    return call->kind == STORAGE_GET    ? (struct hash_range){call->key.hash, call->key.hash}
+           : call->kind == STORAGE_SCAN ? (struct hash_range){call->scan.first, call->scan.last}
+                                        : NO_HASHES;
+}
+
+void storage_issue(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct storage *storage = &shard->storage;
+    const struct henge_storage *engine = &storage->engine;
+    call->status = HENGE_OK;
+    call->has_damage = false;
+    call->discard_steps = storage->discard_steps;
+    call->is_incomplete = damage_overlaps(&storage->damage, range_of(call));
+    storage->is_writing |= call->kind >= STORAGE_MERGE;
+    switch (call->kind) {
+    case STORAGE_GET:
+        engine->get(engine->context, call, &call->key);
+        break;
+    case STORAGE_SCAN:
+        call->examined = 0;
+        call->covered = call->scan.first;
+        call->is_stopped = false;
+        engine->scan(engine->context, call, call->scan.first, call->scan.last);
+        break;
+    case STORAGE_SYNC:
+        engine->sync(engine->context, call);
+        break;
+    case STORAGE_MERGE:
+        engine->merge(engine->context, call, call->argument, call->count);
+        break;
+    case STORAGE_REMOVE:
+        engine->remove(engine->context, call, call->argument, call->count);
+        break;
+    case STORAGE_SAVE:
+        engine->save(engine->context, call, call->argument);
+        break;
+    case STORAGE_DISCARD:
+        storage->discard = DISCARD_RUNNING;
+        engine->discard(engine->context, call, storage->discarded.first, storage->discarded.last);
+        break;
+    }
+}
+
+struct henge_storage_call *storage_get(struct henge_shard *shard, const struct henge_record *key,
+                                       uint64_t epoch, storage_ended *ended, void *owner) {
+    struct henge_storage_call *call = create(shard, STORAGE_GET, key->key_bytes, ended, owner);
+    if (call != NULL) {
+        memcpy(call->key_bytes, key->key, key->key_bytes);
+        call->key.hash = key->hash;
+        call->hold = fence_hold(shard, epoch);
+        storage_issue(shard, call);
+    }
+    return call;
+}
+
+struct henge_storage_call *storage_scan(struct henge_shard *shard, const struct scan *scan,
+                                        uint64_t epoch, storage_ended *ended, void *owner) {
+    struct henge_storage_call *call = create(shard, STORAGE_SCAN, 0, ended, owner);
+    if (call != NULL) {
+        call->scan = *scan;
+        call->hold = fence_hold(shard, epoch);
+        storage_issue(shard, call);
+    }
+    return call;
+}
+
+/* --- The engine's side; any thread --- */
+
+static bool stop_with(struct henge_storage_call *call, enum henge_status status) {
+    call->status = status;
+    return false;
+}
+
+static bool yield_to_scan(struct henge_storage_call *call, const struct henge_record *record) {
+    struct blocks *blocks = &call->shard->blocks;
+    if (call->is_stopped) {
+        return false;
+    }
+    if (record->hash < call->covered || record->hash > call->scan.last) {
+        return stop_with(call, HENGE_CORRUPT);
+    }
+    /* The next page begins at the next hash, so keys that share one must stay together. */
+    if ((call->examined >= call->scan.records_max || call->output.size >= LISTING_BYTES_MAX) &&
+        record->hash != call->covered) {
+        call->is_stopped = true;
+        return false;
+    }
+    call->examined++;
+    call->covered = record->hash;
+    if (!lane_has(call->scan.lane, record->hash)) {
+        return true;
+    }
+    const uint64_t hash = htole64(record->hash);
+    struct henge_record listed = *record;
+    listed.value_bytes = 0;
+    return (byte_buffer_append(blocks, &call->output, &hash, sizeof(hash)) &&
+            wire_put_record(blocks, &call->output, &listed)) ||
+           stop_with(call, HENGE_NO_MEMORY);
+}
+
+bool henge_storage_yield(struct henge_storage_call *call, const struct henge_record *record) {
+    if (call_handler_of(call) != NULL) {
+        return call_handler_of(call)->yield(call, record);
+    }
+    if (call->status != HENGE_OK || call->has_damage) {
+        return false;
+    }
+    if (call->kind == STORAGE_SCAN) {
+        return yield_to_scan(call, record);
+    }
+    if (call->kind != STORAGE_GET || call->output.size > 0 ||
+        !record_has_key(record, call->key.key, call->key.key_bytes)) {
+        return stop_with(call, HENGE_CORRUPT);
+    }
+    return stop_with(call, wire_put_record(&call->shard->blocks, &call->output, record)
+                               ? HENGE_OK
+                               : HENGE_NO_MEMORY);
+}
+
+void henge_storage_damaged(struct henge_storage_call *call, uint64_t first, uint64_t last) {
+    const struct call_handler *handler = call_handler_of(call);
+    if (handler != NULL) {
+        if (handler->damaged != NULL) {
+            handler->damaged(call, first, last);
+        }
+    } else if (call->shard->storage.engine.discard == NULL || call->kind == STORAGE_DISCARD ||
+               first > last) {
+        call->status = HENGE_SYSTEM;
+    } else if (!call->has_damage) {
+        call->has_damage = true;
+        call->damaged = (struct hash_range){first, last};
+    }
+}
+
+void henge_storage_done(struct henge_storage_call *call, enum henge_status status) {
+    if (call_handler_of(call) != NULL) {
+        call_handler_of(call)->done(call, status);
+        return;
+    }
+    struct henge_shard *shard = call->shard;
+    if (status != HENGE_OK) {
+        call->status = status == HENGE_FULL ? HENGE_FULL : HENGE_SYSTEM;
+    }
+    if (blocks_is_owner(&shard->blocks)) {
+        list_insert_last(&shard->storage.completed, &call->completed);
+        return;
+    }
+    _Atomic(struct henge_storage_call *) *stack = &shard->storage.completed_elsewhere;
+    struct henge_storage_call *top = atomic_load_explicit(stack, memory_order_relaxed);
+    do {
+        call->next = top;
+        /* Release: pairs with collect. */
+    } while (!atomic_compare_exchange_weak_explicit(stack, &top, call, memory_order_release,
+                                                    memory_order_relaxed));
+    messenger_wake(shard->messenger);
+}
+
+/* --- Completing --- */
+
+static void collect(struct storage *storage) {
+    if (atomic_load_explicit(&storage->completed_elsewhere, memory_order_relaxed) == NULL) {
+        return;
+    }
+    /* The stack has the newest first. Acquire: pairs with henge_storage_done. */
+    struct list_link *place = storage->completed.previous;
+    for (struct henge_storage_call *call =
+             atomic_exchange_explicit(&storage->completed_elsewhere, NULL, memory_order_acquire);
+         call != NULL; call = call->next) {
+        list_insert_after(place, &call->completed);
+    }
+}
+
+static void report_error(struct henge_shard *shard, const struct henge_storage_call *call) {
+    static const char *const names[] = {"get",   "scan",  "sync",   "write",
+                                        "write", "write", "discard"};
+    const char *cause =
+        call->status == HENGE_FULL ? "there is no space; free some"
+        : call->status == HENGE_CORRUPT
+            ? "it yielded a wrong or misordered record; test it with henge_storage_check"
+            : "check the disk, and the engine's log";
+    uint32_t withheld;
+    COUNT(shard, storage_errors, 1);
+    counter_set(&shard->replica->storage_status, call->status);
+    if (log_pace_is_due(&shard->storage.error_log, cause, shard->now_ns, &withheld)) {
+        log_write(shard->replica->log, HENGE_LOG_ERROR, "%s: a %s of shard %u's storage failed: %s",
+                  henge_node_name(shard->replica->node), names[call->kind], shard->index, cause);
+    }
+}
+
+/* A member that is set aside gets few reads, so the absence of read errors would not show that it
+ * has recovered. It therefore retries a key that it could not read. Writes keep arriving anyway. */
+static void probe_ended(struct henge_shard *shard, struct henge_storage_call *call) {
+    if (call->status == HENGE_OK) {
+        byte_buffer_free(&shard->blocks, &shard->storage.unreadable);
+    } else {
+        task_schedule(shard, &shard->storage.probe, shard->now_ns + PROBE_NS);
+    }
+}
+
+static void probe(struct henge_shard *shard, struct task *task) {
+    struct henge_record key = {.key = shard->storage.unreadable.bytes,
+                               .key_bytes = shard->storage.unreadable.size};
+    key.hash = key_hash(shard, &key);
+    if (storage_get(shard, &key, 0, probe_ended, shard) == NULL) {
+        task_schedule(shard, task, shard->now_ns + PROBE_NS);
+    }
+}
+
+static void probe_begin(struct henge_shard *shard, const struct henge_record *key) {
+    struct storage *storage = &shard->storage;
+    if (storage->unreadable.bytes == NULL &&
+        byte_buffer_append(&shard->blocks, &storage->unreadable, key->key, key->key_bytes)) {
+        task_init(&storage->probe, probe);
+        task_schedule(shard, &storage->probe, shard->now_ns + PROBE_NS);
+    }
+}
+
+static void call_free(struct henge_shard *shard, struct henge_storage_call *call) {
+    list_remove(&call->link);
+    byte_buffer_free(&shard->blocks, &call->output);
+    blocks_release(&shard->blocks, call, sizeof(*call) + call->key.key_bytes);
+}
+
+static void finish(struct henge_shard *shard, struct henge_storage_call *call) {
+    if (call->status != HENGE_OK && call->status != HENGE_NO_MEMORY) {
+        report_error(shard, call);
+        if (call->kind == STORAGE_GET) {
+            probe_begin(shard, &call->key);
+        }
+    }
+    if (call->kind == STORAGE_SCAN && !call->is_stopped) {
+        call->covered = call->scan.last;
+    }
+    if (call->owner != NULL) {
+        call->ended(shard, call);
+    }
+    fence_release(shard, call->hold);
+    call_free(shard, call);
+}
+
+/* --- Damage --- */
+
+/* Lists the range, and makes its discard due unless that fails. */
+static enum henge_status list_damage(struct henge_shard *shard, struct hash_range range) {
+    struct storage *storage = &shard->storage;
+    const struct henge_replica *replica = shard->replica;
+    uint32_t withheld;
+    COUNT(shard, damage_reports, 1);
+    if (log_pace_is_due(&storage->damage_log, "damage", shard->now_ns, &withheld)) {
+        log_write(replica->log, HENGE_LOG_ERROR,
+                  "%s: shard %u's storage is damaged between hashes %016" PRIx64 " and %016" PRIx64
+                  ". The range will be restored from the other owners; check the disk",
+                  henge_node_name(replica->node), shard->index, range.first, range.last);
+    }
+    if (!damage_add(&shard->blocks, &storage->damage, range)) {
+        return HENGE_SYSTEM;
+    }
+    storage->damage_sequence = shard->sequence;
+    if (ranges_overlap(storage->restoring, range)) {
+        storage->restoring = NO_HASHES;
+    }
+    LIST_FOR_EACH(link, &storage->running) {
+        struct henge_storage_call *call = LIST_ITEM(link, struct henge_storage_call, link);
+        call->is_incomplete |= ranges_overlap(range_of(call), range);
+    }
+    const enum henge_status status =
+        MUTANT(DAMAGE_NOT_SAVED)
+            ? HENGE_OK
+            : damage_save(&shard->blocks, &storage->damage, &replica->node->config, shard->index);
+    if (status == HENGE_OK) {
+        storage->discard = DISCARD_DUE;
+        storage->discarded = range;
+        storage->discard_steps++;
+    }
+    return status == HENGE_NO_MEMORY ? HENGE_SYSTEM : status;
+}
+
+static void repeat(struct henge_shard *shard, struct henge_storage_call *call) {
+    byte_buffer_free(&shard->blocks, &call->output);
+    call->is_repeated = true;
+    storage_issue(shard, call);
+}
+
+/* A call that has overlapped a discard may have found what that one erases, so its report is
+ * ignored. The engine repeats it if the damage is still there. */
+static void take_report(struct henge_shard *shard, struct henge_storage_call *call) {
+    struct storage *storage = &shard->storage;
+    if (storage->discard == DISCARD_NONE && call->discard_steps != storage->discard_steps) {
+        repeat(shard, call);
+        return;
+    }
+    if (storage->discard == DISCARD_NONE) {
+        const bool has_survived = call->is_repeated &&
+                                  call->damaged.first == storage->discarded.first &&
+                                  call->damaged.last == storage->discarded.last;
+        call->status = has_survived ? HENGE_SYSTEM : list_damage(shard, call->damaged);
+    }
+    if (call->status == HENGE_OK) {
+        list_insert_last(&storage->parked, &call->completed);
+    } else {
+        finish(shard, call);
+    }
+}
+
+static void end_discard(struct henge_shard *shard, struct henge_storage_call *discard) {
+    struct storage *storage = &shard->storage;
+    const enum henge_status status = discard->status;
+    struct list_link parked;
+    storage->discard = DISCARD_NONE;
+    storage->discard_steps++;
+    list_take_all(&storage->parked, &parked);
+    finish(shard, discard);
+    LIST_FOR_EACH(link, &parked) {
+        struct henge_storage_call *call = LIST_ITEM(link, struct henge_storage_call, completed);
+        call->status = status;
+        (status == HENGE_OK ? repeat : finish)(shard, call);
+    }
+}
+
+/* --- Polling --- */
+
+bool storage_complete(struct henge_shard *shard) {
+    struct list_link completed;
+    collect(&shard->storage);
+    list_take_all(&shard->storage.completed, &completed);
+    LIST_FOR_EACH(link, &completed) {
+        struct henge_storage_call *call = LIST_ITEM(link, struct henge_storage_call, completed);
+        shard->storage.is_writing &= call->kind < STORAGE_MERGE;
+        if (call->kind == STORAGE_DISCARD) {
+            end_discard(shard, call);
+        } else if (call->has_damage && call->status == HENGE_OK) {
+            take_report(shard, call);
+        } else {
+            finish(shard, call);
+        }
+    }
+    return !list_is_empty(&completed);
+}
+
+bool storage_has_completions(const struct henge_shard *shard) {
+    return !list_is_empty(&shard->storage.completed) ||
+           atomic_load_explicit(&shard->storage.completed_elsewhere, memory_order_relaxed) != NULL;
+}
+
+/* A read or a write that never completes is as bad as a hung sync, which commit.c times. */
+void storage_watch(struct henge_shard *shard) {
+    struct storage *storage = &shard->storage;
+    uint64_t oldest = 0;
+    for (struct list_link *link = storage->running.next; link != &storage->running && oldest == 0;
+         link = link->next) {
+        const struct henge_storage_call *call = LIST_ITEM(link, struct henge_storage_call, link);
+        oldest = call->kind == STORAGE_SYNC ? 0 : call->number;
+    }
+    if (oldest != storage->watched_call) {
+        henge_watchdog_sync_end(storage->watchdog);
+        if (oldest != 0) {
+            henge_watchdog_sync_begin(storage->watchdog);
+        }
+        storage->watched_call = oldest;
+    }
+    henge_watchdog_progress(storage->watchdog); /* the thread is not blocked in that call */
+}
+
+void storage_free(struct henge_shard *shard) {
+    byte_buffer_free(&shard->blocks, &shard->storage.unreadable);
+    byte_buffer_free(&shard->blocks, &shard->storage.damage.ranges);
+    LIST_FOR_EACH(link, &shard->storage.running) {
+        call_free(shard, LIST_ITEM(link, struct henge_storage_call, link));
+    }
+}
+
+uint64_t listing_digest(const struct henge_record *record, uint64_t seed) {
+    const uint64_t key = hash64_seeded(record->key, record->key_bytes, seed);
+    return MUTANT(DIGEST_IGNORES_VERSION)
+               ? key
+               : hash64_pair(hash64_pair(key, record->version.high), record->version.low);
+}

@@ -1,0 +1,320 @@
+/* forward.c - sends a batch of operations to the shard that is the key's primary,
+ * and returns their results.
+ *
+ * A batch is sent again only if it is known not to have been executed, or consists of reads. A
+ * request with writes carries the key's token, and is executed under no other. It therefore cannot
+ * take effect after a write of a later primary, if forward_is_fenced.
+ *
+ * Both messages have one record per operation, whose version holds these fields:
+ *
+ *                version.high            version.low, from its lowest bit
+ *     request    legacy_operation_code   u32 command, u32 kind + 1; all zeros up to 0.2.0
+ *     answer     legacy_result_code      u8 flags, u8 status, u16 unused, u32 code
+ *
+ * Releases up to 0.2.0 know an operation only by version.high. A batch with a kind that they lack
+ * is therefore a FORWARD_EXTENDED, which they reject. An operation without an argument is sent as a
+ * tombstone, and the records of an answer have no key. */
+#include "services/replica/plumbing/relay.h"
+#include "services/replica/requests/requests.h"
+
+enum {
+    BATCH_BYTES = 1 << 20, /* request size limit; only the last operation may exceed it */
+    BATCH_OPERATIONS = 1024,
+    ANSWER_MS = 500 /* the request times out this long after the primary's cutoff */
+};
+
+enum {
+    FLAG_EXISTED = 1,
+    FLAG_SAME_VALUE = 2, /* same as the previous value in this answer; omitted */
+    STATUS_SHIFT = 8,
+    CODE_SHIFT = 32,
+    KIND_SHIFT = 32
+};
+
+/* --- The sender --- */
+
+/* Returns false if the record is not a result. */
+static bool result_of(const struct henge_record *record, struct henge_result *result_out) {
+    const uint8_t status = (uint8_t)(record->version.low >> STATUS_SHIFT);
+    *result_out = (struct henge_result){
+        .status = status < HENGE_STATUS_COUNT ? (enum henge_status)status : HENGE_OK,
+        .existed = (record->version.low & FLAG_EXISTED) != 0,
+        .code = (uint32_t)(record->version.low >> CODE_SHIFT),
+        .value = record->is_deleted ? NULL : record->value,
+        .value_bytes = record->value_bytes};
+    return legacy_result_decode(record->version.high, result_out);
+}
+
+static void deliver(struct henge_shard *shard, struct queue *queue, const struct answer *answer) {
+    struct bytes_reader reader = bytes_reader_of(answer->body, answer->body_bytes);
+    struct henge_result last = {.value = NULL};
+    struct henge_record record;
+    struct henge_result result;
+    BATCH_FOR_EACH(operation, queue) {
+        /* An answer is truncated if the primary ran out of memory. */
+        if (!wire_get_record(&reader, &record) || !result_of(&record, &result)) {
+            operation_fail(shard, queue, operation, true, HENGE_FULL);
+            continue;
+        }
+        if ((record.version.low & FLAG_SAME_VALUE) != 0) {
+            result.value = last.value;
+            result.value_bytes = last.value_bytes;
+        }
+        last = result.value != NULL ? result : last;
+        /* With HENGE_BUSY, this and all later operations stay queued for the next batch. */
+        if (result.outcome != HENGE_NOT_EXECUTED || result.status != HENGE_BUSY) {
+            operation_complete(shard, operation, &result);
+        }
+    }
+    queue_advance(shard, queue);
+}
+
+void forward_abandon(struct henge_shard *shard, struct queue *queue) {
+    if (batch_may_write(queue) && !MUTANT(FORWARD_REPEATED)) {
+        queue_fail_batch(shard, queue, HENGE_GONE);
+    } else {
+        queue_retry(shard, queue);
+    }
+}
+
+static void forwarded(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    struct queue *queue = owner;
+    queue->forward = NULL;
+    if (answer->status == ANSWER_DONE) {
+        deliver(shard, queue, answer);
+    } else if (answer->status == ANSWER_NONE && answer->is_in_doubt) {
+        forward_abandon(shard, queue);
+    } else {
+        queue_retry(shard, queue);
+    }
+}
+
+/* The primary gives a whole batch the earliest of its cutoffs, so they have to be similar. */
+static bool has_similar_cutoff(const struct henge_shard *shard, const struct operation *first,
+                               const struct operation *operation) {
+    const uint64_t margin_ns = (time_later(first->cutoff_ns, shard->now_ns) - shard->now_ns) / 4;
+    return operation->cutoff_ns + margin_ns >= first->cutoff_ns &&
+           operation->cutoff_ns <= first->cutoff_ns + margin_ns;
+}
+
+bool forward_is_supported(struct henge_shard *shard, uint32_t slot,
+                          enum henge_operation_kind kind) {
+    return legacy_has_operation(kind) || peer_at(shard, slot)->shards == 0 ||
+           peer_understands(shard, slot, REQUEST_FORWARD_EXTENDED);
+}
+
+bool forward_is_fenced(struct henge_shard *shard, uint32_t slot) {
+    return peer_at(shard, slot)->protocol == PROTOCOL_0_3;
+}
+
+/* Once the later put is done, each of the batch's has either taken effect before it or never will,
+ * and then counts as immediately overwritten. So they are done too, without an answer. */
+bool forward_supersede(struct henge_shard *shard, struct queue *queue) {
+    struct operation *first = queue->first, *last = queue->batch_last, *put = last->next;
+    if (put == NULL || put->kind != HENGE_OP_PUT || put->is_completed ||
+        !forward_is_fenced(shard, queue->primary)) {
+        return false;
+    }
+    BATCH_FOR_EACH(operation, queue) {
+        if (operation->kind != HENGE_OP_PUT && !operation->is_superseded) {
+            return false;
+        }
+    }
+    BATCH_FOR_EACH(operation, queue) {
+        operation->kind = HENGE_OP_EXISTS;
+        operation->is_superseded = true;
+    }
+    last->next = put->next;
+    put->next = first;
+    queue->first = put;
+    queue_abandon(shard, queue);
+    queue_advance(shard, queue);
+    return true;
+}
+
+static struct henge_record record_of(const struct queue *queue, const struct operation *operation) {
+    return (struct henge_record){
+        .version = {legacy_operation_code(operation->kind, operation->command),
+                    ((uint64_t)operation->kind + 1) << KIND_SHIFT | operation->command},
+        .key = queue->key,
+        .key_bytes = queue->key_bytes,
+        .value = operation->argument,
+        .value_bytes = operation->argument_bytes,
+        .is_deleted = !operation_traits(operation->kind).has_argument};
+}
+
+void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary) {
+    struct byte_buffer body = {0};
+    uint32_t count = 0;
+    bool is_extended = false;
+    queue->batch_last = NULL;
+    for (struct operation *operation = queue->first;
+         operation != NULL && body.size < BATCH_BYTES && count < BATCH_OPERATIONS &&
+         has_similar_cutoff(shard, queue->first, operation);
+         operation = operation->next) {
+        const struct henge_record record = record_of(queue, operation);
+        if (!wire_put_record(&shard->blocks, &body, &record)) {
+            break;
+        }
+        is_extended |= !legacy_has_operation(operation->kind);
+        queue->batch_last = operation;
+        count++;
+    }
+    const struct request request = {
+        .kind = is_extended ? REQUEST_FORWARD_EXTENDED : REQUEST_FORWARD,
+        .token = batch_may_write(queue) ? queue->token : 0,
+        .body = body.bytes,
+        .body_bytes = body.size,
+        .timeout_ms = queue_remaining_ms(shard, queue, true) + ANSWER_MS};
+    queue->forward = body.size > 0 ? relay_send(shard, primary, &request, forwarded, queue) : NULL;
+    byte_buffer_free(&shard->blocks, &body);
+    if (queue->forward == NULL) {
+        queue_retry(shard, queue);
+        return;
+    }
+    queue->state = QUEUE_FORWARDING;
+    COUNT(shard, operations_forwarded, count);
+}
+
+/* --- The primary --- */
+
+/* Collects the results of one request. Its operations are adjacent in their queue and have the same
+ * cutoff, so they complete in order. */
+struct origin {
+    struct list_link link;
+    struct henge_shard *shard;
+    uint64_t id;
+    uint32_t remaining;
+    bool is_final; /* the sender must not retry the batch */
+    bool is_truncated;
+    struct byte_buffer body;
+    size_t value_at, value_bytes; /* of the last value in `body`; value_at is 0 without one */
+};
+
+static void origin_free(struct henge_shard *shard, struct origin *origin) {
+    list_remove(&origin->link);
+    byte_buffer_free(&shard->blocks, &origin->body);
+    blocks_release(&shard->blocks, origin, sizeof(*origin));
+}
+
+static void put_result(struct origin *origin, const struct henge_result *result) {
+    struct byte_buffer *body = &origin->body;
+    const bool is_same =
+        result->value != NULL && origin->value_at > 0 &&
+        origin->value_bytes == result->value_bytes &&
+        memcmp(body->bytes + origin->value_at, result->value, result->value_bytes) == 0;
+    /* To the sender, a primary that has stopped looks like one that is gone. */
+    const enum henge_status status = result->status == HENGE_STOPPED ? HENGE_GONE : result->status;
+    const struct henge_record record = {
+        .version = {legacy_result_code(result),
+                    (result->existed ? FLAG_EXISTED : 0u) | (is_same ? FLAG_SAME_VALUE : 0u) |
+                        (uint64_t)status << STATUS_SHIFT | (uint64_t)result->code << CODE_SHIFT},
+        .value = result->value,
+        .value_bytes = result->value_bytes,
+        .is_deleted = result->value == NULL || is_same};
+    const size_t at = body->size;
+    origin->is_truncated = origin->is_truncated ||
+                           at + wire_record_bytes(0, record.value_bytes) >
+                               WIRE_MESSAGE_BYTES_MAX - WIRE_HEADER_BYTES ||
+                           !wire_put_record(&origin->shard->blocks, body, &record);
+    if (!origin->is_truncated && !record.is_deleted) {
+        origin->value_at = at + WIRE_RECORD_HEADER_BYTES;
+        origin->value_bytes = record.value_bytes;
+    }
+}
+
+static void collect(void *context, const struct henge_result *result) {
+    struct origin *origin = context;
+    struct henge_shard *shard = origin->shard;
+    const bool may_retry = result->outcome == HENGE_NOT_EXECUTED &&
+                           (result->status == HENGE_TIMEOUT || result->status == HENGE_GONE ||
+                            result->status == HENGE_STOPPED);
+    origin->is_final |= !may_retry;
+    put_result(origin, result);
+    if (--origin->remaining == 0) {
+        const struct answer answer = {.body = origin->body.bytes, .body_bytes = origin->body.size};
+        respond(shard, (struct respondent){.id = origin->id},
+                origin->is_final ? &answer : &(struct answer){.status = ANSWER_REJECTED});
+        origin_free(shard, origin);
+    }
+}
+
+/* Returns the number of operations, or 0 if they do not all have the first one's key. */
+static uint32_t count_operations(const struct request *request, struct henge_record *first_out) {
+    struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
+    struct henge_record record;
+    uint32_t count = wire_get_record(&reader, first_out);
+    for (; count > 0 && wire_get_record(&reader, &record); count++) {
+        if (!record_has_key(&record, first_out->key, first_out->key_bytes)) {
+            return 0;
+        }
+    }
+    return count;
+}
+
+/* An unknown kind is queued too, so that its failure is reported in order. */
+static struct henge_operation operation_of(const struct henge_record *record) {
+    const uint32_t kind = (uint32_t)(record->version.low >> KIND_SHIFT);
+    struct henge_operation operation = {.key = record->key,
+                                        .key_bytes = record->key_bytes,
+                                        .value = record->value,
+                                        .value_bytes = record->value_bytes};
+    if (kind == 0) {
+        legacy_operation_decode(record->version.high, &operation);
+    } else {
+        operation.kind = (enum henge_operation_kind)(kind - 1);
+        operation.command = (uint32_t)record->version.low;
+    }
+    return operation;
+}
+
+static void enqueue(struct henge_shard *shard, const struct request *request, uint64_t hash,
+                    struct origin *origin) {
+    struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
+    const uint64_t cutoff_ns = shard->now_ns + (request->timeout_ms - ANSWER_MS) * NS_PER_MS;
+    struct henge_record record;
+    while (wire_get_record(&reader, &record)) {
+        struct henge_operation given = operation_of(&record);
+        given.done = collect;
+        given.context = origin;
+        struct operation *operation = queue_add(shard, hash, &given, cutoff_ns);
+        if (operation == NULL) {
+            return;
+        }
+        operation->is_forwarded = true;
+        operation->token = request->token;
+        origin->remaining++;
+    }
+}
+
+void forward_receive(struct henge_shard *shard, const struct request *request, uint64_t id) {
+    struct henge_record first;
+    const uint32_t count = count_operations(request, &first);
+    const uint64_t hash = count > 0 ? key_hash(shard, &first) : 0;
+    const size_t bytes = 2 * (request->body_bytes + count * sizeof(struct operation));
+    struct origin *origin = NULL;
+    shard->forwarded_ns = shard->now_ns;
+    /* The limits are above those for local operations, or two flooded shards would deadlock. */
+    if (count > 0 && request->timeout_ms >= ANSWER_MS && shard_has(shard, hash) &&
+        henge_view_primary(shard->view, hash, NULL) == shard->self && !shard->is_stopping &&
+        shard->queues.operations < 2 * OPERATIONS_MAX &&
+        blocks_admit(&shard->blocks, SHARE_FORWARDED, bytes)) {
+        origin = blocks_alloc(&shard->blocks, sizeof(*origin));
+    }
+    if (origin != NULL) {
+        *origin = (struct origin){.shard = shard, .id = id};
+        list_insert_last(&shard->origins, &origin->link);
+        enqueue(shard, request, hash, origin);
+        if (origin->remaining > 0) {
+            return;
+        }
+        origin_free(shard, origin);
+    }
+    respond_with(shard, (struct respondent){.id = id}, ANSWER_REJECTED);
+}
+
+void forward_free(struct henge_shard *shard) {
+    LIST_FOR_EACH(link, &shard->origins) {
+        origin_free(shard, LIST_ITEM(link, struct origin, link));
+    }
+}

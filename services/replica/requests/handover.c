@@ -1,0 +1,145 @@
+/* services/replica/requests/handover.c - lets a former primary finish its writes.
+ *
+ * When an epoch moves a primary that is alive, members learn of it at different times. A write that
+ * some owners accept and others reject would be left in doubt by a perfectly healthy cluster. So an
+ * owner keeps the old view pinned, and keeps admitting writes under it, until each primary that it
+ * has recently served has seen the new epoch and has no such write in flight.
+ *
+ * This only delays the moment at which the member adopts the epoch, so safety does not depend on
+ * it. An epoch that merely marks members down is not delayed.
+ *
+ * A member that is marked down may only be paused. When it resumes, it may read the waiting
+ * requests before gossip delivers the epoch, and the writes that it started would end in doubt. So
+ * it is sent the same question with a body of one byte, and starts none until it has the epoch. */
+#include "services/replica/requests/requests.h"
+
+enum { HANDOVER_MS = 1000 };
+#define RECENT_NS (30 * NS_PER_S)
+
+struct question {
+    struct list_link link;
+    uint64_t epoch, id, deadline_ns;
+    bool is_marked_down;
+};
+
+/* --- The owner --- */
+
+static bool may_move_live_primaries(const struct topology_record *record, uint64_t since_epoch) {
+    bool has_promotion = false;
+    for (uint32_t i = 0; i < record->members_count; i++) {
+        has_promotion |=
+            record->members[i].status == TOPOLOGY_UP && record->members[i].up_epoch > since_epoch;
+    }
+    return has_promotion || record->rings_epoch > since_epoch;
+}
+
+static void answered(struct henge_shard *shard, void *owner, const struct answer *answer) {
+    (void)owner;
+    (void)answer;
+    shard->handover.awaited--;
+}
+
+static void notify_down_members(struct henge_shard *shard, const struct henge_view *view) {
+    const struct request request = {.kind = REQUEST_HANDOVER,
+                                    .token = henge_view_epoch(view),
+                                    .body = "",
+                                    .body_bytes = 1,
+                                    .timeout_ms = HANDOVER_MS};
+    for (uint32_t i = 0; i < shard->peers.links_count; i++) {
+        struct peer_link *link = shard->peers.links[i];
+        const struct topology_member *member = roster_at(view, link->slot);
+        if (member != NULL && member->status == TOPOLOGY_DOWN &&
+            member->status_epoch > shard->epoch &&
+            (link->calls > 0 || shard->now_ns < link->served_ns + RECENT_NS)) {
+            (void)call_send(shard, link, &request, NULL, NULL);
+        }
+    }
+}
+
+void handover_begin(struct henge_shard *shard, const struct henge_view *view) {
+    struct handover *handover = &shard->handover;
+    const struct request request = {
+        .kind = REQUEST_HANDOVER, .token = henge_view_epoch(view), .timeout_ms = HANDOVER_MS};
+    if (shard->epoch == 0 || view->topology == NULL) {
+        return;
+    }
+    notify_down_members(shard, view);
+    if (handover->hold != 0 || !may_move_live_primaries(&view->topology->record, shard->epoch) ||
+        MUTANT(NO_HANDOVER)) {
+        return;
+    }
+    for (uint32_t i = 0; i < shard->peers.links_count; i++) {
+        struct peer_link *link = shard->peers.links[i];
+        const struct topology_member *member = roster_at(view, link->slot);
+        if (link->served_ns != 0 && shard->now_ns < link->served_ns + RECENT_NS &&
+            henge_view_is_up(view, link->slot) &&
+            (member == NULL || member->status != TOPOLOGY_DOWN)) {
+            handover->awaited += call_send(shard, link, &request, answered, handover) != NULL;
+        }
+    }
+    if (handover->awaited > 0) {
+        handover->hold = fence_hold(shard, shard->epoch);
+        shard->fence.is_lenient = true;
+    }
+}
+
+/* --- The primary --- */
+
+void handover_receive(struct henge_shard *shard, const struct request *request, uint64_t id) {
+    struct question *question = blocks_alloc(&shard->blocks, sizeof(*question));
+    if (question == NULL) {
+        respond_with(shard, (struct respondent){.id = id}, ANSWER_REJECTED);
+        return;
+    }
+    *question = (struct question){.epoch = request->token,
+                                  .id = id,
+                                  .is_marked_down = request->body_bytes > 0,
+                                  .deadline_ns = shard->now_ns + HANDOVER_MS * NS_PER_MS};
+    list_insert_last(&shard->handover.questions, &question->link);
+}
+
+bool handover_is_deposed(const struct henge_shard *shard) {
+    LIST_FOR_EACH(link, &shard->handover.questions) {
+        const struct question *question = LIST_ITEM(link, struct question, link);
+        if (question->is_marked_down && question->epoch > shard->epoch) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void question_free(struct henge_shard *shard, struct question *question) {
+    list_remove(&question->link);
+    blocks_release(&shard->blocks, question, sizeof(*question));
+}
+
+void handover_step(struct henge_shard *shard) {
+    struct handover *handover = &shard->handover;
+    uint64_t checked_epoch = 0;
+    bool is_finished = false;
+    if (handover->hold != 0 && handover->awaited == 0) {
+        shard->fence.is_lenient = false;
+        fence_release(shard, handover->hold);
+        handover->hold = 0;
+    }
+    LIST_FOR_EACH(link, &handover->questions) {
+        struct question *question = LIST_ITEM(link, struct question, link);
+        if (question->epoch != checked_epoch) {
+            checked_epoch = question->epoch;
+            is_finished =
+                shard->epoch >= checked_epoch && !rounds_have_old_write(shard, checked_epoch);
+        }
+        if (is_finished || shard->now_ns >= question->deadline_ns) {
+            respond_with(shard, (struct respondent){.id = question->id}, ANSWER_DONE);
+            question_free(shard, question);
+        } else {
+            shard_wake_at(shard, question->deadline_ns);
+        }
+    }
+}
+
+void handover_free(struct henge_shard *shard) {
+    LIST_FOR_EACH(link, &shard->handover.questions) {
+        question_free(shard, LIST_ITEM(link, struct question, link));
+    }
+}

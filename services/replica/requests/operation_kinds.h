@@ -1,0 +1,30 @@
+/* operation_kinds.h - what the request path has to know about each kind of
+ * operation. primary.c executes them. Any thread may call this. */
+#ifndef SERVICES_REPLICA_REQUESTS_OPERATION_KINDS_H
+#define SERVICES_REPLICA_REQUESTS_OPERATION_KINDS_H
+
+#include "henge/replica.h"
+
+struct operation_traits {
+    bool is_known;
+    bool has_argument; /* it takes `value`, which is ignored otherwise */
+    bool may_write;    /* so it can end in doubt, and must not be repeated */
+};
+
+/* A member of a later release may forward an unknown kind. The switch has no default, so that the
+ * build fails if a kind is missing. */
+static inline struct operation_traits operation_traits(enum henge_operation_kind kind) {
+    switch (kind) {
+    case HENGE_OP_GET:
+    case HENGE_OP_EXISTS:
+        return (struct operation_traits){.is_known = true};
+    case HENGE_OP_DELETE:
+        return (struct operation_traits){.is_known = true, .may_write = true};
+    case HENGE_OP_PUT:
+    case HENGE_OP_UPDATE:
+        return (struct operation_traits){.is_known = true, .has_argument = true, .may_write = true};
+    }
+    return (struct operation_traits){.is_known = false};
+}
+
+#endif

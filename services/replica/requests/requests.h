@@ -1,0 +1,242 @@
+/* services/replica/requests/requests.h - the path of an operation through a shard. See state.h. */
+#ifndef SERVICES_REPLICA_REQUESTS_REQUESTS_H
+#define SERVICES_REPLICA_REQUESTS_REQUESTS_H
+
+#include "services/replica/requests/operation_kinds.h"
+#include "services/replica/plumbing/plumbing.h"
+#include "services/replica/space/space.h"
+
+/* --- serve.c --- */
+
+/* A page for which a COPY is in flight. Its answer may hold a version that a tombstone has since
+ * replaced, so that tombstone has to stay. In shard->pulls. */
+struct pull_window {
+    struct list_link link;
+    uint64_t first, last;
+};
+
+/* Executes a READ, WRITE or FORGET from a primary, which may be this shard. */
+void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                  uint64_t hash, const struct henge_record *record, struct respondent respondent);
+/* The same, for a request that has arrived from another member. */
+void serve_received(struct henge_shard *shard, uint32_t sender, const struct request *request,
+                    uint64_t id);
+void serve_free(struct henge_shard *shard);
+
+/* --- round.c --- */
+
+struct round;
+
+struct round_result {
+    /* HENGE_OK if a quorum that includes this shard has executed the request, HENGE_BUSY if the
+     * caller should retry, and HENGE_FULL or HENGE_SYSTEM if storage failures have prevented a
+     * quorum. */
+    enum henge_status status;
+    bool is_same;     /* READ: every owner that voted has exactly the request's version */
+    bool is_own_same; /* READ: this shard has that version too */
+    uint32_t fenced;  /* the other owners that have not admitted the request */
+    const struct call *own_call; /* NULL once this shard's own request has been answered */
+    /* READ: the newest version above the request's, if any. The caller may take the buffer. */
+    struct byte_buffer newer;
+};
+
+struct round_options {
+    enum request_kind kind; /* READ, WRITE, FORGET or BARRIER */
+    const struct henge_quorum *quorum;
+    uint64_t hash;
+    const struct byte_buffer *record; /* unless it is a BARRIER */
+    uint32_t timeout_ms;
+    bool needs_all;    /* wait for every owner; a READ leaves out those that are marked down */
+    bool has_own_vote; /* the caller has just read the local copy */
+    void (*ended)(struct henge_shard *shard, void *owner, struct round_result *result);
+    void *owner;
+};
+
+/* Starts a round, whose `ended` is called by a later rounds_complete. Returns NULL if out of
+ * memory. */
+struct round *round_start(struct henge_shard *shard, const struct round_options *options);
+/* Frees a round whose `ended` has not been called. Its requests may still be executed. */
+void round_abandon(struct henge_shard *shard, struct round *round);
+/* Returns true if the round is still waiting for an owner that is down, this long after another
+ * owner has rejected it. */
+bool round_is_stalled(const struct henge_shard *shard, const struct round *round, uint64_t wait_ns);
+/* Applies relay_has_better_path to the requests that the round is waiting for. */
+bool round_has_better_path(struct henge_shard *shard, const struct round *round);
+/* Fails the undecided rounds on these hashes with HENGE_BUSY, so that they are repeated. */
+void rounds_fail(struct henge_shard *shard, struct hash_range range);
+/* Runs the callbacks of the rounds that have been decided. Returns false if there were none. */
+bool rounds_complete(struct henge_shard *shard);
+/* Sends one barrier to each shard that reads are waiting for. */
+void rounds_send_barriers(struct henge_shard *shard);
+/* Returns true if a write that started before `epoch` is in flight under a token that has been
+ * replaced. */
+bool rounds_have_old_write(const struct henge_shard *shard, uint64_t epoch);
+void rounds_free(struct henge_shard *shard);
+
+/* --- lag.c --- */
+
+void lag_step(struct henge_shard *shard);
+
+/* --- handover.c --- */
+
+/* Call this before the shard switches to a view with another epoch. */
+void handover_begin(struct henge_shard *shard, const struct henge_view *view);
+void handover_receive(struct henge_shard *shard, const struct request *request, uint64_t id);
+/* Returns true if an epoch that this shard has yet to see is said to mark its member down. */
+bool handover_is_deposed(const struct henge_shard *shard);
+void handover_step(struct henge_shard *shard);
+void handover_free(struct henge_shard *shard);
+
+/* --- absence.c --- */
+
+/* Returns true if a key that this load did not find needs only a barrier or a lease. */
+bool absence_is_proven(struct henge_shard *shard, uint64_t hash, uint64_t token,
+                       uint64_t load_number);
+/* The repair calls these at the start of a pass, for each of its ranges, and at its end. */
+void absence_begin_pass(struct henge_shard *shard);
+void absence_note_range(struct henge_shard *shard, uint64_t first, uint64_t last,
+                        uint32_t compared);
+void absence_end_pass(struct henge_shard *shard);
+
+/* --- queue.c --- */
+
+struct operation {
+    struct operation *next;
+    enum henge_operation_kind kind;
+    uint32_t command;
+    bool is_forwarded; /* by another shard, which retries it if the primary changes */
+    bool is_completed; /* `done` has been called */
+    bool changes;      /* it changes the value in the write that was last prepared */
+    /* A put that a former primary has not answered, and that now follows the put which overwrites
+     * it. Its kind is EXISTS, and it shares that put's fate. See forward_supersede. */
+    bool is_superseded;
+    uint64_t token; /* a forwarded write is executed only under this one; 0: under any */
+    /* The operation fails at the cutoff, unless a FORWARD is in flight. In that case the primary
+     * has until the deadline to report the exact outcome. */
+    uint64_t cutoff_ns, deadline_ns;
+    void (*done)(void *context, const struct henge_result *result);
+    void *context;
+    struct henge_result result;      /* the result, if that write commits */
+    struct byte_buffer value, reply; /* from the update function */
+    size_t argument_bytes;
+    uint8_t argument[];
+};
+
+enum queue_state {
+    QUEUE_SCHEDULED = 0,
+    QUEUE_WAITING, /* for a retry */
+    QUEUE_FORWARDING,
+    QUEUE_LOADING, /* the local copy */
+    QUEUE_READING, /* a READ or a BARRIER round */
+    QUEUE_WRITING
+};
+
+/* The pending operations on one key. It exists only while there are any. Those up to batch_last are
+ * being executed together. */
+struct queue {
+    struct list_link all, pending; /* `pending`: in the scheduled or the waiting list */
+    struct queue *next_in_bucket;
+    uint64_t hash;
+    struct operation *first, *last, *batch_last;
+    uint64_t expiry_ns; /* a lower bound on the cutoffs */
+    enum queue_state state;
+
+    /* The attempt in progress. At most one of the three pointers is set. */
+    uint32_t primary;
+    uint64_t token; /* of the key, when the attempt began */
+    uint64_t began_ns;
+    /* obsolete_ns is when a later epoch replaced the attempt's token, or 0. */
+    uint64_t epoch, obsolete_ns;
+    struct call *forward;
+    struct henge_storage_call *load;
+    struct round *round;
+
+    /* These fields are used on the primary. */
+    struct henge_quorum quorum;
+    struct byte_buffer base;  /* the record to which the batch is applied; empty: none */
+    struct byte_buffer write; /* the result, or the version that a READ asks about */
+    uint64_t write_token;
+    uint32_t stalls;  /* rounds of this batch that were abandoned as stalled */
+    bool is_in_doubt; /* `write` changes the value, and has been sent */
+
+    size_t key_bytes;
+    uint8_t key[];
+};
+
+#define BATCH_FOR_EACH(operation, queue)                                                           \
+    for (struct operation *operation = (queue)->batch_last != NULL ? (queue)->first : NULL;        \
+         operation != NULL; operation = operation == (queue)->batch_last ? NULL : operation->next)
+
+static inline bool operation_is_read(const struct operation *operation) {
+    return !operation_traits(operation->kind).may_write;
+}
+
+static inline bool batch_may_write(const struct queue *queue) {
+    BATCH_FOR_EACH(operation, queue) {
+        if (!operation_is_read(operation)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Appends a copy of the operation, without its times, to its key's queue. Returns NULL if out of
+ * memory. */
+struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
+                            const struct henge_operation *given, uint64_t cutoff_ns);
+/* Returns whether a key with this hash has operations. */
+bool queue_exists(struct henge_shard *shard, uint64_t hash);
+/* Calls `done`, unless it has already been called. */
+void operation_complete(struct henge_shard *shard, struct operation *operation,
+                        const struct henge_result *result);
+/* Completes an operation as either in doubt or not executed, depending on its current state. */
+void operation_fail(struct henge_shard *shard, const struct queue *queue,
+                    struct operation *operation, bool is_in_batch, enum henge_status status);
+/* Stops waiting for the attempt in progress, if there is one. */
+void queue_abandon(struct henge_shard *shard, struct queue *queue);
+/* Forgets the batch and frees the completed operations. Returns false if that freed the queue. */
+bool queue_prune(struct henge_shard *shard, struct queue *queue);
+/* The same, and schedules the remaining operations. */
+void queue_advance(struct henge_shard *shard, struct queue *queue);
+void queue_fail_batch(struct henge_shard *shard, struct queue *queue, enum henge_status status);
+void queue_retry(struct henge_shard *shard, struct queue *queue); /* at the next tick */
+/* Returns the time until the batch's last cutoff, or its first. The result is at least 1. */
+uint32_t queue_remaining_ms(const struct henge_shard *shard, const struct queue *queue,
+                            bool is_first);
+
+/* --- primary.c --- */
+
+/* Returns whether this shard, as the primary with this token, may expose a version once a quorum
+ * has it. Otherwise a failed write that is newer, but was not derived from it, could undo it. */
+bool version_is_final(const struct henge_shard *shard, uint64_t hash,
+                      struct henge_record_version version, uint64_t token);
+/* Starts an attempt at the batch. The caller has set queue->quorum. */
+void primary_begin(struct henge_shard *shard, struct queue *queue);
+
+/* --- forward.c --- */
+
+/* Chooses a batch, and sends it to the shard. */
+void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary);
+/* Stops waiting for the answer. The batch is retried if it only reads, and fails otherwise. */
+void forward_abandon(struct henge_shard *shard, struct queue *queue);
+/* Returns false if the member runs a replica that cannot be sent this kind of operation. */
+bool forward_is_supported(struct henge_shard *shard, uint32_t slot, enum henge_operation_kind kind);
+/* Returns whether the member executes a forwarded write only under the sender's token. */
+bool forward_is_fenced(struct henge_shard *shard, uint32_t slot);
+/* Stops waiting for a batch of puts if a later put overwrites them. Returns false otherwise. */
+bool forward_supersede(struct henge_shard *shard, struct queue *queue);
+void forward_receive(struct henge_shard *shard, const struct request *request, uint64_t id);
+void forward_free(struct henge_shard *shard);
+
+/* --- dispatch.c --- */
+
+/* Starts the scheduled batches. Returns false if there were none. */
+bool dispatch_scheduled(struct henge_shard *shard);
+/* Runs the retries that are due, expires operations, and abandons obsolete attempts. */
+void dispatch_tick(struct henge_shard *shard);
+/* Returns true if this shard, as a primary, has a write whose outcome is undecided. */
+bool dispatch_is_writing(const struct henge_shard *shard);
+/* Fails all operations. With HENGE_OK, frees them without running their callbacks. */
+void dispatch_end_all(struct henge_shard *shard, enum henge_status status);
+
+#endif

@@ -1,0 +1,105 @@
+/* partition_health.c - reports what is wrong with a topology's placement: a
+ * setting that disagrees with the record, members that cannot follow it, and layouts that no
+ * assignment can balance. None of that changes what the member does. */
+#include "base/hash.h"
+#include "ring/partitions.h"
+#include "core/record/topology_record.h"
+#include "services/topology/member/topology_internal.h"
+
+enum { IMBALANCE_PERMILLE_MAX = 1100 };
+
+static void outdated_sample(struct henge_topology *topology) {
+    struct name_list *outdated = &topology->health.outdated;
+    struct henge_member member;
+    struct henge_version version;
+    *outdated = (struct name_list){0};
+    for (size_t i = 0; topology->record->is_partitioned &&
+                       henge_members_at(topology->view, i, &member) == HENGE_OK;
+         i++) {
+        if (member.status <= HENGE_SUSPECT &&
+            (henge_member_version(&member, &version) != HENGE_OK ||
+             (version.features & HENGE_FEATURE_PARTITIONS) == 0)) {
+            name_list_add(outdated, member.name);
+        }
+    }
+    (void)name_list_finish(outdated);
+}
+
+static void setting_check(struct henge_topology *topology) {
+    const bool has_partitions = topology_tables_are_needed(topology->record);
+    const bool wants_partitions = topology->options.placement == HENGE_PLACEMENT_PARTITIONS;
+    if (has_partitions && !wants_partitions && !topology->options.is_observer &&
+        !topology->placement.has_logged_setting) {
+        topology->placement.has_logged_setting = true;
+        log_write(log_of(topology), HENGE_LOG_WARN,
+                  "%s: topology.placement = ring is ignored, because the topology has partitions",
+                  topology->node->config.name);
+    }
+}
+
+/* Returns false if out of memory. */
+static bool limits_of(struct henge_topology *topology, struct partition_limits *limits_out) {
+    const struct topology_record *record = topology->record;
+    const size_t bytes = record->members_count * sizeof(struct partition_member);
+    struct partition_member *members = memory_alloc(&topology->memory, bytes, HENGE_MEMORY_CORE);
+    for (uint32_t i = 0; members != NULL && i < record->members_count; i++) {
+        members[i] = (struct partition_member){.zone = record->members[i].zone,
+                                               .weight = record->members[i].next_weight};
+    }
+    const struct partition_layout layout = {.members = members,
+                                            .members_count = record->members_count,
+                                            .replicas = record->replicas,
+                                            .partitions =
+                                                record->tables[HENGE_RING_NEXT].partitions};
+    const bool is_ok =
+        members != NULL && partitions_limits(&topology->memory, &layout, limits_out) == HENGE_OK;
+    memory_release(&topology->memory, members, bytes, HENGE_MEMORY_CORE);
+    return is_ok;
+}
+
+static void limits_log(struct henge_topology *topology, const struct partition_limits *limits) {
+    const struct topology_record *record = topology->record;
+    const char *name = topology->node->config.name;
+    if (limits->zones > 1 && limits->zones < record->replicas) {
+        log_write(
+            log_of(topology), HENGE_LOG_WARN,
+            "%s: there are only %u zones for %u replicas, so the owners of a key share zones; "
+            "add members in another zone",
+            name, limits->zones, record->replicas);
+    }
+    if (limits->zones_permille > IMBALANCE_PERMILLE_MAX) {
+        log_write(log_of(topology), HENGE_LOG_WARN,
+                  "%s: unequal zones or weights give some members %.2f times their share of the "
+                  "replicas; give the zones equal total weight",
+                  name, limits->zones_permille / 1000.0);
+    }
+    if (limits->rounding_permille > IMBALANCE_PERMILLE_MAX) {
+        log_write(log_of(topology), HENGE_LOG_WARN,
+                  "%s: %u partitions are too few for these members, so some get %.2f times their "
+                  "share of the primaries; use fewer members or more similar weights",
+                  name, record->tables[HENGE_RING_NEXT].partitions,
+                  limits->rounding_permille / 1000.0);
+    }
+}
+
+static void layout_check(struct henge_topology *topology) {
+    struct placement *placement = &topology->placement;
+    struct partition_limits limits = {0};
+    if (placement->layout_epoch == topology->record->rings_epoch ||
+        (topology->record->is_partitioned && !limits_of(topology, &limits))) {
+        return;
+    }
+    const uint64_t digest = hash64(&limits, sizeof(limits));
+    if (digest != placement->layout_digest) {
+        limits_log(topology, &limits);
+    }
+    placement->layout_epoch = topology->record->rings_epoch;
+    placement->layout_digest = digest;
+    topology->health.zone_load_percent = limits.zones_permille / 10;
+}
+
+void partition_health_sample(struct henge_topology *topology) {
+    outdated_sample(topology);
+    setting_check(topology);
+    layout_check(topology);
+}

@@ -1,0 +1,40 @@
+/* health_state.h - what a member has observed about its topology, and the rules
+ * of the health conditions that it posts to its node (core/runtime/condition_list.h). Only the
+ * thread that polls the topology uses it. */
+#ifndef SERVICES_TOPOLOGY_MEMBER_HEALTH_STATE_H
+#define SERVICES_TOPOLOGY_MEMBER_HEALTH_STATE_H
+
+#include "core/health/condition_text.h"
+#include "core/runtime/condition_list.h"
+#include "services/topology/member/outage.h"
+#include "services/topology/coordinator/interface.h"
+
+/* The observations that are too costly for every poll. */
+struct topology_health {
+    uint64_t sample_ns;            /* when the next sample is due */
+    enum henge_store_health store; /* this and the next two are as the coordinator reports them */
+    enum topology_limit exceeded;
+    bool lacks_space;
+
+    /* Of the change in progress, if this member watches it. */
+    uint64_t change_epoch; /* 0: it watches none */
+    uint64_t progress_percent, progress_ns;
+    bool is_blocked; /* it waits for a member that is down or in another zone */
+
+    /* Sampled only after the members have changed. */
+    uint64_t availability_ns, peers_version;
+    struct availability availability;
+    char next_step[HENGE_CONDITION_TEXT_BYTES];           /* "" if none is needed */
+    char access_failure[HENGE_CONDITION_TEXT_BYTES - 64]; /* of some coordinators, or "" */
+    struct name_list low_on_space;                        /* only while lacks_space is set */
+    struct name_list outdated;  /* members that cannot follow partitions */
+    uint32_t zone_load_percent; /* the replica load that the layout of the partitions forces */
+};
+
+/* Both need an entered view, and are NULL for the conditions of others. */
+extern const struct topology_rule {
+    bool (*holds)(const struct henge_topology *topology);
+    void (*describe)(const struct henge_topology *topology, struct henge_condition_state *out);
+} topology_rules[CONDITION_COUNT];
+
+#endif
