@@ -62,7 +62,7 @@ void primary_table_deinit(struct primary_table *table, struct memory *memory) {
 }
 
 static uint32_t primary_search(const struct primary_lookup *lookup, uint64_t hash,
-                        uint64_t *since_epoch_out) {
+                               uint64_t *since_epoch_out) {
     const struct primary_table *table = &lookup->table;
     const uint64_t fence = primary_table_fence(table, hash);
     struct henge_route route;
@@ -83,7 +83,7 @@ static uint32_t primary_search(const struct primary_lookup *lookup, uint64_t has
 }
 
 static enum henge_status primary_search_admit(const struct primary_lookup *lookup, uint64_t hash,
-                                       uint32_t sender, uint64_t epoch) {
+                                              uint32_t sender, uint64_t epoch) {
     uint64_t since_epoch;
     const uint32_t slot = primary_search(lookup, hash, &since_epoch);
     return primary_check(lookup, since_epoch, sender == slot && slot != HENGE_NO_SLOT, epoch);
@@ -122,5 +122,7 @@ struct primary_lookup primary_lookup_of(const struct primary_table *table,
                                    .epoch = table->record->epoch,
                                    .has_second_owner =
                                        table->record->replicas > 1 && ring->members_count > 1,
-                                   .table = *table, .search = primary_search, .search_admit = primary_search_admit};
+                                   .table = *table,
+                                   .search = primary_search,
+                                   .search_admit = primary_search_admit};
 }

@@ -36,7 +36,8 @@ struct survey {
     const struct coordinator_cluster *cluster;
     struct peer *peers; /* in name order */
     size_t count;
-    bool has_older_coordinator; /* a coordinator that can act ignores fault reports */
+    /* Whether this holds for any coordinator that can act. */
+    bool ignores_faults, ignores_co_owners;
 };
 
 /* Returns false if out of memory. */

@@ -22,8 +22,8 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
     struct henge_version version;
     const enum henge_status status = henge_members_at(context, index, &member);
     ASSERT(status == HENGE_OK);
-    const uint32_t features =
-        henge_member_version(&member, &version) == HENGE_OK ? version.features : 0;
+    const bool has_version = henge_member_version(&member, &version) == HENGE_OK;
+    const uint32_t features = has_version ? version.features : 0;
     *peer_out = (struct coordinator_peer){
         .name = member.name,
         .zone = member.zone,
@@ -44,7 +44,8 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
         .has_replica = henge_member_metadata_get(&member, REPLICA_METADATA_KEY) != NULL,
         .is_reduced = henge_member_is_reduced(&member),
         .has_feature = (features & HENGE_FEATURE_TOPOLOGY) != 0,
-        .has_partitions = (features & HENGE_FEATURE_PARTITIONS) != 0};
+        .has_partitions = (features & HENGE_FEATURE_PARTITIONS) != 0,
+        .ignores_co_owners = !has_version || (version.major == 0 && version.minor < 3)};
     peer_out->has_transfers =
         henge_view_epoch(context) == 0 && placement_marker_digest(&member, &peer_out->digest);
 }
