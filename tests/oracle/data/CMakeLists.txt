@@ -6,8 +6,8 @@ foreach(name application disks epochs faults fetches gray gray_check history joi
         messages mistakes model operator primary replica scenario store)
     list(APPEND DATA_ORACLE_SOURCES managed/${name}.c)
 endforeach()
-foreach(name application changes clients damage directed faults firewalls leases orphans
-        refills relays repairs scenario silence stage storage)
+foreach(name application changes clients damage directed faults firewalls leases load orphans
+        records refills relays repairs scenario shape silence stage storage)
     list(APPEND DATA_ORACLE_SOURCES replica/${name}.c)
 endforeach()
 

@@ -88,7 +88,7 @@ static void configure(const struct member *member, struct henge_config *config) 
     config->threads = 0;
     config->nodes_max = 1;
     config->members_max = 64;
-    config->readers_max = 16;
+    config->readers_max = 64;
     config->receive_buffers = 64;
     config->probe_timeout_min_ms = 5 * TICK_MS;
     config->suspicion_max_factor = 2;

@@ -7,12 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct trace_options tracing = {.key = KEYS};
+struct trace_options tracing = {.key = KEYS_MAX};
 uint32_t failures;
 const char *const failure_names[FAILURE_COUNT] = {
-    "lost",    "incomplete", "sources",     "api",          "rereplication", "membership", "stuck",
-    "missing", "surplus",    "fetches",     "history",      "fencing",       "epochs",     "tokens",
-    "moved",   "outcome",    "unavailable", "precondition", "aborted"};
+    "lost",    "incomplete", "sources",     "api",        "rereplication", "membership", "stuck",
+    "missing", "surplus",    "fetches",     "history",    "fencing",       "epochs",     "tokens",
+    "moved",   "outcome",    "unavailable", "throughput", "precondition",  "aborted"};
 
 #define APPEND_ARGUMENTS(text, format)                                                             \
     do {                                                                                           \
@@ -49,7 +49,7 @@ void trace(const struct member *member, const char *format, ...) {
 
 void trace_range(const struct member *member, uint64_t after, uint64_t until, const char *format,
                  ...) {
-    if (tracing.is_verbose && (tracing.key == KEYS || key_is_in(tracing.key, after, until))) {
+    if (tracing.is_verbose && (tracing.key == KEYS_MAX || key_is_in(tracing.key, after, until))) {
         struct text text = {""};
         APPEND_ARGUMENTS(&text, format);
         trace(member, "(%08" PRIx64 ", %08" PRIx64 "] %s", after >> 32, until >> 32, text.chars);
@@ -85,7 +85,7 @@ void trace_view(struct member *member) {
         append_member(&text, &listed);
     }
     henge_reader_end(member->reader);
-    if (tracing.key < KEYS) {
+    if (tracing.key < KEYS_MAX) {
         const struct owners owners = view_owners(member, tracing.key);
         text_append(&text, "; owners %s next %s", text_of_set(owners.current).chars,
                     text_of_set(owners.next).chars);

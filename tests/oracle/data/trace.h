@@ -22,6 +22,7 @@ enum failure {
     FAILURE_MOVED,         /* managed: data moves needlessly */
     FAILURE_OUTCOME,       /* replica: an outcome is late, wrong or a needless failure */
     FAILURE_UNAVAILABLE,   /* managed: a fault that persists keeps keys unavailable */
+    FAILURE_THROUGHPUT,    /* replica: it does not return after a fault */
     FAILURE_PRECONDITION,  /* a directed scenario has missed the situation that it tests */
     FAILURE_ABORTED,       /* the process crashed or hung */
     FAILURE_COUNT
@@ -29,7 +30,7 @@ enum failure {
 
 struct trace_options {
     bool is_verbose, is_debug;
-    uint32_t key; /* only this key's writes and transfers are traced; KEYS: all transfers */
+    uint32_t key; /* only this key's writes and transfers are traced; KEYS_MAX: all transfers */
 };
 
 extern struct trace_options tracing;

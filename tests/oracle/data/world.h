@@ -17,7 +17,8 @@ enum {
     STORES_MAX = 16, /* over a whole run; a drained member's name is not reused */
     STORES_AT_ONCE_MAX = 12,
     MEMBERS_MAX = STORES_MAX + 2, /* the last ones are weight-0 clients without transfers */
-    KEYS = 256,
+    KEYS = 256,                   /* in gossip mode */
+    KEYS_MAX = 2048,
     WRITES_PER_KEY = 64,
     FETCHES_MAX = 8,
     WEIGHT_MAX = 2,
@@ -165,7 +166,7 @@ struct world {
     uint64_t installed_version;
     uint64_t last_lifecycle_ms; /* when a process last started or exited */
 
-    struct key keys[KEYS];
+    struct key keys[KEYS_MAX];
     bool takes_writes;
     uint64_t acknowledged, fetches, deleted;
     uint64_t last_fetch_ms;

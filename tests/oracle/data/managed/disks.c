@@ -37,7 +37,7 @@ void disks_prepare(struct member *member) {
 
 void disks_wipe(const struct member *member, bool keeps_data_dir) {
     struct host *host = host_of(member);
-    memset(host->disk, 0, sizeof(host->disk));
+    memset(host->disk, 0, model.keys * sizeof(host->disk[0]));
     memset(host->states, 0, sizeof(host->states));
     host->disk_changes++;
     host->has_lost_data = keeps_data_dir;
@@ -65,10 +65,10 @@ void disks_mount_foreign(void) {
 
 struct volume {
     struct saved_file *files;
-    struct copy keys[MANAGED_KEYS];
+    struct copy keys[KEYS_MAX];
     struct henge_storage_state states[SHARDS_MAX];
     uint64_t refill_epoch;
-    uint32_t hurt_keys;
+    struct key_set hurt_keys;
 };
 
 static struct volume spare;
@@ -90,7 +90,9 @@ static void mount_spare(const struct member *member, uint64_t stale_epoch) {
     memcpy(host->disk, spare.keys, sizeof(host->disk));
     memcpy(host->states, spare.states, sizeof(host->states));
     host->refill_epoch = spare.refill_epoch;
-    host->hurt_keys |= spare.hurt_keys; /* the damage returns with its volume */
+    KEY_SET_FOR_EACH(key, &spare.hurt_keys) { /* the damage returns with its volume */
+        key_set_add(&host->hurt_keys, key);
+    }
     host->stale_epoch = stale_epoch;
     spare = (struct volume){0};
 }

@@ -242,6 +242,24 @@ void epochs_check_quorum(uint64_t epoch, uint32_t key, member_set replied) {
     }
 }
 
+/* Returns the key's owners in the latest epoch, or none if no view of it is at hand. */
+static member_set latest_owners(const struct epoch *epoch, uint32_t key) {
+    if (key < MANAGED_KEYS) {
+        return epoch->keys[key].current;
+    }
+    member_set owners = 0;
+    for (uint32_t i = 0; i < world.stores_used && owners == 0; i++) {
+        const struct member *member = &world.members[i];
+        const struct henge_view *view;
+        if (model_is_serving(member)) {
+            henge_reader_begin(member->reader, &view);
+            owners = henge_view_epoch(view) == epoch->number ? placement_in(view, key).current : 0;
+            henge_reader_end(member->reader);
+        }
+    }
+    return owners;
+}
+
 void epochs_audit(uint32_t key) {
     const struct epoch *epoch = &epochs[epochs_count > 0 ? epochs_count - 1 : 0];
     if (epochs_count == 0 || !epoch->has_keys || !epoch->has_roster) {
@@ -251,7 +269,7 @@ void epochs_audit(uint32_t key) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
         voters |= model.hosts[i].disk_epoch <= epoch->number ? set_of(i) : 0;
     }
-    model.workload->audit(key, epoch->keys[key].current, voters & ~epoch->roster.empty);
+    model.workload->audit(key, latest_owners(epoch, key), voters & ~epoch->roster.empty);
 }
 
 /* --- Tokens --- */

@@ -137,7 +137,7 @@ bool managed_faults_may_damage(const struct member *member) {
 bool managed_faults_may_lose_data(const struct member *member) {
     bool is_safe = are_others_repaired(member, true);
     for (uint32_t i = 0; i < world.stores_used; i++) {
-        is_safe &= i == member->index || model.hosts[i].hurt_keys == 0;
+        is_safe &= i == member->index || model.hosts[i].hurt_keys.count == 0;
     }
     return is_safe;
 }

@@ -51,6 +51,8 @@ static bool has_own_keys(const struct member *member) {
             return UNMET(FAILURE_API, "GAINED and LOST disagree with the view of %s on key %u",
                          member->name, key);
         }
+    }
+    for (uint32_t key = 0; key < model.keys; key++) {
         if (host->disk[key].counter != 0 && !view_is_replica(member, key)) {
             return UNMET(FAILURE_SURPLUS, "%s keeps key %u, which it does not own", member->name,
                          key);
@@ -108,6 +110,9 @@ bool managed_converge(void) {
     }
     trace(NULL, "SETTLED in epoch %" PRIu64, epochs_latest());
     managed_check_service();
+    if (model.workload->check_throughput != NULL) {
+        model.workload->check_throughput();
+    }
     epochs_check_tokens();
     return failures == 0;
 }

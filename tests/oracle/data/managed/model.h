@@ -8,10 +8,13 @@
 
 #include "henge/storage.h"
 #include "henge/topology.h"
+#include "tests/oracle/data/managed/key_set.h"
 #include "tests/oracle/data/trace.h"
 
-enum { MANAGED_KEYS = 32 }; /* the first of world.keys */
-enum { SHARDS_MAX = 4 };
+/* The first of world.keys. With --replica there may be more, but only these are probed for their
+ * tokens and their availability. */
+enum { MANAGED_KEYS = 32 };
+enum { SHARDS_MAX = 16 };
 
 /* Rules of henge/primary.h that the application can be made to break. */
 enum application_mutant {
@@ -30,7 +33,7 @@ enum copy_damage { DAMAGE_NONE = 0, DAMAGE_VALUE, DAMAGE_VERSION, DAMAGE_RANGE }
 
 struct copy_flaw {
     enum copy_damage kind;
-    uint8_t first, last; /* the keys whose hashes the engine reports */
+    uint16_t first, last; /* the keys whose hashes the engine reports */
 };
 
 /* A key on a disk. `value` is an index into the history, and 0 is the initial value. */
@@ -51,10 +54,10 @@ static inline void copy_merge(struct copy *stored, struct copy other) {
 /* What the managed mode adds to a struct member. */
 struct host {
     struct henge_topology *topology;
-    struct copy disk[MANAGED_KEYS];
+    struct copy disk[KEYS_MAX];
     struct henge_storage_state states[SHARDS_MAX]; /* on that disk, with --replica */
     uint32_t disk_changes;                         /* counts the wipes and swaps */
-    uint32_t hurt_keys; /* a bit for each that was damaged, until all have been restored */
+    struct key_set hurt_keys;       /* were damaged, and not all of them have been restored */
     uint64_t gained[MANAGED_KEYS];  /* the token of the last GAINED; 0 after a LOST */
     uint64_t fetched[MANAGED_KEYS]; /* the epoch of the last full fetch that has arrived */
     uint64_t dropped[MANAGED_KEYS]; /* this process's last drop_before */
@@ -94,12 +97,15 @@ struct workload {
     /* Hangs the member's disk, or else a thread, until then; 0 ends the hang. NULL: the store has
      * no threads, storage calls or connections, so gray.c models the effects on its requests. */
     void (*hang)(struct member *member, bool is_disk, uint64_t until_ms);
+    /* Checks a cluster that has settled. NULL: the store has no such check. */
+    void (*check_throughput)(void);
     bool reports_fetches; /* in host->fetched */
 };
 
 struct model {
     const struct workload *workload;
     enum application_mutant mutant;
+    uint32_t keys;
     uint32_t init_members, out_after_ms;
     uint32_t slow_percent; /* of the messages and disk writes take seconds */
     bool has_members_without_store;

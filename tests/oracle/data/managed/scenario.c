@@ -27,6 +27,9 @@ static bool chance(uint32_t percent) {
 void managed_choose_parameters(void) {
     struct parameters *chosen = &world.parameters;
     chosen->stores = between(3, chance(75) ? 5 : 8);
+    if (!only_is_set() && chance(2)) {
+        chosen->stores = between(9, STORES_AT_ONCE_MAX);
+    }
     chosen->replicas = chance(70) ? 3 : between(1, chosen->stores < 5 ? chosen->stores : 5);
     chosen->zones = chance(60) ? 0 : between(2, 4);
     chosen->vnodes = between(1, 3);
@@ -36,6 +39,7 @@ void managed_choose_parameters(void) {
     chosen->keep_ms = between(100, 2000);
     chosen->data_dir_percent = 100;
     chosen->opens_early = chance(50);
+    model.keys = MANAGED_KEYS;
     model.init_members = chance(70) ? chosen->stores : 0;
     model.out_after_ms = chance(50) ? between(1000, 10000) : UINT32_MAX;
     model.has_members_without_store = chance(20);

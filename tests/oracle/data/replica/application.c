@@ -11,6 +11,8 @@
 #include "tests/oracle/data/replica/damage.h"
 #include "tests/oracle/data/replica/faults.h"
 #include "tests/oracle/data/replica/leases.h"
+#include "tests/oracle/data/replica/load.h"
+#include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
@@ -26,7 +28,7 @@ struct process *process_of(const struct member *member) {
 }
 
 uint32_t process_shards(const struct member *member) {
-    return replica_settings.shards[member->index];
+    return shape.shards[member->index];
 }
 
 bool process_is_polling(const struct member *member, uint32_t shard) {
@@ -220,11 +222,15 @@ static void run(struct member *member) {
 
 static void tick(void) {
     store_tick();
-    clients_tick();
+    clients_check_deadlines();
+    load_tick();
     leases_tick();
     damage_tick();
     gray_tick(); /* a thread that it releases runs before the deadlines are checked again */
     epochs_audit((uint32_t)(world.now_ms / TICK_MS % MANAGED_KEYS));
+    if (model.keys > MANAGED_KEYS) {
+        epochs_audit((uint32_t)(world.now_ms / TICK_MS % model.keys));
+    }
 }
 
 static uint32_t fetches_running(const struct member *member) {
@@ -244,4 +250,5 @@ const struct workload replica_workload = {.preload = clients_preload,
                                           .submit = clients_submit_anywhere,
                                           .succeeded_ms = clients_succeeded_ms,
                                           .audit = storage_audit,
-                                          .hang = replica_faults_hang};
+                                          .hang = replica_faults_hang,
+                                          .check_throughput = load_check_throughput};

@@ -23,7 +23,6 @@ struct process {
 
 /* What a seed chooses for all members. */
 struct replica_settings {
-    uint32_t shards[STORES_MAX];
     uint32_t tombstone_age_s, repair_interval_s;
     uint64_t stream_bytes_per_s;
 };

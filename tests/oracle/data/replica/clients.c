@@ -2,32 +2,49 @@
 #include "tests/oracle/data/replica/clients.h"
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/replica/application.h"
+#include "tests/oracle/data/replica/records.h"
+#include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
 #include <string.h>
 
-enum { HOT_KEYS = 3, IN_FLIGHT_MAX = 1024, CODES = 6 };
-/* More operations on one key would make the history too expensive to check. */
-enum { PER_KEY_MAX = 9, PER_KEY_AND_MEMBER_MAX = 3 };
+enum { CODES = 6, FEW_PER_KEY = 9, FEW_PER_KEY_AND_MEMBER = 3 };
+/* More concurrent writes would make a key's history too expensive to check. */
+enum { WRITES_PER_KEY_MAX = 32 };
 /* Starting or destroying a runtime blocks, which advances the simulated clocks of all runtimes. */
 enum { CLOCK_LEAD_MS = 500 };
 
 bool clients_expect_success;
 
-static struct client_operation *in_flight[IN_FLIGHT_MAX];
+static struct {
+    uint32_t all, writes;
+    uint16_t on[STORES_MAX];
+} in_flight[KEYS_MAX];
 static uint32_t in_flight_count;
+static uint32_t first_in_flight; /* all operations with lower IDs have ended */
 static uint64_t succeeded_ms[STORES_MAX][MANAGED_KEYS][2];
-
-static uint64_t reads_from_ms[MANAGED_KEYS], writes_from_ms[MANAGED_KEYS];
 
 static uint32_t roll(uint32_t limit) {
     return draw(DICE_WRITES, limit);
 }
 
+/* Returns the first operation in flight with this ID or a higher one, or NULL. */
+static struct client_operation *next_in_flight(uint32_t id) {
+    struct client_operation *operation = operations_at(id);
+    while (operation != NULL && operation->ended != 0) {
+        first_in_flight += operation->id == first_in_flight;
+        operation = operations_at(operation->id + 1);
+    }
+    return operation;
+}
+
+#define FOR_EACH_IN_FLIGHT(operation)                                                              \
+    for (struct client_operation *operation = next_in_flight(first_in_flight); operation != NULL;  \
+         operation = next_in_flight(operation->id + 1))
+
 uint32_t clients_update(void *context, struct henge_update *update) {
     const uint32_t key = key_decode(update->key, update->key_bytes);
     const uint32_t found = value_decode(key, update->value, update->value_bytes);
-    struct value_bytes bytes;
     uint32_t id = UINT32_MAX;
     (void)context;
     memcpy(&id, update->argument, update->argument_bytes == sizeof(id) ? sizeof(id) : 0);
@@ -42,8 +59,8 @@ uint32_t clients_update(void *context, struct henge_update *update) {
     if (operation->action == ACTION_TAKE) {
         henge_update_delete(update);
     } else if (operation->action == ACTION_APPEND || found == 0) {
-        value_encode(values_make(operation, found), &bytes);
-        henge_update_set(update, bytes.bytes, bytes.size);
+        const uint32_t value = values_make(operation, found);
+        henge_update_set(update, value_encode(value), value_size(value));
     }
     return id % CODES;
 }
@@ -65,19 +82,20 @@ static uint32_t seen_by(const struct client_operation *operation,
 }
 
 static void end(struct client_operation *operation, enum henge_outcome outcome, uint32_t seen) {
-    uint32_t index = 0;
-    while (in_flight[index] != operation) {
-        index++;
-    }
-    in_flight[index] = in_flight[--in_flight_count];
+    in_flight[operation->key].all--;
+    in_flight[operation->key].writes -= operation->action > ACTION_EXISTS;
+    in_flight[operation->key].on[operation->member]--;
+    in_flight_count--;
     operations_end(operation, outcome, seen);
 }
 
 static void note_success(struct client_operation *operation) {
     const enum action action = operation->action;
     const uint32_t key = operation->key;
-    uint64_t *ms = &succeeded_ms[operation->member][key][action > ACTION_EXISTS];
-    *ms = operation->begun_ms > *ms ? operation->begun_ms : *ms;
+    if (key < MANAGED_KEYS) {
+        uint64_t *ms = &succeeded_ms[operation->member][key][action > ACTION_EXISTS];
+        *ms = operation->begun_ms > *ms ? operation->begun_ms : *ms;
+    }
     world.acknowledged += action > ACTION_EXISTS;
     if (values_writer(operation->seen) != NULL) {
         storage_expose(key, operation->seen);
@@ -114,12 +132,22 @@ static void done(void *context, const struct henge_result *result) {
 }
 
 void clients_abandon(const struct member *member) {
-    for (uint32_t i = in_flight_count; i-- > 0;) {
-        if (in_flight[i]->member == member->index) {
-            if (in_flight[i]->must_succeed || process_of(member)->has_stopped) {
-                fail(FAILURE_OUTCOME, "operation %u never completes", in_flight[i]->id);
+    FOR_EACH_IN_FLIGHT(operation) {
+        if (operation->member == member->index) {
+            if (operation->must_succeed || process_of(member)->has_stopped) {
+                fail(FAILURE_OUTCOME, "operation %u never completes", operation->id);
             }
-            end(in_flight[i], HENGE_IN_DOUBT, SEEN_ANYTHING);
+            end(operation, HENGE_IN_DOUBT, SEEN_ANYTHING);
+        }
+    }
+}
+
+void clients_check_deadlines(void) {
+    FOR_EACH_IN_FLIGHT(operation) {
+        if (operation->deadline_ns + TICK_MS * UINT64_C(1000000) <= world_now_ns() &&
+            process_is_polling(&world.members[operation->member], operation->shard)) {
+            fail(FAILURE_OUTCOME, "operation %u on key %u has outlasted its timeout", operation->id,
+                 operation->key);
         }
     }
 }
@@ -156,16 +184,15 @@ const struct client_operation *clients_submit(struct member *member, uint32_t sh
     struct client_operation *operation = operations_begin(key, action);
     const struct key_bytes key_bytes = {world.seed, key};
     const bool is_put = action == ACTION_PUT;
-    struct value_bytes value;
-    value_encode(is_put ? values_make(operation, 0) : 0, &value);
+    const uint32_t value = is_put ? values_make(operation, 0) : 0;
     const struct henge_operation given = {
         .size_bytes = sizeof(given),
         .kind = action < ACTION_APPEND ? (enum henge_operation_kind)action : HENGE_OP_UPDATE,
         .command = action,
         .key = &key_bytes,
         .key_bytes = sizeof(key_bytes),
-        .value = is_put ? (const void *)value.bytes : &operation->id,
-        .value_bytes = is_put ? value.size : sizeof(operation->id),
+        .value = is_put ? value_encode(value) : &operation->id,
+        .value_bytes = is_put ? value_size(value) : sizeof(operation->id),
         .timeout_ms = timeout_ms,
         .done = done,
         .context = operation};
@@ -178,26 +205,26 @@ const struct client_operation *clients_submit(struct member *member, uint32_t sh
         world_now_ns() +
         (lead_ms + (timeout_ms != 0 ? timeout_ms : DEFAULT_TIMEOUT_MS)) * UINT64_C(1000000);
     const enum henge_status status = henge_shard_submit(process_enter(member, shard), &given);
-    if (status == HENGE_STOPPED) {
+    /* Nothing but a high load can fill a shard's memory. */
+    if (status == HENGE_STOPPED || (status == HENGE_FULL && shape.load_percent > 0)) {
         operations_end(operation, HENGE_NOT_EXECUTED, SEEN_ANYTHING);
-        return NULL;
+        return status == HENGE_FULL ? operation : NULL;
     }
-    require(in_flight_count < IN_FLIGHT_MAX ? status : HENGE_FULL, "henge_shard_submit");
+    require(status, "henge_shard_submit");
     if (key == tracing.key) {
         trace(member, "operation %u on shard %u: %s %u", operation->id, shard, action_names[action],
               operation->last_value);
     }
-    in_flight[in_flight_count++] = operation;
+    in_flight[key].all++;
+    in_flight[key].writes += action > ACTION_EXISTS;
+    in_flight[key].on[member->index]++;
+    in_flight_count++;
     return operation;
 }
 
-static bool has_room(const struct member *member, uint32_t key) {
-    uint32_t all = 0, own = 0;
-    for (uint32_t i = 0; i < in_flight_count; i++) {
-        all += in_flight[i]->key == key;
-        own += in_flight[i]->key == key && in_flight[i]->member == member->index;
-    }
-    return all < PER_KEY_MAX && own < PER_KEY_AND_MEMBER_MAX;
+bool clients_have_few(const struct member *member, uint32_t key) {
+    return in_flight[key].all < FEW_PER_KEY &&
+           in_flight[key].on[member->index] < FEW_PER_KEY_AND_MEMBER;
 }
 
 static enum action choose_action(bool is_write) {
@@ -207,25 +234,18 @@ static enum action choose_action(bool is_write) {
     return is_write ? writes[roll(8)] : roll(6) == 0 ? ACTION_EXISTS : ACTION_GET;
 }
 
-static struct member *any_member(void) {
-    return &world.members[roll(world.stores_used)];
-}
-
-/* Some clients pipeline their operations. */
-static void submit_some(struct member *member, uint32_t key, uint32_t write_percent, uint32_t count,
-                        uint32_t timeout_ms) {
-    const uint32_t shard = roll(process_shards(member));
-    for (; count > 0 && process_is_polling(member, shard) && has_room(member, key); count--) {
-        (void)clients_submit(member, shard, key, choose_action(roll(100) < write_percent),
-                             timeout_ms);
-    }
+const struct client_operation *clients_submit_random(struct member *member, uint32_t shard,
+                                                     uint32_t key, bool is_write,
+                                                     uint32_t timeout_ms) {
+    is_write &= in_flight[key].writes < WRITES_PER_KEY_MAX;
+    return clients_submit(member, shard, key, choose_action(is_write), timeout_ms);
 }
 
 void clients_read_as_primary(struct member *member, uint32_t key) {
     const uint64_t hash = world.keys[key].hash;
     const uint32_t shard = henge_shard_of(hash, process_shards(member));
     const struct henge_view *view;
-    if (!member->is_open || !process_is_polling(member, shard) || !has_room(member, key)) {
+    if (!member->is_open || !process_is_polling(member, shard) || !clients_have_few(member, key)) {
         return;
     }
     henge_reader_begin(member->reader, &view);
@@ -237,38 +257,16 @@ void clients_read_as_primary(struct member *member, uint32_t key) {
 }
 
 void clients_submit_anywhere(uint32_t key, bool is_write) {
+    struct member *member =
+        model.gateway != NULL ? model.gateway : &world.members[roll(world.stores_used)];
+    const uint32_t shard = roll(process_shards(member));
     bool is_waiting = false;
-    for (uint32_t i = 0; i < in_flight_count; i++) {
-        is_waiting |= in_flight[i]->key == key && is_gateway(in_flight[i]->member) &&
-                      in_flight[i]->begun_ms + 1000 > world.now_ms;
+    FOR_EACH_IN_FLIGHT(operation) {
+        is_waiting |= operation->key == key && is_gateway(operation->member) &&
+                      operation->begun_ms + 1000 > world.now_ms;
     }
-    if (!is_waiting || (key < HOT_KEYS && model.gateway == NULL)) {
-        submit_some(model.gateway != NULL ? model.gateway : any_member(), key, is_write ? 100 : 0,
-                    1, 0);
-    }
-}
-
-void clients_reserve(uint32_t key, uint64_t reads_ms, uint64_t writes_ms) {
-    reads_from_ms[key] = reads_ms;
-    writes_from_ms[key] = writes_ms;
-}
-
-void clients_tick(void) {
-    static const uint32_t timeouts_ms[] = {0, 0, 1500, 300};
-    for (uint32_t i = 0; i < in_flight_count; i++) {
-        const struct client_operation *operation = in_flight[i];
-        if (operation->deadline_ns + TICK_MS * UINT64_C(1000000) <= world_now_ns() &&
-            process_is_polling(&world.members[operation->member], operation->shard)) {
-            fail(FAILURE_OUTCOME, "operation %u on key %u has outlasted its timeout", operation->id,
-                 operation->key);
-        }
-    }
-    if (world.takes_writes && roll(2) == 0) {
-        /* Keys that are mostly read keep their old versions and their tombstones. */
-        const uint32_t key = roll(roll(2) == 0 ? HOT_KEYS : MANAGED_KEYS);
-        const uint32_t count = roll(4) == 0 ? 3 : 1, timeout_ms = timeouts_ms[roll(4)];
-        const uint32_t write_percent = key < HOT_KEYS || key % 2 == 0 ? 55 : 20;
-        submit_some(any_member(), key, world.now_ms < writes_from_ms[key] ? 0 : write_percent,
-                    world.now_ms < reads_from_ms[key] ? 0 : count, timeout_ms);
+    if ((!is_waiting || (key < HOT_KEYS && model.gateway == NULL)) &&
+        process_is_polling(member, shard) && clients_have_few(member, key)) {
+        (void)clients_submit_random(member, shard, key, is_write, 0);
     }
 }

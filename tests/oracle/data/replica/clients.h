@@ -4,18 +4,23 @@
 
 #include "tests/oracle/data/managed/history.h"
 
+enum { HOT_KEYS = 3 };
+
 extern bool clients_expect_success; /* of the operations that begin now */
 
 /* Submits an operation to a shard of a serving member. 0 is the default timeout. Returns NULL if
- * the member is stopping. */
+ * the member is stopping. One that is rejected by backpressure has ended as not executed. */
 const struct client_operation *clients_submit(struct member *member, uint32_t shard, uint32_t key,
                                               enum action action, uint32_t timeout_ms);
+/* The same for a random read or write. It reads if the key has very many writes in flight. */
+const struct client_operation *clients_submit_random(struct member *member, uint32_t shard,
+                                                     uint32_t key, bool is_write,
+                                                     uint32_t timeout_ms);
+/* Whether the key has few operations in flight, both in all and on this member. */
+bool clients_have_few(const struct member *member, uint32_t key);
 /* Reads the key on the shard that stores it, if the member considers itself its primary. */
 void clients_read_as_primary(struct member *member, uint32_t key);
-/* Checks the deadlines and, while world.takes_writes, submits random operations. */
-void clients_tick(void);
-/* Keeps the random operations from reading and from writing the key before these times. */
-void clients_reserve(uint32_t key, uint64_t reads_ms, uint64_t writes_ms);
+void clients_check_deadlines(void);
 uint32_t clients_in_flight(void);
 /* The member's process has exited, which leaves its operations in doubt. */
 void clients_abandon(const struct member *member);

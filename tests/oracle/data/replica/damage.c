@@ -5,6 +5,7 @@
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/application.h"
+#include "tests/oracle/data/replica/records.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/tally.h"
 
@@ -12,14 +13,17 @@ static uint32_t roll(uint32_t limit) {
     return draw(DICE_SCHEDULE, limit);
 }
 
-/* Returns the keys from one to another in the order of their hashes, with a bit for each. */
-static uint32_t keys_between(uint32_t first, uint32_t last) {
-    uint32_t keys = 0;
-    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
-        const uint64_t hash = world.keys[key].hash;
-        keys |= hash >= world.keys[first].hash && hash <= world.keys[last].hash ? set_of(key) : 0;
+/* Returns the keys from one to another in the order of their hashes. */
+static const uint32_t *keys_between(uint32_t first, uint32_t last, uint32_t *count_out) {
+    return keys_in(world.keys[first].hash, world.keys[last].hash, count_out);
+}
+
+static bool may_damage(const struct member *member, uint32_t key) {
+    bool is_allowed = !storage_is_dirty(member, key);
+    for (uint32_t i = 0; i < world.stores_used; i++) {
+        is_allowed &= i == member->index || !key_set_has(&model.hosts[i].hurt_keys, key);
     }
-    return keys;
+    return is_allowed;
 }
 
 /* Returns false, with no effect, if that would exceed the limit or hit a copy in the cache. */
@@ -27,36 +31,34 @@ static bool damage(const struct member *member, enum copy_damage kind, uint32_t 
                    uint32_t last) {
     static const char *const names[] = {"", "flipped value", "flipped version", "unreadable range"};
     struct host *host = host_of(member);
-    const uint32_t keys = keys_between(first, last);
-    bool is_allowed = keys != 0 && (kind == DAMAGE_RANGE || host->disk[first].counter != 0);
-    for (uint32_t i = 0; i < world.stores_used; i++) {
-        is_allowed &= i == member->index || (model.hosts[i].hurt_keys & keys) == 0;
-    }
-    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
-        is_allowed &= !set_has(keys, key) || !storage_is_dirty(member, key);
+    uint32_t count;
+    const uint32_t *keys = keys_between(first, last, &count);
+    bool is_allowed = count > 0 && (kind == DAMAGE_RANGE || host->disk[first].counter != 0);
+    for (uint32_t i = 0; i < count; i++) {
+        is_allowed &= may_damage(member, keys[i]);
     }
     if (!is_allowed) {
         return false;
     }
     tally("damage", names[kind]);
     trace(member, "FAULT %s, from key %u to key %u", names[kind], first, last);
-    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
-        if (set_has(keys, key)) {
-            host->disk[key].damage = (struct copy_flaw){kind, (uint8_t)first, (uint8_t)last};
-        }
+    for (uint32_t i = 0; i < count; i++) {
+        host->disk[keys[i]].damage = (struct copy_flaw){kind, (uint16_t)first, (uint16_t)last};
+        key_set_add(&host->hurt_keys, keys[i]);
     }
-    host->hurt_keys |= keys;
     return true;
 }
 
 void damage_inject(void) {
     const struct member *member = faults_pick_member();
     const enum copy_damage kind = (enum copy_damage)(DAMAGE_VALUE + roll(3));
-    const uint32_t limit = roll(4) == 0 ? MANAGED_KEYS : 4;
+    const uint32_t limit = roll(4) == 0 ? model.keys : model.keys / 8;
     for (uint32_t i = 0; i < 8 && member != NULL && managed_faults_may_damage(member); i++) {
-        const uint32_t first = roll(roll(2) == 0 ? 3 : MANAGED_KEYS); /* often a hot key */
-        const uint32_t last = kind == DAMAGE_RANGE ? roll(MANAGED_KEYS) : first;
-        if (set_count(keys_between(first, last)) <= limit && damage(member, kind, first, last)) {
+        const uint32_t first = roll(roll(2) == 0 ? 3 : model.keys); /* often a hot key */
+        const uint32_t last = kind == DAMAGE_RANGE ? roll(model.keys) : first;
+        uint32_t count;
+        (void)keys_between(first, last, &count);
+        if (count <= limit && damage(member, kind, first, last)) {
             return;
         }
     }
@@ -64,7 +66,7 @@ void damage_inject(void) {
 
 static bool has_damaged_copy(const struct member *member) {
     bool has_any = false;
-    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
+    for (uint32_t key = 0; key < model.keys; key++) {
         has_any |= host_of(member)->disk[key].damage.kind != DAMAGE_NONE;
     }
     return has_any;
@@ -75,13 +77,13 @@ void damage_tick(void) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
         const struct member *member = &world.members[i];
         struct host *host = host_of(member);
-        if (host->hurt_keys != 0 &&
+        if (host->hurt_keys.count > 0 &&
             (member->is_retired ||
              (member->is_open && !host->is_foreign && host->disk_epoch != NEVER &&
               !has_damaged_copy(member) && process_stats(member).ranges_damaged == 0))) {
             trace(member, "has no damage left");
             tally("damage", member->is_retired ? "gone with its member" : "members restored");
-            host->hurt_keys = 0;
+            host->hurt_keys = (struct key_set){0};
         }
     }
 }
@@ -89,7 +91,7 @@ void damage_tick(void) {
 bool damage_is_restored(void) {
     uint32_t keys = 0;
     for (uint32_t i = 0; i < world.stores_used; i++) {
-        keys |= model.hosts[i].hurt_keys;
+        keys += model.hosts[i].hurt_keys.count;
     }
     return keys == 0;
 }

@@ -146,25 +146,24 @@ static void slow_write(void) {
     world_run(500);
 }
 
-/* The primary moves away and back while its round waits for one vote. The vote is held up only
- * just before the failover, because a link that is found to fail would prevent the return. */
+/* The primary moves away and back while its round waits for one vote. It is deposed by a pause,
+ * because a member that was set aside for a fault returns only after a delay. */
 static void away_and_back(void) {
     struct member *slow = stage.third, *lost = stage.second;
-    stage_deafen();
-    world_run(1400);
     stage_hold_streams(slow, stage.first);
     stage_hold_streams(stage.first, lost);
     const struct client_operation *append = stage_submit(stage.first, ACTION_APPEND, 30000);
     world_run_ticks(4);
     network_reset_streams(lost);
     world.delayed[stage.first->index] = 0;
+    stage.first->paused_until_ms = NEVER;
     AWAIT(stage_primary(stage.second) == stage.second);
     stage_execute(stage.second, ACTION_APPEND, 0);
     stage_execute(stage.second, ACTION_APPEND, 0);
     PRECONDITION(append->ended == 0);
-    stage_restore();
+    stage.first->paused_until_ms = 0;
     AWAIT(stage_primary(stage.first) != stage.first);
-    /* In about a quarter of the seeds, it cannot catch up without the slow owner. */
+    /* In a few seeds, it cannot catch up without the slow owner. */
     RUN_UNTIL(stage_primary(stage.first) == stage.first, 3000);
     world_run(draw(DICE_SCHEDULE, 2000));
 }

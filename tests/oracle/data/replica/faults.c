@@ -4,6 +4,7 @@
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/orphans.h"
+#include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
 #include <string.h>
@@ -50,7 +51,7 @@ static void fill_disk(struct member *member) {
 static void limit_space(struct member *member) {
     storage_faults[member->index].limited_until_ms = begin(member, "nearly full disk");
     storage_faults[member->index].usable_bytes =
-        storage_stored_bytes(member) + roll(roll(2) == 0 ? DISK_BYTES / 5 : DISK_BYTES / 20);
+        storage_stored_bytes(member) + roll((uint32_t)shape.disk_bytes / (roll(2) == 0 ? 5 : 20));
 }
 
 static void limit_all_space(struct member *member) {
@@ -58,7 +59,7 @@ static void limit_all_space(struct member *member) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
         storage_faults[i].limited_until_ms = storage_faults[member->index].limited_until_ms;
         storage_faults[i].usable_bytes =
-            storage_stored_bytes(&world.members[i]) + roll(DISK_BYTES / 15);
+            storage_stored_bytes(&world.members[i]) + roll((uint32_t)shape.disk_bytes / 15);
     }
 }
 

@@ -5,6 +5,7 @@
 #include "tests/oracle/data/member.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/load.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/tally.h"
 #include "tests/oracle/data/view.h"
@@ -49,7 +50,7 @@ static struct member *serving_primary(uint32_t key) {
 void orphan_writes(struct member *member) {
     static const enum action actions[] = {ACTION_DELETE, ACTION_APPEND, ACTION_PUT, ACTION_CREATE};
     const uint32_t key = roll(MANAGED_KEYS), count = 1 + roll(3);
-    clients_reserve(key, NEVER, NEVER);
+    load_reserve(key, NEVER, NEVER);
     for (uint32_t i = 0; i < count; i++) {
         for (uint32_t ms = 0; ms < 8000 && serving_primary(key) == NULL; ms += TICK_MS) {
             world_run(TICK_MS);
@@ -66,7 +67,7 @@ void orphan_writes(struct member *member) {
         }
     }
     const uint64_t quiet_ms = world.now_ms + roll(20000);
-    clients_reserve(key, quiet_ms, quiet_ms + 5000);
+    load_reserve(key, quiet_ms, quiet_ms + 5000);
 }
 
 /* A deletion fails on the first owner, and an update of the old value on the second. The first then

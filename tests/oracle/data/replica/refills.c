@@ -7,6 +7,7 @@
 #include "tests/oracle/data/network.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/view.h"
 
@@ -36,7 +37,7 @@ void cached_refill(void) {
 static struct member *add_joiner(void) {
     faults_join(NULL);
     struct member *joiner = &world.members[world.stores_used - 1];
-    replica_settings.shards[joiner->index] = 2;
+    shape.shards[joiner->index] = 2;
     stage_pause_effects(joiner, CALL_SYNC);
     return joiner;
 }
@@ -88,7 +89,7 @@ void refill_among_sweeps(void) {
     }
     AWAIT(clients_in_flight() == 0);
     replica_settings.stream_bytes_per_s = 24000; /* the sweeps would use twice that */
-    replica_settings.shards[member->index] = world.parameters.fetches_max = 1;
+    shape.shards[member->index] = world.parameters.fetches_max = 1;
     stage_reboot(member);
     AWAIT(has_tombstone(member));
     PRECONDITION(model_status(member).refill_epoch != 0);

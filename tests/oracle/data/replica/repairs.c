@@ -2,6 +2,7 @@
 #include "tests/oracle/data/replica/repairs.h"
 #include "tests/oracle/data/replica/application.h"
 #include "tests/oracle/data/replica/clients.h"
+#include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/stage.h"
 #include <inttypes.h>
 #include <string.h>
@@ -49,7 +50,8 @@ void small_budget(void) {
     const uint64_t bytes =
         process_stats(stage.third).stream_bytes_received - before.stream_bytes_received;
     const uint64_t allowed = before.stream_bytes_per_s * (world.now_ms - began_ms + 1000) / 1000;
-    if (bytes == 0 || bytes > allowed + (uint64_t)VALUE_BYTES_MAX * process_shards(stage.third)) {
+    if (bytes == 0 ||
+        bytes > allowed + (uint64_t)shape.large_value_bytes * process_shards(stage.third)) {
         fail(FAILURE_FETCHES, "%s has received %" PRIu64 " bytes, with a budget of %" PRIu64,
              stage.third->name, bytes, allowed);
     }

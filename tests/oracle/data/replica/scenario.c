@@ -15,6 +15,8 @@
 #include "tests/oracle/data/replica/damage.h"
 #include "tests/oracle/data/replica/faults.h"
 #include "tests/oracle/data/replica/leases.h"
+#include "tests/oracle/data/replica/load.h"
+#include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/replica/stage.h"
 #include "tests/oracle/data/replica/storage.h"
 #include "tests/oracle/data/tally.h"
@@ -47,9 +49,8 @@ void replica_scenario_use_damage(void) {
 static void choose_settings(void) {
     struct replica_settings *chosen = &replica_settings;
     managed_choose_parameters();
-    for (uint32_t i = 0, shards_max = roll(3) == 0 ? SHARDS_MAX : 2; i < STORES_MAX; i++) {
-        chosen->shards[i] = 1 + roll(shards_max);
-    }
+    const bool has_load = directed == NULL && only_selects("load", roll(4) == 0);
+    shape_choose(directed != NULL || (only_is_set() && !has_load), has_load);
     chosen->tombstone_age_s = 1 + roll(5);
     /* Only a periodic pass finds the damage that no client reads. */
     has_damage |= directed == NULL && !only_is_set() && roll(3) == 0;
@@ -58,7 +59,8 @@ static void choose_settings(void) {
         world.parameters.replicas = 3;
     }
     chosen->repair_interval_s = has_damage || roll(8) == 0 ? 5 + roll(20) : UINT32_MAX;
-    chosen->stream_bytes_per_s = roll(5) == 0 ? 50000 : 0;
+    chosen->stream_bytes_per_s =
+        roll(5) == 0 ? 50000 * model.keys / MANAGED_KEYS + shape_data_bytes() / 4 : 0;
     if (directed != NULL) {
         world.parameters.stores = model.init_members = directed->members;
         world.parameters.replicas = directed->replicas;
@@ -76,10 +78,6 @@ static void choose_settings(void) {
     for (uint32_t i = 0, is_skewed = directed == NULL && roll(4) == 0; i < STORES_MAX && is_skewed;
          i++) {
         world.members[i].clock_ahead_ms = roll(SKEW_MS_MAX);
-    }
-    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
-        world.keys[key].hash =
-            henge_ring_hash(&(struct key_bytes){world.seed, key}, sizeof(struct key_bytes));
     }
     trace(NULL, "tombstone_age_s %u, repair_interval_s %u, stream_bytes_per_s %u",
           chosen->tombstone_age_s, chosen->repair_interval_s, (uint32_t)chosen->stream_bytes_per_s);
@@ -121,19 +119,15 @@ static bool heals(void) {
     return failures == 0;
 }
 
-static bool survives_faults(void) {
+/* Injects overlapping faults of these kinds of managed_faults and replica_faults, and ends them. */
+static void run_faults(const uint32_t kinds[2], uint32_t count) {
     static const uint32_t longest_gap_ms[] = {300, 1500, 4000, 8000};
-    const uint32_t kinds[] = {faults_choose_kinds(managed_faults),
-                              faults_choose_kinds(replica_faults)};
-    if ((kinds[0] | kinds[1]) == 0) {
-        return true;
-    }
     if (has_damage) {
         damage_inject();
     }
     storage_slow_percent = roll(3) == 0 ? 0 : 1 + roll(15);
     world.slow_streams_percent = roll(3) == 0 ? 0 : 1 + roll(10);
-    for (uint32_t count = 1 + roll(12); count > 0 && failures == 0; count--) {
+    for (; count > 0 && failures == 0; count--) {
         const bool is_own = (roll(5) < 2 || kinds[0] == 0) && kinds[1] != 0;
         faults_inject(is_own ? replica_faults : managed_faults, kinds[is_own]);
         for (uint32_t i = has_damage ? roll(4) : 0; i > 0; i--) {
@@ -144,6 +138,32 @@ static bool survives_faults(void) {
     }
     world_run(roll(6000));
     replica_faults_end();
+}
+
+static bool survives_faults(void) {
+    const uint32_t kinds[] = {faults_choose_kinds(managed_faults),
+                              faults_choose_kinds(replica_faults)};
+    if ((kinds[0] | kinds[1]) == 0) {
+        return true;
+    }
+    run_faults(kinds, 1 + roll(12));
+    return converges() && heals();
+}
+
+/* Simulating a load is expensive, so such a seed has few faults and no other trials. */
+static bool survives_faults_under_load(void) {
+    uint32_t kinds[] = {faults_choose_kinds(managed_faults), faults_choose_kinds(replica_faults)};
+    if ((kinds[0] | kinds[1]) == 0) {
+        kinds[0] = kinds[1] = UINT32_MAX;
+    }
+    load_raise();
+    for (uint32_t rounds = 1 + roll(2); rounds > 0 && failures == 0; rounds--) {
+        run_faults(kinds, 1 + roll(2));
+        if (load_checks_overload) {
+            (void)converges();
+        }
+    }
+    load_lower();
     return converges() && heals();
 }
 
@@ -240,17 +260,17 @@ static void check_identical(uint32_t key) {
 }
 
 static uint32_t key_with_tombstone(void) {
-    for (uint32_t i = 0; i < world.stores_used * MANAGED_KEYS; i++) {
-        const struct copy copy = model.hosts[i / MANAGED_KEYS].disk[i % MANAGED_KEYS];
-        if (!world.members[i / MANAGED_KEYS].is_retired && copy.counter != 0 && copy.value == 0) {
-            return i % MANAGED_KEYS;
+    for (uint32_t i = 0; i < world.stores_used * model.keys; i++) {
+        const struct copy copy = model.hosts[i / model.keys].disk[i % model.keys];
+        if (!world.members[i / model.keys].is_retired && copy.counter != 0 && copy.value == 0) {
+            return i % model.keys;
         }
     }
-    return MANAGED_KEYS;
+    return model.keys;
 }
 
 static bool has_no_tombstones(void) {
-    return key_with_tombstone() == MANAGED_KEYS;
+    return key_with_tombstone() == model.keys;
 }
 
 static void check_quiescence(void) {
@@ -258,7 +278,7 @@ static void check_quiescence(void) {
     (void)await(is_idle, PATIENCE_MS);
     world_run_ticks(4); /* for the owners outside the last quorums */
     repair_all();
-    for (uint32_t key = 0; key < MANAGED_KEYS && failures == 0; key++) {
+    for (uint32_t key = 0; key < model.keys && failures == 0; key++) {
         check_identical(key);
     }
     /* A tombstone that its primary has already forgotten takes a repair to be collected. */
@@ -270,7 +290,7 @@ static void check_quiescence(void) {
     if (failures == 0 && !has_no_tombstones()) {
         fail(FAILURE_SURPLUS, "the tombstone of key %u is never collected", key_with_tombstone());
     }
-    for (uint32_t key = 0; key < MANAGED_KEYS && failures == 0; key++) {
+    for (uint32_t key = 0; key < model.keys && failures == 0; key++) {
         (void)clients_submit(faults_pick_member(), 0, key, ACTION_GET, 0);
     }
     (void)await(is_idle, PATIENCE_MS);
@@ -284,7 +304,21 @@ static bool survives_firewall(void) {
     return gray_check_firewall(&firewall);
 }
 
+/* A light load would leave most of many keys absent. */
+static void fill(void) {
+    for (uint32_t key = MANAGED_KEYS; key < model.keys; key++) {
+        (void)clients_submit(faults_pick_member(), 0, key, ACTION_PUT, 0);
+    }
+    if (model.keys > MANAGED_KEYS) {
+        world_run(1000);
+    }
+}
+
 static bool survives_random_schedule(void) {
+    fill();
+    if (shape.load_percent > 0) {
+        return survives_faults_under_load();
+    }
     if (!survives_faults()) {
         return false;
     }
@@ -295,8 +329,8 @@ static bool survives_random_schedule(void) {
            (!(only_is_set() || (kind >= 9 && kind < 14)) || mistakes_are_survived()) &&
            (!only_selects("dead_joiners", kind == 14) || managed_survives_dead_joiners()) &&
            (!only_selects("gray_check", kind >= 15) || gray_check()) &&
-           (!only_selects("firewall_check", roll(4) == 0) || survives_firewall()) &&
-           (!only_selects("split_check", roll(4) == 0) || gray_check_split());
+           (!only_selects("firewall_check", roll(6) == 0) || survives_firewall()) &&
+           (!only_selects("split_check", roll(6) == 0) || gray_check_split());
 }
 
 static bool survives_directed_schedule(void) {
@@ -319,7 +353,7 @@ void replica_scenario_run(void) {
         operations_at(id)->must_succeed = false;
     }
     member_stop_all();
-    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
+    for (uint32_t key = 0; key < model.keys; key++) {
         operations_check(key);
     }
     store_reset();

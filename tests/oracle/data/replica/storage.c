@@ -1,16 +1,17 @@
 /* tests/oracle/data/replica/storage.c - see storage.h. */
 #include "tests/oracle/data/replica/storage.h"
+#include "tests/oracle/data/replica/records.h"
+#include "tests/oracle/data/replica/shape.h"
 #include "tests/oracle/data/tally.h"
 #include <inttypes.h>
 #include <string.h>
 
-enum { CALLS_MAX = 1024, VALUES_MAX = 1 << 17 };
+enum { CALLS_MAX = 1 << 14, VALUES_MAX = 1 << 20 };
 
 /* What has been written since the last sync. */
 struct cache {
-    uint32_t keys; /* a bit for each */
+    struct key_set keys; /* their copies are in the device, since no two shards share a key */
     bool has_state;
-    struct copy copies[MANAGED_KEYS];
     struct henge_storage_state state;
 };
 
@@ -36,52 +37,22 @@ struct device {
     uint32_t disk_changes; /* to which the caches belong */
     bool is_synchronous;
     struct engine engines[SHARDS_MAX];
+    struct copy cached[KEYS_MAX], syncing[KEYS_MAX];
+    uint64_t busy_until_us;
     uint32_t count;
     struct pending calls[CALLS_MAX];
 };
 
 struct storage_faults storage_faults[STORES_MAX];
 uint32_t storage_slow_percent;
+bool storage_is_limited;
 
 static struct device devices[STORES_MAX];
 static struct copy first_copies[VALUES_MAX]; /* by value: the oldest version that has it */
-static struct copy exposed[MANAGED_KEYS], collected[MANAGED_KEYS];
+static struct copy exposed[KEYS_MAX], collected[KEYS_MAX];
 
 static bool chance(uint32_t percent) {
     return draw_chance(DICE_APPLICATION, percent);
-}
-
-/* --- Keys and values --- */
-
-void value_encode(uint32_t value, struct value_bytes *bytes_out) {
-    bytes_out->size = value % 61 == 0 ? VALUE_BYTES_MAX : sizeof(value) + value % 19;
-    memset(bytes_out->bytes, (int)(value % 251), bytes_out->size);
-    memcpy(bytes_out->bytes, &value, sizeof(value));
-}
-
-uint32_t value_decode(uint32_t key, const void *bytes, size_t size) {
-    struct value_bytes expected;
-    uint32_t value = 0;
-    if (bytes == NULL) {
-        return 0;
-    }
-    memcpy(&value, bytes, size < sizeof(value) ? size : sizeof(value));
-    value_encode(value, &expected);
-    if (values_writer(value) == NULL || values_writer(value)->key != key || size != expected.size ||
-        memcmp(bytes, expected.bytes, size) != 0) {
-        fail(FAILURE_HISTORY, "key %u has a value that no client has written", key);
-        return 0;
-    }
-    return value;
-}
-
-uint32_t key_decode(const void *bytes, size_t size) {
-    struct key_bytes key = {.key = MANAGED_KEYS};
-    if (size == sizeof(key)) {
-        memcpy(&key, bytes, size);
-    }
-    require(key.seed == world.seed && key.key < MANAGED_KEYS ? HENGE_OK : HENGE_INVALID, "a key");
-    return (uint32_t)(key.key % MANAGED_KEYS);
 }
 
 static uint32_t key_of(const struct engine *engine, const struct henge_record *record) {
@@ -97,8 +68,13 @@ static uint32_t key_of(const struct engine *engine, const struct henge_record *r
 /* --- The cache --- */
 
 static struct copy look_up(const struct engine *engine, uint32_t key) {
-    return set_has(engine->cache.keys, key) ? engine->cache.copies[key]
-                                            : model.hosts[engine->member].disk[key];
+    return key_set_has(&engine->cache.keys, key) ? devices[engine->member].cached[key]
+                                                 : model.hosts[engine->member].disk[key];
+}
+
+static void put_in_cache(struct engine *engine, uint32_t key, struct copy copy) {
+    devices[engine->member].cached[key] = copy;
+    key_set_add(&engine->cache.keys, key);
 }
 
 static void trace_copy(const struct engine *engine, uint32_t key, const char *verb,
@@ -109,11 +85,11 @@ static void trace_copy(const struct engine *engine, uint32_t key, const char *ve
     }
 }
 
-static void flush(const struct engine *engine, const struct cache *cache, uint32_t percent) {
+static void flush(const struct engine *engine, const struct cache *cache, const struct copy *copies,
+                  uint32_t percent) {
     struct host *host = &model.hosts[engine->member];
-    for (uint32_t keys = cache->keys; keys != 0; keys &= keys - 1) {
-        const uint32_t key = (uint32_t)__builtin_ctz(keys);
-        host->disk[key] = percent == 100 || chance(percent) ? cache->copies[key] : host->disk[key];
+    KEY_SET_FOR_EACH(key, &cache->keys) {
+        host->disk[key] = percent == 100 || chance(percent) ? copies[key] : host->disk[key];
         trace_copy(engine, key, "has on disk", host->disk[key]);
     }
     if (cache->has_state && (percent == 100 || chance(percent))) {
@@ -122,21 +98,19 @@ static void flush(const struct engine *engine, const struct cache *cache, uint32
 }
 
 static void roll_back(struct engine *engine) {
-    flush(engine, &engine->cache, 25);
-    engine->cache.keys = 0;
+    flush(engine, &engine->cache, devices[engine->member].cached, 25);
+    engine->cache.keys = (struct key_set){0};
     engine->cache.has_state = false;
     engine->is_sync_spoiled = true;
 }
 
 static void sync_cache(struct engine *engine) {
-    struct cache *cache = &engine->cache;
-    flush(engine, &engine->syncing, 100);
-    for (uint32_t keys = engine->syncing.keys; keys != 0; keys &= keys - 1) {
-        const uint32_t key = (uint32_t)__builtin_ctz(keys);
-        const struct copy synced = engine->syncing.copies[key];
-        if (!copy_is_newer(synced, cache->copies[key]) &&
-            !copy_is_newer(cache->copies[key], synced)) {
-            cache->keys &= ~set_of(key);
+    const struct device *device = &devices[engine->member];
+    flush(engine, &engine->syncing, device->syncing, 100);
+    KEY_SET_FOR_EACH(key, &engine->syncing.keys) {
+        if (!copy_is_newer(device->syncing[key], device->cached[key]) &&
+            !copy_is_newer(device->cached[key], device->syncing[key])) {
+            key_set_remove(&engine->cache.keys, key);
         }
     }
 }
@@ -144,13 +118,15 @@ static void sync_cache(struct engine *engine) {
 /* --- Space --- */
 
 static uint64_t bytes_of(struct copy copy) {
-    return copy.counter == 0 ? 0 : copy.value == 0 ? 50 : 400 + copy.value % 400;
+    return copy.counter == 0 ? 0
+           : copy.value == 0 ? 50
+                             : 400 + copy.value % 400 + value_size(copy.value);
 }
 
 uint64_t storage_stored_bytes(const struct member *member) {
     const struct engine *engines = devices[member->index].engines;
     uint64_t bytes = 0;
-    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
+    for (uint32_t key = 0; key < model.keys; key++) {
         bytes +=
             bytes_of(look_up(&engines[henge_shard_of(world.keys[key].hash, engines->shards)], key));
     }
@@ -161,9 +137,10 @@ void storage_measure(void *context, struct henge_space *space) {
     const struct member *member = context;
     const struct storage_faults *faults = &storage_faults[member->index];
     const uint64_t usable =
-        faults->limited_until_ms > world.now_ms ? faults->usable_bytes : DISK_BYTES;
+        faults->limited_until_ms > world.now_ms ? faults->usable_bytes : shape.disk_bytes;
     const uint64_t stored = storage_stored_bytes(member);
-    *space = (struct henge_space){DISK_BYTES, usable > stored ? usable - stored : 0, stored, 0};
+    *space =
+        (struct henge_space){shape.disk_bytes, usable > stored ? usable - stored : 0, stored, 0};
 }
 
 static bool is_full(uint32_t member) {
@@ -188,15 +165,14 @@ static bool report_damage(const struct pending *pending, uint32_t key) {
 
 static void discard_keys(const struct pending *pending) {
     struct engine *engine = pending->engine;
-    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
+    for (uint32_t key = 0; key < model.keys; key++) {
         const uint64_t hash = world.keys[key].hash;
         if (hash >= pending->first && hash <= pending->last &&
             henge_shard_of(hash, engine->shards) == engine->shard &&
             (pending->status == HENGE_OK || chance(50)) &&
             (look_up(engine, key).damage.kind != DAMAGE_NONE || chance(50))) {
             trace_copy(engine, key, "discards", look_up(engine, key));
-            engine->cache.copies[key] = (struct copy){0};
-            engine->cache.keys |= set_of(key);
+            put_in_cache(engine, key, (struct copy){0});
         }
     }
 }
@@ -207,36 +183,26 @@ static bool yield(const struct pending *pending, uint32_t key) {
     }
     const struct copy copy = look_up(pending->engine, key);
     const struct key_bytes bytes = {world.seed, key};
-    struct value_bytes value;
-    value.size = 0;
-    if (copy.value != 0 && pending->kind == CALL_GET) {
-        value_encode(copy.value, &value);
-    }
+    const bool has_value = copy.value != 0 && pending->kind == CALL_GET;
     const struct henge_record record = {.hash = world.keys[key].hash,
                                         .version = {copy.epoch, copy.counter},
                                         .key = &bytes,
                                         .key_bytes = sizeof(bytes),
-                                        .value = value.bytes,
-                                        .value_bytes = value.size,
+                                        .value = has_value ? value_encode(copy.value) : "",
+                                        .value_bytes = has_value ? value_size(copy.value) : 0,
                                         .is_deleted = copy.value == 0};
     return copy.counter == 0 || henge_storage_yield(pending->call, &record);
 }
 
 static void scan_keys(const struct pending *pending) {
     const struct engine *engine = pending->engine;
-    uint32_t keys[MANAGED_KEYS], count = 0;
-    for (uint32_t key = 0; key < MANAGED_KEYS; key++) {
-        const uint64_t hash = world.keys[key].hash;
-        if (hash >= pending->first && hash <= pending->last &&
-            henge_shard_of(hash, engine->shards) == engine->shard) {
-            uint32_t place = count++;
-            for (; place > 0 && world.keys[keys[place - 1]].hash > hash; place--) {
-                keys[place] = keys[place - 1];
-            }
-            keys[place] = key;
+    uint32_t count;
+    const uint32_t *keys = keys_in(pending->first, pending->last, &count);
+    for (uint32_t i = 0; i < count; i++) {
+        if (henge_shard_of(world.keys[keys[i]].hash, engine->shards) == engine->shard &&
+            !yield(pending, keys[i])) {
+            return;
         }
-    }
-    for (uint32_t i = 0; i < count && yield(pending, keys[i]); i++) {
     }
 }
 
@@ -251,6 +217,7 @@ static void write_record(struct engine *engine, const struct henge_record *recor
     }
     if (is_merge && !record->is_deleted) {
         copy.value = value_decode(key, record->value, record->value_bytes);
+        require(copy.value < VALUES_MAX ? HENGE_OK : HENGE_FULL, "the table of values");
         struct copy *first = &first_copies[copy.value];
         *first = first->counter == 0 || copy_is_newer(*first, copy) ? copy : *first;
     }
@@ -263,8 +230,7 @@ static void write_record(struct engine *engine, const struct henge_record *recor
         copy_merge(&collected[key], stored);
     }
     world.deleted += !is_merge && stored.value != 0;
-    engine->cache.copies[key] = is_merge ? copy : (struct copy){0};
-    engine->cache.keys |= set_of(key);
+    put_in_cache(engine, key, is_merge ? copy : (struct copy){0});
 }
 
 /* A call that fails may have had part of its effect. */
@@ -292,7 +258,8 @@ static void take_effect(struct pending *pending) {
     } else {
         for (size_t i = 0; i < pending->count && (is_ok || chance(60)); i++) {
             const uint32_t key = key_of(engine, &records[i]);
-            if (set_has(storage_faults[engine->member].unwritable_keys, key)) {
+            if (key < MANAGED_KEYS &&
+                set_has(storage_faults[engine->member].unwritable_keys, key)) {
                 pending->status = HENGE_SYSTEM;
             } else if (report_damage(pending, key)) {
                 return;
@@ -339,6 +306,28 @@ static uint64_t delay_ms(void) {
                                              : (percentile >= 90) * (uint64_t)TICK_MS;
 }
 
+static uint64_t bytes_moved_by(const struct pending *pending) {
+    const struct henge_record *records = pending->argument;
+    uint64_t bytes = 0;
+    if (pending->kind == CALL_GET) {
+        const uint32_t value = look_up(pending->engine, key_of(pending->engine, records)).value;
+        bytes = value != 0 ? value_size(value) : 0;
+    }
+    for (size_t i = 0; i < pending->count; i++) {
+        bytes += records[i].value_bytes;
+    }
+    return bytes;
+}
+
+/* Returns when the disk has served this call, after all earlier ones. */
+static uint64_t enqueue(struct device *device, const struct pending *pending) {
+    const uint64_t now_us = world.now_ms * 1000;
+    device->busy_until_us = (device->busy_until_us > now_us ? device->busy_until_us : now_us) +
+                            1000000 / shape.disk_calls_per_s +
+                            1000000 * bytes_moved_by(pending) / shape.disk_bytes_per_s;
+    return device->busy_until_us / 1000 / TICK_MS * TICK_MS;
+}
+
 static void begin(struct pending pending) {
     struct engine *engine = pending.engine;
     struct device *device = &devices[engine->member];
@@ -356,14 +345,14 @@ static void begin(struct pending pending) {
         pending.status = HENGE_FULL;
     }
     pending.has_effect = true;
-    if (device->is_synchronous && faults->paused_completions == 0 &&
+    if (device->is_synchronous && !storage_is_limited && faults->paused_completions == 0 &&
         hung_until_ms(&pending) <= world.now_ms) {
         take_effect(&pending);
         complete(&pending);
         return;
     }
     require(device->count < CALLS_MAX ? HENGE_OK : HENGE_FULL, "the model storage");
-    pending.due_ms = world.now_ms + delay_ms();
+    pending.due_ms = (storage_is_limited ? enqueue(device, &pending) : world.now_ms) + delay_ms();
     device->calls[device->count++] = pending;
 }
 
@@ -412,7 +401,8 @@ uint32_t storage_postpone(const struct member *member, enum call_kind kind, uint
 
 bool storage_is_dirty(const struct member *member, uint32_t key) {
     const struct engine *engines = devices[member->index].engines;
-    return set_has(engines[henge_shard_of(world.keys[key].hash, engines->shards)].cache.keys, key);
+    const uint32_t shard = henge_shard_of(world.keys[key].hash, engines->shards);
+    return key_set_has(&engines[shard].cache.keys, key);
 }
 
 void storage_fail_syncs(const struct member *member) {
@@ -428,7 +418,7 @@ void storage_fail_syncs(const struct member *member) {
 
 void storage_discard(const struct member *member) {
     for (uint32_t i = 0; i < SHARDS_MAX; i++) {
-        devices[member->index].engines[i].cache.keys = 0;
+        devices[member->index].engines[i].cache.keys = (struct key_set){0};
         devices[member->index].engines[i].is_sync_spoiled = true;
     }
 }
@@ -464,7 +454,11 @@ static void save(void *engine, struct henge_storage_call *call,
 
 static void synchronize(void *context, struct henge_storage_call *call) {
     struct engine *engine = context;
+    struct device *device = &devices[engine->member];
     engine->syncing = engine->cache;
+    KEY_SET_FOR_EACH(key, &engine->cache.keys) {
+        device->syncing[key] = device->cached[key];
+    }
     engine->is_sync_spoiled = false;
     begin((struct pending){call, engine, .kind = CALL_SYNC});
 }
@@ -498,6 +492,7 @@ void storage_open(const struct member *member, uint32_t shards,
 void storage_close(const struct member *member, bool keeps_cache) {
     struct device *device = &devices[member->index];
     device->count = 0;
+    device->busy_until_us = 0;
     for (uint32_t i = 0; i < SHARDS_MAX && !keeps_cache; i++) {
         roll_back(&device->engines[i]);
     }
@@ -507,16 +502,17 @@ void storage_close(const struct member *member, bool keeps_cache) {
 
 /* A value that a later operation of its batch has replaced was never stored. */
 void storage_expose(uint32_t key, uint32_t value) {
-    copy_merge(&exposed[key], first_copies[value]);
+    copy_merge(&exposed[key], first_copies[value < VALUES_MAX ? value : 0]);
 }
 
 void storage_audit(uint32_t key, member_set owners, member_set voters) {
     member_set lacking = 0;
     for (uint32_t i = 0; i < world.stores_used; i++) {
         const struct host *host = &model.hosts[i];
-        lacking |= copy_is_newer(exposed[key], host->disk[key]) && !set_has(host->hurt_keys, key)
-                       ? set_of(i)
-                       : 0;
+        lacking |=
+            copy_is_newer(exposed[key], host->disk[key]) && !key_set_has(&host->hurt_keys, key)
+                ? set_of(i)
+                : 0;
     }
     lacking &= owners & voters;
     if (2 * set_count(lacking) > set_count(owners) && copy_is_newer(exposed[key], collected[key])) {

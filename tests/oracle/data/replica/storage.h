@@ -9,8 +9,6 @@
 
 #include "tests/oracle/data/managed/history.h"
 
-enum { VALUE_BYTES_MAX = 3000, DISK_BYTES = 100000 };
-
 enum call_kind { CALL_GET, CALL_SCAN, CALL_MERGE, CALL_REMOVE, CALL_DISCARD, CALL_SAVE, CALL_SYNC };
 
 struct storage_faults {
@@ -18,7 +16,7 @@ struct storage_faults {
     uint64_t failing_until_ms;
     uint32_t failing_percent;
     uint64_t full_until_ms;   /* merges fail */
-    uint32_t unwritable_keys; /* a bit for each whose merges fail */
+    uint32_t unwritable_keys; /* a bit for each of the MANAGED_KEYS whose merges fail */
     /* Until then, other files leave only this much of the disk for records. */
     uint64_t limited_until_ms, usable_bytes;
     uint32_t paused_effects, paused_completions; /* a bit for each enum call_kind */
@@ -27,21 +25,7 @@ struct storage_faults {
 
 extern struct storage_faults storage_faults[STORES_MAX];
 extern uint32_t storage_slow_percent; /* of the calls take up to seconds */
-
-struct key_bytes {
-    uint64_t seed, key;
-};
-
-struct value_bytes {
-    size_t size;
-    uint8_t bytes[VALUE_BYTES_MAX];
-};
-
-void value_encode(uint32_t value, struct value_bytes *bytes_out);
-/* Checks that this is a value of the key, and returns it, or 0 if `bytes` is NULL. */
-uint32_t value_decode(uint32_t key, const void *bytes, size_t size);
-/* Checks that this is one of the keys, and returns it. */
-uint32_t key_decode(const void *bytes, size_t size);
+extern bool storage_is_limited; /* a disk serves one call at a time, as fast as shape.h says */
 
 /* Fills in one storage per shard, for a new process. */
 void storage_open(const struct member *member, uint32_t shards, struct henge_storage *storages_out);

@@ -1,0 +1,35 @@
+/* tests/oracle/data/replica/shape.h - the size and speed of one seed's cluster and workload.
+ *
+ * Each dimension is drawn independently, and is usually small, because a seed's cost grows with it.
+ * Directed scenarios and --only keep the smallest shape, which makes mutant searches short. The
+ * number of members is drawn in managed/scenario.c. */
+#ifndef TESTS_ORACLE_DATA_REPLICA_SHAPE_H
+#define TESTS_ORACLE_DATA_REPLICA_SHAPE_H
+
+#include "tests/oracle/data/managed/model.h"
+
+enum { TIMEOUT_CHOICES = 4, VALUE_BYTES_MAX = 256 << 10 };
+
+struct shape {
+    uint32_t hot_percent; /* of the operations go to a few keys; model.keys counts all of them */
+    uint32_t value_bytes; /* of most values, roughly */
+    uint32_t large_value_bytes, large_value_period; /* of every so many values */
+    uint32_t timeouts_ms[TIMEOUT_CHOICES];          /* each operation takes one; 0: the default */
+    uint32_t shards[STORES_MAX];
+    uint64_t disk_bytes;
+
+    /* The rest applies while load.h runs the cluster under load. */
+    uint32_t load_percent; /* of the measured capacity; 0: this seed has no such phase */
+    bool has_retries;
+    uint32_t disk_calls_per_s; /* of each member */
+    uint64_t disk_bytes_per_s, link_bytes_per_s;
+};
+
+extern struct shape shape;
+
+/* Sets `shape`, model.keys and the keys' hashes. */
+void shape_choose(bool is_smallest, bool has_load);
+/* Returns about how many bytes all keys hold together. */
+uint64_t shape_data_bytes(void);
+
+#endif
