@@ -37,7 +37,8 @@ static bool identify_peer(const struct henge_node *node, struct observed_link *l
         return false;
     }
     const struct view_member *peer = view_member_at(view, view->index_by_slot[slot] - 1U);
-    const struct live_status_entry live = live_status_read(view->live_status, slot);
+    /* The live status is indexed by the membership's slot, which need not be the view's. */
+    const struct live_status_entry live = live_status_read(view->live_status, peer->slot);
     const int status = live_status_is_of(live.state, peer->record->held_generation)
                            ? (int)live_status_status(live.state)
                            : (int)peer->status;
