@@ -163,12 +163,8 @@ static void away_and_back(void) {
     PRECONDITION(append->ended == 0);
     stage.first->paused_until_ms = 0;
     AWAIT(stage_primary(stage.first) != stage.first);
-<<<<<<< Updated upstream
     /* In a few seeds, it cannot catch up without the slow owner. */
     RUN_UNTIL(stage_primary(stage.first) == stage.first, 3000);
-=======
-    AWAIT(stage_primary(stage.first) == stage.first);
->>>>>>> Stashed changes
     world_run(draw(DICE_SCHEDULE, 2000));
 }
 

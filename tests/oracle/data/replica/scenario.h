@@ -2,8 +2,9 @@
  *
  * It forms a cluster and injects random faults, like managed/scenario.h. Some seeds then restart
  * members gracefully or change the ring, during which no operation may fail, and others check
- * availability during a gray failure (managed/gray_check.h). A quarter of the seeds run their
- * faults under the load of load.h instead. In the end, one repair pass must make the owners of each key identical, and all tombstones must be collected. */
+ * availability during a gray failure (managed/gray_check.h). A quarter of the seeds run a few
+ * faults under the load of load.h instead. In the end, one repair pass must make the owners of each
+ * key identical, and all tombstones must be collected. */
 #ifndef TESTS_ORACLE_DATA_REPLICA_SCENARIO_H
 #define TESTS_ORACLE_DATA_REPLICA_SCENARIO_H
 
