@@ -146,6 +146,23 @@ Test(watchdog, a_link_that_answers_sometimes_is_not_failing) {
     fleet_destroy(fleet);
 }
 
+/* The reporter's member table numbers the members differently from its views. */
+Test(watchdog, a_dead_member_does_not_hide_a_failing_link_to_another) {
+    struct fleet *fleet = fleet_settled(5);
+    struct henge_watchdog *watchdog = watchdog_of(fleet, 4);
+    fleet_kill(fleet, 1);
+    fleet_run(fleet, 20000);
+    for (uint32_t peer = 0; peer < 4; peer += peer == 0 ? 2 : 1) {
+        for (int i = 0; i < 16; i++) {
+            henge_watchdog_request(watchdog, slot_of(fleet, peer), false);
+            fleet_run(fleet, 500);
+        }
+        cr_expect(is_raised(fleet, "links_failing"), "the link to m%u", peer);
+        FLEET_AWAIT(fleet, !is_raised(fleet, "links_failing"));
+    }
+    fleet_destroy(fleet);
+}
+
 Test(watchdog, every_link_of_a_large_cluster_has_a_separate_state) {
     enum { MEMBERS = 1000, RECOVERS = 65 };
     struct runtime_clock clock = {.is_simulated = true};
