@@ -1,6 +1,7 @@
 /* The connections of a program to the members of a real cluster in this process, and the functions
  * of henge/connections.h, henge/address.h and henge/config.h around them. */
 #include "tests/support/nodes.h"
+#include "tests/unit/hooked_allocator.h"
 #include <criterion/criterion.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -135,37 +136,19 @@ Test(connections, are_told_that_the_node_is_gone, .init = begin, .fini = end) {
 
 static _Thread_local int allocations_left = -1; /* then one fails; -1: none does */
 
-static void *alloc_or_fail(void *context, size_t bytes, size_t alignment,
-                           enum henge_memory_tag tag) {
-    (void)context, (void)tag;
+static bool should_fail(size_t bytes, enum henge_memory_tag tag) {
+    (void)bytes, (void)tag;
     if (allocations_left == 0) {
-        return NULL;
+        return true;
     }
     allocations_left -= allocations_left > 0;
-    return aligned_alloc(alignment, (bytes + alignment - 1) / alignment * alignment);
+    return false;
 }
 
-static void *resize(void *context, void *block, size_t old_bytes, size_t new_bytes,
-                    size_t alignment, enum henge_memory_tag tag) {
-    void *resized = alloc_or_fail(context, new_bytes, alignment, tag);
-    if (resized != NULL) {
-        memcpy(resized, block, old_bytes < new_bytes ? old_bytes : new_bytes);
-        free(block);
-    }
-    return resized;
-}
-
-static void release(void *context, void *block, size_t bytes, enum henge_memory_tag tag) {
-    (void)context, (void)bytes, (void)tag;
-    free(block);
-}
+static const struct henge_allocator allocator = HOOKED_ALLOCATOR(.should_fail = should_fail);
 
 /* Each allocation of henge_connections_create fails once. The sanitizer builds see what is left. */
 Test(connections, without_memory_are_not_created) {
-    const struct henge_allocator allocator = {.size_bytes = sizeof(allocator),
-                                              .alloc = alloc_or_fail,
-                                              .resize = resize,
-                                              .release = release};
     const struct henge_runtime_options options = {.size_bytes = sizeof(options),
                                                   .allocator = &allocator};
     int failures = -1;

@@ -4,6 +4,7 @@
 #include "core/runtime/runtime_internal.h"
 #include "membership/wire/wire.h"
 #include "tests/support/hosts.h"
+#include "tests/unit/hooked_allocator.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,36 +17,20 @@ static uint32_t members_max;
 static uint16_t vnodes; /* of each member; the ring has room for all */
 static _Atomic uint64_t held_bytes, peak_bytes;
 
-static void *counted_alloc(void *context, size_t bytes, size_t alignment,
-                           enum henge_memory_tag tag) {
-    (void)context;
+static bool count_allocation(size_t bytes, enum henge_memory_tag tag) {
     (void)tag;
     const uint64_t held = atomic_fetch_add(&held_bytes, bytes) + bytes;
     peak_bytes = held > peak_bytes ? held : peak_bytes;
-    return aligned_alloc(alignment, (bytes + alignment - 1) / alignment * alignment);
+    return false;
 }
 
-static void counted_release(void *context, void *block, size_t bytes, enum henge_memory_tag tag) {
-    (void)context;
-    (void)tag;
+static void count_release(const void *block, size_t bytes) {
+    (void)block;
     held_bytes -= bytes;
-    free(block);
 }
 
-static void *counted_resize(void *context, void *block, size_t old_bytes, size_t new_bytes,
-                            size_t alignment, enum henge_memory_tag tag) {
-    void *moved = counted_alloc(context, new_bytes, alignment, tag);
-    if (moved != NULL && block != NULL) {
-        memcpy(moved, block, old_bytes < new_bytes ? old_bytes : new_bytes);
-        counted_release(context, block, old_bytes, tag);
-    }
-    return moved;
-}
-
-static const struct henge_allocator counted = {.size_bytes = sizeof(counted),
-                                               .alloc = counted_alloc,
-                                               .resize = counted_resize,
-                                               .release = counted_release};
+static const struct henge_allocator counted =
+    HOOKED_ALLOCATOR(.should_fail = count_allocation, .before_release = count_release);
 
 /* An outbox without datagrams, whose streams never end. */
 

@@ -2,6 +2,7 @@
  * installed ring, a broadcast, a request, the crash of another member, leave, end. Nothing may
  * crash, hang or leak, and after a single failure the node comes to see what the others see. */
 #include "tests/support/hosts.h"
+#include "tests/unit/hooked_allocator.h"
 #include <criterion/criterion.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,34 +13,22 @@ static struct {
     size_t bytes;
 } heap;
 
-static void *allocate(void *context, size_t bytes, size_t alignment, enum henge_memory_tag tag) {
-    void *block = NULL;
-    (void)context;
+static bool should_fail(size_t bytes, enum henge_memory_tag tag) {
     (void)tag;
     if (++heap.calls == heap.fail_at || (heap.stays_short && heap.calls > heap.fail_at)) {
-        return NULL;
+        return true;
     }
-    cr_assert_eq(posix_memalign(&block, alignment > 8 ? alignment : 8, bytes), 0);
     heap.bytes += bytes;
-    return block;
+    return false;
 }
 
-static void release(void *context, void *block, size_t bytes, enum henge_memory_tag tag) {
-    (void)context;
-    (void)tag;
+static void count_release(const void *block, size_t bytes) {
+    (void)block;
     heap.bytes -= bytes;
-    free(block);
 }
 
-static void *resize(void *context, void *block, size_t old_bytes, size_t bytes, size_t alignment,
-                    enum henge_memory_tag tag) {
-    void *moved = allocate(context, bytes, alignment, tag);
-    if (moved != NULL && block != NULL) {
-        memcpy(moved, block, old_bytes < bytes ? old_bytes : bytes);
-        release(context, block, old_bytes, tag);
-    }
-    return moved;
-}
+static const struct henge_allocator allocator =
+    HOOKED_ALLOCATOR(.should_fail = should_fail, .before_release = count_release);
 
 static void talk(struct henge_node *node) {
     static const uint8_t large[100000];
@@ -95,8 +84,6 @@ static void live(struct henge_node *node) {
 }
 
 static void fail_each(bool stays_short) {
-    const struct henge_allocator allocator = {
-        .size_bytes = sizeof(allocator), .alloc = allocate, .resize = resize, .release = release};
     heap.stays_short = stays_short;
     do {
         heap.calls = 0;

@@ -3,6 +3,7 @@
 #include "core/runtime/view_holders.h"
 #include "core/runtime/registry.h"
 #include "tests/support/nodes.h"
+#include "tests/unit/hooked_allocator.h"
 #include <criterion/criterion.h>
 #include <poll.h>
 #include <pthread.h>
@@ -19,36 +20,18 @@ static struct henge_config config;
 static _Atomic bool is_armed;
 static sem_t stands, may_go;
 
-static void *allocate(void *context, size_t bytes, size_t alignment, enum henge_memory_tag tag) {
-    (void)context;
-    (void)tag;
+static bool pause_if_armed(size_t bytes, enum henge_memory_tag tag) {
+    (void)bytes, (void)tag;
     if (atomic_exchange(&is_armed, false)) {
         sem_post(&stands);
         sem_wait(&may_go);
     }
-    return aligned_alloc(alignment, (bytes + alignment - 1) / alignment * alignment);
+    return false;
 }
 
-static void *resize(void *context, void *block, size_t old_bytes, size_t new_bytes,
-                    size_t alignment, enum henge_memory_tag tag) {
-    void *moved = allocate(context, new_bytes, alignment, tag);
-    if (moved != NULL) {
-        memcpy(moved, block, old_bytes < new_bytes ? old_bytes : new_bytes);
-        free(block);
-    }
-    return moved;
-}
-
-static void release(void *context, void *block, size_t bytes, enum henge_memory_tag tag) {
-    (void)context;
-    (void)bytes;
-    (void)tag;
-    free(block);
-}
+static const struct henge_allocator allocator = HOOKED_ALLOCATOR(.should_fail = pause_if_armed);
 
 static struct henge_runtime *stallable_runtime(void) {
-    const struct henge_allocator allocator = {
-        .size_bytes = sizeof(allocator), .alloc = allocate, .resize = resize, .release = release};
     const struct henge_runtime_options options = {.size_bytes = sizeof(options),
                                                   .allocator = &allocator};
     struct henge_runtime *runtime;

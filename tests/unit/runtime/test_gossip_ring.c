@@ -1,5 +1,6 @@
 /* One gossip half without threads: the rings that it makes of its members. */
 #include "base/random.h"
+#include "tests/unit/hooked_allocator.h"
 #include "tests/unit/runtime/gossip_world.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -102,40 +103,24 @@ static struct purse {
     size_t largest;
 } purse;
 
-static void *purse_alloc(void *context, size_t bytes, size_t alignment, enum henge_memory_tag tag) {
-    (void)context;
+static bool should_fail(size_t bytes, enum henge_memory_tag tag) {
     (void)tag;
     if (purse.left-- <= 0 || bytes > purse.largest) {
-        return NULL;
+        return true;
     }
     purse.blocks++;
-    return aligned_alloc(alignment, (bytes + alignment - 1) / alignment * alignment);
+    return false;
 }
 
-static void *purse_resize(void *context, void *block, size_t old_bytes, size_t new_bytes,
-                          size_t alignment, enum henge_memory_tag tag) {
-    void *bigger = purse_alloc(context, new_bytes, alignment, tag);
-    if (bigger != NULL) {
-        memcpy(bigger, block, old_bytes < new_bytes ? old_bytes : new_bytes);
-        free(block);
-        purse.blocks--;
-    }
-    return bigger;
-}
-
-static void purse_release(void *context, void *block, size_t bytes, enum henge_memory_tag tag) {
-    (void)context;
-    (void)bytes;
-    (void)tag;
+static void count_release(const void *block, size_t bytes) {
+    (void)block, (void)bytes;
     purse.blocks--;
-    free(block);
 }
+
+static const struct henge_allocator allocator =
+    HOOKED_ALLOCATOR(.should_fail = should_fail, .before_release = count_release);
 
 static void begin_with_purse(bool is_unread) {
-    const struct henge_allocator allocator = {.size_bytes = sizeof(allocator),
-                                              .alloc = purse_alloc,
-                                              .resize = purse_resize,
-                                              .release = purse_release};
     const struct record_fields self = fields_of("a", GENERATION, 1000);
     struct gossip_node_settings settings = world_settings(&self);
     settings.is_unread = is_unread;

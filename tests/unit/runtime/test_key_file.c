@@ -2,6 +2,7 @@
  * And that the key does not stay in freed memory. */
 #include "henge/henge.h"
 #include "tests/support/nodes.h"
+#include "tests/unit/hooked_allocator.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -55,34 +56,13 @@ Test(key_file, a_key_file_that_everybody_can_read_is_logged) {
 static const uint8_t secret[32] = "thirty-two bytes that nobody has";
 static unsigned blocks_with_key;
 
-static void *allocate(void *context, size_t bytes, size_t alignment, enum henge_memory_tag tag) {
-    (void)context;
-    (void)tag;
-    return aligned_alloc(alignment, (bytes + alignment - 1) / alignment * alignment);
-}
-
-static void search_and_free(void *context, void *block, size_t bytes, enum henge_memory_tag tag) {
-    (void)context;
-    (void)tag;
+static void search_for_key(const void *block, size_t bytes) {
     blocks_with_key += memmem(block, bytes, secret, sizeof(secret)) != NULL;
-    free(block);
 }
 
-static void *resize(void *context, void *block, size_t old_bytes, size_t new_bytes,
-                    size_t alignment, enum henge_memory_tag tag) {
-    void *moved = allocate(context, new_bytes, alignment, tag);
-    if (moved != NULL) {
-        memcpy(moved, block, old_bytes < new_bytes ? old_bytes : new_bytes);
-        search_and_free(context, block, old_bytes, tag);
-    }
-    return moved;
-}
+static const struct henge_allocator allocator = HOOKED_ALLOCATOR(.before_release = search_for_key);
 
 Test(key_file, the_key_is_wiped_before_memory_is_freed) {
-    const struct henge_allocator allocator = {.size_bytes = sizeof(allocator),
-                                              .alloc = allocate,
-                                              .resize = resize,
-                                              .release = search_and_free};
     const struct henge_runtime_options options = {.size_bytes = sizeof(options),
                                                   .allocator = &allocator};
     struct henge_config config = nodes_config("a", 3);
