@@ -1,37 +1,16 @@
 /* Views are built for nodes that somebody reads: what the first reader finds, and when. */
 #include "tests/support/nodes.h"
+#include "tests/unit/runtime/observe.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>
 
-static struct henge_stats stats_of(const struct henge_node *node) {
-    struct henge_stats stats = {.size_bytes = sizeof(stats)};
-    cr_assert_eq(henge_stats_get(node, &stats), HENGE_OK);
-    return stats;
-}
-
-static bool wait_alive(const struct henge_node *node, uint32_t count) {
-    for (int tries = 0; tries < NODES_WAIT_MS / 10; tries++) {
-        if (stats_of(node).members_alive == count) {
-            return true;
-        }
-        nodes_sleep_ms(10);
-    }
-    return false;
-}
-
 /* A ring follows its members after a while; three that are equal are of all three. */
-static bool wait_equal_rings(const struct henge_node *a, const struct henge_node *b,
+static bool have_equal_rings(const struct henge_node *a, const struct henge_node *b,
                              const struct henge_node *c) {
-    for (int tries = 0; tries < NODES_WAIT_MS / 10; tries++) {
-        const uint64_t fingerprint = stats_of(a).ring_fingerprint;
-        if (stats_of(b).ring_fingerprint == fingerprint &&
-            stats_of(c).ring_fingerprint == fingerprint) {
-            return true;
-        }
-        nodes_sleep_ms(10);
-    }
-    return false;
+    const uint64_t fingerprint = stats_of(a).ring_fingerprint;
+    return stats_of(b).ring_fingerprint == fingerprint &&
+           stats_of(c).ring_fingerprint == fingerprint;
 }
 
 Test(first_reader, the_first_reader_finds_the_ring_whose_version_was_counted, .timeout = 120) {
@@ -40,9 +19,9 @@ Test(first_reader, the_first_reader_finds_the_ring_whose_version_was_counted, .t
     struct henge_node *a = nodes_start(runtime, &config, "a", NULL);
     struct henge_node *b = nodes_start(runtime, &config, "b", a);
     struct henge_node *c = nodes_start(runtime, &config, "c", a);
-    cr_assert(wait_alive(a, 3));
-    cr_assert(wait_alive(b, 3));
-    cr_assert(wait_equal_rings(a, b, c));
+    AWAIT(stats_of(a).members_alive == 3);
+    AWAIT(stats_of(b).members_alive == 3);
+    AWAIT(have_equal_rings(a, b, c));
     const struct henge_stats before = stats_of(a);
     cr_assert_eq(before.views_published, 0, "nobody reads");
 
@@ -81,13 +60,6 @@ static void count_refused(void *context, enum henge_log_level level, const char 
     heard->ended += level == HENGE_LOG_INFO && strstr(line, "ring updates resumed") != NULL;
 }
 
-static bool wait_one(const _Atomic unsigned *count) {
-    for (int tries = 0; *count == 0 && tries < NODES_WAIT_MS / 10; tries++) {
-        nodes_sleep_ms(10);
-    }
-    return *count == 1;
-}
-
 /* So many that their ring would have more than 2^24 points. As nobody reads, none is built. */
 Test(first_reader, a_ring_that_would_be_too_large_is_logged_once_each_time, .timeout = 120) {
     enum { GIANTS = 168 };
@@ -111,11 +83,13 @@ Test(first_reader, a_ring_that_would_be_too_large_is_logged_once_each_time, .tim
         cr_assert_eq(heard.begun, 0);
         last = nodes_start(runtime, &config, name, first);
     }
-    cr_assert(wait_one(&heard.begun));
+    AWAIT(heard.begun != 0);
+    cr_assert_eq(heard.begun, 1);
     cr_assert_gt(stats_of(first).rings_refused, 0);
     cr_assert_eq(heard.ended, 0);
     cr_assert_eq(henge_node_set_weight(last, 1), HENGE_OK);
-    cr_assert(wait_one(&heard.ended));
+    AWAIT(heard.ended != 0);
+    cr_assert_eq(heard.ended, 1);
     cr_assert_eq(heard.begun, 1);
     henge_runtime_destroy(runtime);
 }

@@ -10,6 +10,7 @@ static void asked_end(struct henge_reader *reader);
 #undef henge_reader_begin
 #undef henge_reader_end
 #include "tests/support/nodes.h"
+#include "tests/unit/runtime/observe.h"
 #include <criterion/criterion.h>
 
 static size_t asked_count;
@@ -25,12 +26,6 @@ static void asked_end(struct henge_reader *reader) {
     asked_count++;
 }
 
-static struct henge_stats stats_of(struct henge_node *node) {
-    struct henge_stats stats = {.size_bytes = sizeof(stats)};
-    cr_assert_eq(henge_stats_get(node, &stats), HENGE_OK);
-    return stats;
-}
-
 Test(inline_reader, a_section_holds_its_view, .timeout = 120) {
     struct henge_config config = nodes_config("a", 1);
     struct henge_runtime *runtime = nodes_runtime(&config);
@@ -43,9 +38,7 @@ Test(inline_reader, a_section_holds_its_view, .timeout = 120) {
     henge_inline_begin(reader, &view);
     const uint64_t number = henge_view_number(view);
     cr_assert_eq(henge_node_set_metadata(node, "n", "1"), HENGE_OK);
-    for (int tries = 0; tries < 3000 && stats_of(node).view_number == number; tries++) {
-        nodes_sleep_ms(10);
-    }
+    AWAIT(stats_of(node).view_number != number);
     cr_assert_gt(stats_of(node).view_number, number);
     cr_assert_eq(henge_node_await_readers(node, number + 1, 20), HENGE_TIMEOUT);
     cr_assert_str_eq(stats_of(node).oldest_section_reader, "inline");

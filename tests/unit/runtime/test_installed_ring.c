@@ -1,5 +1,6 @@
 /* Rings that a program installs on live nodes: henge/installed_ring.h. */
 #include "tests/support/nodes.h"
+#include "tests/unit/runtime/observe.h"
 #include <criterion/criterion.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -33,22 +34,6 @@ static struct seen look(struct henge_node *node) {
     return seen;
 }
 
-static bool wait_version(struct henge_node *node, uint64_t version) {
-    for (int tries = 0; tries < NODES_WAIT_MS / 10; tries++) {
-        if (look(node).version == version) {
-            return true;
-        }
-        nodes_sleep_ms(10);
-    }
-    return false;
-}
-
-static struct henge_stats stats_of(const struct henge_node *node) {
-    struct henge_stats stats = {.size_bytes = sizeof(stats)};
-    cr_assert_eq(henge_stats_get(node, &stats), HENGE_OK);
-    return stats;
-}
-
 Test(installed_ring, every_member_has_it_also_one_that_joins_later) {
     const struct henge_config config = nodes_config("a", 3);
     struct henge_runtime *runtime = nodes_runtime(&config);
@@ -61,13 +46,13 @@ Test(installed_ring, every_member_has_it_also_one_that_joins_later) {
     const struct seen seen = look(a);
     cr_expect_eq(seen.version, 17, "the next section has it");
     cr_expect_eq(stats_of(a).ring_installed_version, 17);
-    cr_assert(wait_version(b, 17));
+    AWAIT(look(b).version == 17);
     cr_expect_eq(look(b).fingerprint, seen.fingerprint);
     struct henge_node *c = nodes_start(runtime, &config, "c", b);
-    cr_assert(wait_version(c, 17));
+    AWAIT(look(c).version == 17);
     cr_expect_eq(look(c).fingerprint, seen.fingerprint);
     cr_expect_eq(henge_node_install_ring(c, 18, NULL, 0, NULL, 0), HENGE_OK);
-    cr_assert(wait_version(a, 0) && wait_version(b, 0));
+    AWAIT(look(a).version == 0 && look(b).version == 0);
     henge_runtime_stop(runtime);
     henge_runtime_destroy(runtime);
 }
@@ -121,14 +106,8 @@ Test(installed_ring, two_rings_of_one_version_are_logged_and_become_one) {
     const struct henge_address address = henge_node_address(a);
     const char *seeds[] = {henge_address_format(&address, text)};
     cr_assert_eq(henge_node_join(b, seeds, 1, NODES_WAIT_MS), HENGE_OK);
-    for (int i = 0; i < NODES_WAIT_MS / 10 && look(a).fingerprint != look(b).fingerprint; i++) {
-        nodes_sleep_ms(10);
-    }
-    cr_expect_eq(look(a).fingerprint, look(b).fingerprint);
-    for (int i = 0; i < NODES_WAIT_MS / 10 && atomic_load(&conflicts) == 0; i++) {
-        nodes_sleep_ms(10);
-    }
-    cr_expect_gt(atomic_load(&conflicts), 0);
+    AWAIT(look(a).fingerprint == look(b).fingerprint);
+    AWAIT(atomic_load(&conflicts) > 0);
     henge_runtime_stop(runtime);
     henge_runtime_destroy(runtime);
 }

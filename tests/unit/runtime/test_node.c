@@ -1,5 +1,6 @@
 /* Nodes of one runtime over the memory transport: join, lookups, events, metadata, leave. */
 #include "tests/support/nodes.h"
+#include "tests/unit/runtime/observe.h"
 #include <criterion/criterion.h>
 #include <henge/conditions.h>
 #include <criterion/parameterized.h>
@@ -7,22 +8,6 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
-
-static uint64_t ring_fingerprint(struct henge_node *node) {
-    struct henge_stats stats = {.size_bytes = sizeof(stats)};
-    cr_assert_eq(henge_stats_get(node, &stats), HENGE_OK);
-    return stats.ring_fingerprint;
-}
-
-static bool wait_equal_rings(struct henge_node *first, struct henge_node *second) {
-    for (int tries = 0; tries < 3000; tries++) {
-        if (ring_fingerprint(first) == ring_fingerprint(second)) {
-            return true;
-        }
-        nodes_sleep_ms(10);
-    }
-    return false;
-}
 
 /* The next event of this type; others are passed over. */
 static bool wait_event(struct henge_events *events, enum henge_event_type type,
@@ -54,8 +39,8 @@ ParameterizedTest(unsigned *threads, node, three_nodes_join_and_agree, .timeout 
     cr_assert_eq(nodes_count(c, HENGE_ALIVE), 3, "the snapshot is in the view after the join");
     cr_assert(nodes_wait_count(a, HENGE_ALIVE, 3));
     cr_assert(nodes_wait_count(b, HENGE_ALIVE, 3));
-    cr_assert(wait_equal_rings(a, b));
-    cr_assert(wait_equal_rings(a, c));
+    AWAIT(stats_of(a).ring_fingerprint == stats_of(b).ring_fingerprint);
+    AWAIT(stats_of(a).ring_fingerprint == stats_of(c).ring_fingerprint);
 
     struct henge_reader *readers[2];
     const struct henge_view *views[2];
@@ -107,7 +92,7 @@ Test(node, a_silent_node_is_declared_dead_and_its_keys_move, .timeout = 120) {
     cr_assert(wait_event(events, HENGE_TOPOLOGY_CHANGED, &event));
     cr_assert(nodes_wait_count(a, HENGE_DEAD, 1));
     cr_assert(nodes_wait_count(b, HENGE_DEAD, 1));
-    cr_assert(wait_equal_rings(a, b));
+    AWAIT(stats_of(a).ring_fingerprint == stats_of(b).ring_fingerprint);
     henge_events_unsubscribe(events);
     henge_runtime_destroy(runtime);
 }
@@ -188,7 +173,7 @@ Test(node, metadata_and_weight_reach_other_members, .timeout = 120) {
         henge_reader_destroy(reader);
     }
     cr_assert(seen);
-    cr_assert(wait_equal_rings(a, b));
+    AWAIT(stats_of(a).ring_fingerprint == stats_of(b).ring_fingerprint);
     henge_events_unsubscribe(events);
     henge_runtime_destroy(runtime);
 }
@@ -289,9 +274,7 @@ Test(node, a_full_member_table_is_logged_once_and_counted, .timeout = 120) {
         cr_assert_geq(stats.members_refused, tries);
     }
     cr_assert(nodes_wait_count(a, HENGE_ALIVE, 2));
-    for (int wait = 0; atomic_load(&lines) == 0 && wait < NODES_WAIT_MS / 10; wait++) {
-        nodes_sleep_ms(10); /* the answer is sent before the line is written */
-    }
+    AWAIT(atomic_load(&lines) != 0); /* the answer is sent before the line is written */
     cr_assert_eq(atomic_load(&lines), 1);
     henge_runtime_stop(runtime);
     henge_runtime_destroy(runtime);

@@ -1,6 +1,7 @@
 /* A node that is out of its cluster without its owner's doing says so, and how to come back; and a
  * join that nobody answers is no success, though the node has other members. */
 #include "tests/support/nodes.h"
+#include "tests/unit/runtime/observe.h"
 #include <criterion/criterion.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -36,12 +37,6 @@ static struct henge_runtime *begin(const struct henge_config *config, struct hea
     return runtime;
 }
 
-static struct henge_stats stats_of(const struct henge_node *node) {
-    struct henge_stats stats = {.size_bytes = sizeof(stats)};
-    cr_assert_eq(henge_stats_get(node, &stats), HENGE_OK);
-    return stats;
-}
-
 static void join(struct henge_node *node, const struct henge_node *seed) {
     char text[HENGE_ADDRESS_TEXT_BYTES];
     const struct henge_address address = henge_node_address(seed);
@@ -57,9 +52,7 @@ Test(out_of_cluster, an_evicted_node_logs_it_once_and_may_join_again, .timeout =
     struct henge_node *b = nodes_start(runtime, &config, "b", a);
     cr_assert_eq(stats_of(b).is_joined, 1);
     cr_assert_eq(henge_node_evict(a, "b"), HENGE_OK);
-    for (int wait = 0; atomic_load(&heard.evictions) == 0 && wait < NODES_WAIT_MS / 10; wait++) {
-        nodes_sleep_ms(10);
-    }
+    AWAIT(atomic_load(&heard.evictions) != 0);
     cr_expect_eq(stats_of(b).is_evicted, 1);
     cr_expect_eq(stats_of(b).is_joined, 0);
     join(b, a);
@@ -109,9 +102,7 @@ Test(out_of_cluster, a_node_that_has_lost_its_name_logs_it_once, .timeout = 120)
     snprintf(config.name, sizeof(config.name), "b");
     cr_assert_eq(henge_node_create(second, &config, &twins[1], NULL, 0), HENGE_OK);
     (void)!henge_node_join(twins[1], seeds, 1, NODES_WAIT_MS); /* it may win or lose */
-    for (int wait = 0; atomic_load(&heard.conflicts) == 0 && wait < NODES_WAIT_MS / 10; wait++) {
-        nodes_sleep_ms(10);
-    }
+    AWAIT(atomic_load(&heard.conflicts) != 0);
     const struct henge_stats one = stats_of(twins[0]), other = stats_of(twins[1]);
     cr_expect_eq(one.has_name_conflict + other.has_name_conflict, 1);
     cr_expect_eq(one.is_joined + other.is_joined, 1);

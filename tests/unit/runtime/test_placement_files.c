@@ -5,6 +5,7 @@
 #include "core/runtime/runtime_internal.h"
 #include "henge/installed_ring.h"
 #include "tests/support/nodes.h"
+#include "tests/unit/runtime/observe.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,9 +48,7 @@ static struct tokens saved_tokens(void) {
 }
 
 Test(placement_files, tokens_are_saved_when_they_are_chosen_and_when_the_weight_grows) {
-    for (int tries = 0; !saved_tokens().are_chosen && tries < NODES_WAIT_MS / 10; tries++) {
-        nodes_sleep_ms(10);
-    }
+    AWAIT(saved_tokens().are_chosen);
     cr_assert_gt(saved_tokens().choices_bytes, 0);
     cr_assert_leq(saved_tokens().choices_bytes, VNODES / 2);
     for (unsigned weight = 2; weight <= 4; weight++) {
@@ -74,9 +73,6 @@ Test(placement_files, a_ring_that_another_member_installs_is_saved) {
                                              .ring_state = HENGE_RING_ACTIVE};
     for (uint64_t version = 1; version <= 3; version++) {
         cr_assert_eq(henge_node_install_ring(first, version, &member, 1, NULL, 0), HENGE_OK);
-        for (int tries = 0; saved_version() != version && tries < NODES_WAIT_MS / 10; tries++) {
-            nodes_sleep_ms(10);
-        }
-        cr_assert_eq(saved_version(), version);
+        AWAIT(saved_version() == version);
     }
 }

@@ -1,14 +1,9 @@
 /* Pins: a view outlives the section it was read in, and goes when the last pin is gone. */
 #include "tests/support/nodes.h"
+#include "tests/unit/runtime/observe.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>
-
-static struct henge_stats stats_of(const struct henge_node *node) {
-    struct henge_stats stats = {.size_bytes = sizeof(stats)};
-    cr_assert_eq(henge_stats_get(node, &stats), HENGE_OK);
-    return stats;
-}
 
 static bool waits_for_none(const struct henge_node *node) {
     const struct henge_stats stats = stats_of(node);
@@ -17,17 +12,6 @@ static bool waits_for_none(const struct henge_node *node) {
 
 static bool is_pin_shown(const struct henge_node *node) {
     return strcmp(stats_of(node).oldest_section_reader, "(pinned)") == 0;
-}
-
-static bool wait_until(const struct henge_node *node,
-                       bool (*condition)(const struct henge_node *node)) {
-    for (int tries = 0; tries < NODES_WAIT_MS / 10; tries++) {
-        if (condition(node)) {
-            return true;
-        }
-        nodes_sleep_ms(10);
-    }
-    return false;
 }
 
 static void publish_some(struct henge_node *node) {
@@ -53,7 +37,7 @@ Test(view_pins, a_view_is_kept_until_its_last_pin_is_gone, .timeout = 120) {
     henge_view_pin(view); /* pinned already: no section needed */
 
     publish_some(node);
-    cr_assert(wait_until(node, is_pin_shown));
+    AWAIT(is_pin_shown(node));
     henge_view_unpin(view);
     publish_some(node);
     nodes_sleep_ms(300); /* three times the longest wait between two tries to reclaim */
@@ -62,7 +46,7 @@ Test(view_pins, a_view_is_kept_until_its_last_pin_is_gone, .timeout = 120) {
     cr_assert_eq(henge_ring_owner_hash(henge_view_ring(view, HENGE_RING_CURRENT), 1), member.slot);
 
     henge_view_unpin(view);
-    cr_assert(wait_until(node, waits_for_none));
+    AWAIT(waits_for_none(node));
     cr_assert_eq(stats_of(node).oldest_section_ms, 0);
     henge_reader_destroy(reader);
     henge_runtime_destroy(runtime);
