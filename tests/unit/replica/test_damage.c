@@ -1,7 +1,7 @@
 /* Damaged records, including the cases with more than one lost copy that the oracle leaves out. */
 #include "henge/maintenance.h"
 #include "services/replica/plumbing/damage.h"
-#include "tests/support/replicas.h"
+#include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,16 +26,12 @@ static void done(void *context, const struct henge_result *result) {
 }
 
 static void submit(enum henge_operation_kind kind, uint32_t key, uint32_t value) {
-    const struct henge_operation operation = {.size_bytes = sizeof(operation),
-                                              .kind = kind,
-                                              .key = &key,
-                                              .key_bytes = sizeof(key),
-                                              .value = &value,
-                                              .value_bytes = sizeof(value),
-                                              .done = done};
-    cr_assert_eq(
-        henge_shard_submit(henge_replica_shard(replicas.members[0].replica, 0), &operation),
-        HENGE_OK);
+    submit_to(0, (struct henge_operation){.kind = kind,
+                                          .key = &key,
+                                          .key_bytes = sizeof(key),
+                                          .value = &value,
+                                          .value_bytes = sizeof(value),
+                                          .done = done});
     in_flight++;
 }
 
@@ -68,16 +64,9 @@ static bool is_intact(uint32_t member) {
            replicas_stats(member).ranges_damaged == 0;
 }
 
-static struct henge_topology_status status(void) {
-    struct henge_topology_status status = {.size_bytes = sizeof(status)};
-    henge_topology_status(henge_replica_topology(replicas.members[0].replica), &status);
-    return status;
-}
-
 static void change(enum henge_change_kind kind, const char *name) {
     const struct henge_change change = {.size_bytes = sizeof(change), .kind = kind, .name = name};
-    cr_assert_eq(henge_topology_change(henge_replica_topology(replicas.members[0].replica), 0,
-                                       &change, 1, 0, &(uint64_t){0}, NULL, 0),
+    cr_assert_eq(henge_topology_change(topology_of(0), 0, &change, 1, 0, &(uint64_t){0}, NULL, 0),
                  HENGE_OK);
 }
 
@@ -86,8 +75,8 @@ static bool may_stop(const char *name) {
         .size_bytes = sizeof(query), .members = &name, .members_count = 1};
     struct henge_stop_report report = {.size_bytes = sizeof(report)};
     uint64_t ticket = 0;
-    REPLICAS_AWAIT(henge_topology_check_stop(henge_replica_topology(replicas.members[0].replica),
-                                             &query, &ticket, &report, NULL, 0) == HENGE_OK);
+    REPLICAS_AWAIT(henge_topology_check_stop(topology_of(0), &query, &ticket, &report, NULL, 0) ==
+                   HENGE_OK);
     return report.result == HENGE_STOP_SAFE;
 }
 
@@ -202,9 +191,9 @@ Test(damage, the_topology_is_not_settled_until_the_range_is_restored) {
     replicas_damage(1, &key, sizeof(key));
     henge_replica_repair(replicas.members[1].replica);
     REPLICAS_AWAIT(henge_condition_is_active(replicas.members[0].node, "storage_damaged"));
-    cr_expect_not(status().is_settled);
+    cr_expect_not(status_of(0).is_settled);
     cr_expect_not(may_stop("m2"));
-    REPLICAS_AWAIT(strstr(status().advice, "wait for m1 to restore") != NULL);
+    REPLICAS_AWAIT(strstr(status_of(0).advice, "wait for m1 to restore") != NULL);
     replicas.members[1].tables[0].holds_syncs = false;
     REPLICAS_AWAIT(is_intact(1) && replicas_are_settled());
     cr_expect(may_stop("m2"));
@@ -223,13 +212,13 @@ Test(damage, the_advice_unblocks_a_removal_whose_source_is_damaged) {
     replicas.members[3].node = NULL;
     replicas_lose_all(3);
     free(replicas.members[3].tables);
-    REPLICAS_AWAIT(status().down == 1);
+    REPLICAS_AWAIT(status_of(0).down == 1);
     change(HENGE_CHANGE_OUT, "m3");
     replicas_run(30000);
-    cr_assert_neq(status().change_epoch, 0);
-    cr_expect(strstr(status().advice, "restart m3") != NULL &&
-                  strstr(status().advice, "'henge topology lost m3'") != NULL,
-              "%s", status().advice);
+    cr_assert_neq(status_of(0).change_epoch, 0);
+    cr_expect(strstr(status_of(0).advice, "restart m3") != NULL &&
+                  strstr(status_of(0).advice, "'henge topology lost m3'") != NULL,
+              "%s", status_of(0).advice);
     change(HENGE_CHANGE_LOST, "m3");
     REPLICAS_AWAIT(replicas_are_settled());
     expect_all_keys();
@@ -247,7 +236,7 @@ Test(damage, a_key_without_an_intact_copy_fails_until_the_operator_gives_it_up) 
     REPLICAS_AWAIT(replicas_stats(0).ranges_unrecoverable == 1);
     cr_expect_eq(execute(HENGE_OP_GET, key, 0).outcome, HENGE_NOT_EXECUTED);
     cr_expect_eq(execute(HENGE_OP_GET, key + 1, 0).outcome, HENGE_DONE);
-    REPLICAS_AWAIT(strstr(status().advice, "replication.md#damaged-storage") != NULL);
+    REPLICAS_AWAIT(strstr(status_of(0).advice, "replication.md#damaged-storage") != NULL);
 
     for (uint32_t i = 0; i < 3; i++) {
         replicas_close(&replicas.members[i]);

@@ -1,5 +1,5 @@
 /* Records that a storage had before it was replicated are adopted or refused, but never erased. */
-#include "tests/support/replicas.h"
+#include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 #include <string.h>
 
@@ -34,12 +34,6 @@ static void start_all(void) {
     for (uint32_t i = 0; i < MEMBERS; i++) {
         start(i);
     }
-}
-
-static struct henge_topology_status status_of(uint32_t index) {
-    struct henge_topology_status status = {.size_bytes = sizeof(status)};
-    henge_topology_status(henge_replica_topology(replicas.members[index].replica), &status);
-    return status;
 }
 
 /* Once the members have dropped what they do not own, every key must be on all of its owners. */

@@ -1,5 +1,5 @@
 /* A key hash that the application supplies. */
-#include "tests/support/replicas.h"
+#include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>
@@ -23,12 +23,6 @@ static void use_hash(uint32_t id) {
     }
 }
 
-static struct henge_topology_status status_of(uint32_t index) {
-    struct henge_topology_status status = {.size_bytes = sizeof(status)};
-    henge_topology_status(henge_replica_topology(replicas.members[index].replica), &status);
-    return status;
-}
-
 static void count_success(void *remaining, const struct henge_result *result) {
     cr_assert_eq(result->outcome, HENGE_DONE);
     --*(uint32_t *)remaining;
@@ -44,16 +38,12 @@ static void run_on_all_keys(uint32_t index, enum henge_operation_kind kind) {
     remaining = KEYS;
     for (uint32_t i = 0; i < KEYS; i++) {
         const uint8_t key[] = {(uint8_t)(i % (1 << GROUP_BITS)), (uint8_t)i};
-        const struct henge_operation operation = {.size_bytes = sizeof(operation),
-                                                  .kind = kind,
+        submit_to(index, (struct henge_operation){.kind = kind,
                                                   .key = key,
                                                   .key_bytes = sizeof(key),
                                                   .done = kind == HENGE_OP_PUT ? count_success
                                                                                : count_existing,
-                                                  .context = &remaining};
-        cr_assert_eq(
-            henge_shard_submit(henge_replica_shard(replicas.members[index].replica, 0), &operation),
-            HENGE_OK);
+                                                  .context = &remaining});
     }
     REPLICAS_AWAIT(remaining == 0);
 }
@@ -108,9 +98,7 @@ Test(hash, the_initial_conversion_cannot_be_aborted) {
     }
     REPLICAS_AWAIT(status_of(0).epoch != 0);
     cr_assert_eq(status_of(0).partitions, 0);
-    cr_assert_eq(henge_topology_change(henge_replica_topology(replicas.members[0].replica), 0,
-                                       &change, 1, 0, &id, NULL, 0),
-                 HENGE_OK);
+    cr_assert_eq(henge_topology_change(topology_of(0), 0, &change, 1, 0, &id, NULL, 0), HENGE_OK);
     replicas_run(2000);
     for (uint32_t i = 0; i < 5; i++) {
         replicas.members[i].tables->fails_scans = false;

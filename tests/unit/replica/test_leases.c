@@ -1,5 +1,5 @@
 /* Read leases in a healthy cluster, and NAME.lease. The data oracle tests them under faults. */
-#include "tests/support/replicas.h"
+#include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>
@@ -20,13 +20,8 @@ static void done(void *context, const struct henge_result *result) {
 
 static void execute_all(enum henge_operation_kind kind) {
     for (uint32_t key = first_key; key < first_key + KEYS; key++, in_flight++) {
-        const struct henge_operation operation = {.size_bytes = sizeof(operation),
-                                                  .kind = kind,
-                                                  .key = &key,
-                                                  .key_bytes = sizeof(key),
-                                                  .done = done};
-        struct henge_shard *shard = henge_replica_shard(replicas.members[0].replica, 0);
-        cr_assert_eq(henge_shard_submit(shard, &operation), HENGE_OK);
+        submit_to(0, (struct henge_operation){
+                         .kind = kind, .key = &key, .key_bytes = sizeof(key), .done = done});
     }
     REPLICAS_AWAIT(in_flight == 0);
 }

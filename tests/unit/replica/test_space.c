@@ -1,5 +1,5 @@
 /* Finite disks: the rules of services/replica/space/space.h, and the coordinator's use of them. */
-#include "tests/support/replicas.h"
+#include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 #include <string.h>
 
@@ -89,17 +89,13 @@ static void count(void *context, const struct henge_result *result) {
 
 static void submit(enum henge_operation_kind kind, uint32_t key) {
     static const uint8_t value[VALUE_BYTES + 1];
-    const struct henge_operation operation = {.size_bytes = sizeof(operation),
-                                              .kind = kind,
-                                              .command = value_bytes,
-                                              .key = &key,
-                                              .key_bytes = sizeof(key),
-                                              .value = value,
-                                              .value_bytes = kind == HENGE_OP_PUT ? value_bytes : 0,
-                                              .done = count};
-    cr_assert_eq(
-        henge_shard_submit(henge_replica_shard(replicas.members[0].replica, 0), &operation),
-        HENGE_OK);
+    submit_to(0, (struct henge_operation){.kind = kind,
+                                          .command = value_bytes,
+                                          .key = &key,
+                                          .key_bytes = sizeof(key),
+                                          .value = value,
+                                          .value_bytes = kind == HENGE_OP_PUT ? value_bytes : 0,
+                                          .done = count});
     in_flight++;
 }
 
@@ -127,12 +123,6 @@ static uint32_t fill(uint32_t *stored_out) {
 
 static bool has(uint32_t member, const char *condition) {
     return henge_condition_is_active(replicas.members[member].node, condition);
-}
-
-static struct henge_topology_status status(void) {
-    struct henge_topology_status status = {.size_bytes = sizeof(status)};
-    henge_topology_status(henge_replica_topology(replicas.members[0].replica), &status);
-    return status;
 }
 
 static struct henge_stats stats_of(uint32_t member) {
@@ -172,12 +162,12 @@ Test(space, a_large_disk_with_other_files_is_not_full_at_99_percent) {
 Test(space, a_full_cluster_reads_and_deletes_while_a_member_is_down) {
     uint32_t stored;
     form(3, MIB);
-    const uint64_t epoch = status().epoch;
+    const uint64_t epoch = status_of(0).epoch;
     const uint32_t end = fill(&stored);
     cr_expect_gt(stored * (ROW_BYTES + VALUE_BYTES), MIB / 100 * 94);
     replicas_run(30000);
     cr_expect(has(0, "disks_full"));
-    cr_expect_eq(status().epoch, epoch, "no member was set aside");
+    cr_expect_eq(status_of(0).epoch, epoch, "no member was set aside");
 
     replicas_close(&replicas.members[2]);
     REPLICAS_AWAIT(stats_of(0).topology_members_down == 1);
@@ -192,9 +182,9 @@ Test(space, the_advice_is_to_free_space_on_a_member_that_cannot_catch_up) {
     uint32_t stored;
     form(3, MIB);
     leave_free(2, 2);
-    REPLICAS_AWAIT(strstr(status().advice, "free disk space on m2, which is running") != NULL);
+    REPLICAS_AWAIT(strstr(status_of(0).advice, "free disk space on m2, which is running") != NULL);
     (void)fill(&stored);
-    REPLICAS_AWAIT(strstr(status().advice, "m2, which may have too little to fetch") != NULL);
+    REPLICAS_AWAIT(strstr(status_of(0).advice, "m2, which may have too little to fetch") != NULL);
     disks[2].other_bytes = 0;
     REPLICAS_AWAIT(replicas_are_settled());
 }
@@ -247,9 +237,9 @@ Test(space, one_full_member_is_set_aside_and_still_votes) {
     leave_free(1, 4);
     REPLICAS_AWAIT(stats_of(0).topology_members_down == 1);
     cr_expect_eq(run(HENGE_OP_PUT, BURST, 3 * BURST).done, 2 * BURST);
-    const uint64_t epoch = status().epoch;
+    const uint64_t epoch = status_of(0).epoch;
     replicas_run(30000);
-    cr_expect_leq(status().epoch, epoch + 1, "at most a checkpoint follows");
+    cr_expect_leq(status_of(0).epoch, epoch + 1, "at most a checkpoint follows");
 
     replicas_close(&replicas.members[2]);
     replicas_run(10000);
@@ -306,7 +296,7 @@ Test(space, a_drain_that_would_not_fit_is_refused) {
     struct henge_topology_plan plan = {.size_bytes = sizeof(plan)};
     char reason[HENGE_REASON_BYTES];
     form(4, MIB);
-    struct henge_topology *topology = henge_replica_topology(replicas.members[0].replica);
+    struct henge_topology *topology = topology_of(0);
     run(HENGE_OP_PUT, 0, 3 * BURST);
     replicas_run(3000);
     cr_expect_eq(henge_topology_plan(topology, &drain, 1, &plan, reason, sizeof(reason)), HENGE_OK);

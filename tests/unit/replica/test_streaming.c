@@ -1,5 +1,5 @@
 /* Repair and moving ranges, with more keys than fit in a page. */
-#include "tests/support/replicas.h"
+#include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -220,12 +220,6 @@ Test(streaming, a_slow_source_leaves_most_of_its_time_to_requests) {
     expect_identical(KEYS);
 }
 
-static struct henge_topology_status status_of(uint32_t member) {
-    struct henge_topology_status status = {.size_bytes = sizeof(status)};
-    henge_topology_status(henge_replica_topology(replicas.members[member].replica), &status);
-    return status;
-}
-
 static void join_slowly(void) {
     replicas.options.stream_bytes_per_s = 256 << 10;
     replicas_form(3, (uint32_t[]){1, 1, 2});
@@ -244,9 +238,7 @@ Test(streaming, other_members_see_the_bytes_of_a_join_and_when_it_will_end) {
     const uint64_t received = replicas_stats(3).stream_bytes_received;
     cr_expect(half.moved_bytes <= received && half.moved_bytes > received / 4 * 3,
               "%" PRIu64 " of %" PRIu64, half.moved_bytes, received);
-    cr_assert_eq(
-        henge_topology_member_at(henge_replica_topology(replicas.members[1].replica), 3, &joiner),
-        HENGE_OK);
+    cr_assert_eq(henge_topology_member_at(topology_of(1), 3, &joiner), HENGE_OK);
     cr_expect_eq(joiner.fetched_bytes, half.moved_bytes);
     REPLICAS_AWAIT(status_of(1).change_epoch == 0);
     const uint64_t actual_ms = replicas.now_ms - half_ms;
@@ -274,7 +266,7 @@ Test(streaming, a_join_completes_if_the_metadata_has_no_space_for_its_bytes) {
 
 /* Requests a batch of changes on member 3. */
 static void request(size_t count, const enum henge_change_kind *kinds, const char *const *names) {
-    struct henge_topology *topology = henge_replica_topology(replicas.members[3].replica);
+    struct henge_topology *topology = topology_of(3);
     struct henge_change changes[4];
     uint64_t id;
     for (size_t i = 0; i < count; i++) {

@@ -1,5 +1,5 @@
 /* The age of tombstones, when wall clocks are wrong. */
-#include "tests/support/replicas.h"
+#include "tests/unit/replica/members.h"
 #include <criterion/criterion.h>
 
 TestSuite(tombstones, .init = replicas_begin, .fini = replicas_end);
@@ -18,14 +18,10 @@ static void done(void *context, const struct henge_result *result) {
 static void write_and_delete(void) {
     for (uint32_t i = 0; i < 2 * KEYS; i++) {
         const uint32_t key = i % KEYS;
-        const struct henge_operation operation = {.size_bytes = sizeof(operation),
-                                                  .kind = i < KEYS ? HENGE_OP_PUT : HENGE_OP_DELETE,
-                                                  .key = &key,
-                                                  .key_bytes = sizeof(key),
-                                                  .done = done};
-        cr_assert_eq(
-            henge_shard_submit(henge_replica_shard(replicas.members[0].replica, 0), &operation),
-            HENGE_OK);
+        submit_to(0, (struct henge_operation){.kind = i < KEYS ? HENGE_OP_PUT : HENGE_OP_DELETE,
+                                              .key = &key,
+                                              .key_bytes = sizeof(key),
+                                              .done = done});
         in_flight++;
         REPLICAS_AWAIT(in_flight == 0);
     }
