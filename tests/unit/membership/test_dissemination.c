@@ -5,17 +5,9 @@
 #include "membership/wire/message.h"
 #include "tests/support/cluster.h"
 #include "tests/support/reports.h"
+#include "tests/unit/membership/cluster_checks.h"
 #include <criterion/criterion.h>
 #include <string.h>
-
-static uint32_t reached(const struct cluster *cluster, uint32_t count, uint32_t subject,
-                        uint16_t weight) {
-    uint32_t nodes = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        nodes += cluster_look(cluster, i, subject)->record->weight == weight;
-    }
-    return nodes;
-}
 
 /* Random copies alone would miss two of the hundred nodes. */
 Test(dissemination, without_loss_the_first_wave_reaches_all) {

@@ -6,6 +6,7 @@
 #include "membership/wire/message.h"
 #include "tests/support/cluster.h"
 #include "tests/support/reports.h"
+#include "tests/unit/membership/cluster_checks.h"
 #include <criterion/criterion.h>
 #include <math.h>
 #include <string.h>
@@ -17,15 +18,6 @@ static void set_weight(struct cluster *cluster, uint32_t number, uint16_t weight
     fields.weight = weight;
     cr_assert_eq(membership_set_payload(membership, &fields, cluster->now_ns), HENGE_OK);
     cluster->nodes[number].is_dirty = true;
-}
-
-static uint32_t reached(const struct cluster *cluster, uint32_t count, uint32_t subject,
-                        uint16_t weight) {
-    uint32_t nodes = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        nodes += cluster_look(cluster, i, subject)->record->weight == weight;
-    }
-    return nodes;
 }
 
 Test(gossip, news_reaches_all_within_the_bound) {

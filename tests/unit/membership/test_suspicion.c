@@ -5,17 +5,10 @@
 #include "membership/state/suspicion.h"
 #include "tests/support/cluster.h"
 #include "tests/support/reports.h"
+#include "tests/unit/membership/cluster_checks.h"
 #include <criterion/criterion.h>
 
 #define TENTH (NS_PER_S / 10)
-
-static void fail_probe(struct cluster *cluster, uint32_t at, uint32_t subject) {
-    struct membership *membership = cluster->nodes[at].membership;
-    const struct member *member = cluster_look(cluster, at, subject);
-    report_probe_failed(membership, cluster_slot(cluster, at, subject), member_generation(member),
-                        member->version, cluster->now_ns);
-    cluster->nodes[at].is_dirty = true;
-}
 
 static void fail_probe_of_closed_port(struct cluster *cluster, uint32_t at, uint32_t subject) {
     const struct member *member = cluster_look(cluster, at, subject);
@@ -26,18 +19,6 @@ static void fail_probe_of_closed_port(struct cluster *cluster, uint32_t at, uint
                                            .generation = member_generation(member)};
     (void)membership_report(cluster->nodes[at].membership, &report, cluster->now_ns);
     cluster->nodes[at].is_dirty = true;
-}
-
-static uint8_t status_at(const struct cluster *cluster, uint32_t at, uint32_t subject) {
-    const struct member *member = cluster_look(cluster, at, subject);
-    cr_assert_not_null(member);
-    return member->status;
-}
-
-static uint32_t accusers_at(const struct cluster *cluster, uint32_t at, uint32_t subject) {
-    const struct membership *membership = cluster->nodes[at].membership;
-    uint32_t id = suspicion_of(&membership->state.suspicions, cluster_slot(cluster, at, subject));
-    return id == NO_SLOT ? 0 : membership->state.suspicions.entries[id].reporters_count;
 }
 
 static uint64_t min_ns(const struct cluster *cluster) {

@@ -6,31 +6,12 @@
 #include "membership/state/suspicion.h"
 #include "tests/support/cluster.h"
 #include "tests/support/reports.h"
+#include "tests/unit/membership/cluster_checks.h"
 #include <criterion/criterion.h>
 #include <math.h>
 #include <string.h>
 
 #define TENTH (NS_PER_S / 10)
-
-static void fail_probe(struct cluster *cluster, uint32_t at, uint32_t subject) {
-    struct membership *membership = cluster->nodes[at].membership;
-    const struct member *member = cluster_look(cluster, at, subject);
-    report_probe_failed(membership, cluster_slot(cluster, at, subject), member_generation(member),
-                        member->version, cluster->now_ns);
-    cluster->nodes[at].is_dirty = true;
-}
-
-static uint8_t status_at(const struct cluster *cluster, uint32_t at, uint32_t subject) {
-    const struct member *member = cluster_look(cluster, at, subject);
-    cr_assert_not_null(member);
-    return member->status;
-}
-
-static uint32_t accusers_at(const struct cluster *cluster, uint32_t at, uint32_t subject) {
-    const struct membership *membership = cluster->nodes[at].membership;
-    uint32_t id = suspicion_of(&membership->state.suspicions, cluster_slot(cluster, at, subject));
-    return id == NO_SLOT ? 0 : membership->state.suspicions.entries[id].reporters_count;
-}
 
 static struct cluster *cluster_of(uint64_t seed, const struct profile *profile, uint32_t count) {
     struct cluster *cluster = cluster_create(seed);
