@@ -26,15 +26,6 @@ static uint32_t next_index(const struct henge_ring *ring, uint32_t index) {
     return index + 1 == ring->points_count ? 0 : index + 1;
 }
 
-static bool contains(const uint16_t *items, uint32_t count, uint16_t item) {
-    for (uint32_t i = 0; i < count; i++) {
-        if (items[i] == item) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Returns the first point from `index` on whose zone differs from those of these owners. One must
  * exist. */
 static uint32_t find_other_zone(const struct henge_ring *ring, uint32_t index,

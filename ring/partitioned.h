@@ -8,13 +8,4 @@ static inline uint16_t owner_at(const struct henge_ring *ring, size_t partition,
     return ring->partition_owners[rank * ring->partitions + partition];
 }
 
-static inline bool contains(const uint16_t *slots, size_t count, uint16_t slot) {
-    for (size_t i = 0; i < count; i++) {
-        if (slots[i] == slot) {
-            return true;
-        }
-    }
-    return false;
-}
-
 #endif

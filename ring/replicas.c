@@ -24,15 +24,6 @@ struct walk {
     uint16_t *repeats; /* owners whose zone was already used */
 };
 
-static bool contains(const uint16_t *slots, size_t count, uint16_t slot) {
-    for (size_t i = 0; i < count; i++) {
-        if (slots[i] == slot) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool is_zone_used(const struct walk *walk, uint16_t zone) {
     for (size_t i = 0; i < walk->firsts_count; i++) {
         if (walk->ring->zone_of_slot[walk->firsts[i]] == zone) {

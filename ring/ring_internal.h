@@ -166,6 +166,15 @@ struct henge_ring {
 
 /* --- allocate.c --- */
 
+static inline bool contains(const uint16_t *items, size_t count, uint16_t item) {
+    for (size_t i = 0; i < count; i++) {
+        if (items[i] == item) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Allocates an unfilled ring, with some spare capacity. The per-slot tables, members_count and
  * zones_count are zero. Returns NULL if out of memory. */
 struct henge_ring *ring_allocate(struct memory *memory, size_t slots_count, size_t points_count,

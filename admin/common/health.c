@@ -158,17 +158,6 @@ json_t *health_conditions(const json_t *info, const json_t *members) {
     return json_is_array(reported) ? json_copy(reported) : legacy_conditions(info, members);
 }
 
-const json_t *health_condition_find(const json_t *conditions, const char *name) {
-    size_t index;
-    const json_t *condition;
-    json_array_foreach(conditions, index, condition) {
-        if (strcmp(json_text(condition, "name", ""), name) == 0) {
-            return condition;
-        }
-    }
-    return NULL;
-}
-
 enum health_level health_condition_level(const json_t *condition) {
     return strcmp(json_text(condition, "severity", ""), "warning") == 0 ? HEALTH_WARNING
                                                                         : HEALTH_CRITICAL;

@@ -39,8 +39,6 @@ enum health_level health_level_of(const json_t *document);
 /* Returns a new array of the daemon's conditions, the worst first. `members` matters only for a
  * daemon that predates conditions, and may be NULL. */
 json_t *health_conditions(const json_t *info, const json_t *members);
-/* NULL if no condition has this name. */
-const json_t *health_condition_find(const json_t *conditions, const char *name);
 enum health_level health_condition_level(const json_t *condition);
 
 /* Adds a critical finding if fewer members are alive. */

@@ -53,10 +53,6 @@ void background_join_end(struct background_join *join) {
     join->is_alone = false;
 }
 
-bool background_join_is_alone(const struct background_join *join) {
-    return join->is_alone;
-}
-
 /* Asks the configured seeds and the requested ones in turn. */
 static enum henge_status seeds_ask(const struct background_join *join) {
     const char *seeds[HENGE_SEEDS_MAX];

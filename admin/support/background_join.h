@@ -2,7 +2,7 @@
  * leave.
  *
  * It alternates between the configured seeds and those of a `henge join` that timed out. Owned by
- * the worker's thread, except background_join_is_alone. */
+ * the worker's thread. */
 #ifndef ADMIN_SUPPORT_BACKGROUND_JOIN_H
 #define ADMIN_SUPPORT_BACKGROUND_JOIN_H
 
@@ -20,7 +20,7 @@ struct background_join {
     bool is_failure_logged;
     unsigned tries;
     uint64_t begin_ms;
-    atomic_bool is_alone; /* there are other seeds, and none has answered yet */
+    bool is_alone; /* there are other seeds, and none has answered yet */
 };
 
 /* Starts with the seeds of `config`, if it has any. */
@@ -35,9 +35,6 @@ void background_join_end(struct background_join *join);
 
 /* One try, of at most a second. A failure is not logged while the daemon stops. */
 void background_join_try(struct background_join *join, const atomic_bool *is_stopping);
-
-/* True while the node has seeds other than itself and none has answered. Any thread. */
-bool background_join_is_alone(const struct background_join *join);
 
 /* Finds a common mistake: a node that listens on loopback (the default) with seeds on other hosts.
  * Neither can reach the other. True if that is so; `text_out` then names the seed and the remedy.

@@ -139,7 +139,7 @@ struct topology_diagnosis {
     /* Messages about a record of another cluster. */
     uint64_t foreign_count, foreign_ns, foreign_cluster_id, foreign_sender;
     /* Messages about a different record with the epoch that this node held. */
-    uint64_t conflict_count, conflict_ns, conflict_epoch, conflict_sender;
+    uint64_t conflict_count, conflict_ns, conflict_epoch;
     /* Members report another cluster ID and none has reported this node's, so it is probably the
      * one in the wrong cluster. It gives its record to no member. */
     bool is_outsider;

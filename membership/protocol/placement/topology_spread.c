@@ -252,7 +252,6 @@ static enum comparison_result compare(struct topology_spread *spread,
         diagnosis->conflict_count++;
         diagnosis->conflict_ns = state->now_ns;
         diagnosis->conflict_epoch = held.epoch;
-        diagnosis->conflict_sender = peer->name_hash;
     }
     spread->is_confirmed |= peer->id.cluster_id == held.cluster_id;
     update_outsider(spread, state);

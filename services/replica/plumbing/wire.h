@@ -177,7 +177,7 @@ struct page {
     bool is_probe;      /* only report whether the digests differ */
 };
 
-enum { WIRE_PAGE_BYTES = 40, WIRE_SEGMENT_BYTES = 16, WIRE_PAGE_ANSWER_BYTES_MAX = 1 << 20 };
+enum { WIRE_PAGE_BYTES = 40, WIRE_PAGE_ANSWER_BYTES_MAX = 1 << 20 };
 
 /* Returns false if out of memory. */
 static inline bool wire_put_page(struct blocks *blocks, struct byte_buffer *buffer,

@@ -36,8 +36,8 @@ static bool warn_of_minority(const char *name) {
         return false;
     }
     json_t *conditions = health_conditions(info, NULL);
-    const bool is_minority = health_condition_find(conditions, "no_majority") != NULL ||
-                             health_condition_find(conditions, "isolated") != NULL;
+    const bool is_minority = json_find_named(conditions, "no_majority") != NULL ||
+                             json_find_named(conditions, "isolated") != NULL;
     if (is_minority) {
         (void)command_fail("warning: %s cannot reach a majority of the cluster. If the network is "
                            "partitioned, %s may be healthy, and this eviction will remove it when "
