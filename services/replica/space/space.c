@@ -1,6 +1,7 @@
 /* services/replica/space/space.c - decides which values a shard stores. See space.h. */
 #include "services/replica/space/space.h"
 #include "core/record/fault_report.h"
+#include "core/record/quorum.h"
 
 #define SCARCE_CHECK_NS NS_PER_S
 /* An engine holds a value in its log and in its files, and copies it to reorganize them. Other
@@ -113,7 +114,7 @@ static bool needs_full_owner(struct henge_shard *shard, uint64_t hash) {
             full += is_full(shard, route.owners[j].slot);
             able += can_store(shard, route.owners[j].slot);
         }
-        if (full > 0 && 2 * able <= route.owners_count) {
+        if (full > 0 && able < quorum_majority(route.owners_count)) {
             return true;
         }
     }

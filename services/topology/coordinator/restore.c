@@ -2,6 +2,7 @@
  *
  * If a whole cluster is started from backups without an import, all but the latest count as empty.
  * Recording that would leave only one way forward: to declare complete backups lost. */
+#include "core/record/quorum.h"
 #include "ring/ring.h"
 #include "services/topology/coordinator/transitions.h"
 
@@ -21,7 +22,7 @@ static const char *find_endangered(const struct draft *draft, const struct henge
         for (size_t k = 0; k < count; k++) {
             const struct topology_member *member = &draft->record.members[owners[k]];
             rolled_back += is_rolled_back(draft, member);
-            if (2 * rolled_back > count) {
+            if (rolled_back >= quorum_majority((uint32_t)count)) {
                 return member->name;
             }
         }
