@@ -138,7 +138,7 @@ static bool advise_on_dead_members(const struct henge_node *node,
     for (uint32_t index = 0; (down = down_members_next(&node->down, &index)) != NULL;) {
         const struct topology_member *member =
             topology_record_find(&node->gossip->topology->record, down->texts);
-        if (member != NULL && (member->weight != 0 || member->next_weight != 0)) {
+        if (member != NULL && member_is_in_a_ring(member)) {
             concerns_owners = true;
         } else if (member != NULL && member_is_excluded(member) && removed++ < EVICTIONS_SHOWN) {
             const size_t used = strlen(commands);

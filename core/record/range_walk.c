@@ -100,7 +100,7 @@ void range_walk_begin(struct range_walk *walk, const struct record_rings *rings,
     bool has_ranges = states == NULL;
     for (uint32_t i = 0; i < record->members_count && !has_ranges; i++) {
         const struct topology_member *member = &record->members[i];
-        has_ranges = (member->weight != 0 || member->next_weight != 0) && is_impaired(walk, i);
+        has_ranges = member_is_in_a_ring(member) && is_impaired(walk, i);
     }
     walk->is_over =
         !has_ranges || rings->current->points_count == 0 ||

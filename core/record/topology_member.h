@@ -153,6 +153,11 @@ static inline bool member_is_excluded(const struct topology_member *member) {
     return member_role(member) >= TOPOLOGY_ROLE_CONDEMNED;
 }
 
+/* Roster entries that are in neither ring only describe former members. */
+static inline bool member_is_in_a_ring(const struct topology_member *member) {
+    return member->weight != 0 || member->next_weight != 0;
+}
+
 static inline uint16_t topology_member_weight(const struct topology_member *member,
                                               enum henge_ring_which which) {
     return which == HENGE_RING_CURRENT ? member->weight : member->next_weight;

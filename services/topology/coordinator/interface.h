@@ -178,11 +178,6 @@ static inline bool store_access_is_fragile(const struct store_access *access) {
     return access->failing_count > 0 && access->usable_count == 1;
 }
 
-/* Roster entries that are in neither ring only describe former members. */
-static inline bool member_is_in_a_ring(const struct topology_member *member) {
-    return member->weight != 0 || member->next_weight != 0;
-}
-
 /* The electors are the owners in the current ring, except those that are permanently gone. */
 static inline bool member_is_elector(const struct topology_member *member) {
     return member->weight != 0 && !(member_is_lost(member) && member->status == TOPOLOGY_DOWN);

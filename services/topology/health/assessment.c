@@ -42,7 +42,7 @@ static uint32_t marks_of(const struct henge_topology *topology, uint32_t index) 
     const struct presence presence = presence_of(topology, index);
     const bool is_down = member->status == TOPOLOGY_DOWN;
     const bool is_gone = presence_is_gone(presence.kind, member);
-    if (member->weight == 0 && member->next_weight == 0) {
+    if (!member_is_in_a_ring(member)) {
         return member_is_excluded(member) && !is_gone && !is_down ? MEMBER_REMOVED : 0;
     }
     uint32_t marks = (member_is_empty(member) ? MEMBER_EMPTY : 0) |

@@ -63,7 +63,7 @@ const char *availability_unanswered_client(const struct henge_topology *topology
             continue;
         }
         const struct topology_member *member = topology_record_find(topology->record, peer.name);
-        if (member == NULL || (member->weight == 0 && member->next_weight == 0)) {
+        if (member == NULL || !member_is_in_a_ring(member)) {
             return peer.name;
         }
     }

@@ -75,7 +75,7 @@ static void member_survey(const struct henge_topology *topology, uint32_t index)
     const struct topology_member *member = &topology->record->members[index];
     struct survey_member *survey = &topology->survey.members[index];
     const bool is_recovering =
-        member->status == TOPOLOGY_CATCHING_UP && (member->weight != 0 || member->next_weight != 0);
+        member->status == TOPOLOGY_CATCHING_UP && member_is_in_a_ring(member);
     const struct presence presence = presence_of(topology, index);
     const struct topology_report report = presence.kind <= HENGE_PRESENCE_SUSPECT
                                               ? presence.report
@@ -150,7 +150,7 @@ static void roster_survey(const struct henge_topology *topology,
         member_survey(topology, i);
         survey->is_empty =
             member_is_empty(member) || (shows_disks && presence_lacks_disk(topology, i));
-        if (member->weight == 0 && member->next_weight == 0) {
+        if (!member_is_in_a_ring(member)) {
             continue; /* a former member */
         }
         are_all_present &= survey->presence == HENGE_PRESENCE_RECORDED && !survey->has_fault;

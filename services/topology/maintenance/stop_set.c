@@ -96,7 +96,7 @@ static void roster_survey(struct stop_set *set, const struct henge_topology *top
         if (member->advertised_zone == NULL) {
             member->advertised_zone = recorded->zone;
         }
-        if (recorded->weight != 0 || recorded->next_weight != 0) {
+        if (member_is_in_a_ring(recorded)) {
             const struct presence presence = presence_of(topology, i);
             const bool is_blamed =
                 map_find(blamed, fault_peer_id(hash64_text(recorded->name))) != NULL;
