@@ -1,21 +1,14 @@
 /* tests/unit/managed/outage.c - see outage.h. */
 #include "tests/unit/managed/outage.h"
+#include "tests/unit/condition_lookup.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>
 
 bool has_condition(struct fleet *fleet, const char *name, const char *text) {
-    static struct henge_condition_state all[HENGE_CONDITIONS_MAX];
-    size_t count = 0;
-    all[0].size_bytes = sizeof(all[0]);
-    cr_assert_eq(henge_conditions_get(fleet->members[0].node, all, HENGE_CONDITIONS_MAX, &count),
-                 HENGE_OK);
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(all[i].name, name) == 0) {
-            return strstr(all[i].cause, text) != NULL || strstr(all[i].remedy, text) != NULL;
-        }
-    }
-    return false;
+    const struct henge_condition_state *condition = condition_of(fleet->members[0].node, name);
+    return condition != NULL &&
+           (strstr(condition->cause, text) != NULL || strstr(condition->remedy, text) != NULL);
 }
 
 void unmount(struct fleet *fleet, uint32_t index, struct volume *volume) {

@@ -1,6 +1,7 @@
 /* tests/unit/managed/test_advice.c - the next step that the status and the conditions give.
  * tests/integration/runbook carries the steps out on real processes. */
 #include "services/topology/advice/advice.h"
+#include "tests/unit/condition_lookup.h"
 #include "tests/unit/managed/fleet.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -15,15 +16,8 @@ static bool advises(struct fleet *fleet, const char *text) {
 
 /* Returns the remedy of a condition of member 0, or "" if it is not active. */
 static const char *remedy_of(struct fleet *fleet, const char *name) {
-    static struct henge_condition_state all[HENGE_CONDITIONS_MAX];
-    size_t count = 0;
-    all[0].size_bytes = sizeof(all[0]);
-    cr_assert_eq(henge_conditions_get(fleet->members[0].node, all, HENGE_CONDITIONS_MAX, &count),
-                 HENGE_OK);
-    while (count > 0 && strcmp(all[count - 1].name, name) != 0) {
-        count--;
-    }
-    return count > 0 ? all[count - 1].remedy : "";
+    const struct henge_condition_state *condition = condition_of(fleet->members[0].node, name);
+    return condition != NULL ? condition->remedy : "";
 }
 
 static struct henge_topology_plan plan_lost(struct fleet *fleet, size_t count) {

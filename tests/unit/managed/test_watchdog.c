@@ -2,6 +2,7 @@
  * The data oracle covers the failover. */
 #include "core/runtime/runtime_internal.h"
 #include "services/messenger/messenger_internal.h"
+#include "tests/unit/condition_lookup.h"
 #include "tests/unit/managed/fleet.h"
 #include <criterion/criterion.h>
 #include <string.h>
@@ -75,17 +76,9 @@ Test(watchdog, a_late_poll_counts_only_after_punctual_ones) {
 
 /* Returns the cause of members_stalled as another member sees it, or "". */
 static const char *stall_cause(struct fleet *fleet) {
-    static struct henge_condition_state states[HENGE_CONDITIONS_MAX];
-    size_t count;
-    states[0].size_bytes = sizeof(states[0]);
-    cr_assert_eq(henge_conditions_get(fleet->members[0].node, states, HENGE_CONDITIONS_MAX, &count),
-                 HENGE_OK);
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(states[i].name, "members_stalled") == 0) {
-            return states[i].cause;
-        }
-    }
-    return "";
+    const struct henge_condition_state *condition =
+        condition_of(fleet->members[0].node, "members_stalled");
+    return condition != NULL ? condition->cause : "";
 }
 
 static void expect_blame(bool is_asynchronous, bool keeps_working, const char *culprit) {

@@ -2,6 +2,7 @@
 #include "core/health/condition_rules.h"
 #include "services/replica/member/conditions.h"
 #include "tests/support/replicas.h"
+#include "tests/unit/condition_lookup.h"
 #include <criterion/criterion.h>
 #include <string.h>
 
@@ -9,17 +10,9 @@ TestSuite(conditions, .init = replicas_begin, .fini = replicas_end);
 
 /* Whether the member has the condition, with this text in its cause. */
 static bool has(uint32_t member, const char *name, const char *text) {
-    struct henge_condition_state active[HENGE_CONDITIONS_MAX] = {{.size_bytes = sizeof(active[0])}};
-    size_t count;
-    cr_assert_eq(
-        henge_conditions_get(replicas.members[member].node, active, HENGE_CONDITIONS_MAX, &count),
-        HENGE_OK);
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(active[i].name, name) == 0 && strstr(active[i].cause, text) != NULL) {
-            return true;
-        }
-    }
-    return false;
+    const struct henge_condition_state *condition =
+        condition_of(replicas.members[member].node, name);
+    return condition != NULL && strstr(condition->cause, text) != NULL;
 }
 
 static void ignore(void *context, const struct henge_result *result) {

@@ -1,5 +1,6 @@
 /* tests/unit/transfers/test_old_programs.c - applications written for the transfers of 0.1.0: their
  * metadata may leave no space for markers, and their sources may serve only complete ranges. */
+#include "tests/unit/condition_lookup.h"
 #include "tests/unit/transfers/stores.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -105,15 +106,9 @@ Test(old_programs, metadata_can_grow_and_shrink_next_to_two_stores) {
 
 /* Returns the cause of handoff_stalled, or NULL. */
 static const char *stall_of(int host) {
-    static struct henge_condition_state all[8] = {{.size_bytes = sizeof(*all)}};
-    size_t count;
-    cr_assert_eq(henge_conditions_get(hosts[host].node, all, 8, &count), HENGE_OK);
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(all[i].name, "handoff_stalled") == 0) {
-            return all[i].cause;
-        }
-    }
-    return NULL;
+    const struct henge_condition_state *condition =
+        condition_of(hosts[host].node, "handoff_stalled");
+    return condition != NULL ? condition->cause : NULL;
 }
 
 Test(old_programs, a_source_that_serves_only_complete_ranges_is_reported) {
