@@ -7,6 +7,22 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+static struct memory memory;
+static struct peer_interning *peer_interning;
+static struct peers peers;
+
+static void begin(uint32_t members_max) {
+    memory_init(&memory, NULL);
+    peer_interning = peer_interning_create(&memory);
+    peers_init(&peers, peer_interning, &memory, members_max);
+}
+
+static void end(void) {
+    peers_deinit(&peers);
+    peer_interning_destroy(peer_interning);
+    cr_assert_eq(atomic_load(&memory.held_bytes[HENGE_MEMORY_MEMBER]), 0);
+}
+
 static struct detector_peer known_peer(uint32_t number, uint8_t status) {
     return (struct detector_peer){
         .address = {.bytes = {10, 0, (uint8_t)(number >> 8), (uint8_t)number},
@@ -19,12 +35,8 @@ static struct detector_peer known_peer(uint32_t number, uint8_t status) {
 }
 
 Test(peers, found_by_slot_and_name_through_growth_and_removal) {
-    struct memory memory;
-    struct peers peers;
     struct random random = random_of_seed(1);
-    memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory);
-    peers_init(&peers, peer_interning, &memory, 200);
+    begin(200);
     for (uint32_t slot = 0; slot <= 200; slot++) {
         struct detector_peer known = known_peer(slot, (uint8_t)(slot % 4));
         cr_assert(peers_set(&peers, &random, slot, &known));
@@ -48,20 +60,14 @@ Test(peers, found_by_slot_and_name_through_growth_and_removal) {
     }
     cr_assert_eq(peers.probed.count, 50);
     cr_assert_eq(peers.dead.count, 0);
-    peers_deinit(&peers);
-    peer_interning_destroy(peer_interning);
-    cr_assert_eq(atomic_load(&memory.held_bytes[HENGE_MEMORY_MEMBER]), 0);
+    end();
 }
 
 /* Gossip reports changed slots in any order. So a name may be in its new slot before it has left
  * the old one. */
 Test(peers, a_name_that_moved_is_found_in_its_new_slot) {
-    struct memory memory;
-    struct peers peers;
     struct random random = random_of_seed(1);
-    memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory);
-    peers_init(&peers, peer_interning, &memory, 20);
+    begin(20);
     struct detector_peer known = known_peer(7, HENGE_ALIVE);
     struct detector_peer other = known_peer(8, HENGE_ALIVE);
     cr_assert(peers_set(&peers, &random, 3, &known));
@@ -72,17 +78,12 @@ Test(peers, a_name_that_moved_is_found_in_its_new_slot) {
     cr_assert_null(peers_find(&peers, known.name_hash));
     cr_assert_eq(peers_slot(&peers, peers_find(&peers, other.name_hash)), 9);
     cr_assert_eq(peers.probed.count, 1);
-    peers_deinit(&peers);
-    peer_interning_destroy(peer_interning);
+    end();
 }
 
 Test(peers, round_trip_belongs_to_the_address) {
-    struct memory memory;
-    struct peers peers;
     struct random random = random_of_seed(1);
-    memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory);
-    peers_init(&peers, peer_interning, &memory, 20);
+    begin(20);
     struct detector_peer known = known_peer(7, HENGE_ALIVE);
     cr_assert(peers_set(&peers, &random, 3, &known));
     peers_rtt_set(&peers, peers_at(&peers, 3), (struct rtt){.smoothed = 1000});
@@ -92,18 +93,13 @@ Test(peers, round_trip_belongs_to_the_address) {
     known.address.port++;
     cr_assert(peers_set(&peers, &random, 3, &known));
     cr_assert_eq(peers_rtt(&peers, peers_at(&peers, 3)).smoothed, 0);
-    peers_deinit(&peers);
-    peer_interning_destroy(peer_interning);
+    end();
 }
 
 Test(peers, round_trips_stay_through_growth_and_end_with_their_peer) {
     enum { PEERS = 200 };
-    struct memory memory;
-    struct peers peers;
     struct random random = random_of_seed(1);
-    memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory);
-    peers_init(&peers, peer_interning, &memory, PEERS);
+    begin(PEERS);
     for (uint16_t slot = 0; slot <= PEERS; slot++) {
         const struct detector_peer known = known_peer(slot, HENGE_ALIVE);
         cr_assert(peers_set(&peers, &random, slot, &known));
@@ -120,19 +116,13 @@ Test(peers, round_trips_stay_through_growth_and_end_with_their_peer) {
         cr_assert_eq(rtt.smoothed, is_measured, "slot %u", slot);
         cr_assert_eq(rtt.deviation, is_measured ? slot : 0, "slot %u", slot);
     }
-    peers_deinit(&peers);
-    peer_interning_destroy(peer_interning);
-    cr_assert_eq(memory.held_bytes[HENGE_MEMORY_MEMBER], 0);
+    end();
 }
 
 Test(peers, without_memory_nothing_changes) {
     for (int64_t allowed = 0; allowed < 2; allowed++) {
-        struct memory memory;
-        struct peers peers;
         struct random random = random_of_seed(1);
-        memory_init(&memory, NULL);
-        struct peer_interning *peer_interning = peer_interning_create(&memory);
-        peers_init(&peers, peer_interning, &memory, 100);
+        begin(100);
         struct detector_peer known = known_peer(1, HENGE_ALIVE);
         struct detector_peer far = known_peer(90, HENGE_ALIVE);
         cr_assert(peers_set(&peers, &random, 1, &known));
@@ -141,19 +131,13 @@ Test(peers, without_memory_nothing_changes) {
         cr_assert_not_null(peers_at(&peers, 1));
         cr_assert_eq(peers.probed.count, 1);
         cr_assert(peers_set(&peers, &random, 90, &far));
-        peers_deinit(&peers);
-        peer_interning_destroy(peer_interning);
-        cr_assert_eq(atomic_load(&memory.held_bytes[HENGE_MEMORY_MEMBER]), 0);
+        end();
     }
 }
 
 Test(peers, helpers_are_distinct_alive_and_never_the_target) {
-    struct memory memory;
-    struct peers peers;
     struct random random = random_of_seed(1);
-    memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory);
-    peers_init(&peers, peer_interning, &memory, 40);
+    begin(40);
     for (uint32_t slot = 0; slot < 40; slot++) {
         struct detector_peer known = known_peer(slot, (uint8_t)(slot % 4));
         cr_assert(peers_set(&peers, &random, slot, &known));
@@ -174,18 +158,13 @@ Test(peers, helpers_are_distinct_alive_and_never_the_target) {
     }
     uint32_t none[1];
     cr_assert_eq(peers_sample_alive(&peers, &random, 8, none, 0), 0);
-    peers_deinit(&peers);
-    peer_interning_destroy(peer_interning);
+    end();
 }
 
 /* A third of the members are candidates. Random draws find them, or else a search of the list. */
 Test(peers, helpers_of_a_long_list_are_as_likely_each) {
-    struct memory memory;
-    struct peers peers;
     struct random random = random_of_seed(1);
-    memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory);
-    peers_init(&peers, peer_interning, &memory, 300);
+    begin(300);
     for (uint32_t slot = 0; slot < 300; slot++) {
         struct detector_peer known = known_peer(slot, slot % 3 == 0 ? HENGE_ALIVE : HENGE_SUSPECT);
         cr_assert(peers_set(&peers, &random, slot, &known));
@@ -214,21 +193,16 @@ Test(peers, helpers_of_a_long_list_are_as_likely_each) {
         cr_assert_eq(peers_sample_alive(&peers, &random, 1, slots, 3), 1);
         cr_assert_eq(slots[0], 0, "the only candidate is never missed");
     }
-    peers_deinit(&peers);
-    peer_interning_destroy(peer_interning);
+    end();
 }
 
 /* Names come, go and move between slots. The result always equals that of a plain list. */
 Test(peers, found_by_name_through_any_history) {
     enum { NAMES = 60, SLOTS = 90 };
     for (uint64_t seed = 0; seed < 50; seed++) {
-        struct memory memory;
-        struct peers peers;
         struct random random = random_of_seed(seed);
         uint32_t name_of[SLOTS], slot_of[NAMES];
-        memory_init(&memory, NULL);
-        struct peer_interning *peer_interning = peer_interning_create(&memory);
-        peers_init(&peers, peer_interning, &memory, SLOTS - 1);
+        begin(SLOTS - 1);
         for (uint32_t slot = 0; slot < SLOTS; slot++) {
             name_of[slot] = NAMES;
         }
@@ -255,9 +229,7 @@ Test(peers, found_by_name_through_any_history) {
             cr_assert_eq(found != NULL, slot_of[name] < SLOTS);
             cr_assert(found == NULL || peers_slot(&peers, found) == slot_of[name]);
         }
-        peers_deinit(&peers);
-        peer_interning_destroy(peer_interning);
-        cr_assert_eq(atomic_load(&memory.held_bytes[HENGE_MEMORY_MEMBER]), 0);
+        end();
     }
 }
 
@@ -265,12 +237,8 @@ Test(peers, found_by_name_through_any_history) {
 Test(peers, memory_per_peer) {
     const uint32_t counts[] = {100, 1000, 10000};
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
-        struct memory memory;
-        struct peers peers;
         struct random random = random_of_seed(i);
-        memory_init(&memory, NULL);
-        struct peer_interning *peer_interning = peer_interning_create(&memory);
-        peers_init(&peers, peer_interning, &memory, 65534);
+        begin(65534);
         for (uint32_t slot = 0; slot < counts[i]; slot++) {
             struct detector_peer known = known_peer(slot, HENGE_ALIVE);
             cr_assert(peers_set(&peers, &random, slot, &known));
@@ -282,14 +250,12 @@ Test(peers, memory_per_peer) {
                (double)shared / counts[i]);
         cr_assert_leq(own, (uint64_t)counts[i] * 20);
         cr_assert_leq(shared, (uint64_t)counts[i] * 200);
-        peers_deinit(&peers);
-        peer_interning_destroy(peer_interning);
+        end();
     }
 }
 
 /* Sixty-four reports can wait. One more is dropped. Later the table is empty again. */
 Test(pending, is_bounded_and_closes_its_gaps) {
-    struct memory memory;
     struct pending_reports pending_reports = {.memory = &memory};
     memory_init(&memory, NULL);
     for (uint32_t slot = 0; slot < PENDING_REPORTS_MAX; slot++) {
@@ -319,9 +285,8 @@ static uint32_t take(struct peer_interning *interning, uint64_t name_hash, uint6
 }
 
 Test(peer_interning, equal_identities_are_stored_once) {
-    struct memory memory;
     memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory);
+    peer_interning = peer_interning_create(&memory);
     uint32_t first = take(peer_interning, 5, 1, 1);
     cr_assert_eq(take(peer_interning, 5, 1, 1), first);
     uint32_t life = take(peer_interning, 5, 2, 1);
@@ -340,9 +305,8 @@ Test(peer_interning, equal_identities_are_stored_once) {
 /* Compared with a plain array: thousands of identities with a hundred names come and go. */
 Test(peer_interning, agree_with_an_array_through_growth_and_return) {
     enum { NAMES = 100, LIVES = 20, STEPS = 20000 };
-    struct memory memory;
     memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory);
+    peer_interning = peer_interning_create(&memory);
     struct random random = random_of_seed(3);
     static uint32_t held[NAMES][LIVES], index_of[NAMES][LIVES];
     for (uint32_t step = 0; step < STEPS; step++) {
@@ -370,11 +334,10 @@ Test(peer_interning, agree_with_an_array_through_growth_and_return) {
 }
 
 Test(peer_interning, without_memory_nothing_is_interned_and_nothing_changes) {
-    struct memory memory;
     memory_init(&memory, NULL);
     memory_fail_after(&memory, 0);
     cr_assert_null(peer_interning_create(&memory));
-    struct peer_interning *peer_interning = peer_interning_create(&memory);
+    peer_interning = peer_interning_create(&memory);
     for (int64_t allowed = 0; allowed < 2; allowed++) {
         memory_fail_after(&memory, allowed);
         cr_assert_eq(take(peer_interning, 5, 1, 1), IDENTITY_NONE);
@@ -391,9 +354,8 @@ Test(peer_interning, without_memory_nothing_is_interned_and_nothing_changes) {
 }
 
 Test(peer_interning, nodes_that_know_the_same_peers_share_their_identities) {
-    struct memory memory;
     memory_init(&memory, NULL);
-    struct peer_interning *peer_interning = peer_interning_create(&memory);
+    peer_interning = peer_interning_create(&memory);
     struct random random = random_of_seed(1);
     struct peers one, other;
     peers_init(&one, peer_interning, &memory, 10);
