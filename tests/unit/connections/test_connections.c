@@ -1,7 +1,7 @@
 /* The connections of a program to the members of a real cluster in this process, and the functions
  * of henge/connections.h, henge/address.h and henge/config.h around them. */
+#include "tests/support/hooked_allocator.h"
 #include "tests/support/nodes.h"
-#include "tests/unit/hooked_allocator.h"
 #include <criterion/criterion.h>
 #include <netinet/in.h>
 #include <poll.h>

@@ -3,8 +3,8 @@
 #include "base/hash.h"
 #include "core/runtime/runtime_internal.h"
 #include "membership/wire/wire.h"
+#include "tests/support/hooked_allocator.h"
 #include "tests/support/hosts.h"
-#include "tests/unit/hooked_allocator.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* Each allocation of a node's life fails in turn, once and from then on: start, join, metadata, an
  * installed ring, a broadcast, a request, the crash of another member, leave, end. Nothing may
  * crash, hang or leak, and after a single failure the node comes to see what the others see. */
+#include "tests/support/hooked_allocator.h"
 #include "tests/support/hosts.h"
-#include "tests/unit/hooked_allocator.h"
 #include <criterion/criterion.h>
 #include <stdlib.h>
 #include <string.h>

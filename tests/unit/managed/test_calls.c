@@ -2,9 +2,9 @@
  * and failed allocations. */
 #include "base/clock.h"
 #include "base/random.h"
+#include "tests/support/hooked_allocator.h"
 #include "tests/support/nodes.h"
 #include "tests/unit/managed/fleet.h"
-#include "tests/unit/transfers/failing_allocator.h"
 #include <criterion/criterion.h>
 #include <poll.h>
 #include <pthread.h>
@@ -90,13 +90,16 @@ Test(managed_calls, a_seed_reproduces_the_record) {
 static struct random failures;
 static bool may_fail;
 
-static bool should_fail(enum henge_memory_tag tag) {
+static bool should_fail(size_t bytes, enum henge_memory_tag tag) {
+    (void)bytes;
     return may_fail && tag == HENGE_MEMORY_CORE && random_below(&failures, 16) == 0;
 }
 
+static const struct henge_allocator allocator = HOOKED_ALLOCATOR(.should_fail = should_fail);
+
 Test(managed_calls, failed_allocations_only_delay) {
     char reason[HENGE_REASON_BYTES];
-    struct fleet *fleet = fleet_create(4, failing_allocator(should_fail));
+    struct fleet *fleet = fleet_create(4, &allocator);
     failures = random_of_seed(4);
     fleet->options.init_members = 3;
     for (uint32_t i = 0; i < 5; i++) {

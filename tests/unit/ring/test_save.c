@@ -2,6 +2,7 @@
  * the same owners. The loader survives any bytes. The tests have an encoder of their own. */
 #include "base/hash.h"
 #include "tests/support/cases.h"
+#include "tests/support/hooked_allocator.h"
 #include "tests/unit/ring/world.h"
 #include <criterion/criterion.h>
 #include <stdlib.h>
@@ -376,28 +377,16 @@ Test(load, enforces_each_rule_of_the_format) {
     }
 }
 
-/* Fails one allocation. */
-static void *some_alloc(void *context, size_t bytes, size_t alignment, enum henge_memory_tag tag) {
-    int *left = context;
-    (void)tag;
-    return (*left)-- == 0
-               ? NULL
-               : aligned_alloc(alignment, (bytes + alignment - 1) / alignment * alignment);
+static int allocations_left; /* until one fails */
+
+static bool should_fail(size_t bytes, enum henge_memory_tag tag) {
+    (void)bytes, (void)tag;
+    return allocations_left-- == 0;
 }
 
-static void some_release(void *context, void *block, size_t bytes, enum henge_memory_tag tag) {
-    (void)context;
-    (void)bytes;
-    (void)tag;
-    free(block);
-}
+static const struct henge_allocator allocator = HOOKED_ALLOCATOR(.should_fail = should_fail);
 
 Test(load, frees_everything_when_an_allocation_fails) {
-    int left = 0;
-    const struct henge_allocator allocator = {.size_bytes = sizeof(allocator),
-                                              .context = &left,
-                                              .alloc = some_alloc,
-                                              .release = some_release};
     struct random random = random_of_seed(58);
     struct text text = some_bytes(&random);
     struct henge_ring *ring = NULL;
@@ -405,12 +394,12 @@ Test(load, frees_everything_when_an_allocation_fails) {
     int turn = 0;
     for (; status == HENGE_NO_MEMORY; turn++) {
         cr_assert_lt(turn, 10);
-        left = turn;
+        allocations_left = turn;
         status = henge_ring_load(&allocator, text.bytes, text.size, &ring);
     }
     cr_assert(status == HENGE_OK);
     cr_assert_eq(turn, 4, "the handle, the ring, the scratch");
-    left = 0;
+    allocations_left = 0;
     cr_assert(henge_ring_save(ring, &allocator, text.bytes, text.size) == HENGE_NO_MEMORY);
     henge_ring_destroy(ring);
     free(text.bytes);

@@ -2,8 +2,8 @@
  * stops the other thread where it is by chance stopped once in a million times. */
 #include "core/runtime/view_holders.h"
 #include "core/runtime/registry.h"
+#include "tests/support/hooked_allocator.h"
 #include "tests/support/nodes.h"
-#include "tests/unit/hooked_allocator.h"
 #include <criterion/criterion.h>
 #include <poll.h>
 #include <pthread.h>

@@ -1,6 +1,6 @@
 /* One gossip half without threads: the rings that it makes of its members. */
 #include "base/random.h"
-#include "tests/unit/hooked_allocator.h"
+#include "tests/support/hooked_allocator.h"
 #include "tests/unit/runtime/gossip_world.h"
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* What a runtime accepts with a warning: a key file that others can read, text that is not UTF-8.
  * And that the key does not stay in freed memory. */
 #include "henge/henge.h"
+#include "tests/support/hooked_allocator.h"
 #include "tests/support/nodes.h"
-#include "tests/unit/hooked_allocator.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* tests/unit/transfers/test_calls.c - henge/transfers.h call by call. */
 #include "base/clock.h"
-#include "tests/unit/transfers/failing_allocator.h"
+#include "tests/support/hooked_allocator.h"
 #include "tests/support/nodes.h"
 #include <criterion/criterion.h>
 #include <fcntl.h>
@@ -204,15 +204,18 @@ Test(transfers_calls, have_ended_in_a_forked_child, .timeout = CASE_LIMIT_S) {
 
 static _Thread_local bool has_no_memory; /* only this thread */
 
-static bool should_fail(enum henge_memory_tag tag) {
+static bool should_fail(size_t bytes, enum henge_memory_tag tag) {
+    (void)bytes;
     (void)tag;
     return has_no_memory;
 }
 
+static const struct henge_allocator allocator = HOOKED_ALLOCATOR(.should_fail = should_fail);
+
 Test(transfers_calls, try_again_when_there_was_no_memory, .timeout = CASE_LIMIT_S) {
     const struct henge_config config = nodes_config("a", 1);
     const struct henge_runtime_options options = {.size_bytes = sizeof(options),
-                                                  .allocator = failing_allocator(should_fail)};
+                                                  .allocator = &allocator};
     struct henge_runtime *runtime;
     uint64_t next_ns = 0;
     cr_assert_eq(henge_runtime_create(&config, &options, &runtime, NULL, 0), HENGE_OK);

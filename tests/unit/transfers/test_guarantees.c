@@ -2,7 +2,7 @@
  * does not model. */
 #include "base/random.h"
 #include "services/transfers/transfers_internal.h"
-#include "tests/unit/transfers/failing_allocator.h"
+#include "tests/support/hooked_allocator.h"
 #include "tests/unit/transfers/stores.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -367,15 +367,18 @@ Test(guarantees, a_client_that_has_closed_its_store_does_not_block_a_fill) {
 static struct random failures;
 static bool is_short_of_memory;
 
-static bool should_fail(enum henge_memory_tag tag) {
+static bool should_fail(size_t bytes, enum henge_memory_tag tag) {
+    (void)bytes;
     return is_short_of_memory && tag == HENGE_MEMORY_CORE && random_below(&failures, 30) == 0;
 }
+
+static const struct henge_allocator allocator = HOOKED_ALLOCATOR(.should_fail = should_fail);
 
 Test(guarantees, stores_recover_from_failed_allocations) {
     stores_begin(3);
     failures = random_of_seed(1);
     for (int i = 0; i < HOSTS_MAX; i++) {
-        hosts[i].allocator = failing_allocator(should_fail);
+        hosts[i].allocator = &allocator;
     }
     stores_start_all(5);
     for (int host = 5; host < 9; host++) {

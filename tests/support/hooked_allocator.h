@@ -1,9 +1,9 @@
-/* tests/unit/hooked_allocator.h - an allocator that a test can observe and make fail.
+/* tests/support/hooked_allocator.h - an allocator that a test can observe and make fail.
  *
  * A resize always moves the block, so the hooks see it as an allocation followed by a release. The
  * hooks run on whichever thread allocates. */
-#ifndef TESTS_UNIT_HOOKED_ALLOCATOR_H
-#define TESTS_UNIT_HOOKED_ALLOCATOR_H
+#ifndef TESTS_SUPPORT_HOOKED_ALLOCATOR_H
+#define TESTS_SUPPORT_HOOKED_ALLOCATOR_H
 
 #include "henge/henge.h"
 #include <stdlib.h>
