@@ -68,9 +68,9 @@ void fault_detector_step(struct henge_node *node, uint64_t now_ns) {
     struct fault_detector *detector = &node->faults;
     const bool is_enabled = node->evidence.stall_ns != 0 && node->gossip->topology != NULL;
     const bool is_watching = is_enabled && evidence_is_watched(&node->evidence);
-    if (is_enabled) {
-        link_table_grow(&node->evidence.links, &node->runtime->memory,
-                        membership_slots(node->gossip->membership));
+    const struct henge_view *view = atomic_load_explicit(&node->gossip->view, memory_order_relaxed);
+    if (is_enabled && view != NULL) {
+        link_table_grow(&node->evidence.links, &node->runtime->memory, view->slots);
     }
     const uint32_t storage = storage_faults(node);
     const bool has_report =

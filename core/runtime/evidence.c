@@ -15,7 +15,6 @@ void evidence_init(struct evidence *evidence, const struct runtime_clock *clock,
     evidence->stall_ns = stall_ms == 0 ? 0 : time_later(stall_ms * NS_PER_MS, STALL_MIN_NS);
     evidence->links.clock = clock;
     evidence->links.failing_ns = evidence->stall_ns * 2 / 3;
-    evidence->links.slots_max = config->members_max;
 }
 
 struct henge_watchdog *evidence_watchdogs(const struct evidence *evidence) {

@@ -1,18 +1,16 @@
 /* core/runtime/link_table.c - see link_table.h. */
 #include "core/runtime/link_table.h"
+#include "core/node/ring_cache.h"
 
 enum { EXPIRY_MS = 10000 };
 
-static size_t directory_bytes(const struct link_table *table) {
-    return (table->slots_max / LINK_PART_SLOTS + 1) * sizeof(struct link_part *);
-}
+#define DIRECTORY_BYTES ((SHARED_SLOTS_MAX / LINK_PART_SLOTS + 1) * sizeof(struct link_part *))
 
 void link_table_grow(struct link_table *table, struct memory *memory, uint32_t slots) {
     if (table->parts == NULL) {
-        table->parts = memory_alloc_zeroed(memory, directory_bytes(table), HENGE_MEMORY_MEMBER);
+        table->parts = memory_alloc_zeroed(memory, DIRECTORY_BYTES, HENGE_MEMORY_MEMBER);
     }
-    for (uint32_t covered = link_table_slots(table);
-         table->parts != NULL && covered < slots && covered < table->slots_max;
+    for (uint32_t covered = link_table_slots(table); table->parts != NULL && covered < slots;
          covered += LINK_PART_SLOTS) {
         struct link_part *part = memory_alloc_zeroed(memory, sizeof(*part), HENGE_MEMORY_MEMBER);
         if (part == NULL) {
@@ -28,7 +26,7 @@ void link_table_deinit(struct link_table *table, struct memory *memory) {
     for (uint32_t i = 0; i < link_table_slots(table) / LINK_PART_SLOTS; i++) {
         memory_release(memory, table->parts[i], sizeof(struct link_part), HENGE_MEMORY_MEMBER);
     }
-    memory_release(memory, (void *)table->parts, directory_bytes(table), HENGE_MEMORY_MEMBER);
+    memory_release(memory, (void *)table->parts, DIRECTORY_BYTES, HENGE_MEMORY_MEMBER);
 }
 
 /* Returns the link's entry for each symptom, or NULL if the table does not cover the slot. */

@@ -2,6 +2,7 @@
  *
  *     HEALTHY --> PROBING --> FAILING          HEALTHY --> LAGGING
  *
+ * The table is indexed by the slots of views, which can exceed those of the member table.
  * Threads record symptoms, and link_read derives the state from them (docs/failure-detection.md).
  * Recording and reading are wait-free, and any thread may do both. Atomics are relaxed unless
  * noted, because each value stands alone and a lost update only delays a detection. */
@@ -55,7 +56,6 @@ struct link_part {
 struct link_table {
     const struct runtime_clock *clock;
     uint64_t failing_ns; /* how long failures must last before a link is FAILING */
-    uint32_t slots_max;
     struct link_part **parts;
     _Atomic uint32_t slots;   /* that `parts` covers so far */
     _Atomic bool has_contact; /* some member has answered; the fault detector clears it */

@@ -67,6 +67,7 @@ struct fleet *fleet_create(uint64_t seed, const struct henge_allocator *allocato
     fleet->config = nodes_config("fleet", 0);
     fleet->config.random_seed = seed;
     fleet->config.vnodes = 8;
+    fleet->config.nodes_max = 80; /* a test may add nodes of other clusters */
     fleet->options = (struct henge_topology_options){.size_bytes = sizeof(fleet->options),
                                                      .fetches_max = FLEET_FETCHES,
                                                      .keep_ms = FLEET_KEEP_MS,

@@ -3,8 +3,10 @@
 #include "core/runtime/runtime_internal.h"
 #include "services/messenger/messenger_internal.h"
 #include "tests/unit/condition_lookup.h"
+#include "tests/support/nodes.h"
 #include "tests/unit/managed/fleet.h"
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <string.h>
 
 static struct henge_watchdog *watchdog_of(struct fleet *fleet, uint32_t index) {
@@ -156,10 +158,30 @@ Test(watchdog, a_dead_member_does_not_hide_a_failing_link_to_another) {
     fleet_destroy(fleet);
 }
 
+/* The nodes of a runtime share their slots, so those of a small cluster can be large. */
+Test(watchdog, a_link_fails_whatever_the_slot_of_its_member) {
+    struct fleet *fleet = fleet_create(1, NULL);
+    for (int i = 0; i < LINK_PART_SLOTS; i++) {
+        char name[16];
+        struct henge_reader *reader;
+        (void)snprintf(name, sizeof(name), "other%d", i);
+        struct henge_node *other = nodes_start(fleet->runtime, &fleet->config, name, NULL);
+        cr_assert_eq(henge_reader_create(other, "test", &reader), HENGE_OK);
+    }
+    struct henge_watchdog *watchdog = watchdog_of(fleet_form(fleet, 4), 2);
+    cr_assert_geq(slot_of(fleet, 3), LINK_PART_SLOTS);
+    for (int i = 0; i < 16; i++) {
+        henge_watchdog_request(watchdog, slot_of(fleet, 3), false);
+        fleet_run(fleet, 500);
+    }
+    cr_expect(is_raised(fleet, "links_failing"));
+    fleet_destroy(fleet);
+}
+
 Test(watchdog, every_link_of_a_large_cluster_has_a_separate_state) {
     enum { MEMBERS = 1000, RECOVERS = 65 };
     struct runtime_clock clock = {.is_simulated = true};
-    struct link_table links = {.clock = &clock, .failing_ns = 2 * NS_PER_S, .slots_max = MEMBERS};
+    struct link_table links = {.clock = &clock, .failing_ns = 2 * NS_PER_S};
     struct memory memory;
     memory_init(&memory, NULL);
     link_table_grow(&links, &memory, MEMBERS);
