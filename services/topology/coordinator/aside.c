@@ -225,13 +225,16 @@ const char *aside_reason(const struct draft *draft, const struct topology_member
     }
     const enum blame blame = heeds_reports(draft) ? peer->blame : BLAME_FAILING;
     const struct rule *rule = &rules[blame];
-    const bool is_aside =
-        member->status == TOPOLOGY_DOWN
-            ? (blame != BLAME_NONE || !draft_is_due(draft, watch_relapse_ns(watch))) &&
-                  guards_hold(draft, watch, rule->guards_to_stay)
-            : blame != BLAME_NONE && member_is_in_a_ring(member) &&
-                  has_waited(draft, rule, watch) && guards_hold(draft, watch, rule->guards) &&
-                  suits_older_coordinators(draft, member, rule->guards);
+    /* The request of a member that asks to be drained is ignored while it is down. */
+    const bool may_return =
+        blame == BLAME_NONE && (peer->gossip.ring_state == HENGE_RING_DRAINING ||
+                                draft_is_due(draft, watch_relapse_ns(watch)));
+    const bool is_aside = member->status == TOPOLOGY_DOWN
+                              ? !may_return && guards_hold(draft, watch, rule->guards_to_stay)
+                              : blame != BLAME_NONE && member_is_in_a_ring(member) &&
+                                    has_waited(draft, rule, watch) &&
+                                    guards_hold(draft, watch, rule->guards) &&
+                                    suits_older_coordinators(draft, member, rule->guards);
     if (!is_aside) {
         return NULL;
     }

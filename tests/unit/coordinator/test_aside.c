@@ -19,7 +19,7 @@ static struct {
         char name[8];
         char report[TOPOLOGY_REPORT_BYTES];
         char faults[FAULT_REPORT_BYTES];
-        bool is_dead, is_older;
+        bool is_dead, is_older, is_failing, is_draining;
     } members[MEMBERS];
 } cluster;
 
@@ -31,7 +31,9 @@ static void peer_at(const void *context, size_t index, struct coordinator_peer *
                                           .weight = 1,
                                           .ignores_co_owners = member->is_older,
                                           .status = member->is_dead ? HENGE_DEAD : HENGE_ALIVE,
-                                          .ring_state = HENGE_RING_ACTIVE};
+                                          .is_failing = member->is_failing,
+                                          .ring_state = member->is_draining ? HENGE_RING_DRAINING
+                                                                            : HENGE_RING_ACTIVE};
 }
 
 /* Commits whatever a coordinator would propose. */
@@ -180,6 +182,27 @@ Test(aside, an_older_coordinator_keeps_its_stricter_limits) {
         run(2000);
         cr_expect_eq(is_down(members[i]), i != 1 && i <= 12, "member %u", i);
     }
+}
+
+Test(aside, failing_health_does_not_use_up_the_wait_for_a_hung_disk) {
+    for (uint32_t i = 0; i < MEMBERS; i++) {
+        cluster.members[i].is_failing = true;
+    }
+    run(10000);
+    report(0, (struct fault_report){.flags = FAULT_DISK_HUNG});
+    run(STEP_MS);
+    cr_expect_not(is_down(0));
+    run(1000);
+    cr_expect(is_down(0));
+}
+
+Test(aside, a_member_that_asks_to_be_drained_skips_its_relapse_delay) {
+    cluster.members[0].is_failing = true;
+    run(4000);
+    cr_assert(is_down(0));
+    cluster.members[0].is_draining = true;
+    run(STEP_MS);
+    cr_expect_not(is_down(0));
 }
 
 Test(aside, members_that_lag_independently_are_both_set_aside) {
