@@ -109,7 +109,7 @@ static void scan_loss(struct henge_node *node, const struct observed_link *link,
     if (symptoms[SYMPTOM_LOSSY].span_ns >= 2 * node->evidence.stall_ns &&
         !symptoms[SYMPTOM_BACKLOG].is_open && (member == NULL || member->status != TOPOLOGY_DOWN) &&
         detector->lossy_count < FAULT_PEERS_MAX) {
-        detector->lossy_slots[detector->lossy_count++] = (uint16_t)link->slot;
+        detector->lossy_peers[detector->lossy_count++] = link->id;
     }
 }
 

@@ -294,9 +294,8 @@ void links_lossy_describe(const struct henge_node *node, struct henge_condition_
     struct item_list list = {0};
     bool has_capacity = true;
     for (uint32_t i = 0; i < node->faults.lossy_count && has_capacity; i++) {
-        const uint32_t slot = node->faults.lossy_slots[i];
-        const struct record *peer = slot < slots_of(node) ? live_record(node, slot) : NULL;
-        has_capacity = peer == NULL || item_add(&list, node->config.name, " to ", peer->name);
+        has_capacity = item_add(&list, node->config.name, " to ",
+                                peer_name(node, node->faults.lossy_peers[i]));
     }
     const bool is_local = list.count > 0;
     if (!is_local) {

@@ -39,7 +39,7 @@ struct fault_detector {
     /* When has_contact in the link table was last cleared, and last cleared before an answer. */
     uint64_t cleared_ns, contact_ns;
     struct fault_report failing, lagging; /* the links that the last sample found worth reporting */
-    uint16_t lossy_slots[FAULT_PEERS_MAX]; /* the members behind FAULT_LOSSY_LINKS */
+    uint32_t lossy_peers[FAULT_PEERS_MAX]; /* the IDs behind FAULT_LOSSY_LINKS */
     uint32_t lossy_count;
     struct silent_peer silent;
     struct missed_owner missed[MISSED_OWNERS_MAX];

@@ -1,5 +1,6 @@
 /* tests/unit/managed/test_watchdog.c - what a member concludes from the evidence of its data path.
  * The data oracle covers the failover. */
+#include "core/health/condition_faults.h"
 #include "core/runtime/runtime_internal.h"
 #include "services/messenger/messenger_internal.h"
 #include "tests/unit/condition_lookup.h"
@@ -301,6 +302,19 @@ Test(watchdog, lossy_links_are_reported_and_delay_the_blame_for_one_of_them) {
     }
     cr_expect(is_raised(fleet, "links_lossy") && is_down(fleet, 1));
     FLEET_AWAIT(fleet, !is_raised(fleet, "links_lossy"));
+    fleet_destroy(fleet);
+}
+
+Test(watchdog, a_lossy_link_is_described_with_the_right_member) {
+    struct fleet *fleet = fleet_settled(5);
+    struct henge_node *node = fleet->members[4].node;
+    struct henge_condition_state state = {0};
+    for (int i = 0; i < 40; i++) {
+        link_symptom_seen(&node->evidence.links, slot_of(fleet, 2), SYMPTOM_LOSSY);
+        fleet_run(fleet, 500);
+    }
+    links_lossy_describe(node, &state);
+    cr_expect(strstr(state.cause, "m4 to m2") != NULL, "%s", state.cause);
     fleet_destroy(fleet);
 }
 
