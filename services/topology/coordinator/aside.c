@@ -212,8 +212,8 @@ static bool suits_older_coordinators(const struct draft *draft,
  * itself has reported a fault since. */
 static bool has_waited(const struct draft *draft, const struct rule *rule,
                        const struct watch *watch) {
-    return draft_is_due(draft, watch->blamed_ns + rule->wait_ms * NS_PER_MS) &&
-           ((rule->is_own_report && watch->blamed_ns > watch->return_ns) ||
+    return draft_is_due(draft, watch->cause_ns + rule->wait_ms * NS_PER_MS) &&
+           ((rule->is_own_report && watch->cause_ns > watch->return_ns) ||
             draft_is_due(draft, watch_reversal_ns(watch)));
 }
 

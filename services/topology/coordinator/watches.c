@@ -132,10 +132,12 @@ static void observe_faults(struct watch *watch, const struct peer *peer, uint64_
     if (is_blamed || watch->blamed_ns != TIME_NEVER) {
         backoff_hold(&watch->relapse, now_ns);
     }
+    watch->blamed_ns = is_blamed ? time_earlier(watch->blamed_ns, now_ns) : TIME_NEVER;
     /* A member can serve for a long time with a mild cause, so that does not count toward the wait
      * for a worse one. */
-    const bool is_new = watch->blame <= BLAME_PINNED && blame > watch->blame;
-    watch->blamed_ns = !is_blamed ? TIME_NEVER : is_new ? now_ns : watch->blamed_ns;
+    if (watch->blame <= BLAME_PINNED && blame > watch->blame) {
+        watch->cause_ns = now_ns;
+    }
     watch->blame = blame;
     watch->lag_end_ns = peer != NULL && peer->has_backlog
                             ? TIME_NEVER

@@ -17,6 +17,7 @@ struct watch {
     uint64_t status_ns;  /* since when it has had `status` */
     uint64_t down_ns;    /* since when it has been DOWN and gone, while this member could propose */
     uint64_t blamed_ns;  /* since when it has had a blame */
+    uint64_t cause_ns;   /* when the wait for its current blame began, if it has one */
     enum blame blame;    /* at the last update */
     uint64_t lag_end_ns; /* when it stops counting as lagging for the sake of its co-owners */
     uint64_t return_ns;  /* when it last stopped being DOWN */

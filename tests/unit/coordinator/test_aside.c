@@ -194,6 +194,8 @@ Test(aside, failing_health_does_not_use_up_the_wait_for_a_hung_disk) {
     cr_expect_not(is_down(0));
     run(1000);
     cr_expect(is_down(0));
+    /* It may have missed writes since its first fault. */
+    cr_expect_leq(cluster.watches.all[0].blamed_ns, cluster.now_ns - 10 * NS_PER_S);
 }
 
 Test(aside, a_member_that_asks_to_be_drained_skips_its_relapse_delay) {
