@@ -136,12 +136,8 @@ static enum henge_status check_limits(struct henge_shard *shard, const struct qu
                : HENGE_OK;
 }
 
-static enum henge_status apply_one(struct henge_shard *shard, const struct queue *queue,
-                                   struct operation *operation, struct value *value) {
-    const enum henge_status status = check_limits(shard, queue, operation);
-    if (status != HENGE_OK) {
-        return status;
-    }
+static enum henge_status apply_kind(struct henge_shard *shard, const struct queue *queue,
+                                    struct operation *operation, struct value *value) {
     switch (operation->kind) {
     case HENGE_OP_GET:
         operation->result.value = value->bytes;
@@ -162,6 +158,20 @@ static enum henge_status apply_one(struct henge_shard *shard, const struct queue
         return run_update(shard, queue, operation, value);
     }
     return HENGE_UNSUPPORTED; /* forwarded by a later release */
+}
+
+/* A rejected operation leaves the value as it was. */
+static enum henge_status apply_one(struct henge_shard *shard, const struct queue *queue,
+                                   struct operation *operation, struct value *value) {
+    struct value next = *value;
+    enum henge_status status = check_limits(shard, queue, operation);
+    status = status == HENGE_OK ? apply_kind(shard, queue, operation, &next) : status;
+    if (operation->changes && next.size > shard->replica->options.value_bytes_max) {
+        operation->changes = false;
+        return HENGE_INVALID;
+    }
+    *value = next;
+    return status;
 }
 
 enum effect {
