@@ -14,19 +14,19 @@ static void post_free(struct henge_node *node, const struct condition_post *post
 }
 
 /* An empty cause and remedy withdraw the post. */
-static void post_to(struct henge_node *node, struct condition_mailbox *mailbox, const char *cause,
+static bool post_to(struct henge_node *node, struct condition_mailbox *mailbox, const char *cause,
                     const char *remedy) {
     const bool is_empty = cause[0] == '\0' && remedy[0] == '\0';
     const uint64_t hash = is_empty ? 0 : (hash64_text(cause) + 3 * hash64_text(remedy)) | 1;
     if (hash == mailbox->posted_hash) {
-        return;
+        return true;
     }
     const struct condition_post *post = &withdrawal;
     if (!is_empty) {
         struct condition_post *copy =
             memory_alloc(&node->runtime->memory, sizeof(*copy), HENGE_MEMORY_CORE);
         if (copy == NULL) {
-            return;
+            return false;
         }
         CONDITION_CAUSE(copy, "%s", cause);
         CONDITION_REMEDY(copy, "%s", remedy);
@@ -36,16 +36,17 @@ static void post_to(struct henge_node *node, struct condition_mailbox *mailbox, 
     /* Both are releases that pair with the exchanges of the gossip thread below. */
     post_free(node, atomic_exchange_explicit(&mailbox->posted, post, memory_order_release));
     (void)atomic_exchange_explicit(&node->conditions.has_posts, true, memory_order_release);
+    return true;
 }
 
-void condition_post(struct henge_node *node, enum condition_id id,
+bool condition_post(struct henge_node *node, enum condition_id id,
                     const struct henge_condition_state *state) {
-    post_to(node, &node->conditions.mailboxes[id], state != NULL ? state->cause : "",
-            state != NULL ? state->remedy : "");
+    return post_to(node, &node->conditions.mailboxes[id], state != NULL ? state->cause : "",
+                   state != NULL ? state->remedy : "");
 }
 
 void condition_post_next_step(struct henge_node *node, const char *remedy) {
-    post_to(node, &node->conditions.next_step, "", remedy);
+    (void)post_to(node, &node->conditions.next_step, "", remedy);
 }
 
 /* Acquire: pairs with the release in post_to. */

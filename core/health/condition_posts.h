@@ -12,8 +12,8 @@
 
 /* Posts the cause and the remedy of `state`, or withdraws the condition if that is NULL. Repeating
  * a post costs only a hash, so call it on every evaluation; that also retries a post for which
- * there was no memory. */
-void condition_post(struct henge_node *node, enum condition_id id,
+ * there was no memory, in which case it returns false. */
+bool condition_post(struct henge_node *node, enum condition_id id,
                     const struct henge_condition_state *state);
 /* The same for the topology's next step, which is the remedy of the node's conditions about dead
  * members. "" withdraws it. */

@@ -462,8 +462,9 @@ static bool has_topology(const struct henge_node *node) {
     return node->gossip->topology != NULL;
 }
 
-static bool has_no_change(const struct henge_node *node) {
-    return !has_topology(node) || node->gossip->topology->record.change_epoch == 0;
+static bool has_change_ended(const struct henge_node *node) {
+    const uint64_t epoch = has_topology(node) ? node->gossip->topology->record.change_epoch : 0;
+    return epoch == 0 || epoch != counter_get(&node->services.topology.change_epoch);
 }
 
 #define CRITICAL .severity = HENGE_SEVERITY_CRITICAL

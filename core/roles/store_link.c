@@ -290,12 +290,12 @@ static void await_data(const struct henge_node *node) {
 }
 
 /* The condition handoff_stalled describes one of the stalled stores. */
-static void report_stall(struct henge_node *node) {
+static bool report_stall(struct henge_node *node) {
     const struct store_link *link = node->store_links;
     while (link != NULL && link->stall.cause[0] == '\0') {
         link = link->next;
     }
-    condition_post(node, CONDITION_HANDOFF_STALLED, link != NULL ? &link->stall : NULL);
+    return condition_post(node, CONDITION_HANDOFF_STALLED, link != NULL ? &link->stall : NULL);
 }
 
 /* --- Calls --- */
@@ -477,7 +477,7 @@ enum henge_status store_link_call(struct role_loop *loop, struct henge_node *nod
         break;
     case STORE_STALLED:
         call->link->stall = *call->stall;
-        report_stall(node);
+        status = report_stall(node) ? HENGE_OK : HENGE_NO_MEMORY;
         break;
     }
     role_loop_touch(loop, node->id);

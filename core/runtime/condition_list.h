@@ -62,7 +62,7 @@
     SERVICE(PLACEMENT_IGNORED, placement_ignored, WARNING, BY_TOPOLOGY) \
     SERVICE(TOPOLOGY_FULL, topology_full, WARNING, BY_TOPOLOGY) \
     SERVICE(CHANGE_STALLED, change_stalled, WARNING, BY_TOPOLOGY, .hold_ms = STALLED_HOLD_MS, \
-            .is_obsolete = has_no_change) \
+            .is_obsolete = has_change_ended) \
     SERVICE(HANDOFF_STALLED, handoff_stalled, WARNING, BY_TRANSFERS) \
     SERVICE(FETCH_STALLED, fetch_stalled, WARNING, BY_REPLICA) \
     SERVICE(REPAIR_INCOMPLETE, repair_incomplete, WARNING, BY_REPLICA, .hold_ms = REPAIR_HOLD_MS) \

@@ -20,6 +20,7 @@ struct topology_counters {
     /* The gossip thread raises epoch_not_synced from these, since a stall is one of its causes. */
     counter unsynced_epoch; /* the first epoch that is not on disk; 0: the node only observes */
     counter has_save_failed;
+    counter change_epoch; /* of the change that change_stalled would describe */
 };
 
 /* Written by shard 0. */
@@ -27,7 +28,8 @@ struct replica_counters {
     /* Once a second. */
     counter shards; /* 0: the node has no replica */
     counter stats[COUNTERS_OF(struct henge_replica_stats)];
-    counter faults; /* enum fault_flag; FAULT_OPERATIONS is not debounced yet */
+    counter faults;         /* enum fault_flag; FAULT_OPERATIONS is not debounced yet */
+    counter was_damaged_ns; /* until when FAULT_WAS_DAMAGED applies, even to the next replica */
 
     /* After each measurement of the disk space. */
     counter capacity_bytes, free_bytes, stored_bytes;

@@ -206,11 +206,11 @@ void henge_replica_destroy(struct henge_replica *replica) {
     LIST_FOR_EACH(link, &replica->orders) {
         order_free(replica, LIST_ITEM(link, struct order, link));
     }
-    if (replica->member.topology != NULL) {
-        henge_topology_destroy(replica->member.topology);
-    }
     if (replica->is_advertised) {
         monitor_close(replica);
+    }
+    if (replica->member.topology != NULL) {
+        henge_topology_destroy(replica->member.topology);
     }
     /* The pair stays, because its absence has a meaning too: see shard_offer_of. */
     if (replica->is_advertised &&

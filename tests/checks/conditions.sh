@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The list of health conditions agrees with the node's rules, the manual and the alert rules.
+# The list of health conditions agrees with the node's rules, the manual, the alert rules and the tests.
 # test_conditions.c in tests/unit/managed and tests/unit/replica check the services' rules.
 # shellcheck source=/dev/null disable=SC2034,SC2154 # common.sh sets top and scratch, and prints said
 . "$(dirname "$0")/common.sh"
@@ -25,4 +25,7 @@ said=$(
         grep -ohE '\bname(=|=~|!~)"[a-z_|]+"' packaging/prometheus/alerts.yml | cut -d'"' -f2 | tr '|' '\n'
     } | sort -u | grep -vxFf <(cut -d' ' -f1 "$scratch/listed")
 ) && fail "these have a rule or an alert, but no row in condition_list.h"
+
+said=$(cut -d' ' -f1 "$scratch/listed" | grep -vxFf <(grep -rohwFf <(cut -d' ' -f1 "$scratch/listed") tests)) &&
+    fail "no test names these conditions"
 finish

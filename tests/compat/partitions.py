@@ -51,6 +51,7 @@ def main(directory):
         old.spawn()
         old.read_address()
         await_text(cluster, "serve no keys: a-old", "status")
+        await_text(cluster, "members_outdated", "status", "--json")
         await_text(cluster, "a-old cannot join because it runs a", "topology", "in", "a-old")
 
         # Failover goes on, and an owner cannot be downgraded.

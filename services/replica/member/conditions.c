@@ -78,7 +78,7 @@ const struct replica_rule replica_rules[CONDITION_COUNT] = {
 void replica_conditions_post(struct henge_node *node, const struct replica_health *health) {
     for (enum condition_id id = 0; id < CONDITION_COUNT; id++) {
         struct henge_condition_state state;
-        if (replica_rules[id].holds != NULL && replica_rules[id].holds(health)) {
+        if (replica_rules[id].holds != NULL && health != NULL && replica_rules[id].holds(health)) {
             replica_rules[id].describe(health, &state);
             condition_post(node, id, &state);
         } else if (replica_rules[id].holds != NULL) {

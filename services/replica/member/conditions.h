@@ -20,7 +20,7 @@ extern const struct replica_rule {
     void (*describe)(const struct replica_health *health, struct henge_condition_state *out);
 } replica_rules[CONDITION_COUNT];
 
-/* A zeroed `health` withdraws all conditions. */
+/* A NULL `health` withdraws all conditions. */
 void replica_conditions_post(struct henge_node *node, const struct replica_health *health);
 
 #endif

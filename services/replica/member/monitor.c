@@ -88,7 +88,12 @@ static uint32_t storage_faults_of(struct henge_replica *replica,
     struct monitor *monitor = &replica->member.monitor;
     uint32_t faults = (stats->ranges_damaged > 0 ? FAULT_DAMAGED : 0u) |
                       (stats->ranges_unrecoverable > 0 ? FAULT_UNRECOVERABLE : 0u);
-    if (has_changed(&monitor->damage_reports, stats->damage_reports, now_ns, WAS_DAMAGED_NS)) {
+    counter *was_damaged_ns = &replica->node->services.replica.was_damaged_ns;
+    if (stats->damage_reports != monitor->damage_reports) {
+        monitor->damage_reports = stats->damage_reports;
+        counter_set(was_damaged_ns, now_ns + WAS_DAMAGED_NS);
+    }
+    if (now_ns < counter_get(was_damaged_ns)) {
         faults |= FAULT_WAS_DAMAGED;
     }
     if (has_changed(&monitor->storage_errors, stats->storage_errors, now_ns, FAILING_NS)) {
@@ -141,6 +146,6 @@ void monitor_close(struct henge_replica *replica) {
     struct replica_counters *counters = &replica->node->services.replica;
     counter_set(&counters->shards, 0);
     counter_set(&counters->faults, 0);
-    replica_conditions_post(replica->node, &(struct replica_health){0});
+    replica_conditions_post(replica->node, NULL);
     report_health(replica, false);
 }

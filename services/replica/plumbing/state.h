@@ -292,7 +292,8 @@ struct last_change {
 
 struct monitor {
     uint64_t sample_ns;
-    struct last_change pages, storage_errors, damage_reports, in_doubt, not_executed, rejected;
+    struct last_change pages, storage_errors, in_doubt, not_executed, rejected;
+    uint64_t damage_reports;
     bool is_failing; /* as reported to the node */
 };
 

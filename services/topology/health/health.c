@@ -77,10 +77,13 @@ static void availability_sample(struct henge_topology *topology, uint64_t peers_
         topology->advice.is_change_stalled = is_stalled;
         health->peers_version = 0;
     }
+    struct availability availability;
     if (topology->record == NULL || topology->now_ns < health->availability_ns ||
-        health->peers_version == peers_version ||
-        !availability_measure(topology, &health->availability) ||
-        !assessment_advise(topology, health->store, health->next_step)) {
+        health->peers_version == peers_version || !availability_measure(topology, &availability)) {
+        return;
+    }
+    health->availability = availability;
+    if (!assessment_advise(topology, health->store, health->next_step)) {
         return;
     }
     health->peers_version = peers_version;
@@ -116,6 +119,7 @@ static void counters_publish(struct henge_topology *topology) {
     const struct topology_health *health = &topology->health;
     struct topology_counters *counters = &topology->node->services.topology;
     counter_set(&counters->store, health->store);
+    counter_set(&counters->change_epoch, health->change_epoch);
     counter_set(&counters->progress_percent, health->progress_percent);
     counter_set(&counters->unavailable_ppm, health->availability.unavailable_ppm);
     counter_set(&counters->unrecorded, health->availability.unrecorded);

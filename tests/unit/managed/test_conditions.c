@@ -55,8 +55,25 @@ Test(managed_conditions, those_of_a_member_that_stops_polling_follow_the_epochs)
     cr_assert_eq(fleet_change(fleet, 1, HENGE_CHANGE_ABORT, NULL, NULL), HENGE_OK);
     FLEET_AWAIT(fleet, !is_raised(fleet, "change_stalled"));
     FLEET_AWAIT(fleet, is_raised(fleet, "epoch_not_synced"));
+    /* What it has posted does not describe the next change. */
+    cr_assert_eq(fleet_change(fleet, 1, HENGE_CHANGE_DRAIN, "m2", NULL), HENGE_OK);
+    for (int i = 0; i < 200; i++) {
+        fleet_run(fleet, 500);
+        cr_assert_not(is_raised(fleet, "change_stalled"));
+    }
     fleet->members[0].topology = stalled;
     FLEET_AWAIT(fleet, !is_raised(fleet, "epoch_not_synced"));
+    fleet_destroy(fleet);
+}
+
+Test(managed_conditions, views_differ_while_a_member_table_is_too_small) {
+    struct fleet *fleet = fleet_create(1, NULL);
+    fleet_start_node(fleet, 0, false);
+    fleet->config.members_max = 2;
+    for (uint32_t i = 1; i < 4; i++) {
+        fleet_start_node(fleet, i, true);
+    }
+    FLEET_AWAIT(fleet, is_raised(fleet, "views_differ"));
     fleet_destroy(fleet);
 }
 

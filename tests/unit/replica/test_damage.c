@@ -197,6 +197,10 @@ Test(damage, the_topology_is_not_settled_until_the_range_is_restored) {
     replicas.members[1].tables[0].holds_syncs = false;
     REPLICAS_AWAIT(is_intact(1) && replicas_are_settled());
     cr_expect(may_stop("m2"));
+    /* The condition lasts for minutes, even if the application recreates its replica. */
+    replicas_close(&replicas.members[1]);
+    cr_assert_eq(replicas_open(&replicas.members[1], 1), HENGE_OK);
+    replicas_run(30000);
     cr_expect(henge_condition_is_active(replicas.members[0].node, "storage_damaged"));
 }
 
