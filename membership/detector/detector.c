@@ -14,7 +14,7 @@ struct detector *detector_create(const struct detector_settings *settings,
                                  struct peer_interning *peer_interning, struct memory *memory,
                                  uint64_t now_ns) {
     ASSERT(settings->period_ns > 0 && settings->timeout_min_ns <= settings->timeout_max_ns);
-    ASSERT(settings->indirect <= PROBE_RELAYS_MAX);
+    ASSERT(settings->indirect <= INDIRECT_PROBERS_MAX);
     struct detector *detector = memory_alloc_zeroed(memory, sizeof(*detector), HENGE_MEMORY_MEMBER);
     if (detector == NULL) {
         return NULL;
@@ -58,7 +58,7 @@ void detector_destroy(struct detector *detector) {
         return;
     }
     peers_deinit(&detector->peers);
-    relays_deinit(&detector->indirect_pings);
+    indirect_pings_deinit(&detector->indirect_pings);
     late_answers_deinit(&detector->late_answers);
     unanswered_peers_deinit(&detector->unanswered_peers);
     pending_reports_deinit(&detector->pending_reports);
@@ -70,9 +70,9 @@ void detector_destroy(struct detector *detector) {
 
 /* When the next probe, NACK or period is due. */
 static uint64_t protocol_deadline(const struct detector *detector) {
-    return time_earlier(
-        probing_deadline(detector),
-        time_earlier(schedule_deadline(detector), relays_deadline(&detector->indirect_pings)));
+    return time_earlier(probing_deadline(detector),
+                        time_earlier(schedule_deadline(detector),
+                                     indirect_pings_deadline(&detector->indirect_pings)));
 }
 
 /* Advances the clock before a packet or a deadline is handled. A call long after the deadline

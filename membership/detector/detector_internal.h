@@ -28,13 +28,13 @@ enum {
     RETRY_DIVISOR = 10, /* a failed send or report is retried after period / 10 */
     VERIFICATIONS_MAX = 8,
     PROBES_MAX = 1 + VERIFICATIONS_MAX,
-    RELAYS_MAX = 64,
+    INDIRECT_PINGS_MAX = 64,
     NACK_PERCENT = 80, /* of the remaining time, so the NACK arrives before the probe ends */
     PENDING_REPORTS_MAX = 64,
-    HINTED_PEERS_MAX = 4,   /* peers that may be probed on a hint within half a period */
-    SILENCE_CHECKS_MAX = 4, /* at a time; they count toward VERIFICATIONS_MAX */
-    PROBE_RELAYS_MAX = 8,   /* the limit of probe.indirect in henge/config.h */
-    PROBE_RETRIES_MAX = 5   /* pings after the first: one per timeout until the probe ends */
+    HINTED_PEERS_MAX = 4,     /* peers that may be probed on a hint within half a period */
+    SILENCE_CHECKS_MAX = 4,   /* at a time; they count toward VERIFICATIONS_MAX */
+    INDIRECT_PROBERS_MAX = 8, /* the limit of probe.indirect in henge/config.h */
+    PROBE_RETRIES_MAX = 5     /* pings after the first: one per timeout until the probe ends */
 };
 
 /* One probe (SWIM, DSN 2002, section 3.1): the periodic probe, the verification of a suspect, a
@@ -79,8 +79,8 @@ struct probe {
     uint32_t retries;
     uint64_t direct_sent_ns, retry_sent_ns; /* retry_sent_ns is that of the latest retry */
     uint32_t probers_asked;
-    uint32_t nacked;                    /* bit i is set once probers[i] has sent its NACK */
-    uint64_t probers[PROBE_RELAYS_MAX]; /* name hashes */
+    uint32_t nacked;                        /* bit i is set once probers[i] has sent its NACK */
+    uint64_t probers[INDIRECT_PROBERS_MAX]; /* name hashes */
 };
 
 /* Pings that are answered after their probe has ended.
@@ -109,7 +109,7 @@ struct late_answers {
 };
 
 /* An indirect probe that this node performs on behalf of another node, the origin. */
-struct relay {
+struct indirect_ping {
     uint32_t sequence; /* of this node's ping; 0 if the entry is free */
     uint32_t origin_sequence;
     struct henge_address origin;
@@ -122,10 +122,10 @@ struct relay {
     bool is_nacked;
 };
 
-struct relays {
+struct indirect_pings {
     struct memory *memory;
-    struct relay *table;
-    uint32_t capacity; /* up to RELAYS_MAX */
+    struct indirect_ping *table;
+    uint32_t capacity; /* up to INDIRECT_PINGS_MAX */
     uint32_t count;
 };
 
@@ -190,7 +190,7 @@ struct detector {
     struct peers peers;
     struct probe *probes; /* the periodic probe, followed by the verifications */
     uint32_t probes_count;
-    struct relays indirect_pings;
+    struct indirect_pings indirect_pings;
     struct late_answers late_answers;
     struct unanswered_peers unanswered_peers;
     /* Allocated on first use. */
@@ -310,21 +310,21 @@ void indirect_ping_req(struct detector *detector, const struct incoming *incomin
 bool indirect_ack(struct detector *detector, const struct probe_message *ack);
 void indirect_step(struct detector *detector);
 
-void relays_deinit(struct relays *relays);
+void indirect_pings_deinit(struct indirect_pings *pings);
 /* Adds an entry, which is valid until the next call. Returns NULL if the table is full or out of
  * memory. */
-struct relay *relays_add(struct relays *relays, uint32_t sequence, uint64_t asked_ns,
-                         uint64_t remaining_ns);
-void relays_remove(struct relays *relays, struct relay *relay);
+struct indirect_ping *indirect_pings_add(struct indirect_pings *pings, uint32_t sequence,
+                                         uint64_t asked_ns, uint64_t remaining_ns);
+void indirect_pings_remove(struct indirect_pings *pings, struct indirect_ping *ping);
 /* The entry whose ping matches this sequence number and incarnation, or NULL. */
-struct relay *relays_find(struct relays *relays, uint32_t sequence, uint64_t target_name_hash,
-                          uint64_t target_generation);
+struct indirect_ping *indirect_pings_find(struct indirect_pings *pings, uint32_t sequence,
+                                          uint64_t target_name_hash, uint64_t target_generation);
 /* True if this request is already active. The network may duplicate requests. */
-bool relays_has(const struct relays *relays, const struct henge_address *origin,
-                uint32_t origin_sequence);
+bool indirect_pings_has(const struct indirect_pings *pings, const struct henge_address *origin,
+                        uint32_t origin_sequence);
 /* An entry that is due, or NULL. */
-struct relay *relays_due(struct relays *relays, uint64_t now_ns);
-uint64_t relays_deadline(const struct relays *relays);
+struct indirect_ping *indirect_pings_due(struct indirect_pings *pings, uint64_t now_ns);
+uint64_t indirect_pings_deadline(const struct indirect_pings *pings);
 
 /* send.c */
 /* Returns the next sequence number. On wraparound it skips 0, which means "not sent". */

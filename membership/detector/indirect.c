@@ -14,47 +14,47 @@
 
 static const enum henge_memory_tag TAG = HENGE_MEMORY_MEMBER;
 
-void relays_deinit(struct relays *pings) {
+void indirect_pings_deinit(struct indirect_pings *pings) {
     memory_release(pings->memory, pings->table, pings->capacity * sizeof(*pings->table), TAG);
 }
 
-static struct relay *free_entry(struct relays *pings) {
+static struct indirect_ping *free_entry(struct indirect_pings *pings) {
     for (uint32_t i = 0; i < pings->capacity; i++) {
         if (pings->table[i].sequence == 0) {
             return &pings->table[i];
         }
     }
     const uint32_t first = pings->capacity;
-    return memory_grow_array(pings->memory, &pings->table, &pings->capacity, first, RELAYS_MAX,
-                             sizeof(struct relay), TAG)
+    return memory_grow_array(pings->memory, &pings->table, &pings->capacity, first,
+                             INDIRECT_PINGS_MAX, sizeof(struct indirect_ping), TAG)
                ? &pings->table[first]
                : NULL;
 }
 
-struct relay *relays_add(struct relays *pings, uint32_t sequence, uint64_t asked_ns,
-                         uint64_t remaining_ns) {
-    struct relay *ping = free_entry(pings);
+struct indirect_ping *indirect_pings_add(struct indirect_pings *pings, uint32_t sequence,
+                                         uint64_t asked_ns, uint64_t remaining_ns) {
+    struct indirect_ping *ping = free_entry(pings);
     if (ping != NULL) {
-        *ping = (struct relay){.sequence = sequence,
-                               .next_ns = asked_ns + remaining_ns / 100 * NACK_PERCENT,
-                               .end_ns = asked_ns + remaining_ns};
+        *ping = (struct indirect_ping){.sequence = sequence,
+                                       .next_ns = asked_ns + remaining_ns / 100 * NACK_PERCENT,
+                                       .end_ns = asked_ns + remaining_ns};
         pings->count++;
     }
     return ping;
 }
 
-void relays_remove(struct relays *pings, struct relay *ping) {
+void indirect_pings_remove(struct indirect_pings *pings, struct indirect_ping *ping) {
     ping->sequence = 0;
     pings->count--;
 }
 
-struct relay *relays_find(struct relays *pings, uint32_t sequence, uint64_t target_name_hash,
-                          uint64_t target_generation) {
+struct indirect_ping *indirect_pings_find(struct indirect_pings *pings, uint32_t sequence,
+                                          uint64_t target_name_hash, uint64_t target_generation) {
     if (pings->count == 0 || sequence == 0) {
         return NULL;
     }
     for (uint32_t i = 0; i < pings->capacity; i++) {
-        struct relay *ping = &pings->table[i];
+        struct indirect_ping *ping = &pings->table[i];
         if (ping->sequence == sequence && ping->target_name_hash == target_name_hash &&
             ping->target_generation == target_generation) {
             return ping;
@@ -63,10 +63,10 @@ struct relay *relays_find(struct relays *pings, uint32_t sequence, uint64_t targ
     return NULL;
 }
 
-bool relays_has(const struct relays *pings, const struct henge_address *origin,
-                uint32_t origin_sequence) {
+bool indirect_pings_has(const struct indirect_pings *pings, const struct henge_address *origin,
+                        uint32_t origin_sequence) {
     for (uint32_t i = 0; pings->count > 0 && i < pings->capacity; i++) {
-        const struct relay *ping = &pings->table[i];
+        const struct indirect_ping *ping = &pings->table[i];
         if (ping->sequence != 0 && ping->origin_sequence == origin_sequence &&
             memcmp(&ping->origin, origin, sizeof(*origin)) == 0) {
             return true;
@@ -75,9 +75,9 @@ bool relays_has(const struct relays *pings, const struct henge_address *origin,
     return false;
 }
 
-struct relay *relays_due(struct relays *pings, uint64_t now_ns) {
+struct indirect_ping *indirect_pings_due(struct indirect_pings *pings, uint64_t now_ns) {
     for (uint32_t i = 0; pings->count > 0 && i < pings->capacity; i++) {
-        struct relay *ping = &pings->table[i];
+        struct indirect_ping *ping = &pings->table[i];
         if (ping->sequence != 0 && ping->next_ns <= now_ns) {
             return ping;
         }
@@ -85,10 +85,10 @@ struct relay *relays_due(struct relays *pings, uint64_t now_ns) {
     return NULL;
 }
 
-uint64_t relays_deadline(const struct relays *pings) {
+uint64_t indirect_pings_deadline(const struct indirect_pings *pings) {
     uint64_t earliest = TIME_NEVER;
     for (uint32_t i = 0; pings->count > 0 && i < pings->capacity; i++) {
-        const struct relay *ping = &pings->table[i];
+        const struct indirect_ping *ping = &pings->table[i];
         if (ping->sequence != 0 && ping->next_ns < earliest) {
             earliest = ping->next_ns;
         }
@@ -107,7 +107,7 @@ void indirect_ping_req(struct detector *detector, const struct incoming *incomin
         return;
     }
     /* The network may duplicate a request. */
-    if (relays_has(&detector->indirect_pings, &source->address, request->sequence)) {
+    if (indirect_pings_has(&detector->indirect_pings, &source->address, request->sequence)) {
         return;
     }
     uint64_t remaining_ns = request->remaining_us * NS_PER_US;
@@ -116,10 +116,10 @@ void indirect_ping_req(struct detector *detector, const struct incoming *incomin
         remaining_ns = longest_ns;
     }
     uint32_t sequence = send_next_sequence(detector);
-    struct relay *ping =
-        incoming->received_ns + remaining_ns > detector->now_ns
-            ? relays_add(&detector->indirect_pings, sequence, incoming->received_ns, remaining_ns)
-            : NULL;
+    struct indirect_ping *ping = incoming->received_ns + remaining_ns > detector->now_ns
+                                     ? indirect_pings_add(&detector->indirect_pings, sequence,
+                                                          incoming->received_ns, remaining_ns)
+                                     : NULL;
     if (ping == NULL) {
         detector->counters.relays_dropped++;
         return;
@@ -136,14 +136,14 @@ void indirect_ping_req(struct detector *detector, const struct incoming *incomin
     ping->target_generation = request->generation;
     const struct held *held = request->held.flags != 0 ? &request->held : NULL;
     if (!send_ping(detector, target, sequence, held)) {
-        relays_remove(&detector->indirect_pings, ping);
+        indirect_pings_remove(&detector->indirect_pings, ping);
         detector->counters.relays_dropped++;
     } else if (datagram_path_needs_stream(detector, peers_slot(&detector->peers, target))) {
         (void)send_ping_by_stream(detector, target, sequence, held);
     }
 }
 
-static void answer_origin(struct detector *detector, const struct relay *ping, uint8_t type,
+static void answer_origin(struct detector *detector, const struct indirect_ping *ping, uint8_t type,
                           struct probe_message *message) {
     if (ping->stream != 0) {
         (void)send_stream_answer(detector, ping->stream, type, message);
@@ -153,8 +153,8 @@ static void answer_origin(struct detector *detector, const struct relay *ping, u
 }
 
 bool indirect_ack(struct detector *detector, const struct probe_message *ack) {
-    struct relay *ping =
-        relays_find(&detector->indirect_pings, ack->sequence, ack->name_hash, ack->generation);
+    struct indirect_ping *ping = indirect_pings_find(&detector->indirect_pings, ack->sequence,
+                                                     ack->name_hash, ack->generation);
     if (ping == NULL) {
         return false;
     }
@@ -163,16 +163,16 @@ bool indirect_ack(struct detector *detector, const struct probe_message *ack) {
     reply.held = (struct held){0};
     reply.checksums = 0; /* they were salted with this node's sequence number */
     answer_origin(detector, ping, MESSAGE_ACK, &reply);
-    relays_remove(&detector->indirect_pings, ping);
+    indirect_pings_remove(&detector->indirect_pings, ping);
     return true;
 }
 
 /* Sends the NACKs that are due, and removes the pings whose origin's probe has ended. */
 void indirect_step(struct detector *detector) {
-    struct relay *ping = relays_due(&detector->indirect_pings, detector->now_ns);
+    struct indirect_ping *ping = indirect_pings_due(&detector->indirect_pings, detector->now_ns);
     while (ping != NULL) {
         if (ping->is_nacked || ping->end_ns <= detector->now_ns) {
-            relays_remove(&detector->indirect_pings, ping);
+            indirect_pings_remove(&detector->indirect_pings, ping);
         } else if (!detector->settings.profile->has_nacks) {
             ping->next_ns = ping->end_ns;
         } else {
@@ -182,6 +182,6 @@ void indirect_step(struct detector *detector) {
             /* A stream carries only one reply, so there is no later ACK to wait for. */
             ping->next_ns = ping->stream != 0 ? detector->now_ns : ping->end_ns;
         }
-        ping = relays_due(&detector->indirect_pings, detector->now_ns);
+        ping = indirect_pings_due(&detector->indirect_pings, detector->now_ns);
     }
 }

@@ -115,7 +115,7 @@ static struct probe_message ping_req_of(const struct detector *detector, const s
 static void send_ping_reqs(struct detector *detector, struct probe *probe,
                            const struct held *held) {
     const struct peers *peers = &detector->peers;
-    uint32_t slots[PROBE_RELAYS_MAX];
+    uint32_t slots[INDIRECT_PROBERS_MAX];
     const uint32_t count = peers_sample_alive(peers, &detector->random, probe->target.slot, slots,
                                               detector->settings.indirect);
     struct probe_message request = ping_req_of(detector, probe, send_next_sequence(detector), held);
@@ -214,7 +214,7 @@ static bool extend_by_streams(struct detector *detector, struct probe *probe) {
     }
     probe->sequence_stream = send_next_sequence(detector);
     struct probe_message request = ping_req_of(detector, probe, probe->sequence_stream, &held);
-    uint32_t slots[PROBE_RELAYS_MAX];
+    uint32_t slots[INDIRECT_PROBERS_MAX];
     const uint32_t count = peers_sample_alive(peers, &detector->random, probe->target.slot, slots,
                                               detector->settings.indirect);
     for (uint32_t i = 0; i < count; i++) {

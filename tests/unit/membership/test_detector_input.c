@@ -149,14 +149,14 @@ Test(detector, unknown_targets_are_not_pinged) {
 
 Test(detector, full_relay_table_is_counted_and_empties_itself) {
     world_create(3, 1);
-    for (uint32_t i = 0; i < RELAYS_MAX + 10; i++) {
+    for (uint32_t i = 0; i < INDIRECT_PINGS_MAX + 10; i++) {
         struct probe_message request = world_request(1, 2, i + 1, UINT32_MAX);
         world_forge(0, &world.nodes[1].address, FIRST_GENERATION, &request);
     }
     cr_assert_eq(world_counters(0).relays_dropped, 10);
-    cr_assert_eq(world_sent_count(0, MESSAGE_PING, 0), RELAYS_MAX);
+    cr_assert_eq(world_sent_count(0, MESSAGE_PING, 0), INDIRECT_PINGS_MAX);
     world_run(10 * PERIOD); /* the requested time is limited to 9 periods */
-    cr_assert_eq(world_sent_count(0, MESSAGE_NACK, 0), RELAYS_MAX);
+    cr_assert_eq(world_sent_count(0, MESSAGE_NACK, 0), INDIRECT_PINGS_MAX);
     uint32_t since = world.log_count;
     struct probe_message request = world_request(1, 2, 999, 500000);
     world_forge(0, &world.nodes[1].address, FIRST_GENERATION, &request);

@@ -144,7 +144,7 @@ Test(peers, helpers_are_distinct_alive_and_never_the_target) {
     }
     uint32_t hits[40] = {0};
     for (int round = 0; round < 3000; round++) {
-        uint32_t slots[PROBE_RELAYS_MAX];
+        uint32_t slots[INDIRECT_PROBERS_MAX];
         cr_assert_eq(peers_sample_alive(&peers, &random, 8, slots, 3), 3);
         cr_assert(slots[0] != slots[1] && slots[1] != slots[2] && slots[0] != slots[2]);
         for (int i = 0; i < 3; i++) {
@@ -171,7 +171,7 @@ Test(peers, helpers_of_a_long_list_are_as_likely_each) {
     }
     uint32_t hits[300] = {0};
     for (int round = 0; round < 33000; round++) {
-        uint32_t slots[PROBE_RELAYS_MAX];
+        uint32_t slots[INDIRECT_PROBERS_MAX];
         cr_assert_eq(peers_sample_alive(&peers, &random, 9, slots, 3), 3);
         cr_assert(slots[0] != slots[1] && slots[1] != slots[2] && slots[0] != slots[2]);
         for (int i = 0; i < 3; i++) {

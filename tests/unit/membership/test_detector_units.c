@@ -205,44 +205,44 @@ Test(rotation, a_new_slot_takes_a_random_position) {
 
 Test(relay, nack_at_four_fifths_and_bounded) {
     struct memory memory;
-    struct relays relays = {.memory = &memory};
+    struct indirect_pings relays = {.memory = &memory};
     memory_init(&memory, NULL);
-    for (uint32_t i = 0; i < RELAYS_MAX; i++) {
-        struct relay *relay = relays_add(&relays, i + 1, 1000, 500);
+    for (uint32_t i = 0; i < INDIRECT_PINGS_MAX; i++) {
+        struct indirect_ping *relay = indirect_pings_add(&relays, i + 1, 1000, 500);
         cr_assert_not_null(relay);
         relay->target_name_hash = 9;
         relay->target_generation = i;
         relay->origin_sequence = i + 100;
     }
-    cr_assert_null(relays_add(&relays, 99, 1000, 500));
-    cr_assert_eq(relays_deadline(&relays), 1400);
-    cr_assert_null(relays_due(&relays, 1399));
-    cr_assert_not_null(relays_due(&relays, 1400));
-    cr_assert_null(relays_find(&relays, 5, 9, 5), "another generation");
-    struct relay *relay = relays_find(&relays, 5, 9, 4);
+    cr_assert_null(indirect_pings_add(&relays, 99, 1000, 500));
+    cr_assert_eq(indirect_pings_deadline(&relays), 1400);
+    cr_assert_null(indirect_pings_due(&relays, 1399));
+    cr_assert_not_null(indirect_pings_due(&relays, 1400));
+    cr_assert_null(indirect_pings_find(&relays, 5, 9, 5), "another generation");
+    struct indirect_ping *relay = indirect_pings_find(&relays, 5, 9, 4);
     cr_assert_not_null(relay);
     struct henge_address nobody = {0};
-    cr_assert(relays_has(&relays, &nobody, 104));
-    relays_remove(&relays, relay);
-    cr_assert_not(relays_has(&relays, &nobody, 104));
-    cr_assert_null(relays_find(&relays, 5, 9, 4));
-    cr_assert_null(relays_find(&relays, 0, 9, 4), "0 is no number");
-    cr_assert_not_null(relays_add(&relays, 99, 1000, 500));
-    relays_deinit(&relays);
+    cr_assert(indirect_pings_has(&relays, &nobody, 104));
+    indirect_pings_remove(&relays, relay);
+    cr_assert_not(indirect_pings_has(&relays, &nobody, 104));
+    cr_assert_null(indirect_pings_find(&relays, 5, 9, 4));
+    cr_assert_null(indirect_pings_find(&relays, 0, 9, 4), "0 is no number");
+    cr_assert_not_null(indirect_pings_add(&relays, 99, 1000, 500));
+    indirect_pings_deinit(&relays);
 }
 
 Test(relay, without_memory_the_table_keeps_its_size) {
     struct memory memory;
-    struct relays relays = {.memory = &memory};
+    struct indirect_pings relays = {.memory = &memory};
     memory_init(&memory, NULL);
     uint32_t sequence = 1;
     memory_fail_after(&memory, 1);
-    while (relays_add(&relays, sequence, 1000, 500) != NULL) {
-        cr_assert_leq(++sequence, RELAYS_MAX);
+    while (indirect_pings_add(&relays, sequence, 1000, 500) != NULL) {
+        cr_assert_leq(++sequence, INDIRECT_PINGS_MAX);
     }
     cr_assert_eq(relays.count, sequence - 1);
     cr_assert_gt(relays.count, 0);
-    cr_assert_not_null(relays_add(&relays, sequence, 1000, 500), "there is memory again");
-    relays_deinit(&relays);
+    cr_assert_not_null(indirect_pings_add(&relays, sequence, 1000, 500), "there is memory again");
+    indirect_pings_deinit(&relays);
     cr_assert_eq(atomic_load(&memory.held_bytes[HENGE_MEMORY_MEMBER]), 0);
 }

@@ -95,7 +95,7 @@ static void on_send(struct watch *watch, void *state, const struct packet_sight 
         window_of(watch, own, packet->to)->received++;
     }
     if (packet->channel == CHANNEL_DETECTOR) {
-        uint32_t limit = DETECTOR_OWN + RELAYS_MAX + 2 * window->received;
+        uint32_t limit = DETECTOR_OWN + INDIRECT_PINGS_MAX + 2 * window->received;
         if (watch_in_fault_set(watch, packet->from)) {
             limit += INBOX_ALLOWED; /* what had waited while it stood still */
         }
