@@ -42,9 +42,9 @@ endfunction()
 set(HENGE_SLOW_WHEN_SANITIZED
     durability_cold_start durability_kv_partition_4_3 durability_partition_3_2
     durability_partition_4_3 kv_backup_ring_changes kv_deployment kv_gossip_durability
-    kv_routing_clients restart_members rocks_shutdown rolling_restart runbook sim_command test_kv_chaos
-    test_isolation_epoll test_isolation_threads3 test_pause_epoll test_pause_threads3
-    test_stall_epoll web_page_storage)
+    kv_routing_clients restart_members rocks_full_disks rocks_shutdown rolling_restart runbook
+    sim_command test_kv_chaos test_isolation_epoll test_isolation_threads3 test_pause_epoll
+    test_pause_threads3 test_stall_epoll web_page_storage)
 
 function(henge_register_test name label timeout)
     if(NOT HENGE_SANITIZE STREQUAL "" AND name IN_LIST HENGE_SLOW_WHEN_SANITIZED)
