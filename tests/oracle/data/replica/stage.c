@@ -75,14 +75,18 @@ void stage_deafen(void) {
     set_health(stage.first, HENGE_FAILING);
 }
 
+static bool sees_successor(const struct member *observer) {
+    const struct member *primary = stage_primary(observer);
+    return primary != NULL && primary == stage.second;
+}
+
 void stage_depose_secretly(void) {
     stage_deafen();
-    AWAIT(stage_primary(stage.second) == stage.second);
+    AWAIT(sees_successor(stage.second));
 }
 
 void stage_await_successor(void) {
-    AWAIT(stage_primary(stage.second) == stage.second &&
-          stage_primary(stage.third) == stage.second);
+    AWAIT(sees_successor(stage.second) && sees_successor(stage.third));
     world_run_ticks(2); /* until both are ready in that epoch */
 }
 
