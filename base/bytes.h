@@ -85,9 +85,9 @@ static inline uint64_t bytes_get_u64(struct bytes_reader *reader) {
 /* Reads a NUL-terminated string shorter than `capacity`. Returns "" and sets `failed` otherwise. */
 static inline const char *bytes_get_text(struct bytes_reader *reader, size_t capacity) {
     const size_t left = bytes_left(reader);
-    const uint8_t *end = reader->failed || left == 0
-                             ? NULL
-                             : memchr(reader->at, '\0', left < capacity ? left : capacity);
+    const size_t limit = left < capacity ? left : capacity;
+    /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): `at` is NULL only if none is left */
+    const uint8_t *end = reader->failed || left == 0 ? NULL : memchr(reader->at, '\0', limit);
     if (end == NULL) {
         reader->failed = true;
         return "";
