@@ -269,7 +269,10 @@ void epochs_audit(uint32_t key) {
     for (uint32_t i = 0; i < world.stores_used; i++) {
         voters |= model.hosts[i].disk_epoch <= epoch->number ? set_of(i) : 0;
     }
-    model.workload->audit(key, latest_owners(epoch, key), voters & ~epoch->roster.empty);
+    /* Outdated gossip can hide that a disk is still recorded as empty. */
+    const member_set was_empty = epoch > epochs ? epoch[-1].roster.empty : 0;
+    voters &= ~(epoch->roster.empty | (epoch->roster.uncertain & was_empty));
+    model.workload->audit(key, latest_owners(epoch, key), voters);
 }
 
 /* --- Tokens --- */
