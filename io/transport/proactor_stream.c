@@ -253,6 +253,13 @@ uint32_t stream_write_now(struct transport *transport, uint32_t id, const uint8_
     return written > 0 ? (uint32_t)written : 0;
 }
 
+void stream_limit_unsent(struct transport *transport, uint32_t id, uint32_t bytes) {
+    const struct proactor_stream *stream = proactor_stream_find(transport, id);
+    if (stream != NULL && stream->descriptor >= 0) {
+        socket_limit_unsent(stream->descriptor, bytes);
+    }
+}
+
 void stream_keep_alive(struct transport *transport, uint32_t id) {
     const struct proactor_stream *stream = proactor_stream_find(transport, id);
     if (stream != NULL && stream->descriptor >= 0) {

@@ -318,6 +318,10 @@ void socket_set_no_delay(int descriptor) {
     (void)setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 }
 
+void socket_limit_unsent(int descriptor, uint32_t bytes) {
+    (void)setsockopt(descriptor, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
+}
+
 int socket_prepare_pooled(int descriptor, const struct henge_address *from) {
     const int one = 1, timeout_ms = POOLED_TIMEOUT_MS, retries = POOLED_CONNECT_RETRIES;
     struct sockaddr_storage name;

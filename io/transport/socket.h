@@ -40,6 +40,8 @@ void close_descriptor(int *descriptor);
 bool socket_set_blocking(int descriptor, bool is_blocking);
 /* Sets TCP_NODELAY. Messages are written whole, so waiting for more data would only delay them. */
 void socket_set_no_delay(int descriptor);
+/* Sets TCP_NOTSENT_LOWAT. Data in flight does not count, so throughput is unaffected. */
+void socket_limit_unsent(int descriptor, uint32_t bytes);
 /* Prepares a socket that will carry datagrams, before connect. It is bound to the endpoint's own
  * address, by which the peer identifies it, and times out in seconds rather than minutes. Returns 0
  * or an errno. */

@@ -164,6 +164,8 @@ void stream_write(struct transport *transport, uint32_t stream, const uint8_t *f
  * for the remainder, and to detect errors. No write may be in flight. */
 uint32_t stream_write_now(struct transport *transport, uint32_t stream, const uint8_t *from,
                           uint32_t bytes);
+/* From now on, writes wait while the kernel holds about this many bytes that it has not sent. */
+void stream_limit_unsent(struct transport *transport, uint32_t stream, uint32_t bytes);
 /* Dead peer detection for long-lived streams: see io/transport/socket_liveness.h. For a stream
  * without a socket, the checks return false. */
 void stream_keep_alive(struct transport *transport, uint32_t stream);

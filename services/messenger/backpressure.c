@@ -18,7 +18,7 @@ static void throttles_release(struct henge_messenger *messenger, struct connecti
         struct connection *source = LIST_ITEM(link, struct connection, live);
         if (source->throttled_by == target) {
             source->throttled_by = NULL;
-            if (source->owes_writable && !source->wants_writable) {
+            if (source->owes_writable && !source->queues[QUEUE_MAIN].wants_writable) {
                 connection_report_writable(messenger, source);
             }
             source->owes_writable = false;
@@ -26,9 +26,10 @@ static void throttles_release(struct henge_messenger *messenger, struct connecti
     }
 }
 
-void connection_drained(struct henge_messenger *messenger, struct connection *connection) {
-    connection->wants_writable = false;
-    if (connection->has_throttled) {
+void connection_drained(struct henge_messenger *messenger, struct connection *connection,
+                        enum queue_kind kind) {
+    connection->queues[kind].wants_writable = false;
+    if (kind == QUEUE_MAIN && connection->has_throttled) {
         throttles_release(messenger, connection);
     }
     connection_report_writable(messenger, connection);

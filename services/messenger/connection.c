@@ -49,6 +49,7 @@ static struct connection *make(struct henge_messenger *messenger) {
         return NULL;
     }
     connection->slot = HENGE_NO_SLOT;
+    connection->expires_ns = TIME_NEVER;
     list_init(&connection->retrying);
     list_init(&connection->sending);
     list_init(&connection->receiving);
@@ -365,6 +366,7 @@ void connection_written(struct henge_messenger *messenger, struct connection *co
         connection->hello_written += bytes;
     } else {
         outbox_written(messenger, connection, bytes);
+        outbox_expire(messenger, connection);
     }
     outbox_write(messenger, connection);
 }
@@ -407,14 +409,15 @@ static void forget(struct henge_messenger *messenger, struct connection *connect
         return;
     }
     unindex(messenger, connection);
-    if (!connection->is_server && connection->blocks_begun > 0 && connection->inbox != 0) {
+    if (!connection->is_server && connection_has_sent(connection) && connection->inbox != 0) {
         (void)map_set(&messenger->inbox_of_member, connection_key(connection), connection->inbox);
     }
     requests_end_all(messenger, connection, status);
     connection->throttled_by = NULL;
-    if (connection->wants_writable ||
-        connection->owes_writable) { /* the next call opens another connection */
-        connection_drained(messenger, connection);
+    for (enum queue_kind kind = QUEUE_MAIN; kind < QUEUE_KINDS; kind++) {
+        if (connection->queues[kind].wants_writable || connection->owes_writable) {
+            connection_drained(messenger, connection, kind); /* the next call opens another one */
+        }
     }
     list_remove(&connection->live);
     messenger->live_count--;

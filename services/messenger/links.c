@@ -19,8 +19,8 @@ void links_connect_failed(struct henge_messenger *messenger, const struct connec
     link_failed(messenger, connection);
     const struct link_status link = link_read(links_of(messenger), connection->slot);
     const bool is_silent = link.failures.span_ns >= messenger->node->evidence.stall_ns / 4;
-    if (links_are_watched(messenger) &&
-        (connection->out_first != NULL || is_silent || link.symptoms[SYMPTOM_NO_CONNECT].is_open)) {
+    if (links_are_watched(messenger) && (connection_has_unsent(connection) || is_silent ||
+                                         link.symptoms[SYMPTOM_NO_CONNECT].is_open)) {
         link_note_failure(messenger, connection, SYMPTOM_NO_CONNECT);
     }
 }

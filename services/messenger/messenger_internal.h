@@ -15,6 +15,7 @@
  *   handshake.c    the exchange of hellos, and session key derivation
  *   requests.c     the requests in flight, their deadlines and completion
  *   outbox.c       packs messages into records, and writes them to the transport
+ *   blocks.c       the buffers of outgoing records
  *   backpressure.c reports that a full queue has drained
  *   yielding.c     yields the CPU to the threads that answer probes
  *   input.c        receive buffers
@@ -42,6 +43,7 @@
 #include "services/messenger/extensions.h"
 #include "services/messenger/message.h"
 #include "services/messenger/sampler_state.h"
+#include "services/messenger/send_queue.h"
 #include "core/runtime/inbox.h"
 #include "core/runtime/runtime_internal.h"
 #include "henge/messenger.h"
@@ -54,12 +56,6 @@ enum {
     CONNECTIONS_MAX = 32768,
     REQUESTS_MAX = 1 << 20,
     MESSAGE_BYTES_MAX = 1 << 30,
-    RECORD_HEADER_BYTES = 8,
-    /* A record of small messages is sent when it reaches this size, because Linux handles up to 64
-     * KiB of TCP data as one unit. A message of 64 KiB is still a single record. */
-    RECORD_FULL_BYTES = 60 * 1024,
-    BLOCK_BYTES = 66 * 1024,
-    RECORD_TEXT_MAX = BLOCK_BYTES - RECORD_HEADER_BYTES - SEAL_RECORD_TAG_BYTES,
     RECEIVED_RECORD_MAX = 128 * 1024, /* other versions send larger ones */
     INPUT_BYTES = 2 * RECEIVED_RECORD_MAX,
     HELLO_FRAME_BYTES_MAX = 2 + SEAL_OVERHEAD_BYTES + HELLO_PAYLOAD_BYTES_MAX,
@@ -75,35 +71,6 @@ enum {
  * therefore flattened into one function, with the slow paths kept out of line. */
 #define HOT_PATH __attribute__((flatten))
 #define SLOW_PATH __attribute__((noinline))
-
-enum record_part { RECORD_WHOLE = 0, RECORD_PART, RECORD_LAST_PART };
-
-/* One outgoing record. */
-struct block {
-    struct block *next;
-    uint64_t number;          /* within its connection, from 1 */
-    uint32_t text_capacity;   /* RECORD_TEXT_MAX in a full-size block */
-    uint32_t text_bytes;      /* until it is sealed */
-    uint32_t withdrawn_bytes; /* of the text: removed when it is sealed */
-    uint32_t part;            /* enum record_part */
-    uint32_t bytes;           /* of the sealed record */
-    uint32_t written;
-    uint64_t requests; /* the number of requests that end in it */
-    uint8_t record[];
-};
-
-/* How many full-size blocks a message of this size fills. */
-static inline uint64_t blocks_of(uint64_t bytes) {
-    return (bytes + RECORD_TEXT_MAX - 1) / RECORD_TEXT_MAX;
-}
-
-/* Returns true if `block`, a connection's last block or NULL, can take `bytes` more of whole
- * messages. */
-static inline bool block_has_space(const struct block *block, uint64_t bytes) {
-    return block != NULL && block->bytes == 0 && block->part == RECORD_WHOLE &&
-           block->text_bytes < RECORD_FULL_BYTES &&
-           bytes <= block->text_capacity - block->text_bytes;
-}
 
 enum connection_state {
     CONNECTION_CONNECTING = 0,
@@ -145,14 +112,14 @@ struct connection {
     uint8_t hello_out[HELLO_FRAME_BYTES_MAX];
     uint32_t hello_bytes, hello_written;
 
-    struct block *out_first; /* being written by the transport, if is_writing */
-    struct block *out_last;
+    struct send_queue queues[QUEUE_KINDS];
+    enum queue_kind writing; /* whose first block was sealed last */
     uint64_t blocks_made;
-    uint64_t blocks_begun; /* their bytes may have been sent */
-    uint64_t unsent_bytes;
+    uint64_t overtaking_bytes; /* sent from the main queue since the last bulk record */
+    uint64_t expires_ns;       /* no queued reply expires before this */
+    bool has_had_bulk;
     bool is_writing;
     bool cannot_write;    /* the peer accepts no more data, but its remaining input is still read */
-    bool wants_writable;  /* a call has returned HENGE_FULL */
     bool is_input_paused; /* its input is paused until the queue has space for replies */
 
     /* redirects.c */
@@ -206,6 +173,7 @@ struct request {
     struct list_link link; /* connection.requests, messenger.ended or messenger.free_requests */
     uint64_t block;        /* the first of the connection's blocks that contains it */
     uint32_t offset;       /* in the text of that block */
+    enum queue_kind queue;
     void *context;
     uint64_t deadline_ns;
     struct list_link due; /* messenger.due or connection.overdue; neither: messenger.deadlines */
@@ -295,6 +263,15 @@ static inline const struct seal_keyring *messenger_keyring(struct henge_messenge
     return &shared_keys_get(&messenger->node->runtime->keys, &messenger->keys)->keyring;
 }
 
+static inline bool connection_has_unsent(const struct connection *connection) {
+    return connection->queues[QUEUE_MAIN].first != NULL ||
+           connection->queues[QUEUE_BULK].first != NULL;
+}
+
+static inline bool connection_has_sent(const struct connection *connection) {
+    return connection->queues[QUEUE_MAIN].begun > 0 || connection->queues[QUEUE_BULK].begun > 0;
+}
+
 /* connection.c */
 /* Connects to a member. Returns NULL if connections_max are open, or if out of memory. */
 struct connection *connection_open(struct henge_messenger *messenger,
@@ -335,8 +312,9 @@ void connection_check(struct henge_messenger *messenger, struct connection *conn
                       const struct henge_view *view);
 
 /* backpressure.c */
-/* Called when the connection's queue is no longer full. */
-void connection_drained(struct henge_messenger *messenger, struct connection *connection);
+/* Called when one of the connection's queues is no longer full. */
+void connection_drained(struct henge_messenger *messenger, struct connection *connection,
+                        enum queue_kind kind);
 
 /* yielding.c */
 /* Yields if a henge thread is waiting for the CPU, then runs the messenger's own transport. */
@@ -458,6 +436,14 @@ void messenger_check_view(struct henge_messenger *messenger, const struct henge_
 /* Call it before request_begin when last_id has reached wrap_check_id. May close connections. */
 void requests_check_wrap(struct henge_messenger *messenger);
 
+/* blocks.c */
+/* Returns the first block for a message of `bytes`, and reserves any others that it needs for
+ * block_take. `queued_bytes` are ahead of it. Returns NULL if out of memory. */
+struct block *block_for(struct henge_messenger *messenger, uint64_t queued_bytes, uint64_t bytes);
+struct block *block_take(struct henge_messenger *messenger);
+void block_give(struct henge_messenger *messenger, struct block *block);
+void blocks_free(struct henge_messenger *messenger);
+
 /* outbox.c */
 /* A payload in two buffers. The length of the second follows from the message's payload_bytes. */
 struct payload {
@@ -467,20 +453,34 @@ struct payload {
 };
 /* Adds a message. A large one may be written before the call returns. */
 enum henge_status outbox_add_split(struct henge_messenger *messenger, struct connection *connection,
-                                   const struct messenger_header *header, struct payload payload);
-/* The same for a payload that consists of `name`, unless that is NULL, and `payload`. */
+                                   enum queue_kind kind, const struct messenger_header *header,
+                                   struct payload payload);
+/* The same for the main queue, and a payload that consists of `name`, unless that is NULL, and
+ * `payload`. */
 static inline enum henge_status outbox_add(struct henge_messenger *messenger,
                                            struct connection *connection,
                                            const struct messenger_header *header,
                                            const char name[HENGE_NAME_BYTES], const void *payload) {
-    return outbox_add_split(messenger, connection, header,
+    return outbox_add_split(messenger, connection, QUEUE_MAIN, header,
                             (struct payload){name, name != NULL ? HENGE_NAME_BYTES : 0, payload});
 }
-/* Fast path: appends the message if it fits in the last record, as most do. Returns false
- * otherwise. */
+/* The queue for a small message that must arrive after all earlier ones. */
+static inline enum queue_kind outbox_rear(const struct connection *connection) {
+    return connection->queues[QUEUE_BULK].first != NULL ? QUEUE_BULK : QUEUE_MAIN;
+}
+/* Adds a ping or a pong. It overtakes nothing, because it acknowledges and times what is ahead. */
+static inline bool outbox_add_control(struct henge_messenger *messenger,
+                                      struct connection *connection, enum message_kind kind) {
+    const struct messenger_header header = {.kind = (uint8_t)kind};
+    return outbox_add_split(messenger, connection, outbox_rear(connection), &header,
+                            (struct payload){0}) == HENGE_OK;
+}
+/* Fast path: appends the message if it fits in the main queue's last record, as most do. Returns
+ * false otherwise. */
 static inline bool outbox_append(struct connection *connection,
                                  const struct messenger_header *header, struct payload payload) {
-    struct block *block = connection->out_last;
+    struct send_queue *queue = &connection->queues[QUEUE_MAIN];
+    struct block *block = queue->last;
     const uint64_t bytes = message_bytes(header);
     if (!block_has_space(block, bytes) || payload.rest == NULL ||
         list_is_empty(&connection->sending)) {
@@ -488,7 +488,7 @@ static inline bool outbox_append(struct connection *connection,
     }
     uint8_t *to = block->record + RECORD_HEADER_BYTES + block->text_bytes;
     block->text_bytes += (uint32_t)bytes;
-    connection->unsent_bytes += bytes;
+    queue->unsent_bytes += bytes;
     store_u64(to + bytes - 8, 0); /* some of these may be padding */
     messenger_header_write(header, to);
     to += messenger_header_bytes(header);
@@ -504,8 +504,11 @@ void outbox_withdraw(struct henge_messenger *messenger, const struct request *re
 void outbox_write(struct henge_messenger *messenger, struct connection *connection);
 void outbox_written(struct henge_messenger *messenger, struct connection *connection,
                     uint32_t bytes);
+/* Sets the deadline of the large reply, of `bytes`, that has just been added. */
+void outbox_expire_at(struct connection *connection, uint64_t bytes, uint64_t deadline_ns);
+/* Replaces the large replies that are past their deadline with empty ones. */
+void outbox_expire(struct henge_messenger *messenger, struct connection *connection);
 void outbox_free(struct henge_messenger *messenger, struct connection *connection);
-void blocks_free(struct henge_messenger *messenger);
 
 /* requests.c */
 /* This is below 2^32 by more than the number of IDs that one request_begin can skip. */
@@ -518,7 +521,12 @@ void requests_deinit(struct henge_messenger *messenger);
 struct request *request_begin(struct henge_messenger *messenger, uint64_t deadline_ns,
                               void *context);
 /* Call it right after adding the request's message, of `bytes`, to the connection. */
-void request_attach(struct request *request, struct connection *connection, uint64_t bytes);
+void request_attach(struct request *request, struct connection *connection, enum queue_kind kind,
+                    uint64_t bytes);
+/* Returns true if the receiver may have seen the request, which must not have ended. */
+static inline bool request_may_be_delivered(const struct request *request) {
+    return request->block <= request->connection->queues[request->queue].begun;
+}
 /* Returns the request whose ID has this low half, or NULL. */
 struct request *request_find(const struct henge_messenger *messenger, uint32_t number);
 /* Stops waiting for the reply to a request that has been sent, or will be. */
@@ -552,11 +560,12 @@ enum henge_status connection_to(struct henge_messenger *messenger, const struct 
                                 struct connection **connection_out);
 /* Backpressure: true from when the queue reaches its limit until connection_drained. */
 static inline bool connection_is_full(const struct henge_messenger *messenger,
-                                      struct connection *connection) {
-    if (connection->unsent_bytes >= messenger->settings.queue_bytes_max) {
-        connection->wants_writable = true;
+                                      struct connection *connection, enum queue_kind kind) {
+    struct send_queue *queue = &connection->queues[kind];
+    if (queue->unsent_bytes >= messenger->settings.queue_bytes_max) {
+        queue->wants_writable = true;
     }
-    return connection->wants_writable;
+    return queue->wants_writable;
 }
 
 /* receiving.c: processes the input of messenger.unattended. */

@@ -1,10 +1,7 @@
 /* services/messenger/outbox.c - packs messages into records, and writes records to the transport.
  *
- * Messages are copied into the connection's last block. A block is sealed just before it is
- * written: when the thread polls, or when the next message does not fit. A busy sender therefore
- * reuses the same few blocks, which stay in its cache. A messenger with FULL_BLOCKS_SHARED of them
- * in use switches to smaller ones, so that sending to thousands of members does not take a full
- * block for each.
+ * Messages are copied into the last block of a queue (send_queue.h). A block is sealed just before
+ * it is written: when the thread polls, or when the next message does not fit.
  *
  * A message that fills a record skips that copy if nothing is queued ahead of it: it is encrypted
  * straight from the caller's buffers and written, for as long as the socket accepts its records.
@@ -16,87 +13,22 @@
 #include <endian.h>
 #include <string.h>
 
-enum { SMALL_TEXT_BYTES_MIN = 256 };
+enum {
+    /* A call writes at most this many bulk records, about 1 MiB, and leaves the rest to the next
+     * poll. The thread would otherwise read nothing for as long as the receiver keeps up. */
+    BULK_BURST_RECORDS = 16,
+    /* Nothing overtakes what the kernel has accepted, so it gets only enough to stay busy. */
+    KERNEL_UNSENT_BYTES = 2 * BLOCK_BYTES
+};
 
 static uint8_t *text_of(struct block *block) {
     return block->record + RECORD_HEADER_BYTES;
 }
 
-/* Blocks. */
+/* Queues. */
 
-static size_t block_bytes(uint32_t text_capacity) {
-    return sizeof(struct block) + RECORD_HEADER_BYTES + text_capacity + SEAL_RECORD_TAG_BYTES;
-}
-
-static struct block *block_make(struct henge_messenger *messenger, uint32_t text_capacity) {
-    struct block *block =
-        memory_alloc(messenger->memory, block_bytes(text_capacity), HENGE_MEMORY_NET);
-    if (block != NULL) {
-        block->text_capacity = text_capacity;
-    }
-    return block;
-}
-
-static void block_release(struct henge_messenger *messenger, struct block *block) {
-    memory_release(messenger->memory, block, block_bytes(block->text_capacity), HENGE_MEMORY_NET);
-}
-
-static void block_keep(struct henge_messenger *messenger, struct block *block) {
-    block->next = messenger->free_blocks;
-    messenger->free_blocks = block;
-    messenger->free_blocks_count++;
-}
-
-static bool blocks_reserve(struct henge_messenger *messenger, uint64_t count) {
-    while (messenger->free_blocks_count < count) {
-        struct block *block = block_make(messenger, RECORD_TEXT_MAX);
-        if (block == NULL) {
-            return false;
-        }
-        block_keep(messenger, block);
-    }
-    return true;
-}
-
-static struct block *block_take(struct henge_messenger *messenger) {
-    struct block *block = messenger->free_blocks;
-    ASSERT(block != NULL); /* reserved */
-    messenger->free_blocks = block->next;
-    messenger->free_blocks_count--;
-    messenger->used_blocks_count++;
-    return block;
-}
-
-static void block_give(struct henge_messenger *messenger, struct block *block) {
-    const bool is_full_size = block->text_capacity == RECORD_TEXT_MAX;
-    messenger->used_blocks_count -= is_full_size;
-    if (is_full_size &&
-        messenger->free_blocks_count * BLOCK_BYTES <= messenger->settings.queue_bytes_max) {
-        block_keep(messenger, block);
-    } else {
-        block_release(messenger, block);
-    }
-}
-
-void blocks_free(struct henge_messenger *messenger) {
-    while (messenger->free_blocks != NULL) {
-        block_release(messenger, block_take(messenger));
-    }
-}
-
-/* Returns the first block for a message of this size, and reserves any others that it needs. Small
- * blocks double in size with the queue. Returns NULL if out of memory. */
-static struct block *block_for(struct henge_messenger *messenger,
-                               const struct connection *connection, uint64_t bytes) {
-    uint64_t capacity = bytes > connection->unsent_bytes ? bytes : connection->unsent_bytes;
-    capacity = capacity > SMALL_TEXT_BYTES_MIN ? capacity : SMALL_TEXT_BYTES_MIN;
-    if (messenger->used_blocks_count >= FULL_BLOCKS_SHARED && capacity < RECORD_FULL_BYTES) {
-        return block_make(messenger, (uint32_t)capacity);
-    }
-    return blocks_reserve(messenger, blocks_of(bytes)) ? block_take(messenger) : NULL;
-}
-
-static void block_append(struct connection *connection, struct block *block) {
+static void block_append(struct connection *connection, struct send_queue *queue,
+                         struct block *block) {
     block->next = NULL;
     block->number = ++connection->blocks_made;
     block->text_bytes = 0;
@@ -104,54 +36,75 @@ static void block_append(struct connection *connection, struct block *block) {
     block->part = RECORD_WHOLE;
     block->bytes = 0;
     block->written = 0;
+    block->expires_ns = TIME_NEVER;
     block->requests = 0;
-    if (connection->out_last != NULL) {
-        connection->out_last->next = block;
-    } else {
-        connection->out_first = block;
-    }
-    connection->out_last = block;
+    *(queue->last != NULL ? &queue->last->next : &queue->first) = block;
+    queue->last = block;
 }
 
 /* `previous` is NULL for the first block. */
 static void block_remove(struct henge_messenger *messenger, struct connection *connection,
-                         struct block *previous, struct block *block) {
-    *(previous != NULL ? &previous->next : &connection->out_first) = block->next;
+                         struct send_queue *queue, struct block *previous) {
+    struct block **link = previous != NULL ? &previous->next : &queue->first;
+    struct block *block = *link;
+    *link = block->next;
     if (block->next == NULL) {
-        connection->out_last = previous;
+        queue->last = previous;
     }
-    connection->unsent_bytes -= block->text_bytes;
+    (block->part == RECORD_WHOLE ? &connection->queues[QUEUE_MAIN] : queue)->unsent_bytes -=
+        block->text_bytes;
     block_give(messenger, block);
 }
 
-/* Ends backpressure once the queue is half empty. */
-static void queue_shrunk(struct henge_messenger *messenger, struct connection *connection) {
-    if (connection->unsent_bytes > messenger->settings.queue_bytes_max / 2) {
-        return;
+/* Ends the backpressure of each queue that is at least half empty. */
+static void queues_shrunk(struct henge_messenger *messenger, struct connection *connection) {
+    const uint64_t half = messenger->settings.queue_bytes_max / 2;
+    for (enum queue_kind kind = QUEUE_MAIN; kind < QUEUE_KINDS; kind++) {
+        const struct send_queue *queue = &connection->queues[kind];
+        if (queue->wants_writable && queue->unsent_bytes <= half) {
+            connection_drained(messenger, connection, kind);
+        }
     }
-    if (connection->wants_writable) {
-        connection_drained(messenger, connection);
-    }
-    if (connection->is_input_paused) {
+    if (connection->is_input_paused && connection->queues[QUEUE_MAIN].unsent_bytes <= half) {
         connection->is_input_paused = false;
         list_insert_last(&messenger->receiving, &connection->receiving);
     }
 }
 
+static void write_in_next_poll(struct henge_messenger *messenger, struct connection *connection) {
+    if (list_is_empty(&connection->sending)) {
+        list_insert_last(&messenger->sending, &connection->sending);
+    }
+}
+
 /* Withdrawing. */
 
-/* Returns the size of a message in an unsealed block. */
-static uint64_t bytes_at(struct block *block, uint32_t offset) {
+/* Returns the header of a message in an unsealed block. */
+static struct messenger_header header_at(struct block *block, uint32_t offset) {
     struct messenger_header header;
     const bool is_valid =
         messenger_header_read(text_of(block) + offset, block->text_bytes - offset, &header);
     ASSERT(is_valid);
+    return header;
+}
+
+static uint64_t bytes_at(struct block *block, uint32_t offset) {
+    const struct messenger_header header = header_at(block, offset);
     return message_bytes(&header);
 }
 
+/* Removes the blocks of a message of `bytes` that starts after `previous`. */
+static void message_remove(struct henge_messenger *messenger, struct connection *connection,
+                           struct send_queue *queue, struct block *previous, uint64_t bytes) {
+    for (uint64_t count = blocks_of(bytes); count > 0; count--) {
+        block_remove(messenger, connection, queue, previous);
+    }
+    queues_shrunk(messenger, connection);
+}
+
 void outbox_withdraw(struct henge_messenger *messenger, const struct request *request) {
-    struct connection *connection = request->connection;
-    struct block *previous = NULL, *block = connection->out_first;
+    struct send_queue *queue = &request->connection->queues[request->queue];
+    struct block *previous = NULL, *block = queue->first;
     while (block->number != request->block) {
         previous = block;
         block = block->next;
@@ -164,12 +117,54 @@ void outbox_withdraw(struct henge_messenger *messenger, const struct request *re
         block->withdrawn_bytes += (uint32_t)bytes;
         return;
     }
-    for (uint64_t count = blocks_of(bytes); count > 0; count--) {
-        struct block *next = block->next;
-        block_remove(messenger, connection, previous, block);
-        block = next;
+    message_remove(messenger, request->connection, queue, previous, bytes);
+}
+
+void outbox_expire_at(struct connection *connection, uint64_t bytes, uint64_t deadline_ns) {
+    const struct send_queue *queue = &connection->queues[QUEUE_BULK];
+    const uint64_t number = connection->blocks_made - (blocks_of(bytes) - 1);
+    if (number <= queue->begun) {
+        return;
     }
-    queue_shrunk(messenger, connection);
+    struct block *block = queue->first;
+    while (block->number != number) {
+        block = block->next;
+    }
+    block->expires_ns = deadline_ns;
+    connection->expires_ns = time_earlier(connection->expires_ns, deadline_ns);
+}
+
+/* Removes the first reply that has expired, and returns its request's number, or 0. */
+static uint32_t expired_remove(struct henge_messenger *messenger, struct connection *connection,
+                               uint64_t now_ns) {
+    struct send_queue *queue = &connection->queues[QUEUE_BULK];
+    connection->expires_ns = TIME_NEVER;
+    for (struct block *previous = NULL, *block = queue->first; block != NULL; block = block->next) {
+        const uint64_t expires_ns = block->bytes == 0 ? block->expires_ns : TIME_NEVER;
+        if (expires_ns <= now_ns) {
+            const struct messenger_header header = header_at(block, 0);
+            message_remove(messenger, connection, queue, previous, message_bytes(&header));
+            return header.number;
+        }
+        connection->expires_ns = time_earlier(connection->expires_ns, expires_ns);
+        previous = block;
+    }
+    return 0;
+}
+
+/* The client still expects an answer (requests.c), and a rejection would tell it that the request
+ * was not executed. */
+void outbox_expire(struct henge_messenger *messenger, struct connection *connection) {
+    if (connection->expires_ns == TIME_NEVER) {
+        return;
+    }
+    const uint64_t now_ns = runtime_now_ns(messenger->node->runtime);
+    struct messenger_header empty = {.kind = MESSAGE_REPLY};
+    if (connection->expires_ns <= now_ns) {
+        while ((empty.number = expired_remove(messenger, connection, now_ns)) != 0) {
+            (void)outbox_add(messenger, connection, &empty, NULL, NULL);
+        }
+    }
 }
 
 /* Records. */
@@ -185,13 +180,14 @@ SLOW_PATH static void drop_withdrawn(struct connection *connection, struct block
         }
         offset += bytes;
     }
-    connection->unsent_bytes -= block->text_bytes - kept;
+    connection->queues[QUEUE_MAIN].unsent_bytes -= block->text_bytes - kept;
     block->text_bytes = kept;
 }
 
-/* Writes the header of the record, and switches to the current cluster key. */
+/* Writes the header of a queue's first record, and switches to the current cluster key. */
 static void record_begin(struct henge_messenger *messenger, struct connection *connection,
-                         struct block *block) {
+                         enum queue_kind kind) {
+    struct block *block = connection->queues[kind].first;
     const struct seal_key *key = &messenger_keyring(messenger)->keys[0];
     uint32_t key_id = 0;
     if (key->fingerprint != connection->own_key) {
@@ -203,25 +199,54 @@ static void record_begin(struct henge_messenger *messenger, struct connection *c
     memcpy(block->record, header, sizeof(header));
     block->bytes = RECORD_HEADER_BYTES + block->text_bytes +
                    (uint32_t)seal_session_tag_bytes(&connection->session);
-    connection->blocks_begun = block->number;
+    connection->queues[kind].begun = block->number;
+    connection->writing = kind;
+    const bool overtakes = kind == QUEUE_MAIN && connection->queues[QUEUE_BULK].first != NULL;
+    connection->overtaking_bytes = overtakes ? connection->overtaking_bytes + block->bytes : 0;
 }
 
 static void seal(struct henge_messenger *messenger, struct connection *connection,
-                 struct block *block) {
+                 enum queue_kind kind) {
+    struct block *block = connection->queues[kind].first;
     if (block->withdrawn_bytes > 0) {
         drop_withdrawn(connection, block);
     }
-    record_begin(messenger, connection, block);
+    record_begin(messenger, connection, kind);
     seal_session_close(&connection->session, block->record, RECORD_HEADER_BYTES, text_of(block),
                        block->text_bytes);
 }
 
+/* Selects the queue whose first block is written next. See send_queue.h. */
+static enum queue_kind next_queue(const struct connection *connection) {
+    const struct block *first = connection->queues[QUEUE_MAIN].first;
+    const struct block *bulk = connection->queues[QUEUE_BULK].first;
+    if (first == NULL || bulk == NULL) {
+        return bulk == NULL ? QUEUE_MAIN : QUEUE_BULK;
+    }
+    if (first->bytes != 0 || bulk->bytes != 0) { /* partly written */
+        return connection->writing;
+    }
+    const bool may_overtake =
+        first->part == RECORD_WHOLE && connection->overtaking_bytes < RECORD_FULL_BYTES;
+    return first->number < bulk->number || may_overtake ? QUEUE_MAIN : QUEUE_BULK;
+}
+
 static void records_write(struct henge_messenger *messenger, struct connection *connection) {
+    uint32_t bulk_records = 0;
     while (!connection->is_writing && connection->state == CONNECTION_OPEN &&
-           connection->out_first != NULL) {
-        struct block *block = connection->out_first;
+           connection_has_unsent(connection)) {
+        const enum queue_kind kind = next_queue(connection);
+        struct block *block = connection->queues[kind].first;
+        if (kind == QUEUE_BULK && ++bulk_records > BULK_BURST_RECORDS) {
+            write_in_next_poll(messenger, connection);
+            return;
+        }
+        if (kind == QUEUE_BULK && !connection->has_had_bulk) {
+            connection->has_had_bulk = true;
+            stream_limit_unsent(messenger->transport, connection->stream, KERNEL_UNSENT_BYTES);
+        }
         if (block->bytes == 0) {
-            seal(messenger, connection, block);
+            seal(messenger, connection, kind);
         }
         const uint8_t *from = block->record + block->written;
         const uint32_t bytes = block->bytes - block->written;
@@ -252,17 +277,19 @@ void outbox_write(struct henge_messenger *messenger, struct connection *connecti
 
 void outbox_written(struct henge_messenger *messenger, struct connection *connection,
                     uint32_t bytes) {
-    struct block *block = connection->out_first;
-    block->written += bytes;
-    if (block->written == block->bytes) {
-        block_remove(messenger, connection, NULL, block);
+    struct send_queue *queue = &connection->queues[connection->writing];
+    queue->first->written += bytes;
+    if (queue->first->written == queue->first->bytes) {
+        block_remove(messenger, connection, queue, NULL);
     }
-    queue_shrunk(messenger, connection);
+    queues_shrunk(messenger, connection);
 }
 
 void outbox_free(struct henge_messenger *messenger, struct connection *connection) {
-    while (connection->out_first != NULL) {
-        block_remove(messenger, connection, NULL, connection->out_first);
+    for (enum queue_kind kind = QUEUE_MAIN; kind < QUEUE_KINDS; kind++) {
+        while (connection->queues[kind].first != NULL) {
+            block_remove(messenger, connection, &connection->queues[kind], NULL);
+        }
     }
 }
 
@@ -287,32 +314,65 @@ static size_t pieces_take(struct aead_piece message[MESSAGE_PIECES], size_t byte
     return count;
 }
 
-static bool can_write_now(const struct connection *connection, const struct block *block) {
+/* Returns true if the last block of the queue could be written immediately. */
+static bool is_next(const struct connection *connection, enum queue_kind kind) {
+    const struct send_queue *queue = &connection->queues[kind];
     return connection->state == CONNECTION_OPEN && !connection->is_writing &&
-           connection->hello_written == connection->hello_bytes && connection->out_first == block;
+           connection->hello_written == connection->hello_bytes && queue->first == queue->last &&
+           connection->queues[kind == QUEUE_MAIN ? QUEUE_BULK : QUEUE_MAIN].first == NULL;
 }
 
-/* Appends the next `bytes` of a message to the last block, which may be written and released. */
+/* Appends the next `bytes` of a message to the queue's last block. With `may_write`, that block
+ * may be written and released. */
 static void block_fill(struct henge_messenger *messenger, struct connection *connection,
-                       struct aead_piece message[MESSAGE_PIECES], uint32_t bytes) {
-    struct block *block = connection->out_last;
+                       enum queue_kind kind, struct aead_piece message[MESSAGE_PIECES],
+                       uint32_t bytes, bool may_write) {
+    struct block *block = connection->queues[kind].last;
     struct aead_piece pieces[MESSAGE_PIECES];
     const size_t count = pieces_take(message, bytes, pieces);
     const uint32_t offset = block->text_bytes;
     block->text_bytes += bytes;
-    if (offset > 0 || bytes < RECORD_FULL_BYTES || !can_write_now(connection, block)) {
+    if (!may_write || offset > 0 || bytes < RECORD_FULL_BYTES || !is_next(connection, kind)) {
         aead_gather(text_of(block) + offset, pieces, count);
         return;
     }
-    record_begin(messenger, connection, block);
+    record_begin(messenger, connection, kind);
     seal_session_close_from(&connection->session, block->record, RECORD_HEADER_BYTES,
                             text_of(block), bytes, pieces, count);
     records_write(messenger, connection);
 }
 
+/* Ensures that a message of `bytes` can start in the queue's last block. Returns false if out of
+ * memory. */
+static bool block_prepare(struct henge_messenger *messenger, struct connection *connection,
+                          enum queue_kind kind, uint64_t bytes) {
+    struct send_queue *queue = &connection->queues[kind];
+    const uint64_t *queued_bytes = &connection->queues[QUEUE_MAIN].unsent_bytes;
+    /* In an older block of the bulk queue, the message could overtake the main queue. */
+    if (block_has_space(queue->last, bytes) &&
+        (kind == QUEUE_MAIN || queue->last->number == connection->blocks_made)) {
+        return true;
+    }
+    if (*queued_bytes + bytes >= RECORD_FULL_BYTES) {
+        outbox_write(messenger, connection); /* while the full block is still in the cache */
+    }
+    /* Few messages join a small one in the bulk queue, so its block need not grow. */
+    struct block *block = block_for(messenger, kind == QUEUE_MAIN ? *queued_bytes : 0, bytes);
+    if (block == NULL) {
+        return false;
+    }
+    block_append(connection, queue, block);
+    if (connection->is_writing) {
+        yield_after_record(messenger, block->text_capacity);
+    }
+    return true;
+}
+
 enum henge_status outbox_add_split(struct henge_messenger *messenger, struct connection *connection,
-                                   const struct messenger_header *header, struct payload payload) {
+                                   enum queue_kind kind, const struct messenger_header *header,
+                                   struct payload payload) {
     static const uint8_t zeros[8];
+    struct send_queue *queue = &connection->queues[kind];
     const uint64_t bytes = message_bytes(header);
     uint8_t encoded[MESSENGER_HEADER_BYTES_MAX];
     struct aead_piece message[MESSAGE_PIECES] = {
@@ -320,31 +380,22 @@ enum henge_status outbox_add_split(struct henge_messenger *messenger, struct con
         {payload.prefix, payload.prefix_bytes},
         {payload.rest, header->payload_bytes - payload.prefix_bytes},
         {zeros, message_padded(header->payload_bytes) - header->payload_bytes}};
-    if (!block_has_space(connection->out_last, bytes)) {
-        if (connection->unsent_bytes + bytes >= RECORD_FULL_BYTES) {
-            outbox_write(messenger, connection); /* while the full block is still in the cache */
-        }
-        struct block *block = block_for(messenger, connection, bytes);
-        if (block == NULL) {
-            return HENGE_NO_MEMORY;
-        }
-        block_append(connection, block);
-        if (connection->is_writing) {
-            yield_after_record(messenger, block->text_capacity);
-        }
+    if (!block_prepare(messenger, connection, kind, bytes)) {
+        return HENGE_NO_MEMORY;
     }
     messenger_header_write(header, encoded);
-    connection->unsent_bytes += bytes;
+    connection->queues[bytes > RECORD_TEXT_MAX ? kind : QUEUE_MAIN].unsent_bytes += bytes;
+    const uint64_t burst_end =
+        kind == QUEUE_BULK ? connection->blocks_made + BULK_BURST_RECORDS : UINT64_MAX;
     uint64_t left = bytes;
     for (; left > RECORD_TEXT_MAX; left -= RECORD_TEXT_MAX) {
-        connection->out_last->part = RECORD_PART;
-        block_fill(messenger, connection, message, RECORD_TEXT_MAX);
-        block_append(connection, block_take(messenger));
-        connection->out_last->part = RECORD_LAST_PART;
+        queue->last->part = RECORD_PART;
+        block_fill(messenger, connection, kind, message, RECORD_TEXT_MAX,
+                   connection->blocks_made < burst_end);
+        block_append(connection, queue, block_take(messenger));
+        queue->last->part = RECORD_LAST_PART;
     }
-    block_fill(messenger, connection, message, (uint32_t)left);
-    if (list_is_empty(&connection->sending)) {
-        list_insert_last(&messenger->sending, &connection->sending);
-    }
+    block_fill(messenger, connection, kind, message, (uint32_t)left, true);
+    write_in_next_poll(messenger, connection);
     return HENGE_OK;
 }

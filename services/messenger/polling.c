@@ -16,7 +16,7 @@ static bool has_events(const struct henge_messenger *messenger) {
 static void notify_loop(const struct henge_messenger *messenger) {
     if (messenger->shares_transport &&
         (has_events(messenger) || !list_is_empty(&messenger->unattended) ||
-         !list_is_empty(&messenger->retrying))) {
+         !list_is_empty(&messenger->retrying) || !list_is_empty(&messenger->sending))) {
         messenger->node->runtime->loop.has_messenger_work = true;
     }
 }
@@ -139,18 +139,25 @@ static uint64_t deadline(const struct henge_messenger *messenger) {
         sampler_deadline(messenger));
 }
 
+/* A connection with more than a burst of bulk data returns to the list for the next poll. */
+static void flush(struct henge_messenger *messenger) {
+    struct list_link sending;
+    list_take_all(&messenger->sending, &sending);
+    while (!list_is_empty(&sending)) {
+        struct connection *connection = LIST_ITEM(sending.next, struct connection, sending);
+        outbox_expire(messenger, connection);
+        list_remove(&connection->sending);
+        outbox_write(messenger, connection);
+    }
+}
+
 static void poll_once(struct henge_messenger *messenger, uint64_t now_ns, uint64_t until_ns) {
     process_inbox(messenger);
     sampler_step(messenger, now_ns);
     requests_expire(messenger, now_ns);
     receive_unattended(messenger);
     connections_retry(messenger, now_ns);
-    while (!list_is_empty(&messenger->sending)) {
-        struct connection *connection =
-            LIST_ITEM(messenger->sending.next, struct connection, sending);
-        list_remove(&connection->sending);
-        outbox_write(messenger, connection);
-    }
+    flush(messenger);
     until_ns = time_earlier(until_ns, deadline(messenger));
     const bool may_sleep = !has_pending_work(messenger) && until_ns > now_ns;
     if (!messenger->shares_transport) {

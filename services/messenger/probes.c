@@ -33,10 +33,9 @@ void trial_begin(struct henge_messenger *messenger, const struct henge_view *vie
 }
 
 static bool trial_send(struct henge_messenger *messenger, struct connection *trial) {
-    const struct messenger_header ping = {.kind = MESSAGE_PING};
     bool is_queued = (trial->features & FEATURE_PING) != 0;
     for (uint32_t bytes = 0; bytes < TRIAL_BYTES && is_queued; bytes += MESSENGER_HEADER_BYTES) {
-        is_queued = outbox_add(messenger, trial, &ping, NULL, NULL) == HENGE_OK;
+        is_queued = outbox_add_control(messenger, trial, MESSAGE_PING);
     }
     outbox_write(messenger, trial);
     trial->attempt_ns = runtime_now_ns(messenger->node->runtime);

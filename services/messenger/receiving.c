@@ -312,10 +312,8 @@ static bool from_server(struct henge_messenger *messenger, struct connection *co
 /* Handles a message that produces no event on this side. Returns false on a protocol error. */
 SLOW_PATH static bool handle_control(struct henge_messenger *messenger,
                                      struct connection *connection, uint8_t kind) {
-    const struct messenger_header pong = {.kind = MESSAGE_PONG};
     if (connection->is_server) {
-        return kind == MESSAGE_PING &&
-               outbox_add(messenger, connection, &pong, NULL, NULL) == HENGE_OK;
+        return kind == MESSAGE_PING && outbox_add_control(messenger, connection, MESSAGE_PONG);
     }
     if (kind == MESSAGE_PONG) {
         connection_ponged(messenger, connection);
@@ -327,9 +325,9 @@ SLOW_PATH static bool handle_control(struct henge_messenger *messenger,
  * its replies gets no further requests through. */
 static bool is_input_paused(const struct henge_messenger *messenger,
                             const struct connection *connection) {
+    const struct send_queue *queue = &connection->queues[QUEUE_MAIN];
     return connection->is_server &&
-           (connection->unsent_bytes >= messenger->settings.queue_bytes_max ||
-            connection->wants_writable);
+           (queue->unsent_bytes >= messenger->settings.queue_bytes_max || queue->wants_writable);
 }
 
 /* Returns false, after removing the connection from messenger.receiving, if its input contains no

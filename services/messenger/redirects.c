@@ -29,8 +29,8 @@ static enum henge_status connection_to_name(struct henge_messenger *messenger, c
 /* A source that overfills several queues waits for the longest, which keeps all bounded. */
 static void throttle(struct connection *source, struct connection *target) {
     if (source->state != CONNECTION_CLOSING &&
-        (source->throttled_by == NULL ||
-         source->throttled_by->unsent_bytes < target->unsent_bytes)) {
+        (source->throttled_by == NULL || source->throttled_by->queues[QUEUE_MAIN].unsent_bytes <
+                                             target->queues[QUEUE_MAIN].unsent_bytes)) {
         source->throttled_by = target;
         target->has_throttled = true;
     }
@@ -46,12 +46,12 @@ static void request_redirect(struct henge_messenger *messenger, struct request *
                                    ? HENGE_TIMEOUT
                                    : connection_to_name(messenger, name, &target);
     if (status == HENGE_OK) {
-        status = connection_is_full(messenger, target)
+        status = connection_is_full(messenger, target, QUEUE_MAIN)
                      ? HENGE_FULL
                      : outbox_add(messenger, target, header, NULL, payload);
     }
     if (status == HENGE_OK) {
-        request_attach(request, target, message_bytes(header));
+        request_attach(request, target, QUEUE_MAIN, message_bytes(header));
     } else {
         request_end(messenger, request, status, false);
     }
@@ -69,7 +69,7 @@ SLOW_PATH void message_redirect(struct henge_messenger *messenger, struct connec
         request_redirect(messenger, request, &header, name, payload);
     } else if (connection_to_name(messenger, name, &target) == HENGE_OK &&
                outbox_add(messenger, target, &header, NULL, payload) == HENGE_OK &&
-               connection_is_full(messenger, target)) {
+               connection_is_full(messenger, target, QUEUE_MAIN)) {
         throttle(source, target);
     }
 }

@@ -10,7 +10,6 @@
  * A reply that has arrived takes precedence over the deadline. If the connection has unprocessed
  * input when a request expires, the request becomes overdue, and times out only after that input
  * has been processed. The amount is fixed at that moment, so later traffic cannot extend it. */
-#include "base/assert.h"
 #include "base/clock.h"
 #include "services/messenger/messenger_internal.h"
 
@@ -106,11 +105,13 @@ struct request *request_begin(struct henge_messenger *messenger, uint64_t deadli
     return request;
 }
 
-void request_attach(struct request *request, struct connection *connection, uint64_t bytes) {
-    const struct block *last = connection->out_last;
+void request_attach(struct request *request, struct connection *connection, enum queue_kind kind,
+                    uint64_t bytes) {
+    const struct block *last = connection->queues[kind].last;
     list_insert_last(&connection->requests, &request->link);
     request->connection = connection;
     request->slot = connection->slot;
+    request->queue = kind;
     if (last != NULL && last->part == RECORD_WHOLE) {
         request->block = last->number;
         request->offset = last->text_bytes - (uint32_t)bytes;
@@ -173,22 +174,16 @@ void request_release(struct henge_messenger *messenger, struct request *request)
     list_insert_after(&messenger->free_requests, &request->link);
 }
 
-/* Returns true if the receiver may have seen the request. */
-static bool may_be_delivered(const struct request *request) {
-    ASSERT(request->connection != NULL);
-    return request->block <= request->connection->blocks_begun;
-}
-
 void requests_end_all(struct henge_messenger *messenger, struct connection *connection,
                       enum henge_status status) {
     while (!list_is_empty(&connection->requests)) {
         struct request *request = LIST_ITEM(connection->requests.next, struct request, link);
-        request_end(messenger, request, status, may_be_delivered(request));
+        request_end(messenger, request, status, request_may_be_delivered(request));
     }
 }
 
 static void time_out(struct henge_messenger *messenger, struct request *request) {
-    const bool in_doubt = may_be_delivered(request);
+    const bool in_doubt = request_may_be_delivered(request);
     request->connection->monitor.has_timed_out = true;
     link_failed(messenger, request->connection);
     if (in_doubt) {
@@ -220,7 +215,7 @@ void requests_expire(struct henge_messenger *messenger, uint64_t now_ns) {
     while (requests_deadline(messenger) <= now_ns) {
         struct request *request = first_due(messenger);
         const struct connection *connection = request->connection;
-        const bool may_have_reply = may_be_delivered(request);
+        const bool may_have_reply = request_may_be_delivered(request);
         if (may_have_reply && connection != measured) {
             measured = connection;
             unread_bytes = stream_unread_bytes(messenger->transport, connection->stream);

@@ -14,6 +14,16 @@ enum {
     LONG_TIMEOUT_MS = 500      /* the shortest long timeout: see deadline_after */
 };
 
+_Static_assert(MESSENGER_BULK_BYTES + MESSENGER_HEADER_BYTES == RECORD_TEXT_MAX,
+               "a bulk message is one that spans records");
+
+/* Where a request goes, and what it may overtake. See send_queue.h. */
+enum order {
+    ORDER_PUBLIC = 0, /* the main queue, whatever its size */
+    ORDER_BY_SIZE,    /* a large one takes the bulk queue */
+    ORDER_AFTER_ALL   /* so does a small one, unless that queue is empty */
+};
+
 enum henge_status connection_to(struct henge_messenger *messenger, const struct henge_view *view,
                                 uint32_t slot, uint64_t generation, uint16_t service,
                                 struct connection **connection_out) {
@@ -138,14 +148,19 @@ static struct messenger_header header_of(const struct henge_message *message, si
     return wire_header;
 }
 
+static enum queue_kind queue_by_size(const struct messenger_header *wire_header) {
+    return message_bytes(wire_header) > RECORD_TEXT_MAX ? QUEUE_BULK : QUEUE_MAIN;
+}
+
 static enum henge_status put(struct henge_messenger *messenger, struct connection *connection,
-                             const struct messenger_header *wire_header, struct payload payload) {
-    if (outbox_append(connection, wire_header, payload)) {
+                             enum queue_kind kind, const struct messenger_header *wire_header,
+                             struct payload payload) {
+    if (kind == QUEUE_MAIN && outbox_append(connection, wire_header, payload)) {
         return HENGE_OK;
     }
     const struct messenger_header copy =
         *wire_header; /* so that *wire_header can stay in registers */
-    return outbox_add_split(messenger, connection, &copy, payload);
+    return outbox_add_split(messenger, connection, kind, &copy, payload);
 }
 
 HOT_PATH SLOW_PATH enum henge_status henge_send_with_header(struct henge_messenger *messenger,
@@ -170,9 +185,9 @@ HOT_PATH SLOW_PATH enum henge_status henge_send_with_header(struct henge_messeng
         return HENGE_FULL;
     }
     const struct messenger_header wire_header = header_of(message, header_bytes);
-    return connection_is_full(messenger, connection)
+    return connection_is_full(messenger, connection, QUEUE_MAIN)
                ? HENGE_FULL
-               : put(messenger, connection, &wire_header,
+               : put(messenger, connection, QUEUE_MAIN, &wire_header,
                      (struct payload){header, header_bytes, message->payload});
 }
 
@@ -182,7 +197,7 @@ HOT_PATH enum henge_status henge_send(struct henge_messenger *messenger,
                                       const struct henge_message *message) {
     if (messenger->forks == registry_forks() && has_valid_sizes(messenger, message) &&
         is_for_last_target(messenger, message, messenger->settings.service) &&
-        !connection_is_full(messenger, messenger->last_target)) {
+        !connection_is_full(messenger, messenger->last_target, QUEUE_MAIN)) {
         const struct messenger_header wire_header = {.kind = MESSAGE_PLAIN,
                                                      .payload_bytes = message->payload_bytes};
         if (outbox_append(messenger->last_target, &wire_header,
@@ -210,17 +225,17 @@ static uint64_t deadline_after(const struct henge_messenger *messenger, uint64_t
  * while this thread prepares the next ones; otherwise the two would alternate. */
 static void flush_early(struct henge_messenger *messenger, struct connection *connection) {
     const struct request *oldest = LIST_ITEM(connection->requests.next, struct request, link);
-    struct block *last = connection->out_last;
+    struct block *last = connection->queues[QUEUE_MAIN].last;
     if (last != NULL && ++last->requests >= EARLY_FLUSH_REQUESTS &&
         last->text_bytes >= messenger->settings.early_flush_bytes &&
-        oldest->block > connection->blocks_begun) {
+        !request_may_be_delivered(oldest)) {
         outbox_write(messenger, connection);
     }
 }
 
 static enum henge_status request_send(struct henge_messenger *messenger, uint16_t service,
-                                      const struct henge_message *message, const void *header,
-                                      size_t header_bytes, uint64_t *id_out) {
+                                      enum order order, const struct henge_message *message,
+                                      const void *header, size_t header_bytes, uint64_t *id_out) {
     struct connection *connection = NULL;
     if (!is_valid(messenger, message) ||
         !is_valid_header(messenger, header, header_bytes, message->payload_bytes)) {
@@ -234,23 +249,25 @@ static enum henge_status request_send(struct henge_messenger *messenger, uint16_
         return status;
     }
     const uint32_t timeout_ms = message->timeout_ms > 0 ? message->timeout_ms : TIMEOUT_MS;
+    struct messenger_header wire_header = header_of(message, header_bytes);
+    enum queue_kind kind = order == ORDER_PUBLIC ? QUEUE_MAIN : queue_by_size(&wire_header);
     struct request *request =
-        connection_is_full(messenger, connection)
+        connection_is_full(messenger, connection, kind)
             ? NULL
             : request_begin(messenger, deadline_after(messenger, timeout_ms), message->context);
     if (request == NULL) {
         return HENGE_FULL;
     }
-    struct messenger_header wire_header = header_of(message, header_bytes);
+    kind = order == ORDER_AFTER_ALL && kind == QUEUE_MAIN ? outbox_rear(connection) : kind;
     wire_header.number = (uint32_t)request->id;
     wire_header.timeout_ms = timeout_ms;
-    status = put(messenger, connection, &wire_header,
+    status = put(messenger, connection, kind, &wire_header,
                  (struct payload){header, header_bytes, message->payload});
     if (status != HENGE_OK) {
         request_release(messenger, request);
         return status;
     }
-    request_attach(request, connection, message_bytes(&wire_header));
+    request_attach(request, connection, kind, message_bytes(&wire_header));
     flush_early(messenger, connection);
     if (id_out != NULL) {
         *id_out = request->id;
@@ -260,15 +277,16 @@ static enum henge_status request_send(struct henge_messenger *messenger, uint16_
 
 HOT_PATH enum henge_status henge_request(struct henge_messenger *messenger,
                                          const struct henge_message *message, uint64_t *id_out) {
-    return request_send(messenger, messenger->settings.service, message, NULL, 0, id_out);
+    return request_send(messenger, messenger->settings.service, ORDER_PUBLIC, message, NULL, 0,
+                        id_out);
 }
 
 HOT_PATH enum henge_status henge_request_with_header(struct henge_messenger *messenger,
                                                      const struct henge_message *message,
                                                      const void *header, size_t header_bytes,
                                                      uint64_t *id_out) {
-    return request_send(messenger, messenger->settings.service, message, header, header_bytes,
-                        id_out);
+    return request_send(messenger, messenger->settings.service, ORDER_PUBLIC, message, header,
+                        header_bytes, id_out);
 }
 
 HOT_PATH enum henge_status messenger_request_to_service(struct henge_messenger *messenger,
@@ -276,24 +294,48 @@ HOT_PATH enum henge_status messenger_request_to_service(struct henge_messenger *
                                                         const struct henge_message *message,
                                                         const void *header, size_t header_bytes,
                                                         uint64_t *id_out) {
-    return request_send(messenger, service, message, header, header_bytes, id_out);
+    return request_send(messenger, service, ORDER_AFTER_ALL, message, header, header_bytes, id_out);
+}
+
+HOT_PATH enum henge_status messenger_request_unordered(struct henge_messenger *messenger,
+                                                       uint16_t service,
+                                                       const struct henge_message *message,
+                                                       const void *header, size_t header_bytes,
+                                                       uint64_t *id_out) {
+    return request_send(messenger, service, ORDER_BY_SIZE, message, header, header_bytes, id_out);
 }
 
 void messenger_wake(struct henge_messenger *messenger) {
     inbox_notify(messenger->inbox);
 }
 
+/* Returns NULL if the request has ended. */
+static struct request *request_in_flight(const struct henge_messenger *messenger, uint64_t id) {
+    struct request *request = request_find(messenger, (uint32_t)id);
+    return request != NULL && request->id == id && request->connection != NULL ? request : NULL;
+}
+
 enum henge_status henge_cancel(struct henge_messenger *messenger, uint64_t id) {
     if (messenger->forks != registry_forks()) {
         return HENGE_STOPPED;
     }
-    struct request *request = request_find(messenger, (uint32_t)id);
-    if (request == NULL || request->id != id || request->connection == NULL) {
+    struct request *request = request_in_flight(messenger, id);
+    if (request == NULL) {
         return HENGE_NOT_FOUND;
     }
     request_abandon(messenger, request);
     request_release(messenger, request);
     return HENGE_OK;
+}
+
+bool messenger_withdraw(struct henge_messenger *messenger, uint64_t id) {
+    struct request *request = request_in_flight(messenger, id);
+    if (request == NULL || request_may_be_delivered(request)) {
+        return false;
+    }
+    outbox_withdraw(messenger, request);
+    request_release(messenger, request);
+    return true;
 }
 
 /* Returns NULL if the connection has closed. */
@@ -304,8 +346,9 @@ SLOW_PATH static struct connection *source_look_up(struct henge_messenger *messe
     return messenger->last_source;
 }
 
+/* On success, messenger.last_source is the request's connection. */
 static enum henge_status answer(struct henge_messenger *messenger, uint64_t id,
-                                const struct messenger_header *wire_header,
+                                enum queue_kind kind, const struct messenger_header *wire_header,
                                 struct payload payload) {
     if (messenger->forks != registry_forks()) {
         return HENGE_STOPPED;
@@ -317,13 +360,14 @@ static enum henge_status answer(struct henge_messenger *messenger, uint64_t id,
             return HENGE_NOT_FOUND;
         }
     }
-    return connection_is_full(messenger, connection)
+    return connection_is_full(messenger, connection, kind)
                ? HENGE_FULL
-               : put(messenger, connection, wire_header, payload);
+               : put(messenger, connection, kind, wire_header, payload);
 }
 
-static enum henge_status reply(struct henge_messenger *messenger, uint64_t id, const void *header,
-                               size_t header_bytes, const void *payload, size_t payload_bytes) {
+static enum henge_status reply(struct henge_messenger *messenger, uint64_t id, enum queue_kind kind,
+                               const void *header, size_t header_bytes, const void *payload,
+                               size_t payload_bytes) {
     const struct messenger_header wire_header = {.kind = MESSAGE_REPLY,
                                                  .number = (uint32_t)id,
                                                  .payload_bytes = header_bytes + payload_bytes};
@@ -332,22 +376,38 @@ static enum henge_status reply(struct henge_messenger *messenger, uint64_t id, c
         !is_valid_header(messenger, header, header_bytes, payload_bytes)) {
         return HENGE_INVALID;
     }
-    return answer(messenger, id, &wire_header, (struct payload){header, header_bytes, payload});
+    return answer(messenger, id, kind, &wire_header,
+                  (struct payload){header, header_bytes, payload});
 }
 
 HOT_PATH enum henge_status henge_reply(struct henge_messenger *messenger, uint64_t id,
                                        const void *payload, size_t payload_bytes) {
-    return reply(messenger, id, NULL, 0, payload, payload_bytes);
+    return reply(messenger, id, QUEUE_MAIN, NULL, 0, payload, payload_bytes);
 }
 
 HOT_PATH enum henge_status henge_reply_with_header(struct henge_messenger *messenger, uint64_t id,
                                                    const void *header, size_t header_bytes,
                                                    const void *payload, size_t payload_bytes) {
-    return reply(messenger, id, header, header_bytes, payload, payload_bytes);
+    return reply(messenger, id, QUEUE_MAIN, header, header_bytes, payload, payload_bytes);
+}
+
+HOT_PATH enum henge_status messenger_reply_until(struct henge_messenger *messenger, uint64_t id,
+                                                 const void *header, size_t header_bytes,
+                                                 const void *payload, size_t payload_bytes,
+                                                 uint64_t deadline_ns) {
+    const struct messenger_header sized = {.payload_bytes = header_bytes + payload_bytes};
+    const enum queue_kind kind = queue_by_size(&sized);
+    const enum henge_status status =
+        reply(messenger, id, kind, header, header_bytes, payload, payload_bytes);
+    if (status == HENGE_OK && kind == QUEUE_BULK) {
+        outbox_expire_at(messenger->last_source, message_bytes(&sized), deadline_ns);
+    }
+    return status;
 }
 
 enum henge_status henge_reject(struct henge_messenger *messenger, uint64_t id) {
     const struct messenger_header wire_header = {.kind = MESSAGE_REJECT, .number = (uint32_t)id};
-    return wire_header.number != 0 ? answer(messenger, id, &wire_header, (struct payload){0})
-                                   : HENGE_INVALID;
+    return wire_header.number != 0
+               ? answer(messenger, id, QUEUE_MAIN, &wire_header, (struct payload){0})
+               : HENGE_INVALID;
 }

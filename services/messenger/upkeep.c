@@ -16,7 +16,7 @@
 
 /* Closing a throttled connection would lift its throttle. */
 static bool is_idle(const struct connection *connection) {
-    return connection->out_first == NULL && list_is_empty(&connection->requests) &&
+    return !connection_has_unsent(connection) && list_is_empty(&connection->requests) &&
            connection->throttled_by == NULL;
 }
 
@@ -34,9 +34,8 @@ void connection_ponged(struct henge_messenger *messenger, struct connection *con
 }
 
 void connection_ping(struct henge_messenger *messenger, struct connection *connection) {
-    const struct messenger_header ping = {.kind = MESSAGE_PING};
     if ((connection->features & FEATURE_PING) != 0 && connection->ping_block == 0 &&
-        outbox_add(messenger, connection, &ping, NULL, NULL) == HENGE_OK) {
+        outbox_add_control(messenger, connection, MESSAGE_PING)) {
         connection->ping_block = connection->blocks_made;
         outbox_write(messenger, connection); /* later messages go into another block */
     }
@@ -44,7 +43,7 @@ void connection_ping(struct henge_messenger *messenger, struct connection *conne
 
 /* A server without FEATURE_PING cannot acknowledge anything, so its connection stays open. */
 static void close_idle(struct henge_messenger *messenger, struct connection *connection) {
-    if (connection->blocks_begun == 0) {
+    if (!connection_has_sent(connection)) {
         connection_close(messenger, connection, HENGE_GONE);
     } else {
         connection->has_expired = true;
@@ -100,6 +99,7 @@ void upkeep_check(struct henge_messenger *messenger, struct connection *connecti
         stream_reset_on_close(messenger->transport, connection->stream);
         connection_close(messenger, connection, HENGE_GONE);
     } else if (connection->is_server) {
+        outbox_expire(messenger, connection);
         server_check(messenger, connection, elapsed_ns);
     } else {
         client_check(messenger, connection, elapsed_ns);

@@ -1,5 +1,5 @@
 henge_unit_test(test_messenger
-    SOURCES messenger_world.c test_broadcasts.c test_large_records.c test_messenger.c test_returned.c
+    SOURCES messenger_world.c test_broadcasts.c test_bulk.c test_large_records.c test_messenger.c test_returned.c
         test_ciphers.c test_deadlines.c test_hints.c test_senseless.c test_shared_transport.c
         ${PROJECT_SOURCE_DIR}/tests/support/nodes.c
     LINK messenger)

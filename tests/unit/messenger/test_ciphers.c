@@ -231,7 +231,7 @@ Test(ciphers, early_flush_bytes_holds_back_a_small_batch_of_requests) {
     const struct connection *connection = connection_of(CLIENT);
     for (int i = 1; i <= BATCH; i++) {
         cr_assert_eq(henge_request(world.messengers[CLIENT], &message, NULL), HENGE_OK);
-        cr_assert_eq(connection->blocks_begun == connection->blocks_made, i == BATCH, "request %d",
-                     i);
+        cr_assert_eq(connection->queues[QUEUE_MAIN].begun == connection->blocks_made, i == BATCH,
+                     "request %d", i);
     }
 }

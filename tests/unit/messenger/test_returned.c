@@ -46,7 +46,7 @@ static void misdirect(uint64_t hash, uint32_t to, uint8_t flags) {
     struct connection *connection =
         connection_find(messenger, *map_find(&messenger->by_member, hello.slot));
     cr_assert_eq(outbox_add(messenger, connection, &head, NULL, "where"), HENGE_OK);
-    request_attach(request, connection, message_bytes(&head));
+    request_attach(request, connection, QUEUE_MAIN, message_bytes(&head));
 }
 
 Test(messenger, a_returned_request_goes_to_the_owner, .init = begin, .fini = end,
@@ -102,7 +102,7 @@ Test(messenger, returned_messages_wait_for_a_full_queue, .init = begin_small_que
         cr_assert_eq(outbox_add(sender, connection, &head, NULL, payload), HENGE_OK);
     }
     const uint64_t until_ns = clock_monotonic_ns() + 30 * NS_PER_S;
-    while (connection->unsent_bytes > 0) {
+    while (connection_has_unsent(connection)) {
         struct henge_message_event event;
         cr_assert_lt(clock_monotonic_ns(), until_ns);
         poll_first(2);

@@ -88,13 +88,10 @@ static void record_add(struct henge_messenger *messenger, struct connection *con
     }
     block->part = draw(3) == 0 ? draw(4) : RECORD_WHOLE;
     block->number = ++connection->blocks_made;
-    if (connection->out_last != NULL) {
-        connection->out_last->next = block;
-    } else {
-        connection->out_first = block;
-    }
-    connection->out_last = block;
-    connection->unsent_bytes += block->text_bytes;
+    struct send_queue *queue = &connection->queues[QUEUE_MAIN];
+    *(queue->last != NULL ? &queue->last->next : &queue->first) = block;
+    queue->last = block;
+    queue->unsent_bytes += block->text_bytes;
     list_remove(&connection->sending);
     list_insert_last(&messenger->sending, &connection->sending);
 }
