@@ -1,6 +1,7 @@
 /* tests/support/replicas.c - see replicas.h. */
 #include "tests/support/replicas.h"
 #include "base/clock.h"
+#include "services/simulation/network.h"
 #include "services/simulation/store.h"
 #include "tests/support/nodes.h"
 #include <ftw.h>
@@ -9,12 +10,21 @@
 #include <string.h>
 #include <sys/stat.h>
 
-enum { TICK_MS = 10, POLLS_PER_TICK = 16 };
+enum { TICK_MS = 10, POLLS_PER_TICK = 16, WINDOW_BYTES = 2 << 20 };
+
+/* A get that is in flight. */
+struct load {
+    struct load *next;
+    struct henge_storage_call *call;
+    const struct henge_record *key;
+    uint64_t due_ms;
+};
 
 struct replicas replicas;
 
 static char directory[] = "/tmp/henge-replicas-XXXXXX";
 static struct simstore store;
+static struct simnet *network;
 
 void replicas_require(bool is_true, const char *what) {
     if (!is_true) {
@@ -75,6 +85,14 @@ static uint64_t now_ns(void) {
     return replicas.now_ms * NS_PER_MS;
 }
 
+/* Returns when it has work next. */
+static uint64_t poll_runtime(struct henge_runtime *runtime) {
+    uint64_t due_ns = 0;
+    replicas_require(henge_runtime_poll(runtime, now_ns(), &due_ns) == HENGE_OK,
+                     "the runtime runs");
+    return due_ns;
+}
+
 static bool report_damage(struct table *table, struct henge_storage_call *call,
                           const struct henge_record *key) {
     const struct row *row = *place_of(table, key);
@@ -85,19 +103,37 @@ static bool report_damage(struct table *table, struct henge_storage_call *call,
     return is_damaged;
 }
 
-static void get(void *context, struct henge_storage_call *call, const struct henge_record *key) {
-    struct table *table = context;
+static void finish_get(struct table *table, struct henge_storage_call *call,
+                       const struct henge_record *key) {
     const struct row *row = *place_of(table, key);
     if (table->get_ms != 0) {
-        uint64_t due_ns;
         replicas.now_ms += table->get_ms;
-        replicas_require(henge_runtime_poll(replicas.runtime, now_ns(), &due_ns) == HENGE_OK,
-                         "time passes");
+        (void)poll_runtime(replicas.runtime);
     }
     if (has_key(row, key) && !report_damage(table, call, key)) {
         (void)henge_storage_yield(call, &row->record);
     }
     henge_storage_done(call, table->fails_gets ? HENGE_SYSTEM : HENGE_OK);
+}
+
+static void get(void *context, struct henge_storage_call *call, const struct henge_record *key) {
+    struct table *table = context;
+    if (table->load_ms == 0) {
+        finish_get(table, call, key);
+        return;
+    }
+    struct load *load = malloc(sizeof(*load));
+    replicas_require(load != NULL, "memory");
+    *load = (struct load){.call = call, .key = key, .due_ms = replicas.now_ms + table->load_ms};
+    *(table->first_load == NULL ? &table->first_load : &table->last_load->next) = load;
+    table->last_load = load;
+}
+
+static struct load take_load(struct table *table) {
+    const struct load load = *table->first_load;
+    free(table->first_load);
+    table->first_load = load.next;
+    return load;
 }
 
 static void scan(void *context, struct henge_storage_call *call, uint64_t first, uint64_t last) {
@@ -119,6 +155,7 @@ static void merge(void *context, struct henge_storage_call *call,
     for (size_t i = 0; i < count && !table->is_full && !report_damage(table, call, &records[i]);
          i++) {
         merge_one(table, &records[i]);
+        table->merged_bytes += records[i].value_bytes;
     }
     henge_storage_done(call, table->is_full ? HENGE_FULL : HENGE_OK);
 }
@@ -155,11 +192,36 @@ static void save(void *table, struct henge_storage_call *call,
     henge_storage_done(call, HENGE_OK);
 }
 
+static void finish_sync_if_due(struct table *table) {
+    struct henge_storage_call *call = table->held_sync;
+    if (call != NULL && !table->holds_syncs && table->sync_due_ms <= replicas.now_ms) {
+        table->held_sync = NULL;
+        henge_storage_done(call, HENGE_OK);
+    }
+}
+
 static void synchronize(void *context, struct henge_storage_call *call) {
     struct table *table = context;
-    table->held_sync = table->holds_syncs ? call : NULL;
-    if (!table->holds_syncs) {
-        henge_storage_done(call, HENGE_OK);
+    const uint64_t bytes = table->merged_bytes - table->synced_bytes;
+    table->synced_bytes = table->merged_bytes;
+    table->sync_due_ms = replicas.now_ms + table->sync_ms +
+                         (table->bytes_per_ms != 0 ? bytes / table->bytes_per_ms : 0);
+    table->held_sync = call;
+    finish_sync_if_due(table);
+}
+
+static void finish_due_calls(struct table *table) {
+    finish_sync_if_due(table);
+    while (table->first_load != NULL && table->first_load->due_ms <= replicas.now_ms) {
+        const struct load load = take_load(table);
+        finish_get(table, load.call, load.key);
+    }
+}
+
+static void abandon_calls(struct table *table) {
+    table->held_sync = NULL;
+    while (table->first_load != NULL) {
+        (void)take_load(table);
     }
 }
 
@@ -237,22 +299,51 @@ static uint64_t wall_ms(void *context) {
     return UINT64_C(1000000000000) + replicas.now_ms + replicas.wall_ahead_ms;
 }
 
-void replicas_begin(void) {
+/* `transport` may be NULL. */
+static struct henge_runtime *start_runtime(const struct henge_transport_adapter *transport) {
     const struct henge_clock clock = {
         .size_bytes = sizeof(clock), .wall_ms = wall_ms, .is_simulated = true};
     const struct henge_log log = {.size_bytes = sizeof(log)};
     const struct henge_runtime_options options = {
-        .size_bytes = sizeof(options), .log = &log, .clock = &clock};
+        .size_bytes = sizeof(options), .log = &log, .clock = &clock, .transport = transport};
+    struct henge_runtime *runtime = NULL;
+    replicas_require(henge_runtime_create(&replicas.config, &options, &runtime, NULL, 0) ==
+                             HENGE_OK &&
+                         henge_runtime_start(runtime) == HENGE_OK,
+                     "the runtime starts");
+    return runtime;
+}
+
+static struct simnet_link link_between(void *context, uint32_t from, uint32_t to) {
+    (void)context, (void)from, (void)to;
+    return (struct simnet_link){.bytes_per_s = replicas.link_bytes_per_s};
+}
+
+static void start_on_network(uint32_t index, struct henge_config *config, const char *name) {
+    struct replica_member *member = &replicas.members[index];
+    const struct simnet_options options = {
+        .hosts = REPLICAS_MEMBERS, .window_bytes = WINDOW_BYTES, .seed = 1, .link = link_between};
+    char first[HENGE_ADDRESS_TEXT_BYTES];
+    const char *seeds[] = {first};
+    network = network != NULL ? network : simnet_create(&options);
+    const struct henge_transport_adapter adapter = simnet_adapter(network, index);
+    member->runtime = start_runtime(&adapter);
+    (void)poll_runtime(member->runtime); /* sets its clock */
+    snprintf(first, sizeof(first), "127.0.0.1:%u", SIMNET_FIRST_PORT);
+    snprintf(config->bind, sizeof(config->bind), "127.0.0.1:%u", SIMNET_FIRST_PORT + index);
+    member->node = nodes_start(member->runtime, config, name, NULL);
+    replicas_require(index == 0 || henge_node_join(member->node, seeds, 1, 0) == HENGE_TIMEOUT,
+                     "the join begins");
+}
+
+void replicas_begin(void) {
     replicas.config = nodes_config("replicas", 0);
     replicas.config.random_seed = 1;
     replicas.config.vnodes = 8;
     replicas.copies = 3;
     replicas.now_ms = 1000;
-    replicas_require(mkdtemp(directory) != NULL &&
-                         henge_runtime_create(&replicas.config, &options, &replicas.runtime, NULL,
-                                              0) == HENGE_OK &&
-                         henge_runtime_start(replicas.runtime) == HENGE_OK,
-                     "the runtime starts");
+    replicas_require(mkdtemp(directory) != NULL, "a directory");
+    replicas.runtime = start_runtime(NULL);
     replicas_run(TICK_MS);
 }
 
@@ -281,7 +372,11 @@ struct replica_member *replicas_add(uint32_t index, uint32_t shards) {
                                    .sync = synchronize,
                                    .discard = replicas.has_checksums ? discard : NULL};
     }
-    member->node = nodes_start(replicas.runtime, &config, name, replicas.members[0].node);
+    if (replicas.link_bytes_per_s != 0) {
+        start_on_network(index, &config, name);
+    } else {
+        member->node = nodes_start(replicas.runtime, &config, name, replicas.members[0].node);
+    }
     return member;
 }
 
@@ -306,6 +401,9 @@ enum henge_status replicas_open(struct replica_member *member, uint32_t shards) 
 
 void replicas_close(struct replica_member *member) {
     if (member->replica != NULL) {
+        for (uint32_t i = 0; i < member->shards; i++) {
+            abandon_calls(&member->tables[i]);
+        }
         henge_replica_destroy(member->replica);
         member->replica = NULL;
     }
@@ -333,6 +431,12 @@ void replicas_end(void) {
             replicas_lose_all(i);
             free(replicas.members[i].tables);
         }
+        if (replicas.members[i].runtime != NULL) {
+            henge_runtime_destroy(replicas.members[i].runtime);
+        }
+    }
+    if (network != NULL) {
+        simnet_destroy(network);
     }
     henge_runtime_destroy(replicas.runtime);
     simstore_clear(&store);
@@ -343,32 +447,40 @@ void replicas_end(void) {
 
 static uint64_t poll_member(struct replica_member *member) {
     uint64_t due_ns = TIME_NEVER;
-    for (uint32_t i = 0; member->replica != NULL && i < member->shards; i++) {
-        struct table *table = &member->tables[i];
+    for (uint32_t i = 0; member->replica != NULL && !member->is_blocked && i < member->shards;
+         i++) {
         uint64_t next_ns;
-        if (table->held_sync != NULL) {
-            synchronize(table, table->held_sync);
-        }
+        finish_due_calls(&member->tables[i]);
         replicas_require(henge_shard_poll(henge_replica_shard(member->replica, i), now_ns(),
                                           &next_ns) == HENGE_OK,
                          "the replica runs");
         due_ns = time_earlier(due_ns, next_ns);
     }
-    return due_ns;
+    return member->runtime != NULL ? time_earlier(due_ns, poll_runtime(member->runtime)) : due_ns;
+}
+
+static bool network_has_input(void) {
+    bool has_input = false;
+    for (uint32_t i = 0; i < REPLICAS_MEMBERS; i++) {
+        has_input |= replicas.members[i].runtime != NULL && simnet_has_input(network, i);
+    }
+    return has_input;
 }
 
 void replicas_run(uint64_t ms) {
     for (const uint64_t end_ms = replicas.now_ms + ms; replicas.now_ms < end_ms;) {
         replicas.now_ms += TICK_MS;
+        if (network != NULL) {
+            simnet_set_time(network, now_ns());
+        }
         uint64_t due_ns = 0;
-        for (uint32_t i = 0; i < POLLS_PER_TICK && due_ns <= now_ns(); i++) {
+        for (uint32_t i = 0; i < POLLS_PER_TICK && (due_ns <= now_ns() || network_has_input());
+             i++) {
             uint64_t shards_ns = TIME_NEVER;
             for (uint32_t j = 0; j < REPLICAS_MEMBERS; j++) {
                 shards_ns = time_earlier(shards_ns, poll_member(&replicas.members[j]));
             }
-            replicas_require(henge_runtime_poll(replicas.runtime, now_ns(), &due_ns) == HENGE_OK,
-                             "the runtime runs");
-            due_ns = time_earlier(due_ns, shards_ns);
+            due_ns = time_earlier(poll_runtime(replicas.runtime), shards_ns);
         }
     }
 }

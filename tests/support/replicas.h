@@ -15,19 +15,26 @@ struct row {
     uint8_t bytes[];
 };
 
-/* One shard's storage. It completes every call immediately, except for a sync that it holds. */
+/* One shard's storage. It completes every call immediately, unless it holds syncs or is slow. */
 struct table {
     struct henge_storage_state state;
     bool is_full, holds_syncs, fails_scans, fails_gets, ignores_discards;
     struct henge_storage_call *held_sync;
-    uint32_t get_ms; /* for which a get blocks the thread */
+    uint32_t get_ms;  /* for which a get blocks the thread */
+    uint32_t load_ms; /* after which a get completes, without blocking */
+    /* A sync takes sync_ms, plus the time to write the values that it covers. 0: no time. */
+    uint32_t sync_ms, bytes_per_ms;
+    uint64_t merged_bytes, synced_bytes, sync_due_ms;
+    struct load *first_load, *last_load;
     uint64_t count;
     struct row *buckets[1 << TABLE_BUCKET_BITS];
 };
 
 struct replica_member {
+    struct henge_runtime *runtime; /* its own, if there is a network */
     struct henge_node *node;
     struct henge_replica *replica; /* NULL: it is not running */
+    bool is_blocked;               /* its shards are not polled, but its node runs */
     uint32_t shards;
     struct table *tables;
     struct henge_storage storages[HENGE_SHARDS_MAX];
@@ -39,6 +46,9 @@ struct replicas {
     struct henge_replica_options options; /* for the next start */
     uint32_t init_members, copies;
     bool has_checksums; /* the storages that are added can report damage */
+    /* If not 0 when the first member is added, the members are connected by a simulated network
+     * with this bandwidth. Otherwise they share `runtime`, and messages take no time. */
+    uint64_t link_bytes_per_s;
     struct henge_runtime *runtime;
     uint64_t now_ms, wall_ahead_ms;
     struct replica_member members[REPLICAS_MEMBERS];
