@@ -104,7 +104,8 @@ if(HENGE_SANITIZE STREQUAL "thread") # for bench/replica/sharing
     target_link_options(bench_sharing PRIVATE ${counted} -fno-sanitize=thread
         LINKER:--wrap=memcpy,--wrap=memmove,--wrap=memset)
 endif()
-add_executable(bench_store_load store/grpc.c store/load.c store/main.c store/resp.c) # for store/run
+add_executable(bench_store_load # for store/run and store/stress
+    store/connection.c store/grpc.c store/load.c store/main.c store/resp.c store/tally.c)
 target_include_directories(bench_store_load PRIVATE ${PROJECT_SOURCE_DIR})
 henge_bench(daemon/daemons LINK daemons)
 henge_bench(daemon/metrics LINK crowd henge_static Threads::Threads)

@@ -4,6 +4,7 @@
     process          one child process, on loopback or in a network namespace
     ports            ports for servers that restart
     namespaces       a private network with a bridge, and firewall rules between its hosts
+    delay            delays the packets between those hosts
     resp, web        a Redis client and an HTTP client
     daemons          henged and the henge command
     etcd             an etcd cluster, optionally with TLS

@@ -124,10 +124,10 @@ class BridgedCluster:
     """The members take the `engines` in turn. `variables` are added to their environment."""
 
     def __init__(self, engines: Sequence[Engine], size: int, tools: str = TOOLS,
-                 preset: str = "lan") -> None:
+                 preset: str = "lan", etcd: Optional[EtcdCluster] = None) -> None:
         self.engines, self.tools, self.preset = engines, tools, preset
         self.size = self.created = size
-        self.etcd = EtcdCluster(".", bridged=True)
+        self.etcd = etcd or EtcdCluster(".", bridged=True)
         self.members = [BridgedMember(number + 1, self) for number in range(size)]
         self.leaving: list[BridgedMember] = []
         self.epoch = 0

@@ -1,4 +1,4 @@
-"""Redis 7 or Valkey on loopback, for the benchmarks that compare kv with them."""
+"""Redis 7 or Valkey on loopback or on the bridge, for the benchmarks that compare them with kv."""
 import os
 from collections.abc import Sequence
 from typing import Any
@@ -14,14 +14,19 @@ MASTER_SLOTS = SLOTS // MASTERS + 1
 
 
 class RedisServer(Process):
-    def __init__(self, directory: str) -> None:
+    def __init__(self, directory: str, host: str, command: Sequence[object]) -> None:
         self.port = free_port()
         self.directory = f"{directory}/{self.port}"
-        super().__init__(f"redis-{self.port}", self.directory + ".log")
+        super().__init__(f"redis-{self.port}", self.directory + ".log", host)
+        self.command = [*command, "--bind", host, "--port", self.port, "--dir", self.directory]
         os.mkdir(self.directory)
 
+    def start(self) -> None:
+        """Does not wait until it serves. HENGE_NAME identifies it to a preloaded fault injector."""
+        self.launch(self.command, env=os.environ | {"HENGE_NAME": self.name})
+
     def ask(self, line: str) -> Any:
-        with Client(self.port) as client:
+        with Client(self.port, self.host) as client:
             return client.inline(line)
 
     def is_up(self) -> bool:
@@ -46,11 +51,11 @@ class RedisServers:
         for server in self.servers:
             server.close()
 
-    def start(self, *options: object) -> RedisServer:
-        server = RedisServer(self.directory)
+    def start(self, *options: object, host: str = LOOPBACK) -> RedisServer:
+        server = RedisServer(self.directory, host, [self.program, "--save", "",
+                                                    "--repl-diskless-sync-delay", 0, *options])
         self.servers.append(server)
-        server.launch([self.program, "--bind", LOOPBACK, "--port", server.port, "--save", "",
-                       "--dir", server.directory, "--repl-diskless-sync-delay", 0, *options])
+        server.start()
         wait_for(server.is_up, server.name)
         return server
 

@@ -1,5 +1,6 @@
-/* bench/store/grpc.c - etcd's Put, over as much of HTTP/2 (RFC 9113) and HPACK (RFC 7541) as that
- * takes. A unary call that fails has no DATA frame, so the response headers need no decoding. */
+/* bench/store/grpc.c - etcd's Put and Range, over as much of HTTP/2 (RFC 9113) and HPACK (RFC 7541)
+ * as that takes. A unary call that fails has no DATA frame, so the response headers need no
+ * decoding. Its status is therefore unknown, and it counts as in doubt. */
 #include "bench/store/load.h"
 
 #include <endian.h>
@@ -35,68 +36,75 @@ static void grant(struct bytes *out) {
 }
 
 /* The first request enters four fields in HPACK's dynamic table, and later ones refer to them. */
-static void begin_stream(struct connection *connection) {
+#define FIELDS(path)                                                                               \
+    "\203\206" /* :method POST, :scheme http */                                                    \
+    "\104" path "\101\011localhost\137\020application/grpc\100\002te\010trailers"
+static void begin_stream(struct connection *connection, bool is_read) {
     static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-    static const char literal[] = "\203\206" /* :method POST, :scheme http */
-                                  "\104\024/etcdserverpb.KV/Put"
-                                  "\101\011localhost"
-                                  "\137\020application/grpc"
-                                  "\100\002te\010trailers";
+    const char *literal =
+        is_read ? FIELDS("\026/etcdserverpb.KV/Range") : FIELDS("\024/etcdserverpb.KV/Put");
     static const char indexed[] = "\203\206\301\300\277\276";
-    const char *fields = connection->stream == 0 ? literal : indexed;
-    if (connection->stream == 0) {
+    const char *fields = connection->session.stream == 0 ? literal : indexed;
+    if (connection->session.stream == 0) {
         bytes_append(&connection->out, preface, strlen(preface));
         put_header(&connection->out, 0, SETTINGS, 0, 0);
         grant(&connection->out);
     }
-    connection->stream = (connection->stream + 1) | 1;
-    put_header(&connection->out, strlen(fields), HEADERS, END_HEADERS, connection->stream);
+    connection->session.stream = (connection->session.stream + 1) | 1;
+    put_header(&connection->out, strlen(fields), HEADERS, END_HEADERS, connection->session.stream);
     bytes_append(&connection->out, fields, strlen(fields));
 }
 
-/* PutRequest {1: key, 2: value}. A varint may have redundant bytes. */
-static void put_message(struct bytes *out, const struct client *client, size_t value_bytes) {
+/* PutRequest {1: key, 2: value} or RangeRequest {1: key}. A varint may have redundant bytes. */
+static void put_message(struct bytes *out, const struct client *client,
+                        const struct workload *workload) {
+    const size_t value_bytes = workload->value_bytes;
     const uint8_t key_field[] = {1 << 3 | 2, KEY_BYTES};
     const uint8_t value_field[] = {
         2 << 3 | 2, (uint8_t)(value_bytes | 0x80), (uint8_t)(value_bytes >> 7 | 0x80),
         (uint8_t)(value_bytes >> 14 | 0x80), (uint8_t)(value_bytes >> 21)};
     bytes_append(out, "", 1); /* not compressed */
-    put_u32(out, sizeof(key_field) + KEY_BYTES + sizeof(value_field) + value_bytes);
+    put_u32(out, sizeof(key_field) + KEY_BYTES +
+                     (workload->is_read ? 0 : sizeof(value_field) + value_bytes));
     bytes_append(out, key_field, sizeof(key_field));
-    bytes_append(out, client->key, KEY_BYTES);
-    bytes_append(out, value_field, sizeof(value_field));
-    bytes_append(out, client->value, value_bytes);
+    client_append_key(client, out);
+    if (!workload->is_read) {
+        bytes_append(out, value_field, sizeof(value_field));
+        bytes_append(out, client_value(client), value_bytes);
+    }
 }
 
 /* Sends as much of the message as flow control allows. Returns whether all of it is sent. */
 static bool send_message(struct connection *connection) {
-    while (connection->message_sent < connection->message.size) {
-        const int64_t left = (int64_t)(connection->message.size - connection->message_sent);
-        const int64_t window = INITIAL_WINDOW + MIN(connection->credit, connection->stream_credit);
+    while (connection->session.message_sent < connection->session.message.size) {
+        const int64_t left =
+            (int64_t)(connection->session.message.size - connection->session.message_sent);
+        const int64_t window =
+            INITIAL_WINDOW + MIN(connection->session.credit, connection->session.stream_credit);
         const int64_t size = MIN(left, MIN(window, FRAME_BYTES_MAX));
         if (size <= 0) {
             return false;
         }
         put_header(&connection->out, (size_t)size, DATA, size == left ? END_STREAM : 0,
-                   connection->stream);
-        bytes_append(&connection->out, connection->message.data + connection->message_sent,
+                   connection->session.stream);
+        bytes_append(&connection->out,
+                     connection->session.message.data + connection->session.message_sent,
                      (size_t)size);
-        connection->message_sent += (size_t)size;
-        connection->credit -= size;
-        connection->stream_credit -= size;
+        connection->session.message_sent += (size_t)size;
+        connection->session.credit -= size;
+        connection->session.stream_credit -= size;
     }
     return true;
 }
 
 static void encode(struct connection *connection, const struct workload *workload) {
-    while (send_message(connection) && connection->unsent.first != NULL) {
-        struct client *client = clients_take(&connection->unsent, NULL);
-        begin_stream(connection);
-        client->stream = connection->stream;
-        connection->stream_credit = connection->initial_stream_credit;
-        connection->message.size = connection->message_sent = 0;
-        put_message(&connection->message, client, workload->value_bytes);
-        clients_push(&connection->sent, client);
+    for (struct client *client;
+         send_message(connection) && (client = client_to_send(connection)) != NULL;) {
+        begin_stream(connection, workload->is_read);
+        client->stream = connection->session.stream;
+        connection->session.stream_credit = connection->session.initial_stream_credit;
+        connection->session.message.size = connection->session.message_sent = 0;
+        put_message(&connection->session.message, client, workload);
     }
 }
 
@@ -105,8 +113,8 @@ static void apply_settings(struct connection *connection, const char *payload, s
     for (size_t at = 0; at + SETTING_BYTES <= size; at += SETTING_BYTES) {
         if (get_u32(payload + at) >> 16 == SETTINGS_INITIAL_WINDOW_SIZE) {
             const int64_t credit = (int64_t)get_u32(payload + at + 2) - INITIAL_WINDOW;
-            connection->stream_credit += credit - connection->initial_stream_credit;
-            connection->initial_stream_credit = credit;
+            connection->session.stream_credit += credit - connection->session.initial_stream_credit;
+            connection->session.initial_stream_credit = credit;
         }
     }
 }
@@ -126,7 +134,6 @@ static struct client *take_stream(struct connection *connection, uint32_t stream
 
 static size_t decode(struct connection *connection, const struct workload *workload,
                      const char *data, size_t size) {
-    (void)workload;
     if (size < FRAME_HEADER_BYTES || size < FRAME_HEADER_BYTES + (get_u32(data) >> 8)) {
         return 0;
     }
@@ -137,15 +144,15 @@ static size_t decode(struct connection *connection, const struct workload *workl
     const uint32_t stream = get_u32(data + 5);
     const bool ends = type == DATA || type == RST_STREAM || (type == HEADERS && has_flag);
     struct client *client = ends ? take_stream(connection, stream) : NULL;
-    if (type == GOAWAY || (client != NULL && type != DATA)) {
-        load_fail("a Put failed", "see etcd's log", SIZE_MAX);
+    if (workload->interval_ms == 0 && (type == GOAWAY || (client != NULL && type != DATA))) {
+        load_fail("a request failed", "see etcd's log", SIZE_MAX);
     } else if (client != NULL) {
-        client_complete(client);
+        client_complete(client, type == DATA ? SUCCEEDED : IN_DOUBT);
     } else if (type == WINDOW_UPDATE && stream == 0) {
-        connection->credit += get_u32(payload);
-    } else if (type == WINDOW_UPDATE && stream == connection->stream) {
-        connection->stream_credit += get_u32(payload);
-    } else if ((type == SETTINGS || type == PING) && !has_flag && connection->stream != 0) {
+        connection->session.credit += get_u32(payload);
+    } else if (type == WINDOW_UPDATE && stream == connection->session.stream) {
+        connection->session.stream_credit += get_u32(payload);
+    } else if ((type == SETTINGS || type == PING) && !has_flag && connection->session.stream != 0) {
         const size_t echoed = type == PING ? payload_bytes : 0;
         put_header(&connection->out, echoed, (enum frame)type, ACK, 0);
         bytes_append(&connection->out, payload, echoed);
@@ -153,9 +160,9 @@ static size_t decode(struct connection *connection, const struct workload *workl
     if (type == SETTINGS) {
         apply_settings(connection, payload, payload_bytes);
     }
-    connection->received += type == DATA ? payload_bytes : 0;
-    if (connection->received >= GRANT_BYTES) {
-        connection->received -= GRANT_BYTES;
+    connection->session.received += type == DATA ? payload_bytes : 0;
+    if (connection->session.received >= GRANT_BYTES) {
+        connection->session.received -= GRANT_BYTES;
         grant(&connection->out);
     }
     return FRAME_HEADER_BYTES + payload_bytes;

@@ -1,89 +1,92 @@
-/* bench/store/load.c - see load.h. Prints its result as JSON. */
+/* bench/store/load.c - schedules, routes, times out and retries requests. See load.h. */
 #include "bench/store/load.h"
 
 #include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/socket.h>
-#include <time.h>
+#include <sys/param.h>
+#include <sys/timerfd.h>
 
-enum { SERVERS_MAX = 16, EVENTS_MAX = 256, READ_BYTES = 256 << 10 };
-enum { SILENCE_MS = 60000, VALUE_BYTES_MAX = 16 << 20, VALUES = 1 << 17 };
-enum { OCTAVE_BITS = 6, BUCKETS = 64 << OCTAVE_BITS }; /* latencies are within 1.6% */
-
-static const char usage[] =
-    "usage: bench_store_load resp|waitaof|grpc get|set|fill CLIENTS CONNECTIONS KEYS VALUE_BYTES\n"
-    "                        MILLISECONDS SEED PORT... < ROUTES\n"
-    "bench/store/run calls this program. CONNECTIONS is per server, on 127.0.0.1. ROUTES has the\n"
-    "index of the server for each key, one byte each. If it is empty, CONNECTIONS is the total,\n"
-    "and each client sends all keys over one of them. `fill` writes every key once, and ignores\n"
-    "MILLISECONDS.\n";
+enum { READY_MAX = 256, SILENCE_MS = 60000, VALUES = 1 << 17, SLAB_CLIENTS = 4096 };
+/* An open loop begins the requests of one tick together, which saves system calls. */
+enum { TICK_MS_MIN = 1, TICK_MS_MAX = 10 };
+enum { BACKOFF_MS = 100 };          /* before the retry of an attempt that did not time out */
+enum { ENCODED_BYTES = 256 << 10 }; /* an open loop's backlog is not encoded beyond this */
 
 static struct {
-    const struct protocol *protocol;
     struct workload workload;
-    bool fills, is_routed;
-    size_t clients, pool, keys, servers;
-    uint8_t *server_of;
     char values[VALUES + VALUE_BYTES_MAX]; /* a value is a slice of these bytes */
-    struct connection *connections, *due;
-    uint64_t random, now_ns, end_ns;
-    uint64_t begun, completed, timely, max_ns;
-    uint64_t histogram[BUCKETS];
+    struct connection *connections, *due, *idle[SERVERS_MAX];
+    struct client *unused;
+    struct timer timeouts[TIMEOUTS_MAX], backoff;
+    int epoll, ticker;
+    uint64_t random, now_ns, start_ns, end_ns, tick_ns, reported_ns;
+    uint64_t begun, finished;
 } load;
 
-void load_fail(const char *problem, const char *detail, size_t detail_bytes) {
-    fprintf(stderr, "bench_store_load: %s: %.*s\n", problem,
-            (int)(detail_bytes < 200 ? detail_bytes : 200), detail);
-    exit(1);
+static size_t random_below(size_t limit) {
+    load.random = load.random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+    return (size_t)((load.random >> 32) * limit >> 32);
 }
 
-static void check(bool is_ok, const char *problem) {
-    if (!is_ok) {
-        load_fail(problem, strerror(errno), SIZE_MAX);
+/* --- Timers --- */
+
+static void timer_start(struct timer *list, struct timer *timer, size_t ms) {
+    *timer = (struct timer){list->previous, list, load.now_ns + (uint64_t)ms * NS_PER_MS};
+    list->previous->next = timer;
+    list->previous = timer;
+}
+
+static void timer_stop(struct timer *timer) {
+    if (timer->next != NULL) {
+        timer->previous->next = timer->next;
+        timer->next->previous = timer->previous;
+        timer->next = NULL;
     }
 }
 
-static uint64_t clock_ns(void) {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
-
-/* --- Containers --- */
-
-void bytes_append(struct bytes *bytes, const void *data, size_t size) {
-    if (bytes->size + size >= bytes->capacity) {
-        bytes->capacity = 2 * (bytes->size + size) + 1;
-        bytes->data = realloc(bytes->data, bytes->capacity);
-        check(bytes->data != NULL, "cannot allocate a buffer");
+static struct client *timer_take_expired(struct timer *list) {
+    struct timer *first = list->next;
+    if (first == list || first->due_ns > load.now_ns) {
+        return NULL;
     }
-    memcpy(bytes->data + bytes->size, data, size);
-    bytes->size += size;
-}
-
-void clients_push(struct clients *clients, struct client *client) {
-    client->next = NULL;
-    *(clients->first == NULL ? &clients->first : &clients->last->next) = client;
-    clients->last = client;
-}
-
-struct client *clients_take(struct clients *clients, struct client *previous) {
-    struct client **link = previous == NULL ? &clients->first : &previous->next;
-    struct client *client = *link;
-    if (client == NULL) {
-        load_fail("protocol error", "a reply has no request", SIZE_MAX);
-    }
-    *link = client->next;
-    clients->last = client == clients->last ? previous : clients->last;
-    return client;
+    timer_stop(first);
+    return (struct client *)first;
 }
 
 /* --- Clients --- */
+
+static void client_free(struct client *client) {
+    client->next = load.unused;
+    load.unused = client;
+}
+
+static struct client *client_allocate(void) {
+    if (load.unused == NULL) {
+        struct client *slab = malloc(SLAB_CLIENTS * sizeof(*slab));
+        load_check(slab != NULL, "cannot allocate a client");
+        for (size_t i = SLAB_CLIENTS; i > 0; i--) {
+            client_free(&slab[i - 1]);
+        }
+    }
+    struct client *client = load.unused;
+    load.unused = client->next;
+    return client;
+}
+
+void client_append_key(const struct client *client, struct bytes *out) {
+    char key[KEY_BYTES] = "key:";
+    uint64_t number = (uint64_t)load.workload.first_key + client->key;
+    for (size_t i = KEY_BYTES; i > 4; i--, number /= 10) {
+        key[i - 1] = (char)('0' + number % 10);
+    }
+    bytes_append(out, key, KEY_BYTES);
+}
+
+const char *client_value(const struct client *client) {
+    return &load.values[((uint64_t)load.workload.first_key + client->key) * 7919 % VALUES];
+}
 
 static void mark_due(struct connection *connection) {
     if (!connection->is_due) {
@@ -93,198 +96,295 @@ static void mark_due(struct connection *connection) {
     }
 }
 
-static void client_begin(struct client *client) {
-    if (load.fills ? load.begun == load.keys : load.now_ns >= load.end_ns) {
+static void mark_idle(struct connection *connection) {
+    connection->next_idle = load.idle[connection->server];
+    load.idle[connection->server] = connection;
+}
+
+/* Returns NULL if all of the server's dedicated connections are in use. */
+static struct connection *choose_connection(const struct client *client) {
+    const struct workload *workload = &load.workload;
+    if (workload->routes == NULL) {
+        return &load.connections[(client->index + client->attempts) % workload->pool];
+    }
+    size_t server = workload->routes[client->key];
+    server = client->attempts == 0 ? server : (server + client->attempts) % workload->servers_count;
+    if (!workload->is_dedicated) {
+        return &load.connections[server * workload->pool + client->index % workload->pool];
+    }
+    struct connection *connection = load.idle[server];
+    load.idle[server] = connection != NULL ? connection->next_idle : NULL;
+    return connection;
+}
+
+static void begin_attempt(struct client *client) {
+    struct connection *connection = client->connection = choose_connection(client);
+    if (connection == NULL) {
+        tally_count(UNSENT);
+        timer_start(&load.backoff, &client->timer, BACKOFF_MS);
         return;
     }
-    load.random = load.random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
-    uint64_t number = load.fills ? load.begun : (load.random >> 32) * load.keys >> 32;
-    client->value = &load.values[number * 7919 % VALUES];
-    const size_t server = load.is_routed ? load.server_of[number] : 0;
-    memcpy(client->key, "key:", 4);
-    for (size_t i = KEY_BYTES; i > 4; i--, number /= 10) {
-        client->key[i - 1] = (char)('0' + number % 10);
+    if (load.workload.timeouts_count > 0) {
+        timer_start(&load.timeouts[client->timeout], &client->timer,
+                    load.workload.timeouts_ms[client->timeout]);
     }
-    struct connection *connection =
-        &load.connections[server * load.pool + client->index % load.pool];
-    client->began_ns = load.now_ns;
-    load.begun++;
     clients_push(&connection->unsent, client);
     mark_due(connection);
 }
 
-void client_complete(struct client *client) {
-    const uint64_t ns = (load.now_ns - client->began_ns) | 1 << OCTAVE_BITS;
-    const unsigned shift = (unsigned)(63 - OCTAVE_BITS - __builtin_clzll(ns));
-    /* The load tapers off after the end, so those requests count only towards the maximum. */
-    if (load.now_ns <= load.end_ns) {
-        load.histogram[(shift << OCTAVE_BITS) + (ns >> shift) % (1 << OCTAVE_BITS)]++;
-        load.timely++;
+static uint32_t choose_key(void) {
+    const struct workload *workload = &load.workload;
+    if (workload->hot_percent > 0 && random_below(100) < workload->hot_percent) {
+        return 0;
     }
-    load.max_ns = ns > load.max_ns ? ns : load.max_ns;
-    load.completed++;
-    client_begin(client);
-}
-
-static double percentile_ms(double fraction) {
-    size_t bucket = 0;
-    for (uint64_t seen = load.histogram[0]; (double)seen < fraction * (double)load.timely;) {
-        seen += load.histogram[++bucket];
+    size_t key = workload->fills ? load.begun : random_below(workload->keys);
+    while (workload->routes != NULL && workload->routes[key] == ROUTE_UNUSED) {
+        key = random_below(workload->keys);
     }
-    const uint64_t mantissa = (1 << OCTAVE_BITS) + bucket % (1 << OCTAVE_BITS);
-    return (double)(mantissa << (bucket >> OCTAVE_BITS)) / 1e6;
+    return (uint32_t)key;
 }
 
-/* --- Connections --- */
-
-static void connect_to(struct connection *connection, uint16_t port, int epoll) {
-    const struct sockaddr_in address = {
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data.ptr = connection};
-    const int fd = connection->fd = socket(AF_INET, SOCK_STREAM, 0);
-    /* Closing with a reset leaves no ports in TIME_WAIT for the next run. */
-    check(fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0 &&
-              setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)) == 0 &&
-              setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0},
-                         sizeof(struct linger)) == 0 &&
-              epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event) == 0,
-          "cannot connect");
+static void begin_request(uint32_t index, uint64_t intended_ns) {
+    const struct workload *workload = &load.workload;
+    if (workload->fills ? load.begun == workload->keys : intended_ns >= load.end_ns) {
+        return;
+    }
+    struct client *client = client_allocate();
+    *client = (struct client){.began_ns = intended_ns, .index = index, .key = choose_key()};
+    if (workload->timeouts_count > 1) {
+        client->timeout = (uint8_t)random_below(workload->timeouts_count);
+    }
+    load.begun++;
+    tally_count(OFFERED);
+    begin_attempt(client);
 }
 
-static void bytes_drop(struct bytes *bytes, size_t size) {
-    bytes->size -= size;
-    memmove(bytes->data, bytes->data + size, bytes->size);
+static void finish_request(struct client *client) {
+    const uint32_t index = client->index;
+    client_free(client);
+    load.finished++;
+    if (load.workload.rate == 0) {
+        begin_request(index, load.now_ns);
+    }
+}
+
+static void retry_or_finish(struct client *client) {
+    if (client->attempts < load.workload.retries) {
+        client->attempts++;
+        tally_count(RETRIED);
+        begin_attempt(client);
+    } else {
+        finish_request(client);
+    }
+}
+
+void client_complete(struct client *client, enum event outcome) {
+    if (client->is_abandoned) {
+        if (outcome == SUCCEEDED) {
+            tally_count(LATE);
+        }
+        client_free(client);
+        return;
+    }
+    tally_count(outcome);
+    timer_stop(&client->timer);
+    if (load.workload.is_dedicated) {
+        mark_idle(client->connection);
+    }
+    if (outcome == SUCCEEDED) {
+        /* The load tapers off after the end, so those requests count only towards the maximum. */
+        tally_latency(load.now_ns - client->began_ns, load.now_ns <= load.end_ns);
+        finish_request(client);
+    } else if (client->attempts < load.workload.retries || load.workload.rate == 0) {
+        timer_start(&load.backoff, &client->timer, BACKOFF_MS);
+    } else {
+        finish_request(client);
+    }
+}
+
+static void drop_abandoned(struct clients *unsent) {
+    while (unsent->first != NULL && unsent->first->is_abandoned) {
+        client_free(clients_take(unsent, NULL));
+    }
+}
+
+struct client *client_to_send(struct connection *connection) {
+    drop_abandoned(&connection->unsent);
+    if (connection->unsent.first == NULL ||
+        (load.workload.rate > 0 && connection->out.size >= ENCODED_BYTES)) {
+        return NULL;
+    }
+    struct client *client = clients_take(&connection->unsent, NULL);
+    clients_push(&connection->sent, client);
+    return client;
+}
+
+static void time_out(struct client *client) {
+    struct connection *connection = client->connection;
+    tally_count(TIMED_OUT);
+    if (load.workload.is_dedicated) {
+        connection_close(connection);
+        connection->unsent = connection->sent = (struct clients){0};
+        mark_idle(connection);
+        retry_or_finish(client);
+        return;
+    }
+    struct client *successor = client_allocate();
+    *successor = *client;
+    client->is_abandoned = true;
+    drop_abandoned(&connection->unsent);
+    retry_or_finish(successor);
+}
+
+/* --- The event loop --- */
+
+static void fail_connection(struct connection *connection) {
+    load_check(load.workload.interval_ms > 0, "lost a connection");
+    const enum event outcome = connection->session.has_sent ? IN_DOUBT : UNSENT;
+    connection_close(connection);
+    while (connection->sent.first != NULL) {
+        client_complete(clients_take(&connection->sent, NULL), outcome);
+    }
+    while (connection->unsent.first != NULL) {
+        client_complete(clients_take(&connection->unsent, NULL), UNSENT);
+    }
 }
 
 static void send_due(void) {
-    for (; load.due != NULL; load.due = load.due->next_due) {
+    while (load.due != NULL) {
         struct connection *connection = load.due;
+        load.due = connection->next_due;
         connection->is_due = false;
-        load.protocol->encode(connection, &load.workload);
-        if (connection->out.size > 0) {
-            const ssize_t sent = send(connection->fd, connection->out.data, connection->out.size,
-                                      MSG_DONTWAIT | MSG_NOSIGNAL);
-            check(sent >= 0 || errno == EAGAIN, "cannot send");
-            bytes_drop(&connection->out, sent > 0 ? (size_t)sent : 0);
+        if (connection->fd < 0 && connection->unsent.first == NULL) {
+            continue;
+        }
+        if ((connection->fd < 0 &&
+             !connection_open(connection, &load.workload, load.epoll, false)) ||
+            !connection_send(connection, &load.workload)) {
+            fail_connection(connection);
         }
     }
 }
 
-/* Returns the size of the complete messages. */
-static size_t decode_all(struct connection *connection, const char *data, size_t size) {
-    size_t at = 0;
-    for (size_t used = 1; used > 0 && at < size; at += used) {
-        used = load.protocol->decode(connection, &load.workload, data + at, size - at);
+static void handle(struct connection *connection, uint32_t events) {
+    if ((events != EPOLLOUT && !connection_receive(connection, &load.workload, &load.now_ns)) ||
+        (events & (EPOLLRDHUP | EPOLLERR)) != 0) {
+        fail_connection(connection);
+        return;
     }
-    return at;
+    connection->is_blocked &= (events & EPOLLOUT) == 0;
+    mark_due(connection);
 }
 
-static void receive(struct connection *connection) {
-    static char chunk[READ_BYTES];
-    struct bytes *in = &connection->in;
-    for (ssize_t got = READ_BYTES; got == READ_BYTES;) {
-        got = recv(connection->fd, chunk, sizeof(chunk), MSG_DONTWAIT);
-        errno = got == 0 ? ECONNRESET : errno;
-        check(got > 0 || errno == EAGAIN, "cannot receive");
-        const size_t size = got > 0 ? (size_t)got : 0;
-        load.now_ns = clock_ns();
-        if (in->size > 0) {
-            bytes_append(in, chunk, size);
-            bytes_drop(in, decode_all(connection, in->data, in->size));
-        } else {
-            const size_t used = decode_all(connection, chunk, size);
-            bytes_append(in, chunk + used, size - used);
+/* Begins an open loop's requests that are due. Returns when the next one is. */
+static uint64_t follow_schedule(void) {
+    const double period_ns = 1e9 / (double)load.workload.rate;
+    for (;;) {
+        const uint64_t begun = load.begun;
+        const uint64_t intended_ns = load.start_ns + (uint64_t)((double)begun * period_ns);
+        if (intended_ns > load.now_ns) {
+            return intended_ns;
+        }
+        tally_lag(load.now_ns - intended_ns);
+        begin_request((uint32_t)begun, intended_ns);
+        if (load.begun == begun) {
+            return UINT64_MAX;
         }
     }
 }
 
-static void run(int epoll) {
-    struct epoll_event events[EVENTS_MAX];
-    while (load.completed < load.begun) {
+static void tick(void) {
+    const struct workload *workload = &load.workload;
+    if (load.now_ns - load.reported_ns >= (uint64_t)workload->interval_ms * NS_PER_MS) {
+        tally_print_interval(load.reported_ns, load.now_ns);
+        load.reported_ns = load.now_ns;
+    }
+    for (size_t i = 0; i < workload->timeouts_count; i++) {
+        for (struct client *client; (client = timer_take_expired(&load.timeouts[i])) != NULL;) {
+            time_out(client);
+        }
+    }
+    for (struct client *client; (client = timer_take_expired(&load.backoff)) != NULL;) {
+        retry_or_finish(client);
+    }
+    const uint64_t next_ns = workload->rate > 0 ? follow_schedule() : UINT64_MAX;
+    load.tick_ns = MIN(MAX(next_ns, load.now_ns + (uint64_t)TICK_MS_MIN * NS_PER_MS),
+                       load.now_ns + (uint64_t)TICK_MS_MAX * NS_PER_MS);
+    const struct itimerspec when = {
+        .it_value = {(time_t)(load.tick_ns / 1000000000), (long)(load.tick_ns % 1000000000)}};
+    load_check(timerfd_settime(load.ticker, TFD_TIMER_ABSTIME, &when, NULL) == 0, "cannot wait");
+}
+
+static bool has_work(void) {
+    const struct workload *workload = &load.workload;
+    return load.finished < load.begun ||
+           (workload->rate > 0 &&
+            (workload->fills ? load.begun < workload->keys : load.now_ns < load.end_ns));
+}
+
+static void run(void) {
+    struct epoll_event ready[READY_MAX];
+    while (has_work()) {
+        if (load.workload.interval_ms > 0 && (load.now_ns = load_clock_ns()) >= load.tick_ns) {
+            tick();
+        }
         send_due();
-        const int count = epoll_wait(epoll, events, EVENTS_MAX, SILENCE_MS);
+        const int count = epoll_wait(load.epoll, ready, READY_MAX, SILENCE_MS);
         errno = count == 0 ? ETIMEDOUT : errno;
-        check(count > 0 || errno == EINTR, "no reply");
+        load_check(count > 0 || errno == EINTR, "no reply");
         for (int i = 0; i < count; i++) {
-            if (events[i].events != EPOLLOUT) {
-                receive(events[i].data.ptr);
+            if (ready[i].data.ptr != NULL) {
+                handle(ready[i].data.ptr, ready[i].events);
             }
-            mark_due(events[i].data.ptr);
         }
     }
 }
 
 /* --- Starting --- */
 
-static _Noreturn void exit_with_usage(void) {
-    fputs(usage, stderr);
-    exit(2);
-}
-
-static size_t number_of(const char *text, size_t max) {
-    char *end;
-    const size_t number = strtoul(text, &end, 10);
-    if (*end != '\0' || number == 0 || number > max) {
-        exit_with_usage();
-    }
-    return number;
-}
-
-static void configure(int argc, char **argv) {
-    if (argc < 10 || argc > 9 + SERVERS_MAX) {
-        exit_with_usage();
-    }
-    load.workload.is_read = strcmp(argv[2], "get") == 0;
-    load.fills = strcmp(argv[2], "fill") == 0;
-    load.clients = number_of(argv[3], 1 << 16);
-    load.pool = number_of(argv[4], 1 << 16);
-    load.keys = number_of(argv[5], UINT32_MAX);
-    load.workload.value_bytes = number_of(argv[6], VALUE_BYTES_MAX);
-    load.random = number_of(argv[8], UINT32_MAX);
-    load.servers = (size_t)argc - 9;
-    load.server_of = calloc(load.keys, 1);
-    check(load.server_of != NULL, "cannot allocate the routes");
-    const size_t routes = fread(load.server_of, 1, load.keys, stdin);
-    load.is_routed = routes > 0;
-    bool is_valid = load.protocol != NULL && (routes == 0 || routes == load.keys) &&
-                    (load.workload.is_read ? strcmp(argv[1], "resp") == 0
-                                           : load.fills || strcmp(argv[2], "set") == 0);
-    for (size_t i = 0; i < routes; i++) {
-        is_valid &= load.server_of[i] < load.servers;
-    }
-    if (!is_valid) {
-        exit_with_usage();
+/* Dedicated connections are opened when they are first needed. */
+static void create_connections(const struct workload *workload) {
+    const size_t pools = workload->routes != NULL ? workload->servers_count : 1;
+    load.connections = calloc(pools * workload->pool, sizeof(*load.connections));
+    load_check(load.connections != NULL, "cannot allocate the connections");
+    for (size_t i = 0; i < pools * workload->pool; i++) {
+        struct connection *connection = &load.connections[i % pools * workload->pool + i / pools];
+        connection->fd = -1;
+        connection->server = i % workload->servers_count;
+        if (workload->is_dedicated) {
+            mark_idle(connection);
+        } else {
+            load_check(connection_open(connection, workload, load.epoll, true), "cannot connect");
+        }
     }
 }
 
-int load_run(const struct protocol *protocol, int argc, char **argv) {
-    static struct client *clients;
-    load.protocol = protocol;
-    configure(argc, argv);
-    for (size_t i = 0; i < VALUES + load.workload.value_bytes; i++) {
+void load_run(const struct workload *workload) {
+    load.workload = *workload;
+    load.random = workload->seed;
+    for (size_t i = 0; i < VALUES + workload->value_bytes; i++) {
         load.values[i] = (char)random();
     }
-    const int epoll = epoll_create1(0);
-    clients = calloc(load.clients, sizeof(*clients));
-    const size_t pools = load.is_routed ? load.servers : 1;
-    load.connections = calloc(pools * load.pool, sizeof(*load.connections));
-    check(epoll >= 0 && clients != NULL && load.connections != NULL, "cannot start");
-    for (size_t i = 0; i < pools * load.pool; i++) {
-        const size_t port = number_of(argv[9 + i % load.servers], UINT16_MAX);
-        connect_to(&load.connections[i % pools * load.pool + i / pools], (uint16_t)port, epoll);
+    for (size_t i = 0; i <= TIMEOUTS_MAX; i++) {
+        struct timer *list = i < TIMEOUTS_MAX ? &load.timeouts[i] : &load.backoff;
+        list->previous = list->next = list;
     }
-    const uint64_t start_ns = load.now_ns = clock_ns();
-    load.end_ns = load.fills ? UINT64_MAX : start_ns + number_of(argv[7], UINT32_MAX) * 1000000;
-    for (uint32_t i = 0; i < load.clients; i++) {
-        clients[i].index = i;
-        client_begin(&clients[i]);
+    load.epoll = epoll_create1(0);
+    load.ticker = timerfd_create(CLOCK_MONOTONIC, 0);
+    load_check(epoll_ctl(load.epoll, EPOLL_CTL_ADD, load.ticker,
+                         &(struct epoll_event){.events = EPOLLIN}) == 0,
+               "cannot start");
+    create_connections(workload);
+    load.start_ns = load.reported_ns = load.now_ns = load_clock_ns();
+    load.end_ns =
+        workload->fills ? UINT64_MAX : load.start_ns + (uint64_t)workload->duration_ms * NS_PER_MS;
+    for (uint32_t i = 0; workload->rate == 0 && i < workload->clients; i++) {
+        begin_request(i, load.now_ns);
     }
-    run(epoll);
-    const uint64_t end_ns = load.fills ? load.now_ns : load.end_ns;
-    printf("{\"operations\": %.0f, \"per_s\": %.0f, \"p50_ms\": %.3f, \"p99_ms\": %.3f, "
-           "\"p999_ms\": %.3f, \"max_ms\": %.3f}\n",
-           (double)load.completed, (double)load.timely * 1e9 / (double)(end_ns - start_ns),
-           percentile_ms(0.5), percentile_ms(0.99), percentile_ms(0.999),
-           (double)load.max_ns / 1e6);
-    return 0;
+    run();
+    if (workload->interval_ms > 0) {
+        tally_print_interval(load.reported_ns, load.now_ns);
+    } else {
+        tally_print_summary((workload->fills ? load.now_ns : load.end_ns) - load.start_ns);
+    }
 }

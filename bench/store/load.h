@@ -1,39 +1,71 @@
-/* bench/store/load.h - the load generator of bench/store/run: one thread, and a closed loop of
- * clients that each have one request in flight. load.c drives the connections, and a protocol
- * encodes the requests and decodes the replies. Any error ends the process. */
+/* bench/store/load.h - the single-threaded load generator of the store benchmarks.
+ *
+ * In a closed loop, a fixed number of clients each have one request in flight. In an open loop, a
+ * new client arrives on a fixed schedule for each request, however many are still waiting.
+ *
+ *   main.c          parses the command line
+ *   resp.c, grpc.c  encode requests and decode replies
+ *   load.c          schedules, routes, times out and retries requests
+ *   connection.c    sockets and buffers
+ *   tally.c         counts outcomes and latencies, and prints them as JSON
+ *
+ * A wrong or malformed reply always ends the process. */
 #ifndef BENCH_STORE_LOAD_H
 #define BENCH_STORE_LOAD_H
 
+#include <netinet/in.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-enum { KEY_BYTES = 16 };
+enum { KEY_BYTES = 16, VALUE_BYTES_MAX = 16 << 20, SERVERS_MAX = 16, TIMEOUTS_MAX = 8 };
+enum { ROUTE_UNUSED = 255, NS_PER_MS = 1000000 };
+
+/* The first five are the outcomes of an attempt. */
+enum event {
+    SUCCEEDED,
+    REJECTED, /* the server replied that it did not execute the request */
+    IN_DOUBT, /* the server replied that it may have, or the connection was lost */
+    TIMED_OUT,
+    UNSENT,  /* the connection was refused, or all dedicated connections were in use */
+    LATE,    /* a success arrived for an attempt that had timed out */
+    OFFERED, /* a new request */
+    RETRIED,
+    EVENTS
+};
 
 struct bytes {
     char *data;
     size_t size, capacity;
 };
 
+/* A circular list of the clients that wait for the same duration, so it is sorted. */
+struct timer {
+    struct timer *previous, *next;
+    uint64_t due_ns;
+};
+
 struct client {
+    struct timer timer; /* must be first */
     struct client *next;
-    uint64_t began_ns;
+    struct connection *connection;
+    uint64_t began_ns; /* when the first attempt should have been sent */
     uint32_t index;
+    uint32_t key;
     uint32_t stream; /* gRPC */
-    char key[KEY_BYTES];
-    const char *value; /* random bytes that depend only on the key */
+    uint8_t attempts, timeout;
+    bool is_abandoned; /* it has timed out, and only holds its place on a shared connection */
 };
 
 struct clients {
     struct client *first, *last;
 };
 
-struct connection {
-    int fd;
-    struct bytes in, out;
-    struct clients unsent, sent;
-    struct connection *next_due;
-    bool is_due;
+/* The state of a protocol, which starts from zero with each socket. */
+struct session {
+    bool has_sent;
+    size_t replies_due; /* WAITAOF */
+    bool has_error;     /* WAITAOF */
     /* The rest is for gRPC. */
     uint32_t stream;      /* the last one */
     struct bytes message; /* its request, of which `message_sent` bytes are in frames */
@@ -44,14 +76,39 @@ struct connection {
     size_t received; /* since the last grant to the server */
 };
 
+struct connection {
+    int fd; /* -1 while it is closed */
+    size_t server;
+    struct bytes in, out;
+    size_t out_sent;
+    struct clients unsent, sent;
+    struct connection *next_due, *next_idle;
+    bool is_due, is_blocked;
+    struct session session;
+};
+
 struct workload {
-    bool is_read;
+    const struct protocol *protocol;
+    bool is_read, fills;
     size_t value_bytes;
+    size_t keys, first_key;
+    size_t hot_percent; /* of the requests go to the first key */
+    uint8_t *routes;    /* for each key, a server or ROUTE_UNUSED; or NULL */
+    struct sockaddr_in servers[SERVERS_MAX];
+    size_t servers_count;
+    size_t pool;       /* connections per server, or in all if there are no routes */
+    bool is_dedicated; /* a connection carries one request at a time */
+    size_t clients;    /* of a closed loop */
+    size_t rate;       /* of an open loop, per second; or 0 */
+    size_t duration_ms, seed;
+    size_t interval_ms; /* if 0, there is one summary, and any failure ends the process */
+    size_t timeouts_ms[TIMEOUTS_MAX], timeouts_count;
+    size_t retries;
 };
 
 struct protocol {
     const char *name;
-    /* Moves clients from `unsent` to `sent`, and appends their requests to `out`. */
+    /* Appends the requests of the clients that client_to_send returns to `out`. */
     void (*encode)(struct connection *connection, const struct workload *workload);
     /* Handles one message. Returns its size, or 0 if it is incomplete. */
     size_t (*decode)(struct connection *connection, const struct workload *workload,
@@ -60,15 +117,38 @@ struct protocol {
 
 extern const struct protocol protocol_resp, protocol_waitaof, protocol_grpc;
 
-/* Takes main's arguments and returns its result. Prints the usage if `protocol` is NULL. */
-int load_run(const struct protocol *protocol, int argc, char **argv);
+/* --- load.c --- */
+void load_run(const struct workload *workload);
+/* Moves the next client from `unsent` to `sent`. Returns NULL if none should be encoded now. */
+struct client *client_to_send(struct connection *connection);
+void client_append_key(const struct client *client, struct bytes *out);
+const char *client_value(const struct client *client); /* random bytes that depend on the key */
+/* Ends the attempt of a client that is no longer in `sent`. */
+void client_complete(struct client *client, enum event outcome);
 
+/* --- connection.c --- */
+_Noreturn void load_fail(const char *problem, const char *detail, size_t detail_bytes);
+void load_check(bool is_ok, const char *problem); /* fails with errno */
+uint64_t load_clock_ns(void);
 void bytes_append(struct bytes *bytes, const void *data, size_t size);
 void clients_push(struct clients *clients, struct client *client);
 /* Removes the client after `previous`, or the first one if that is NULL. */
 struct client *clients_take(struct clients *clients, struct client *previous);
-/* Records the latency of the client's request, and begins its next one. */
-void client_complete(struct client *client);
-_Noreturn void load_fail(const char *problem, const char *detail, size_t detail_bytes);
+/* These three return false, with errno set, if the connection has failed. */
+bool connection_open(struct connection *connection, const struct workload *workload, int epoll,
+                     bool waits);
+bool connection_send(struct connection *connection, const struct workload *workload);
+/* Updates `now_ns` before it decodes each chunk. */
+bool connection_receive(struct connection *connection, const struct workload *workload,
+                        uint64_t *now_ns);
+void connection_close(struct connection *connection); /* leaves the clients in its lists */
+
+/* --- tally.c --- */
+void tally_count(enum event event);
+/* A latency that is not `is_timely` counts only towards the maximum. */
+void tally_latency(uint64_t ns, bool is_timely);
+void tally_lag(uint64_t ns); /* how late the generator itself began a request */
+void tally_print_summary(uint64_t duration_ns);
+void tally_print_interval(uint64_t from_ns, uint64_t to_ns); /* and starts the next one */
 
 #endif

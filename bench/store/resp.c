@@ -20,17 +20,15 @@ static void encode(struct connection *connection, const struct workload *workloa
     static const char get[] = "*2\r\n$3\r\nGET\r\n$16\r\n", set[] = "*3\r\n$3\r\nSET\r\n$16\r\n";
     const struct bytes *line = length_line(workload);
     struct bytes *out = &connection->out;
-    while (connection->unsent.first != NULL) {
-        struct client *client = clients_take(&connection->unsent, NULL);
+    for (const struct client *client; (client = client_to_send(connection)) != NULL;) {
         bytes_append(out, workload->is_read ? get : set, sizeof(get) - 1);
-        bytes_append(out, client->key, KEY_BYTES);
+        client_append_key(client, out);
         bytes_append(out, "\r\n", 2);
         if (!workload->is_read) {
             bytes_append(out, line->data, line->size);
-            bytes_append(out, client->value, workload->value_bytes);
+            bytes_append(out, client_value(client), workload->value_bytes);
             bytes_append(out, "\r\n", 2);
         }
-        clients_push(&connection->sent, client);
     }
 }
 
@@ -42,8 +40,31 @@ static bool expect(const char *data, size_t size, const char *expected, size_t e
     return size >= expected_bytes;
 }
 
+/* Returns the size of the error reply at `data`, or 0 if it is incomplete. */
+static size_t error_bytes(const struct workload *workload, const char *data, size_t size) {
+    const char *end = memchr(data, '\n', size);
+    if (end != NULL && workload->interval_ms == 0) {
+        load_fail("unexpected reply", data, size);
+    }
+    return end != NULL ? (size_t)(end + 1 - data) : 0;
+}
+
+static size_t decode_error(struct connection *connection, const struct workload *workload,
+                           const char *data, size_t size) {
+    static const char doubt[] = "may have happened\r\n";
+    const size_t used = error_bytes(workload, data, size), tail = strlen(doubt);
+    if (used > 0) {
+        const bool is_in_doubt = used > tail && memcmp(data + used - tail, doubt, tail) == 0;
+        client_complete(clients_take(&connection->sent, NULL), is_in_doubt ? IN_DOUBT : REJECTED);
+    }
+    return used;
+}
+
 static size_t decode(struct connection *connection, const struct workload *workload,
                      const char *data, size_t size) {
+    if (data[0] == '-') {
+        return decode_error(connection, workload, data, size);
+    }
     const struct bytes *line = length_line(workload);
     const size_t used =
         workload->is_read ? line->size + workload->value_bytes + 2 : strlen(acknowledgment);
@@ -54,9 +75,9 @@ static size_t decode(struct connection *connection, const struct workload *workl
     }
     struct client *client = clients_take(&connection->sent, NULL);
     if (workload->is_read) {
-        expect(data + line->size, size - line->size, client->value, workload->value_bytes);
+        expect(data + line->size, size - line->size, client_value(client), workload->value_bytes);
     }
-    client_complete(client);
+    client_complete(client, SUCCEEDED);
     return used;
 }
 
@@ -66,28 +87,45 @@ const struct protocol protocol_resp = {"resp", encode, decode};
  * connection also share one WAITAOF, and those that arrive meanwhile share the next. */
 static void encode_waitaof(struct connection *connection, const struct workload *workload) {
     static const char wait[] = "*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n0\r\n";
-    if (connection->sent.first == NULL && connection->unsent.first != NULL) {
-        encode(connection, workload);
+    struct session *session = &connection->session;
+    if (connection->sent.first != NULL) {
+        return;
+    }
+    encode(connection, workload);
+    for (const struct client *client = connection->sent.first; client != NULL;
+         client = client->next) {
+        session->replies_due++;
+    }
+    if (session->replies_due > 0) {
         bytes_append(&connection->out, wait, strlen(wait));
+        session->replies_due++;
+        session->has_error = false;
     }
 }
 
+/* An error leaves all the writes that share a WAITAOF in doubt. */
 static size_t decode_waitaof(struct connection *connection, const struct workload *workload,
                              const char *data, size_t size) {
     static const char one[] = "*2\r\n:1\r\n:1\r\n", both[] = "*2\r\n:1\r\n:2\r\n";
-    (void)workload;
-    if (data[0] != '*') {
-        const size_t used = strlen(acknowledgment);
-        return expect(data, size, acknowledgment, used) ? used : 0;
+    struct session *session = &connection->session;
+    size_t used = 0;
+    if (data[0] == '-') {
+        used = error_bytes(workload, data, size);
+        session->has_error = true;
+    } else if (session->replies_due > 1) {
+        used =
+            expect(data, size, acknowledgment, strlen(acknowledgment)) ? strlen(acknowledgment) : 0;
+    } else if (size >= strlen(one)) {
+        used = strlen(one);
+        expect(data, size, memcmp(data, one, used) == 0 ? one : both, used);
     }
-    if (size < strlen(one)) {
-        return 0;
+    if (used > 0 && --session->replies_due == 0) {
+        while (connection->sent.first != NULL) {
+            client_complete(clients_take(&connection->sent, NULL),
+                            session->has_error ? IN_DOUBT : SUCCEEDED);
+        }
     }
-    expect(data, size, memcmp(data, one, strlen(one)) == 0 ? one : both, strlen(one));
-    while (connection->sent.first != NULL) {
-        client_complete(clients_take(&connection->sent, NULL));
-    }
-    return strlen(one);
+    return used;
 }
 
 const struct protocol protocol_waitaof = {"waitaof", encode_waitaof, decode_waitaof};

@@ -1,4 +1,4 @@
-"""Starts the systems that bench/store/run compares, all on loopback, and observes their servers."""
+"""Starts the systems that the benchmarks compare, by default on loopback, and observes them."""
 import binascii
 import contextlib
 import dataclasses
@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Optional
 
 from harness.etcd import EtcdCluster
-from harness.kv import KvCluster, Member
+from harness.kv import KvCluster, KvProcess, Member
 from harness.process import LOOPBACK, Process
 from harness.redis_servers import MASTER_SLOTS, SLOTS, RedisServers
 from harness.waiting import wait_for
@@ -60,14 +60,22 @@ class Servers:
         return int(output.split()[0]) / len(self.processes) / 1e6
 
 
-def ask_primaries(member: Member, keys: int) -> bytes:
-    """Parsing each reply would take minutes for millions of keys, so this relies on their size."""
-    routes, size = bytearray(), len(b"$4\r\nkv-0\r\n")
-    for first in range(0, keys, 10000):
-        numbers = range(first, min(first + 10000, keys))
-        member.ask.send(f"PRIMARY key:{number:012}" for number in numbers)
-        routes += member.ask.input.read(size * len(numbers))[size - 3::size]
-    return bytes(routes.translate(bytes.maketrans(b"012", bytes(range(3)))))
+def key_name(number: int) -> str:
+    return f"key:{number:012}"
+
+
+def ask_primaries(members: Sequence[KvProcess], keys: int, first_key: int = 0) -> bytes:
+    """Returns the index of each key's primary. Parsing each reply would take minutes for millions
+    of keys, so this relies on names that differ only in their last character."""
+    name, end = members[0].name, first_key + keys
+    routes, size = bytearray(), len(f"${len(name)}\r\n{name}\r\n")
+    with members[0].client() as client:
+        for first in range(first_key, end, 10000):
+            numbers = range(first, min(first + 10000, end))
+            client.send(f"PRIMARY {key_name(number)}" for number in numbers)
+            routes += client.input.read(size * len(numbers))[size - 3::size]
+    endings = "".join(member.name[-1] for member in members).encode()
+    return bytes(routes.translate(bytes.maketrans(endings, bytes(range(len(members))))))
 
 
 def count_lmdb_commits(member: Member) -> int:
@@ -82,7 +90,7 @@ def routed_kv(directory: str, program: str, lease_ms: Optional[int] = None) -> I
                    PRESET="local", TOPOLOGY_PLACEMENT="partitions", TOPOLOGY_STALL_MS=None,
                    TOPOLOGY_LEASE_MS=lease_ms) as kv:
         yield Servers(directory, kv.members, [member.cluster_port for member in kv.members],
-                      find_routes=lambda keys: ask_primaries(kv.members[0], keys))
+                      find_routes=lambda keys: ask_primaries(kv.members, keys))
 
 
 @contextlib.contextmanager
@@ -120,12 +128,14 @@ def redis_cluster(directory: str, program: str, replicas: int = 0) -> Iterator[S
 
 
 @contextlib.contextmanager
-def durable_valkey(directory: str, program: str) -> Iterator[Servers]:
+def durable_valkey(directory: str, program: str, bridged: bool = False) -> Iterator[Servers]:
     durable = ["--appendonly", "yes", "--appendfsync", "always"]
+    durable += ["--protected-mode", "no"] if bridged else []  # the bridge is a private network
+    hosts = [f"10.0.0.{number}" if bridged else LOOPBACK for number in (1, 2, 3)]
     with RedisServers(directory, program) as valkey:
-        primary = valkey.start(*durable)
-        for _ in range(2):
-            valkey.start(*durable, "--replicaof", LOOPBACK, primary.port)
+        primary = valkey.start(*durable, host=hosts[0])
+        for host in hosts[1:]:
+            valkey.start(*durable, "--replicaof", primary.host, primary.port, host=host)
         wait_for(lambda: primary.ask("INFO replication").count("state=online") == 2, "the replicas")
         yield Servers(directory, valkey.servers, [primary.port], "waitaof",
                       has_background_work=lambda: "aof_rewrite_in_progress:1" in primary.ask(
@@ -133,9 +143,10 @@ def durable_valkey(directory: str, program: str) -> Iterator[Servers]:
 
 
 @contextlib.contextmanager
-def etcd(directory: str, program: str) -> Iterator[Servers]:
-    with contextlib.closing(EtcdCluster(directory, program=program,
-                                        options=[f"--quota-backend-bytes={8 << 30}"])) as cluster:
+def etcd(directory: str, program: str, bridged: bool = False) -> Iterator[Servers]:
+    limits = [f"--quota-backend-bytes={8 << 30}", f"--max-request-bytes={17 << 20}"]
+    with contextlib.closing(EtcdCluster(directory, program=program, options=limits,
+                                        bridged=bridged)) as cluster:
         cluster.spawn()
         leader = cluster.leader()
 

@@ -1,6 +1,7 @@
 /* tests/nemesis/hangs.c - preloaded into kv, to make its disk or its main thread hang.
  *
- * The member has a fault for as long as /run/NAME.FAULT exists. */
+ * The member has a fault for as long as /run/NAME.FAULT exists. If the file of disk_slow
+ * contains a number, a sync takes that many milliseconds instead of a second. */
 #include <fcntl.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -10,20 +11,29 @@
 #include <unistd.h>
 
 #define EXPORTED __attribute__((visibility("default")))
-enum { RETRY_US = 20000, SLOW_SYNC_S = 1 };
+enum { RETRY_US = 20000, SLOW_SYNC_MS = 1000, PATH_BYTES = 128 };
+
+static const char *path_of(const char *fault, char path[PATH_BYTES]) {
+    (void)snprintf(path, PATH_BYTES, "/run/%s.%s", getenv("HENGE_NAME"), fault);
+    return path;
+}
 
 static bool has(const char *fault) {
-    char path[128];
-    (void)snprintf(path, sizeof(path), "/run/%s.%s", getenv("HENGE_NAME"), fault);
-    return access(path, F_OK) == 0;
+    char path[PATH_BYTES];
+    return access(path_of(fault, path), F_OK) == 0;
 }
 
 static void await_disk(void) {
     while (has("disk_hangs")) {
         usleep(RETRY_US);
     }
-    if (has("disk_slow")) {
-        sleep(SLOW_SYNC_S);
+    char path[PATH_BYTES], text[16] = "";
+    const int fd = open(path_of("disk_slow", path), O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        const long ms =
+            read(fd, text, sizeof(text) - 1) > 0 ? strtol(text, NULL, 10) : SLOW_SYNC_MS;
+        close(fd);
+        usleep((useconds_t)ms * 1000);
     }
 }
 

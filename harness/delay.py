@@ -7,6 +7,7 @@ import select
 import socket
 import struct
 import time
+from typing import Optional
 
 from harness.namespaces import shell
 
@@ -14,12 +15,12 @@ TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
 MEMBERS = "10.0.0.0/28"
 
 
-def create_device(namespace: str, address: str) -> int:
+def create_device(namespace: str, address: str, destination: str) -> int:
     fd = os.open("/dev/net/tun", os.O_RDWR)
     fcntl.ioctl(fd, TUNSETIFF, struct.pack("16sH22x", b"slow", IFF_TUN | IFF_NO_PI))
     shell(f"""set -e; n={namespace}; ip link set slow netns $n
         ip -n $n link set slow mtu 9000 txqueuelen 10000 up
-        ip -n $n route add {MEMBERS} dev slow src {address}""")
+        ip -n $n route add {destination} dev slow src {address}""")
     return fd
 
 
@@ -35,9 +36,11 @@ def forward(devices: dict[bytes, int], delay_s: float) -> None:
                 os.write(devices[packet[16:20]], packet)
 
 
-def delay_links(hosts: dict[str, str], round_trip_ms: float) -> None:
-    """`hosts` maps namespaces to addresses. The child ends with the PID namespace."""
-    devices = {socket.inet_aton(address): create_device(name, address)
+def delay_links(hosts: dict[str, str], round_trip_ms: float, only: Optional[str] = None) -> None:
+    """`hosts` maps namespaces to addresses. With `only`, just the links of that namespace are
+    delayed. The child ends with the PID namespace."""
+    devices = {socket.inet_aton(address):
+               create_device(name, address, hosts[only] if only and name != only else MEMBERS)
                for name, address in hosts.items()}
     if os.fork() == 0:
         try:

@@ -1,0 +1,285 @@
+"""The scenarios of bench/store/stress. Each runs on a fresh testbed, and yields rows of a table."""
+import argparse
+import contextlib
+import dataclasses
+import math
+import time
+from collections.abc import Callable, Iterator
+from typing import Any, Optional
+
+from harness.delay import delay_links
+from harness.resp import Client
+from harness.waiting import until
+from loads import UNUSED, Load, Window, Workload
+from systems import key_name
+from testbed import MIB, Peaks, Testbed
+
+WARM_UP_S = 0.5
+BULK_FIRST_KEY = 10**9  # large values do not share keys with small ones
+HOT_PERCENT = 10
+RECOVERY_S = 5
+DEDICATED_POOL = 1000  # per server
+LIGHT_RATE = 500
+SLOW_ROUND_TRIP_MS, FAST_MS, FAST_FOR_S = 500, 100, 3
+BLOCKED_KEYS, BLOCKED_GETS, BLOCKED_BYTES = 16, 256, 4 * MIB
+GROWTH_VALUE_BYTES = 4096
+LAG_MS_MAX = 50
+
+
+@dataclasses.dataclass
+class Cell:
+    """A measured value, and its target if it has one."""
+    title: str
+    value: float
+    digits: int = 0
+    at_least: Optional[float] = None
+    at_most: Optional[float] = None
+
+
+Row = tuple[str, list[Cell]]
+Options = argparse.Namespace
+
+
+def ratio(part: float, whole: float) -> float:
+    return part / whole if 0 < whole < math.inf else math.nan
+
+
+def outcomes(*windows: Window) -> list[Cell]:
+    """Failed attempts, and how far the generator fell behind its schedule."""
+    return [*(Cell(event.replace("_", " "), sum(window.counts[event] for window in windows))
+              for event in ("rejected", "in_doubt", "timed_out", "unsent")),
+            Cell("lag ms", max(window.lag_ms for window in windows), at_most=LAG_MS_MAX)]
+
+
+def memory(bed: Testbed) -> list[Cell]:
+    """The peaks since the previous row."""
+    peaks, bed.peaks = bed.peaks, Peaks()
+    if not bed.cluster:
+        return [Cell("MiB", peaks.anonymous_mib)]
+    return [Cell("MiB", peaks.anonymous_mib),
+            Cell("of limit", peaks.anonymous_mib / bed.memory_limit_mib(), 2, at_most=1.1),
+            Cell("budgets", peaks.budget_share, 2, at_most=1.1)]
+
+
+def only(routes: bytes, wanted: Callable[[int], bool], via: Optional[int] = None) -> bytes:
+    """Keeps the keys whose primary is wanted, and optionally sends them to another server."""
+    return routes.translate(bytes((server if via is None else via) if wanted(server) else UNUSED
+                                  for server in range(256)))
+
+
+def measure_capacity(bed: Testbed, workloads: list[Workload], options: Options) -> list[float]:
+    """Runs the closed loops concurrently, and returns the throughput of each."""
+    if options.capacity:
+        return [options.capacity / len(workloads)] * len(workloads)
+    with contextlib.ExitStack() as stack:
+        loads = [stack.enter_context(bed.load(workload)) for workload in workloads]
+        start = time.monotonic() + WARM_UP_S
+        rates = [load.window(start, start + options.seconds).per_s() for load in loads]
+    assert all(rates), "no request succeeded in a healthy cluster"
+    bed.settle()
+    return rates
+
+
+def overload(bed: Testbed, _: str, options: Options) -> Iterator[Row]:
+    routes = bed.fill(options.keys, options.value_bytes)
+    closed = Workload("set", routes, options.value_bytes, clients=1500,
+                      connections=6 // len(set(routes)))
+    peak, = measure_capacity(bed, [closed], options)
+    for multiple in options.multiples:
+        workload = dataclasses.replace(closed, rate=multiple * peak,
+                                       timeouts_ms=options.timeouts_ms or [10000])
+        with bed.load(workload) as load:
+            window = load.measure(options.seconds, 2 * WARM_UP_S)
+        bed.settle()  # a member may be marked down a little later
+        yield f"{multiple:g}x", [
+            Cell("peak/s", peak), Cell("offered/s", window.per_s("offered")),
+            Cell("goodput", window.per_s() / peak, 2, at_least=0.85),
+            Cell("p99 ms", window.percentile_ms(99), at_most=250),
+            *([Cell("down", bed.peaks.down, at_most=0)] if bed.cluster else []),
+            *outcomes(window), *memory(bed)]
+
+
+def recovery_fault(bed: Testbed, fault: str, hot: Workload) -> Any:
+    if fault == "hot":
+        return bed.load(hot)
+    if fault == "disks":
+        return bed.injected("disk_slow", bed.processes)
+    return {"pause": bed.paused, "kill": bed.killed, "partition": bed.partitioned}[fault]()
+
+
+def seconds_to_recover(loads: list[Load], wanted: float, end: float) -> float:
+    """The start of the first second after `end` in which `wanted` requests succeeded."""
+    return next((tenths / 10 for tenths in range(10 * RECOVERY_S + 1) if wanted <= sum(
+        load.window(end + tenths / 10, end + tenths / 10 + 1).per_s() for load in loads)), math.inf)
+
+
+def recovery(bed: Testbed, _: str, options: Options) -> Iterator[Row]:
+    routes = bed.fill(options.keys, options.value_bytes)
+    base = Workload("set", routes, options.value_bytes, hot_percent=HOT_PERCENT)
+    kinds = {"shared": dataclasses.replace(base, clients=1000, connections=6 // len(set(routes))),
+             "dedicated": dataclasses.replace(base, clients=200, connections=200)}
+    capacities = measure_capacity(bed, [kinds[kind] for kind in options.connections], options)
+    kinds["dedicated"] = dataclasses.replace(base, is_dedicated=True, connections=DEDICATED_POOL)
+    retrying: dict[str, Any] = {"timeouts_ms": options.timeouts_ms or [250, 1000, 4000],
+                                "retries": options.retries}
+    workloads = [dataclasses.replace(kinds[kind], rate=options.share * capacity, **retrying)
+                 for kind, capacity in zip(options.connections, capacities)]
+    hot = dataclasses.replace(kinds["shared"], hot_percent=100, rate=sum(capacities), **retrying)
+    for fault in options.faults:
+        if (bed.system, fault) == ("etcd", "disks"):  # Go does not call the C library
+            continue
+        with contextlib.ExitStack() as stack:
+            loads = [stack.enter_context(bed.load(workload)) for workload in workloads]
+            start = time.monotonic() + WARM_UP_S
+            before = [load.window(start, start + options.seconds / 2).per_s() for load in loads]
+            with recovery_fault(bed, fault, hot):
+                time.sleep(options.fault_seconds)
+            end = time.monotonic()
+            after = [load.window(end + RECOVERY_S, end + RECOVERY_S + 1).per_s() for load in loads]
+            recovered_s = seconds_to_recover(loads, 0.95 * sum(before), end)
+            whole = [load.window(start, end + RECOVERY_S + 1) for load in loads]
+        bed.settle()
+        yield fault, [
+            Cell("offered/s", options.share * sum(capacities)), Cell("before/s", sum(before)),
+            *(Cell(kind, ratio(late, early), 2, at_least=0.95)
+              for kind, late, early in zip(options.connections, after, before)),
+            Cell("back in s", recovered_s, 1, at_most=RECOVERY_S), *outcomes(*whole), *memory(bed)]
+
+
+@contextlib.contextmanager
+def unread_gets(server: Any, keys: list[str], connections: int) -> Iterator[None]:
+    with contextlib.ExitStack() as stack:
+        for _ in range(connections):
+            client = stack.enter_context(Client(server.port, server.host))
+            client.send(f"GET {keys[i % len(keys)]}" for i in range(BLOCKED_GETS // connections))
+        yield
+
+
+def block(bed: Testbed, case: str, keys: list[str], stack: contextlib.ExitStack) -> None:
+    """The first server is the primary of `keys`. The last one, or its zone, is the victim."""
+    if case == "client":
+        stack.enter_context(unread_gets(bed.processes[0], keys, 1))
+    elif case == "member":
+        with bed.paused():  # so that the victim has sent its requests, and has read no answer
+            stack.enter_context(unread_gets(bed.processes[-1], keys, len(keys)))
+            time.sleep(0.05)
+            stack.enter_context(bed.injected("application_hangs", bed.processes[-1:]))
+            time.sleep(0.05)
+    else:
+        stack.enter_context(bed.injected("disk_hangs", bed.processes[::-3]))
+
+
+def blocked(bed: Testbed, case: str, options: Options) -> Iterator[Row]:
+    routes = bed.fill(options.keys, options.value_bytes)
+    indexes = range(len(bed.processes))
+    victims = {"client": indexes[:0], "member": indexes[-1:], "zone": indexes[::-3]}[case]
+    keys = [key_name(BULK_FIRST_KEY + number) for number, primary in enumerate(
+        bed.routes(100 * BLOCKED_KEYS, BULK_FIRST_KEY)) if primary == 0][:BLOCKED_KEYS]
+    with Client(bed.processes[0].port, bed.processes[0].host) as client:
+        for key in keys if case != "zone" else []:
+            client.write({key: bytes(BLOCKED_BYTES)})
+    bed.settle()
+    others = Workload("set", only(routes, lambda server: server not in victims),
+                      options.value_bytes, clients=200)
+    with contextlib.ExitStack() as stack:
+        load = stack.enter_context(bed.load(others))
+        if victims:  # requests that wait for the victims, in a healthy member
+            stack.enter_context(bed.load(Workload(
+                "set", only(routes, lambda server: server in victims, via=0), options.value_bytes,
+                rate=2 * LIGHT_RATE, connections=16, timeouts_ms=[1000])))
+        before = load.measure(options.seconds, WARM_UP_S)
+        block(bed, case, keys, stack)
+        during = load.measure(options.fault_seconds)
+        cells = memory(bed)
+    yield case, [Cell("before/s", before.per_s()),
+                 Cell("kept", ratio(during.per_s(), before.per_s()), 2, at_least=0.8),
+                 Cell("p99 ms", during.percentile_ms(99), 1), *outcomes(during)[:-1], *cells]
+
+
+@contextlib.contextmanager
+def light_loads(bed: Testbed, routes: bytes, options: Options) -> Iterator[list[Load]]:
+    """Gets and puts. They have dedicated connections, so that no reply waits behind another."""
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(bed.load(Workload(
+            operation, routes, options.value_bytes, rate=LIGHT_RATE, is_dedicated=True,
+            connections=DEDICATED_POOL, timeouts_ms=options.timeouts_ms or [10000])))
+            for operation in ("get", "set")]
+
+
+def measure_all(loads: list[Load], seconds: float) -> list[Window]:
+    start = time.monotonic() + WARM_UP_S
+    return [load.window(start, start + seconds) for load in loads]
+
+
+def compare_p99(name: str, idle: Window, busy: Window, at_most: Optional[float]) -> list[Cell]:
+    before, during = idle.percentile_ms(99), busy.percentile_ms(99)
+    return [Cell(f"{name} p99", before, 2), Cell(f"{name} busy", during, 2),
+            Cell(f"{name} ratio", ratio(during, before), 1, at_most=at_most)]
+
+
+def large(bed: Testbed, _: str, options: Options) -> Iterator[Row]:
+    routes = bed.fill(options.keys, options.value_bytes)
+    writer = Workload("set", bed.routes(12, BULK_FIRST_KEY), options.large_bytes, BULK_FIRST_KEY,
+                      connections=1)
+    bed.settle()
+    with light_loads(bed, routes, options) as loads:
+        idle = measure_all(loads, options.seconds)
+        with bed.load(writer) as load:
+            gets, puts, values = measure_all([*loads, load], options.seconds)
+    waited_ms = puts.percentile_ms(99) - idle[1].percentile_ms(99)
+    yield f"{options.large_bytes / MIB:g} MiB", [
+        *compare_p99("get", idle[0], gets, 3), *compare_p99("put", idle[1], puts, None)[:2],
+        Cell("large/s", values.per_s(), 1), Cell("large p99", values.percentile_ms(99)),
+        Cell("values waited", ratio(waited_ms, values.percentile_ms(99)), 2, at_most=1),
+        *outcomes(gets, puts, values), *memory(bed)]
+
+
+def slow(bed: Testbed, case: str, options: Options) -> Iterator[Row]:
+    who, cause = case.split("-")
+    routes = bed.routes(1000)
+    victim = len(bed.processes) - 1
+    base = Workload("set", routes, options.value_bytes, rate=50, is_dedicated=True,
+                    connections=DEDICATED_POOL, timeouts_ms=[10000])
+    its_keys = dataclasses.replace(base, routes=only(routes, lambda each: each == victim, via=0))
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(bed.load(base))
+        load = stack.enter_context(bed.load(its_keys))
+        before = load.measure(options.seconds, WARM_UP_S)
+        if cause == "delay":
+            delay_links({each.name: each.host for each in bed.processes}, SLOW_ROUND_TRIP_MS,
+                        bed.processes[victim].name if who == "one" else None)
+        else:
+            stack.enter_context(bed.injected(
+                "disk_slow", bed.processes[victim:] if who == "one" else bed.processes))
+        start, moved, fast_s, seconds = time.monotonic(), 0, 0, 0
+        while fast_s < FAST_FOR_S and seconds < options.slow_seconds:
+            last = load.window(start + seconds, start + seconds + 1)
+            seconds += 1
+            fast_s = fast_s + 1 if last.percentile_ms(90) < FAST_MS else 0
+            moved = max(moved, sum(old != new for old, new in zip(routes, bed.routes(len(routes)))))
+        whole = load.window(start, start + seconds)
+    yield case, [
+        Cell("p50 before", before.percentile_ms(50), 1),
+        Cell("p50 at end", last.percentile_ms(50), 1),
+        *([Cell("fast in s", seconds - fast_s if fast_s == FAST_FOR_S else math.inf, at_most=30),
+           Cell("its keys moved", moved / routes.count(victim), 2)] if who == "one" else
+          [Cell("keys moved", moved, at_most=0)]),
+        Cell("down", bed.peaks.down), *outcomes(whole), *memory(bed)]
+
+
+def growth(bed: Testbed, _: str, options: Options) -> Iterator[Row]:
+    assert bed.cluster
+    bed.fill(math.ceil(options.gigabytes * 1e9 / GROWTH_VALUE_BYTES), GROWTH_VALUE_BYTES,
+             BULK_FIRST_KEY)
+    routes = bed.fill(options.keys, options.value_bytes)
+    bed.settle()
+    with light_loads(bed, routes, options) as loads:
+        idle = measure_all(loads, 2 * options.seconds)
+        start = time.monotonic()
+        bed.grow(3)
+        until(bed.cluster.problem, options.growth_seconds, 0.5)
+        end = time.monotonic()
+        gets, puts = (load.window(start, end) for load in loads)
+    yield f"{options.gigabytes:g} GB", [
+        *compare_p99("get", idle[0], gets, 3), *compare_p99("put", idle[1], puts, 3),
+        Cell("join s", end - start, 1), *outcomes(gets, puts), *memory(bed)]
