@@ -37,8 +37,10 @@
  *                    are, a faulty one may have to remain a primary. So may one with a pinned view
  *                    while another owner is down or faulty. The condition keys_unavailable then
  *                    reports it.
- *   Bounded memory   A shard holds at most memory_bytes_max, plus its messenger's queues. Beyond
- *                    that, it rejects operations. */
+ *   Bounded memory   A shard holds at most memory_bytes_max, plus its messenger's queues. A peer
+ *                    that is blocked or slow can hold only a part of that.
+ *   Overload         An operation that would wait too long is rejected when it is submitted, so
+ *                    those that are accepted still complete in time. */
 #ifndef HENGE_REPLICA_H
 #define HENGE_REPLICA_H
 
@@ -52,6 +54,7 @@ extern "C" {
 
 struct henge_replica; /* opaque: one per member */
 struct henge_shard;   /* opaque: one per worker thread */
+struct henge_ticket;  /* opaque: an operation that can be cancelled */
 
 enum {
     HENGE_SHARDS_MAX = 128,
@@ -264,7 +267,7 @@ enum henge_outcome {
 struct henge_result {
     enum henge_outcome outcome;
     /* HENGE_OK if it is done. Otherwise the cause:
-     *   HENGE_TIMEOUT      No primary or no quorum could be reached in time.
+     *   HENGE_TIMEOUT      No primary or no quorum could be reached in time, or it was cancelled.
      *   HENGE_GONE         The primary failed or was replaced while the operation was in flight.
      *   HENGE_FULL         The primary or too many other owners are down to their reserve of
      *                      disk space, or the primary has no memory for the result.
@@ -292,13 +295,23 @@ struct henge_operation {
     /* Called exactly once, from henge_shard_poll. It may submit further operations. */
     void (*done)(void *context, const struct henge_result *result);
     void *context;
+    /* Optional. If the operation is expected to take longer than this because of those ahead of it,
+     * it is rejected with HENGE_BUSY. Set it well above the latency of an idle cluster. Waiting for
+     * a failover does not count. */
+    uint32_t delay_ms_max;
+    /* Optional. Receives a ticket for henge_shard_cancel, which is valid until `done` is called. */
+    struct henge_ticket **ticket_out;
 };
 
 /* Starts an operation on any key, and copies its bytes. Poll afterwards; the operations submitted
  * before one poll share system calls and syncs. While there is no topology or no primary yet, they
  * wait. After any status but HENGE_OK, nothing was executed and `done` is not called.
  *
- *   HENGE_FULL     Backpressure: retry after an earlier operation has completed.
+ *   HENGE_FULL     Backpressure: retry after an earlier operation of this shard has completed.
+ *                  There is one, unless the allocator has failed. Operations for other primaries
+ *                  may still be accepted.
+ *   HENGE_BUSY     Overload: it would exceed delay_ms_max, or most of its timeout. Pass that on to
+ *                  the client. Without delay_ms_max, the status is HENGE_FULL instead.
  *   HENGE_INVALID  The key or the value is too large, or the operation is malformed.
  *   HENGE_STOPPED  The replica is stopping.
  *
@@ -306,13 +319,20 @@ struct henge_operation {
 HENGE_PUBLIC HENGE_MUST_CHECK enum henge_status
 henge_shard_submit(struct henge_shard *shard, const struct henge_operation *operation);
 
+/* Says that nobody waits for the operation any longer. A read, or a write that has not been sent,
+ * completes in the next poll, normally as not executed. A write that is in flight reports its real
+ * outcome, so cancelling leaves nothing in doubt. If most callers give up, later operations are
+ * rejected rather than made to wait that long. Poll afterwards. `ticket` may be NULL.
+ * [non-blocking] */
+HENGE_PUBLIC void henge_shard_cancel(struct henge_shard *shard, struct henge_ticket *ticket);
+
 /* --- Statistics --- */
 
 /* Totals over all shards since the replica was created, unless a field describes the present. */
 struct henge_replica_stats {
     size_t size_bytes;
     uint64_t operations_done, operations_not_executed, operations_in_doubt; /* submitted here */
-    uint64_t operations_rejected;                                           /* by backpressure */
+    uint64_t operations_rejected;                                           /* when submitted */
     uint64_t operations_forwarded; /* to another member or shard, counting each attempt */
     uint64_t write_rounds;         /* that this member began as a primary */
     uint64_t read_rounds;          /* in which the other owners had to look up a key */

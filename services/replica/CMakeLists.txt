@@ -1,7 +1,7 @@
 # Replication on top of the managed topology: henge/replica.h and henge/storage.h.
 henge_room(replica
     SOURCES
-        replica.c shard.c
+        replica.c shard.c submit.c
         background/copy.c background/digest.c background/jobs.c background/purge.c
         background/repair.c background/restore.c background/scrub.c background/source.c
         background/tombstones.c
@@ -9,9 +9,11 @@ henge_room(replica
         check/simulate.c check/world.c
         member/conditions.c member/epoch_file.c member/identity.c member/lease_file.c
         member/member.c member/monitor.c member/orders.c member/stop.c
-        plumbing/blocks.c plumbing/commit.c plumbing/damage.c plumbing/fence.c plumbing/legacy.c
-        plumbing/peers.c plumbing/relay.c plumbing/storage.c plumbing/tasks.c
-        requests/absence.c requests/dispatch.c requests/forward.c requests/handover.c requests/lag.c
-        requests/lease.c requests/primary.c requests/queue.c requests/round.c requests/serve.c
+        plumbing/answers.c plumbing/blocks.c plumbing/budgets.c plumbing/commit.c plumbing/damage.c
+        plumbing/fence.c plumbing/legacy.c plumbing/peers.c plumbing/relay.c plumbing/storage.c
+        plumbing/tasks.c
+        requests/absence.c requests/dispatch.c requests/flows.c requests/forward.c
+        requests/handover.c requests/lag.c requests/lease.c requests/primary.c requests/queue.c
+        requests/round.c requests/serve.c requests/waiting.c
         space/space.c space/space_level.c space/space_meter.c
     LINK simulation topology messenger runtime node io record ring base)

@@ -1,5 +1,4 @@
-/* services/replica/shard.c - a shard's poll, and the other public functions that take a shard. */
-#include "base/caller_struct.h"
+/* services/replica/shard.c - a shard's creation and its poll. */
 #include "core/runtime/runtime_internal.h"
 #include "services/replica/background/background.h"
 #include "services/replica/plumbing/relay.h"
@@ -8,8 +7,6 @@
  * this many passes. */
 enum { ADVANCE_PASSES = 32 };
 enum { QUEUE_BYTES_MAX = 16 << 20, EARLY_FLUSH_BYTES = 16 << 10 };
-/* An operation is abandoned at most this long before its deadline. See struct operation. */
-#define CUTOFF_MARGIN_NS (250 * NS_PER_MS)
 /* No member is marked down for a shorter pause. */
 #define PAUSE_NS (250 * NS_PER_MS)
 #define WITHHOLD_NS (100 * NS_PER_MS)
@@ -24,8 +21,7 @@ static void lists_init(struct henge_shard *shard) {
         &shard->commit.spare,   &shard->reads,           &shard->rounds,
         &shard->ended_rounds,   &shard->barrier_links,   &shard->handover.questions,
         &shard->origins,        &shard->servings,        &shard->pulls,
-        &shard->jobs,           &shard->queues.all,      &shard->queues.scheduled,
-        &shard->queues.waiting, &shard->storage.parked};
+        &shard->jobs,           &shard->peers.unblocked, &shard->storage.parked};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         list_init(lists[i]);
     }
@@ -51,7 +47,10 @@ enum henge_status shard_create(struct henge_replica *replica, uint32_t index,
     shard->leases.duration_ms = replica->node->config.topology_lease_ms;
     blocks_init(&shard->blocks, &replica->memory.allocator, replica->options.memory_bytes_max);
     shard->peers.link_index = map_of(&shard->blocks.memory, HENGE_MEMORY_CORE);
+    budgets_init(&shard->budgets, replica->options.memory_bytes_max,
+                 (uint64_t)MESSENGER_REQUESTS_MAX * CALL_BYTES);
     lists_init(shard);
+    queues_init(&shard->queues);
     repair_init(shard);
     sweep_init(shard);
     if (!damage_load(&shard->blocks, &shard->storage.damage, &replica->node->config, index)) {
@@ -102,6 +101,7 @@ void shard_destroy(struct henge_shard *shard) {
     serve_free(shard);
     commit_free(shard);
     storage_free(shard);
+    answers_expire(shard, TIME_NEVER);
     peers_free(shard);
     blocks_deinit(&shard->blocks);
     ASSERT(blocks_held(&shard->blocks) == 0);
@@ -196,7 +196,8 @@ static bool take_events(struct henge_shard *shard) {
             continue;
         }
         if (event.type == HENGE_MESSAGE_WRITABLE) {
-            peers_resend(shard);
+            answers_resend(shard);
+            links_unblock(shard, event.slot);
         }
         if (event.type == HENGE_REQUEST_RECEIVED &&
             (shard->epoch != 0 || options->message_event == NULL)) {
@@ -230,7 +231,7 @@ static void follow_view(struct henge_shard *shard) {
     if (henge_view_epoch(view) != shard->epoch) {
         handover_begin(shard, view);
         leases_end_epoch(shard);
-        shard->queues.tick_ns = 0; /* operations may be waiting for a new primary */
+        dispatch_wake_all(shard); /* operations may be waiting for a new primary */
     }
     fence_switch(shard, view);
 }
@@ -238,7 +239,8 @@ static void follow_view(struct henge_shard *shard) {
 static void advance(struct henge_shard *shard) {
     bool has_worked = true;
     for (uint32_t i = 0; has_worked && i < ADVANCE_PASSES; i++) {
-        has_worked = dispatch_scheduled(shard);
+        has_worked = rounds_unblock(shard);
+        has_worked |= dispatch_scheduled(shard);
         has_worked |= storage_complete(shard);
         has_worked |= rounds_complete(shard);
     }
@@ -272,7 +274,8 @@ static bool has_work(const struct henge_shard *shard) {
     const struct henge_replica *replica = shard->replica;
     return shard->peers.has_unflushed || shard->has_job_changes || storage_has_completions(shard) ||
            !list_is_empty(&shard->ended_rounds) || !list_is_empty(&shard->queues.scheduled) ||
-           !list_is_empty(&shard->barrier_links) ||
+           !list_is_empty(&shard->barrier_links) || !list_is_empty(&shard->queues.due) ||
+           !list_is_empty(&shard->peers.unblocked) || queues_may_unblock(shard) ||
            counter_get(&replica->node->gossip->counters.view_number) != shard->view->number ||
            replica_status(replica) != HENGE_OK;
 }
@@ -280,8 +283,9 @@ static bool has_work(const struct henge_shard *shard) {
 static void plan_next_poll(struct henge_shard *shard) {
     const uint32_t stall_ms = shard->replica->node->config.topology_stall_ms;
     shard_wake_at(shard, tasks_due_ns(shard));
-    if (!list_is_empty(&shard->queues.all) || commit_is_due(shard)) {
-        shard_wake_at(shard, shard->queues.tick_ns);
+    shard_wake_at(shard, shard->peers.unsent_expiry_ns);
+    if (shard->queues.count > 0 || commit_is_due(shard)) {
+        shard_wake_at(shard, (shard->queues.tick + 1) * TICK_NS);
     }
     if (stall_ms != 0) { /* the watchdog expects regular progress */
         shard_wake_at(shard, shard->now_ns + stall_ms * NS_PER_MS / 3);
@@ -303,6 +307,7 @@ static void work(struct henge_shard *shard, bool may_have_paused) {
     const bool had_events = take_events(shard);
     lag_step(shard);
     dispatch_tick(shard);
+    answers_expire(shard, shard->now_ns);
     tasks_run(shard);
     advance(shard);
     if (shard->peers.has_unflushed && commit_is_due(shard)) {
@@ -361,57 +366,4 @@ enum henge_status henge_shard_poll(struct henge_shard *shard, uint64_t now_ns,
     const enum henge_status status = poll_shard(shard, now_ns, next_ns_out);
     blocks_leave(&shard->blocks, outer);
     return status;
-}
-
-/* --- Submitting --- */
-
-static bool is_valid(const struct henge_replica_options *options,
-                     const struct henge_operation *operation) {
-    return operation_traits(operation->kind).is_known && operation->done != NULL &&
-           operation->key_bytes <= options->key_bytes_max &&
-           operation->value_bytes <= options->value_bytes_max &&
-           (operation->key != NULL || operation->key_bytes == 0) &&
-           (operation->value != NULL || operation->value_bytes == 0);
-}
-
-enum henge_status henge_shard_submit(struct henge_shard *shard,
-                                     const struct henge_operation *given) {
-    const struct henge_replica *replica = shard->replica;
-    if (!caller_struct_has_size(given, sizeof(*given))) {
-        return HENGE_INVALID;
-    }
-    struct henge_operation operation = *given;
-    if (!operation_traits(operation.kind).has_argument) {
-        operation.value_bytes = 0;
-    }
-    if (!is_valid(&replica->options, &operation)) {
-        return HENGE_INVALID;
-    }
-    if (shard->is_stopping || counter_get(&replica->stop_timeout_ms) != 0) {
-        return HENGE_STOPPED;
-    }
-    /* One reading of the clock serves all operations until the next poll. */
-    if (shard->submitted_ns == 0) {
-        shard->submitted_ns = runtime_now_ns(replica->node->runtime);
-    }
-    const uint64_t timeout_ns =
-        (operation.timeout_ms != 0 ? operation.timeout_ms : replica->options.timeout_ms) *
-        NS_PER_MS;
-    const uint64_t deadline_ns = shard->submitted_ns + timeout_ns;
-    struct operation *added = NULL;
-    operation.key = operation.key != NULL ? operation.key : "";
-    if (shard->queues.operations < OPERATIONS_MAX &&
-        blocks_admit(&shard->blocks, SHARE_OPERATIONS,
-                     operation.key_bytes + operation.value_bytes)) {
-        const pthread_t outer = blocks_enter(&shard->blocks);
-        added = queue_add(shard, replica->options.hash(operation.key, operation.key_bytes),
-                          &operation, deadline_ns - time_earlier(timeout_ns / 8, CUTOFF_MARGIN_NS));
-        blocks_leave(&shard->blocks, outer);
-    }
-    if (added == NULL) {
-        COUNT(shard, operations_rejected, 1);
-        return HENGE_FULL;
-    }
-    added->deadline_ns = deadline_ns;
-    return HENGE_OK;
 }

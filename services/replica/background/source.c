@@ -205,7 +205,7 @@ static void flush_and_run(struct henge_shard *shard, struct task *task) {
 void source_receive(struct henge_shard *shard, uint32_t sender, const struct request *request,
                     uint64_t id) {
     struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
-    struct serving *serving = blocks_admit(&shard->blocks, SHARE_FORWARDED, request->body_bytes)
+    struct serving *serving = answers_admit(shard, sender_id(id), LARGE_BYTES)
                                   ? blocks_alloc(&shard->blocks, sizeof(*serving))
                                   : NULL;
     if (serving == NULL) {

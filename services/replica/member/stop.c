@@ -25,7 +25,7 @@ static enum stop_step step_of(struct henge_shard *shard) {
         return STOP_QUIET;
     }
     shard->handed_over_ns = shard->handed_over_ns != 0 ? shard->handed_over_ns : shard->now_ns;
-    return list_is_empty(&shard->queues.all) &&
+    return shard->queues.count == 0 &&
                    shard->now_ns >=
                        time_later(shard->handed_over_ns, shard->forwarded_ns) + LINGER_NS
                ? STOP_FINISHED

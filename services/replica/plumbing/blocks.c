@@ -50,7 +50,7 @@ void *blocks_alloc(struct blocks *blocks, size_t bytes) {
         blocks->recycled_bytes -= bytes;
         return block;
     }
-    return blocks_admit(blocks, SHARE_ALL, bytes)
+    return blocks_held(blocks) + bytes <= blocks->bytes_max
                ? memory_alloc(&blocks->memory, bytes, HENGE_MEMORY_CORE)
                : NULL;
 }

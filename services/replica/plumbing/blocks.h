@@ -52,20 +52,6 @@ static inline uint64_t blocks_held(const struct blocks *blocks) {
                                 memory_order_relaxed);
 }
 
-/* New work stops at a fraction of the limit, which leaves memory to finish what was admitted. */
-enum block_share {
-    SHARE_OPERATIONS = 6,
-    SHARE_FORWARDED = 9,
-    SHARE_LOADS = 11,  /* a primary's reads of its own copy */
-    SHARE_WRITES = 13, /* its new versions, kept until the other owners accept them */
-    SHARE_REPLICATION = 15,
-    SHARE_ALL = 16
-};
-
-static inline bool blocks_admit(const struct blocks *blocks, enum block_share share, size_t bytes) {
-    return blocks_held(blocks) + bytes <= blocks->bytes_max / SHARE_ALL * share;
-}
-
 /* Returns uninitialized memory, or NULL at the limit. */
 void *blocks_alloc(struct blocks *blocks, size_t bytes);
 /* `bytes` is the size that was requested. NULL is ignored. */

@@ -20,6 +20,7 @@ struct batch {
     struct list_link link;
     enum batch_kind kind;
     uint64_t hold;
+    uint64_t deadline_ns; /* the latest of its respondents' */
     bool has_tombstones;
     bool has_background;        /* some of its records are copied or purged */
     enum henge_status status;   /* a sync has failed while the batch was being applied */
@@ -50,6 +51,7 @@ static struct batch *batch_create(struct henge_shard *shard, struct list_link *l
     }
     batch->kind = BATCH_WAIT;
     batch->status = HENGE_OK;
+    batch->deadline_ns = 0;
     batch->has_tombstones = batch->has_background = false;
     list_insert_last(list, &batch->link);
     return batch;
@@ -105,8 +107,13 @@ bool commit_add_state(struct henge_shard *shard, struct batch *batch,
 }
 
 bool commit_wait(struct henge_shard *shard, struct batch *batch, struct respondent respondent) {
-    return batch != NULL &&
-           byte_buffer_append(&shard->blocks, &batch->respondents, &respondent, sizeof(respondent));
+    if (batch == NULL) {
+        return false;
+    }
+    batch->deadline_ns = respondent.deadline_ns == 0
+                             ? TIME_NEVER
+                             : time_later(batch->deadline_ns, respondent.deadline_ns);
+    return byte_buffer_append(&shard->blocks, &batch->respondents, &respondent, sizeof(respondent));
 }
 
 /* A queued batch would survive a failure that rolls back what the caller has read, so this joins a
@@ -263,6 +270,22 @@ static bool may_apply(const struct henge_shard *shard) {
            shard->storage.discard == DISCARD_NONE;
 }
 
+/* Nobody waits for such writes any longer, so they would only delay those that still count. */
+static bool drop_if_expired(struct henge_shard *shard, struct batch *batch) {
+    struct list_link expired;
+    if (batch->kind != BATCH_MERGE || batch->has_background ||
+        shard->now_ns <= batch->deadline_ns) {
+        return false;
+    }
+    fence_release(shard, batch->hold);
+    batch->hold = 0;
+    list_init(&expired);
+    list_remove(&batch->link);
+    list_insert_last(&expired, &batch->link);
+    answer_all(shard, &expired, HENGE_NO_MEMORY);
+    return true;
+}
+
 static void apply_next(struct henge_shard *shard) {
     static const enum storage_kind kinds[] = {[BATCH_MERGE] = STORAGE_MERGE,
                                               [BATCH_REMOVE] = STORAGE_REMOVE,
@@ -280,6 +303,9 @@ static void apply_next(struct henge_shard *shard) {
         if ((batch->kind == BATCH_SAVE ? batch->bytes.size : batch->records.size) == 0) {
             list_remove(&batch->link);
             applied(shard, batch);
+            continue;
+        }
+        if (drop_if_expired(shard, batch)) {
             continue;
         }
         struct henge_storage_call *call =

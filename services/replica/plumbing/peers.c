@@ -1,19 +1,10 @@
-/* peers.c - other shards, and the requests and answers exchanged with them. */
+/* peers.c - other shards, and the requests that are sent to them. */
 #include "base/hash.h"
 #include "core/runtime/runtime_internal.h"
 #include "core/record/fault_report.h"
 #include "services/replica/plumbing/plumbing.h"
 
-/* An unresponsive shard must not use up the messenger's requests. */
-enum { LINK_CALLS_MAX = MESSENGER_REQUESTS_MAX / 4 };
 enum { HEADER_BYTES_MAX = WIRE_HEADER_BYTES + WIRE_ENVELOPE_BYTES };
-
-struct unsent_answer {
-    struct list_link link;
-    uint64_t id;
-    size_t size;
-    uint8_t bytes[];
-};
 
 /* --- Members and links --- */
 
@@ -101,6 +92,10 @@ static struct peer_link *link_create(struct henge_shard *shard, uint64_t key, ui
         return NULL;
     }
     *link = (struct peer_link){.slot = slot, .index = index, .detour.relay = HENGE_NO_SLOT};
+    list_init(&link->writes);
+    list_init(&link->blocked[WORK_SMALL]);
+    list_init(&link->blocked[WORK_LARGE]);
+    list_init(&link->unblocked);
     list_init(&link->unasked);
     list_init(&link->asked);
     list_init(&link->due);
@@ -108,8 +103,12 @@ static struct peer_link *link_create(struct henge_shard *shard, uint64_t key, ui
     return link;
 }
 
+static uint64_t link_key(uint32_t slot, uint32_t index) {
+    return (uint64_t)slot * HENGE_SHARDS_MAX + index;
+}
+
 struct peer_link *link_at(struct henge_shard *shard, uint32_t slot, uint32_t index) {
-    const uint64_t key = (uint64_t)slot * HENGE_SHARDS_MAX + index;
+    const uint64_t key = link_key(slot, index);
     if (index >= peer_at(shard, slot)->shards) {
         return NULL;
     }
@@ -121,7 +120,27 @@ struct peer_link *link_for(struct henge_shard *shard, uint32_t slot, uint64_t ha
     return link_at(shard, slot, lane_index(hash, peer_at(shard, slot)->shards));
 }
 
+static void link_unblock(struct henge_shard *shard, struct peer_link *link) {
+    if (list_is_empty(&link->unblocked) &&
+        !(list_is_empty(&link->blocked[WORK_SMALL]) && list_is_empty(&link->blocked[WORK_LARGE]))) {
+        list_insert_last(&shard->peers.unblocked, &link->unblocked);
+    }
+}
+
+void links_unblock(struct henge_shard *shard, uint32_t slot) {
+    for (uint32_t i = 0; i < peer_at(shard, slot)->shards; i++) {
+        const uint32_t *found = map_find(&shard->peers.link_index, link_key(slot, i));
+        if (found != NULL) {
+            link_unblock(shard, shard->peers.links[*found]);
+        }
+    }
+}
+
 /* --- Calls --- */
+
+static struct charge call_charge(const struct peer_link *target) {
+    return charge_of(BUDGET_CALLS, link_id(target->slot, target->index), CALL_BYTES);
+}
 
 struct call *call_create(struct henge_shard *shard,
                          void (*ended)(struct henge_shard *, void *, const struct answer *),
@@ -166,7 +185,8 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
                        const struct request *request,
                        void (*ended)(struct henge_shard *, void *, const struct answer *),
                        void *owner) {
-    if (target == NULL || target->calls >= LINK_CALLS_MAX) {
+    if (target == NULL ||
+        (target->is_full = !budget_admits(&shard->budgets, call_charge(target)))) {
         return NULL;
     }
     const struct peer_link *hop = request->envelope != NULL ? request->envelope->next_hop : target;
@@ -187,14 +207,23 @@ struct call *call_send(struct henge_shard *shard, struct peer_link *target,
                                           .payload = sent.body,
                                           .payload_bytes = sent.body_bytes,
                                           .context = (char *)call + 1};
-    if (messenger_request_to_service(shard->messenger, (uint16_t)(peer->service + hop->index),
-                                     &message, header, header_bytes, NULL) != HENGE_OK) {
+    const enum henge_status status =
+        messenger_request_to_service(shard->messenger, (uint16_t)(peer->service + hop->index),
+                                     &message, header, header_bytes, NULL);
+    if (status != HENGE_OK) {
+        target->is_full = status == HENGE_FULL;
         call_free(shard, call);
         return NULL;
     }
     call->target = target;
     call->next_hop = hop->slot;
     call->bytes = (uint32_t)(header_bytes + sent.body_bytes);
+    call->sent_ns = shard->now_ns;
+    if (request->kind == REQUEST_WRITE) {
+        list_remove(&call->link);
+        list_insert_last(&target->writes, &call->link);
+    }
+    (void)budget_take(&shard->budgets, call_charge(target));
     target->calls++;
     shard->peers.has_unflushed = true;
     return call;
@@ -204,6 +233,9 @@ void call_end(struct henge_shard *shard, struct call *call, const struct answer 
     const struct call ended = *call;
     call_free(shard, call);
     if (ended.target != NULL) {
+        struct charge charge = call_charge(ended.target);
+        budget_release(&shard->budgets, &charge);
+        link_unblock(shard, ended.target);
         ended.target->calls--;
         if (answer->status == ANSWER_NONE && answer->is_in_doubt) {
             ended.target->lag.expired_bytes[ended.is_outrun] += ended.bytes;
@@ -236,57 +268,16 @@ bool calls_take(struct henge_shard *shard, const struct henge_message_event *eve
     return true;
 }
 
-/* --- Answers --- */
-
-void respond(struct henge_shard *shard, struct respondent respondent, const struct answer *answer) {
-    if (respondent.call != NULL) {
-        call_end(shard, respondent.call, answer);
-        return;
-    }
-    const uint64_t header[] = {htole64((uint64_t)answer->status), htole64(answer->next)};
-    shard->peers.has_unflushed = true;
-    /* After any other error, or if out of memory, the request fails at its sender. */
-    if (henge_reply_with_header(shard->messenger, respondent.id, header, sizeof(header),
-                                answer->body, answer->body_bytes) != HENGE_FULL) {
-        return;
-    }
-    const size_t size = sizeof(header) + answer->body_bytes;
-    struct unsent_answer *unsent = blocks_alloc(&shard->blocks, sizeof(*unsent) + size);
-    if (unsent != NULL) {
-        struct bytes_writer writer = bytes_writer_of(unsent->bytes, size);
-        unsent->id = respondent.id;
-        unsent->size = size;
-        bytes_put(&writer, header, sizeof(header));
-        bytes_put(&writer, answer->body, answer->body_bytes);
-        list_insert_last(&shard->peers.unsent, &unsent->link);
-    }
-}
-
-static void unsent_free(struct henge_shard *shard, struct unsent_answer *unsent) {
-    list_remove(&unsent->link);
-    blocks_release(&shard->blocks, unsent, sizeof(*unsent) + unsent->size);
-}
-
-void peers_resend(struct henge_shard *shard) {
-    LIST_FOR_EACH(link, &shard->peers.unsent) {
-        struct unsent_answer *unsent = LIST_ITEM(link, struct unsent_answer, link);
-        if (henge_reply(shard->messenger, unsent->id, unsent->bytes, unsent->size) != HENGE_FULL) {
-            shard->peers.has_unflushed = true;
-            unsent_free(shard, unsent);
-        }
-    }
-}
-
 void peers_free(struct henge_shard *shard) {
     struct peers *peers = &shard->peers;
     struct memory *memory = &shard->blocks.memory;
-    LIST_FOR_EACH(link, &peers->unsent) {
-        unsent_free(shard, LIST_ITEM(link, struct unsent_answer, link));
-    }
     LIST_FOR_EACH(link, &peers->calls) {
         call_free(shard, LIST_ITEM(link, struct call, link));
     }
     for (uint32_t i = 0; i < peers->links_count; i++) {
+        LIST_FOR_EACH(link, &peers->links[i]->writes) {
+            call_free(shard, LIST_ITEM(link, struct call, link));
+        }
         blocks_release(&shard->blocks, peers->links[i], sizeof(struct peer_link));
     }
     map_deinit(&peers->link_index);

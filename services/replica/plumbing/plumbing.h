@@ -93,14 +93,19 @@ struct lag {
 /* A link to one shard of a member. It is freed only when this shard is. */
 struct peer_link {
     uint32_t slot, index;
-    uint32_t calls;         /* in flight */
-    uint64_t served_ns;     /* when it last sent a request as a primary */
-    uint64_t missed;        /* the regions in which it has missed this shard's writes */
-    uint64_t reached_epoch; /* of the last join or return in which it accepted a connection */
+    uint32_t calls;          /* in flight */
+    struct list_link writes; /* those that are a WRITE, oldest first */
+    uint64_t served_ns;      /* when it last sent a request as a primary */
+    uint64_t missed;         /* the regions in which it has missed this shard's writes */
+    uint64_t reached_epoch;  /* of the last join or return in which it accepted a connection */
     /* round.c: the ballots that the next barrier will decide, and those of the one in flight. */
     struct list_link unasked, asked;
     struct list_link due; /* in shard->barrier_links */
     bool is_asking;
+    bool is_full; /* the last call_send has failed for lack of capacity */
+    /* round.c: the ballots that wait for capacity, by enum work_class. */
+    struct list_link blocked[WORK_LARGE + 1];
+    struct list_link unblocked; /* in peers.unblocked */
     struct detour detour;
     struct lag lag;
     struct lease lease;
@@ -114,9 +119,13 @@ struct call {
     struct peer_link *target;
     uint32_t next_hop; /* the slot of the target, or of a relay */
     uint32_t bytes;    /* of the request */
-    uint64_t regions;  /* marked as missed unless the target answers DONE */
-    bool is_outrun;    /* a write that has committed without this answer */
+    uint64_t sent_ns;
+    uint64_t regions; /* marked as missed unless the target answers DONE */
+    bool is_outrun;   /* a write that has committed without this answer */
 };
+
+enum { CALL_BYTES = 128 }; /* what the pool allocates for one */
+_Static_assert(sizeof(struct call) <= CALL_BYTES, "a call exceeds its charge");
 
 /* Wraps a request on its way to or from a relay. */
 struct envelope {
@@ -129,7 +138,20 @@ struct envelope {
 struct respondent {
     struct call *call;
     uint64_t id;
+    uint64_t deadline_ns; /* after which nobody waits for the answer; 0: unknown */
+    struct charge charge; /* released by the answer */
 };
+
+/* Identifies a link, or the sender of a request, to the budgets. */
+static inline uint32_t link_id(uint32_t slot, uint32_t index) {
+    return slot + 13 * index;
+}
+static inline uint32_t sender_id(uint64_t request_id) {
+    return (uint32_t)(request_id >> 32);
+}
+static inline uint64_t deadline_of(const struct henge_shard *shard, const struct request *request) {
+    return shard->now_ns + request->timeout_ms * NS_PER_MS;
+}
 
 const struct peer *peer_at(struct henge_shard *shard, uint32_t slot);
 /* Returns whether a member that is marked down will not answer. It may instead be stopping or have
@@ -164,15 +186,23 @@ static inline void call_abandon(struct call **call) {
 }
 /* Handles a HENGE_REQUEST_ENDED event. Returns false if the request was the application's. */
 bool calls_take(struct henge_shard *shard, const struct henge_message_event *event);
+/* Notes that blocked ballots may be sent to this member. Call it after HENGE_MESSAGE_WRITABLE. */
+void links_unblock(struct henge_shard *shard, uint32_t slot);
+void peers_free(struct henge_shard *shard);
 
+/* --- answers.c --- */
+
+/* Returns false if the sender of this request has yet to read too many large answers. */
+bool answers_admit(const struct henge_shard *shard, uint32_t sender, size_t bytes);
 void respond(struct henge_shard *shard, struct respondent respondent, const struct answer *answer);
 static inline void respond_with(struct henge_shard *shard, struct respondent respondent,
                                 enum answer_status status) {
     respond(shard, respondent, &(struct answer){.status = status});
 }
-/* Resends the queued answers. Call it after HENGE_MESSAGE_WRITABLE. */
-void peers_resend(struct henge_shard *shard);
-void peers_free(struct henge_shard *shard);
+/* Sends the answers that were waiting. Call it after HENGE_MESSAGE_WRITABLE. */
+void answers_resend(struct henge_shard *shard);
+/* Drops the unsent answers whose deadline is before `until_ns`. */
+void answers_expire(struct henge_shard *shard, uint64_t until_ns);
 
 /* --- storage.c --- */
 
@@ -194,6 +224,11 @@ struct scan {
     uint32_t records_max; /* to examine; exceeded only to finish the last hash */
 };
 
+struct get {
+    size_t reserved_bytes; /* for the result, which may be larger if there is memory to spare */
+    bool wants_newer_only; /* the value is left out unless it is newer than the key's version */
+};
+
 struct henge_storage_call {
     const struct call_handler *handler; /* must be first, and NULL: see call_handler.h */
     struct list_link link, completed;
@@ -209,6 +244,7 @@ struct henge_storage_call {
     enum henge_status status;
     /* For a get, the record, if one was found. For a scan, a listing (see listing_next). */
     struct byte_buffer output;
+    size_t needed_bytes; /* to reserve, if a get has failed with HENGE_NO_MEMORY */
     uint32_t examined;
     uint64_t covered;   /* the scan has seen all hashes up to this one */
     bool is_incomplete; /* the read overlaps a damaged range, so it may lack records */
@@ -218,6 +254,8 @@ struct henge_storage_call {
     uint64_t discard_steps; /* when the engine last received the call */
     const void *argument;   /* of a write: the records, or the state */
     size_t count;
+    struct get get;
+    size_t unreserved_bytes; /* its part of storage.unreserved_bytes */
     struct scan scan;
     bool is_stopped;
     struct henge_record key;
@@ -226,8 +264,14 @@ struct henge_storage_call {
 
 /* These return NULL if out of memory. Otherwise `ended` is called by a later storage_complete.
  * A nonzero `epoch` is held until then. */
-struct henge_storage_call *storage_get(struct henge_shard *shard, const struct henge_record *key,
-                                       uint64_t epoch, storage_ended *ended, void *owner);
+struct henge_storage_call *storage_get_with(struct henge_shard *shard,
+                                            const struct henge_record *key, struct get get,
+                                            uint64_t epoch, storage_ended *ended, void *owner);
+static inline struct henge_storage_call *storage_get(struct henge_shard *shard,
+                                                     const struct henge_record *key, uint64_t epoch,
+                                                     storage_ended *ended, void *owner) {
+    return storage_get_with(shard, key, (struct get){0}, epoch, ended, owner);
+}
 struct henge_storage_call *storage_scan(struct henge_shard *shard, const struct scan *scan,
                                         uint64_t epoch, storage_ended *ended, void *owner);
 /* Creates a write or a sync. The caller sets its argument, and passes it to storage_issue. A
@@ -280,6 +324,7 @@ bool commit_add(struct henge_shard *shard, struct batch *batch, const struct hen
 bool commit_add_state(struct henge_shard *shard, struct batch *batch,
                       const struct henge_storage_state *state);
 /* Answers the respondent once the batch and all earlier ones are durable, or when this batch fails.
+ * A batch is rejected instead of being applied if the deadlines of all its respondents have passed.
  * Returns false, and does not answer, if `batch` is NULL or out of memory. */
 bool commit_wait(struct henge_shard *shard, struct batch *batch, struct respondent respondent);
 /* Answers the respondent once everything that a read could have seen so far is durable, or when the

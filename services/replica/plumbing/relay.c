@@ -237,8 +237,7 @@ static bool pass_on(struct henge_shard *shard, uint32_t sender, struct request r
     const uint32_t slot = open_envelope(shard, &request, &index);
     struct envelope envelope = {.kind = REQUEST_RELAYED, .next_hop = link_at(shard, slot, index)};
     if (envelope.next_hop == NULL || !may_understand(shard, slot) || link_is_failing(shard, slot) ||
-        shard->is_stopping || request.timeout_ms <= HOP_MS || !address(shard, sender, &envelope) ||
-        !blocks_admit(&shard->blocks, SHARE_REPLICATION, request.body_bytes)) {
+        shard->is_stopping || request.timeout_ms <= HOP_MS || !address(shard, sender, &envelope)) {
         return false;
     }
     request.envelope = &envelope;

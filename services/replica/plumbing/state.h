@@ -4,10 +4,12 @@
  * henge_replica, and never on the request path. Each file calls only those listed before it:
  *
  *   plumbing/     blocks.c      memory
+ *                 budgets.c     divides it among kinds of work and peers
  *                 tasks.c       timers and budgets of background work
  *                 fence.c       pinned views, and admission
  *                 legacy.c      translates to and from older protocols
- *                 peers.c       other shards, and the requests and answers exchanged with them
+ *                 peers.c       other shards, and the requests sent to them
+ *                 answers.c     the answers to their requests
  *                 damage.c      the ranges in which records may have been lost
  *                 storage.c     calls to the engine
  *                 commit.c      the queue of writes, and the group commit
@@ -18,7 +20,9 @@
  *                 handover.c    lets a former primary finish its writes
  *                 lease.c       lets a primary read without a round
  *                 absence.c     extends that to absent keys
+ *                 flows.c       rejects operations that would wait too long
  *                 queue.c       the operations on one key
+ *                 waiting.c     keys that wait for memory or for a retry
  *                 primary.c     executes them: the linearizability protocol
  *                 forward.c     sends them to another primary
  *                 dispatch.c    chooses between the two, and enforces deadlines
@@ -38,7 +42,7 @@
  *                 stop.c        the graceful stop
  *                 monitor.c     statistics, metrics and conditions
  *                 member.c      drives the topology
- *   Public        shard.c, replica.c
+ *   Public        submit.c, shard.c, replica.c
  *
  * Running out of memory is a normal result everywhere: the work is rejected or retried. */
 #ifndef SERVICES_REPLICA_PLUMBING_STATE_H
@@ -58,6 +62,7 @@
 #include "henge/replica.h"
 #include "henge/watchdog.h"
 #include "services/messenger/extensions.h"
+#include "services/replica/plumbing/budgets.h"
 #include "services/replica/plumbing/damage.h"
 #include "services/replica/plumbing/leases.h"
 #include "services/replica/plumbing/space_state.h"
@@ -92,8 +97,10 @@ struct peers {
     struct map link_index; /* slot and shard -> index in `links` */
     struct peer_link **links;
     uint32_t links_count, links_capacity;
-    struct list_link calls;  /* all of them */
-    struct list_link unsent; /* answers that await HENGE_MESSAGE_WRITABLE */
+    struct list_link calls;     /* all but the writes of the links */
+    struct list_link unblocked; /* the links on which blocked ballots should be tried again */
+    struct list_link unsent;    /* answers that await HENGE_MESSAGE_WRITABLE */
+    uint64_t unsent_expiry_ns;  /* a lower bound on their deadlines */
     uint64_t lag_tick_ns;
     bool has_unflushed;
     bool has_missed; /* some link has `missed` regions */
@@ -109,6 +116,7 @@ struct storage {
     struct henge_storage engine;
     struct list_link running, completed; /* `running` is in the order in which they began */
     _Atomic(struct henge_storage_call *) completed_elsewhere; /* a stack */
+    _Atomic uint64_t unreserved_bytes; /* relaxed: results of gets that no budget covers yet */
     uint64_t calls_begun, watched_call;
     struct henge_watchdog *watchdog; /* times the oldest call other than a sync */
     struct log_pace error_log, damage_log;
@@ -143,11 +151,36 @@ struct handover {
     struct list_link questions; /* other shards' queries about this one's writes */
 };
 
+#define TICK_NS (5 * NS_PER_MS)
+enum { WHEEL_TICKS = 16 };
+
 struct queues {
-    struct list_link all, scheduled, waiting;
-    uint32_t operations;
-    uint64_t tick_ns;
+    /* Each queue is in one of these: a timing wheel for its next review, or due for one now. */
+    struct list_link wheel[WHEEL_TICKS], due;
+    uint64_t tick; /* the last whose reviews have been made due */
+    uint32_t count;
+    bool has_blocked; /* may be true although none is */
+    struct list_link scheduled;
+    struct list_link blocked[BUDGETS_AWAITED * BUDGET_USERS]; /* each in order of arrival */
+    uint32_t blocked_cursor;                                  /* the list that is served first */
     struct queue *buckets[QUEUE_BUCKETS];
+};
+
+/* flows.c: the operations of a flow that have ended or were cancelled since began_ns. */
+struct interval {
+    uint64_t began_ns;
+    uint64_t latency_ns; /* the lowest; 0: there were none */
+    uint64_t work;       /* the charges of those that did not time out */
+    uint32_t served, cancelled;
+    uint64_t waited_ns; /* in total, by those that were cancelled */
+};
+
+struct flow {
+    struct interval interval;
+    uint64_t latency_ns;    /* of the previous interval */
+    uint64_t work, busy_ns; /* decaying sums, whose ratio is the flow's rate */
+    uint64_t patience_ns, patience_until_ns;
+    uint32_t futile_intervals;
 };
 
 /* What the failed writes of some keys imply for their versions under the current token. */
@@ -282,6 +315,8 @@ struct henge_shard {
     _Atomic uint32_t stop_step; /* enum stop_step; relaxed, and followed by a wake-up */
 
     counter stats[COUNTERS_OF(struct henge_replica_stats)];
+    struct budgets budgets;
+    struct flow flows[BUDGET_USERS];
     struct queues queues;
     struct doubts doubts[DOUBT_STRIPES]; /* by hash */
 };

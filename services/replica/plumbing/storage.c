@@ -12,6 +12,9 @@
 #include <inttypes.h>
 
 enum { LISTING_BYTES_MAX = 1 << 20 }; /* exceeded only to finish the last hash */
+/* The size of a get's result is unknown in advance. One that exceeds its reservation draws on this
+ * fraction of the memory until the call's owner has seen it, and otherwise fails. */
+enum { UNRESERVED_DIVISOR = 16, SMALL_RESULT_BYTES = 512 };
 #define PROBE_NS (2 * NS_PER_S)
 
 /* --- Beginning a call --- */
@@ -29,6 +32,7 @@ static struct henge_storage_call *create(struct henge_shard *shard, enum storage
         call->owner = owner;
         call->is_repeated = false;
         call->output = (struct byte_buffer){0};
+        call->needed_bytes = call->unreserved_bytes = 0;
         call->key = (struct henge_record){.key = call->key_bytes, .key_bytes = key_bytes};
         list_insert_last(&shard->storage.running, &call->link);
     }
@@ -84,12 +88,15 @@ void storage_issue(struct henge_shard *shard, struct henge_storage_call *call) {
     }
 }
 
-struct henge_storage_call *storage_get(struct henge_shard *shard, const struct henge_record *key,
-                                       uint64_t epoch, storage_ended *ended, void *owner) {
+struct henge_storage_call *storage_get_with(struct henge_shard *shard,
+                                            const struct henge_record *key, struct get get,
+                                            uint64_t epoch, storage_ended *ended, void *owner) {
     struct henge_storage_call *call = create(shard, STORAGE_GET, key->key_bytes, ended, owner);
     if (call != NULL) {
         memcpy(call->key_bytes, key->key, key->key_bytes);
         call->key.hash = key->hash;
+        call->key.version = key->version;
+        call->get = get;
         call->hold = fence_hold(shard, epoch);
         storage_issue(shard, call);
     }
@@ -141,6 +148,27 @@ static bool yield_to_scan(struct henge_storage_call *call, const struct henge_re
            stop_with(call, HENGE_NO_MEMORY);
 }
 
+static bool yield_to_get(struct henge_storage_call *call, struct henge_record record) {
+    struct blocks *blocks = &call->shard->blocks;
+    if (call->get.wants_newer_only &&
+        !henge_record_version_is_newer(record.version, call->key.version)) {
+        record.value_bytes = 0;
+    }
+    call->needed_bytes =
+        wire_record_bytes(record.key_bytes, record.is_deleted ? 0 : record.value_bytes);
+    if (call->needed_bytes > time_later(call->get.reserved_bytes, SMALL_RESULT_BYTES)) {
+        _Atomic uint64_t *total = &call->shard->storage.unreserved_bytes;
+        if (atomic_fetch_add_explicit(total, call->needed_bytes, memory_order_relaxed) >=
+            blocks->bytes_max / UNRESERVED_DIVISOR) {
+            atomic_fetch_sub_explicit(total, call->needed_bytes, memory_order_relaxed);
+            return stop_with(call, HENGE_NO_MEMORY);
+        }
+        call->unreserved_bytes += call->needed_bytes;
+    }
+    return stop_with(call,
+                     wire_put_record(blocks, &call->output, &record) ? HENGE_OK : HENGE_NO_MEMORY);
+}
+
 bool henge_storage_yield(struct henge_storage_call *call, const struct henge_record *record) {
     if (call_handler_of(call) != NULL) {
         return call_handler_of(call)->yield(call, record);
@@ -155,9 +183,7 @@ bool henge_storage_yield(struct henge_storage_call *call, const struct henge_rec
         !record_has_key(record, call->key.key, call->key.key_bytes)) {
         return stop_with(call, HENGE_CORRUPT);
     }
-    return stop_with(call, wire_put_record(&call->shard->blocks, &call->output, record)
-                               ? HENGE_OK
-                               : HENGE_NO_MEMORY);
+    return yield_to_get(call, *record);
 }
 
 void henge_storage_damaged(struct henge_storage_call *call, uint64_t first, uint64_t last) {
@@ -260,6 +286,10 @@ static void probe_begin(struct henge_shard *shard, const struct henge_record *ke
 
 static void call_free(struct henge_shard *shard, struct henge_storage_call *call) {
     list_remove(&call->link);
+    if (call->unreserved_bytes > 0) {
+        atomic_fetch_sub_explicit(&shard->storage.unreserved_bytes, call->unreserved_bytes,
+                                  memory_order_relaxed);
+    }
     byte_buffer_free(&shard->blocks, &call->output);
     blocks_release(&shard->blocks, call, sizeof(*call) + call->key.key_bytes);
 }

@@ -52,7 +52,7 @@ struct request {
     uint64_t token;
     const void *body;
     size_t body_bytes;
-    uint32_t flags; /* enum request_flag */
+    uint32_t flags; /* enum request_flag, or see forward.c */
     uint32_t timeout_ms;
     const struct envelope *envelope; /* NULL: it goes straight to its target */
     /* Hints about a COMPARE or COPY, which the current protocol does not transmit. */
@@ -75,6 +75,9 @@ struct answer {
     uint64_t next;
     const uint8_t *body;
     size_t body_bytes;
+    /* The request has had no effect. If the answer would have to wait and its budget is used up,
+     * it is replaced by a REJECTED whose `next` is its size. */
+    bool is_repeatable;
     bool is_in_doubt; /* ANSWER_NONE: the member may have executed the request */
 };
 

@@ -3,18 +3,17 @@
 #include "services/replica/plumbing/relay.h"
 #include "services/replica/requests/requests.h"
 
-#define TICK_NS (5 * NS_PER_MS)
+/* A key is reviewed after this fraction of the time that its batch has been waiting. So a long
+ * outage costs little, and a short one is not prolonged by much. */
+enum { REVIEW_DIVISOR = 8 };
 /* How long a write may still take after a new epoch has made its attempt obsolete. A live member
  * answers by then, which is better than abandoning the attempt and leaving its outcome in doubt. */
 #define OBSOLETE_NS (1500 * NS_PER_MS)
 /* A primary that has gone silent may only be paused, and then still reports the exact outcome. It
  * is marked down after 0.4 s at the earliest, so this covers any pause of less than a second. */
 #define PAUSED_NS (750 * NS_PER_MS)
-/* Just after a failover, an owner may reject a round that it would admit a moment later, while the
- * failed member never answers. Such a round is repeated, after a wait that doubles so that an owner
- * which is merely slow still gets to vote. */
-#define STALLED_NS (500 * NS_PER_MS)
-enum { SILENT_DIVISOR = 64 }; /* shortens that wait if an owner is known to be silent */
+/* An attempt that takes this long may be stuck on a failing link. */
+#define OVERDUE_NS NS_PER_S
 
 /* --- Beginning --- */
 
@@ -49,6 +48,11 @@ static bool is_misdirected(struct henge_shard *shard, const struct queue *queue,
     if (operation->is_superseded) {
         return queue->primary != HENGE_NO_SLOT && !forward_is_fenced(shard, queue->primary);
     }
+    /* Its sender is not reading its answers. Once the operation has run, it would be too late. */
+    if (operation->needs_answer &&
+        !answers_admit(shard, operation->charge.user / WORK_CLASSES, LARGE_BYTES)) {
+        return true;
+    }
     return operation->is_forwarded && (!is_own || shard->is_stopping ||
                                        (operation->token != 0 && operation->token != queue->token));
 }
@@ -58,7 +62,8 @@ static bool is_misdirected(struct henge_shard *shard, const struct queue *queue,
 static void fail_unwanted(struct henge_shard *shard, struct queue *queue, bool is_own) {
     const struct operation *last = queue->last; /* a callback may add more */
     for (struct operation *operation = queue->first;; operation = operation->next) {
-        if (shard->now_ns >= operation->cutoff_ns) {
+        const uint64_t lead_ns = operation_is_read(operation) ? 0 : queue->lead_ns;
+        if (operation_has_expired(operation, shard->now_ns + lead_ns)) {
             operation_fail(shard, queue, operation, false, HENGE_TIMEOUT);
         } else if (is_misdirected(shard, queue, operation, is_own)) {
             operation_fail(shard, queue, operation, false, HENGE_GONE);
@@ -73,6 +78,7 @@ static void fail_unwanted(struct henge_shard *shard, struct queue *queue, bool i
 
 static void begin(struct henge_shard *shard, struct queue *queue) {
     queue->primary = henge_view_primary(shard->view, queue->hash, &queue->token);
+    queue->lead_ns = queue->epoch == shard->epoch ? queue->lead_ns : 0;
     queue->epoch = shard->epoch;
     queue->began_ns = shard->now_ns;
     queue->obsolete_ns = 0;
@@ -96,21 +102,26 @@ static void begin(struct henge_shard *shard, struct queue *queue) {
     }
 }
 
+/* If the engine has answered already, this continues while the queue is in the CPU's cache. */
+static void begin_and_continue(struct henge_shard *shard, struct queue *queue) {
+    begin(shard, queue);
+    (void)storage_complete(shard);
+}
+
 bool dispatch_scheduled(struct henge_shard *shard) {
     struct list_link scheduled;
+    bool has_any = queues_unblock(shard, begin_and_continue);
     list_take_all(&shard->queues.scheduled, &scheduled);
-    const bool has_any = !list_is_empty(&scheduled);
+    has_any |= !list_is_empty(&scheduled);
     while (!list_is_empty(&scheduled)) {
         struct queue *queue = LIST_ITEM(scheduled.next, struct queue, pending);
         list_remove(&queue->pending);
-        begin(shard, queue);
-        /* If the engine has answered already, continue while the queue is in the CPU's cache. */
-        (void)storage_complete(shard);
+        begin_and_continue(shard, queue);
     }
     return has_any;
 }
 
-/* --- Ticks --- */
+/* --- Reviews --- */
 
 /* Fails the operations that expire by `until_ns`. Returns whether any operation of the batch
  * remains. */
@@ -121,13 +132,15 @@ static bool expire(struct henge_shard *shard, struct queue *queue, uint64_t unti
     queue->expiry_ns = TIME_NEVER;
     for (struct operation *operation = queue->first; operation != NULL;
          operation = operation->next) {
-        const uint64_t due_ns = is_in_batch && queue->state == QUEUE_FORWARDING
-                                    ? operation->deadline_ns
-                                    : operation->cutoff_ns;
+        const bool is_in_flight =
+            is_in_batch && (queue->state == QUEUE_FORWARDING || queue->is_in_doubt);
+        const uint64_t due_ns = is_in_flight              ? operation->deadline_ns
+                                : operation->is_cancelled ? 0
+                                                          : operation->cutoff_ns;
         if (due_ns <= until_ns) {
             operation_fail(shard, queue, operation, is_in_batch, status);
         } else if (!operation->is_completed) {
-            queue->expiry_ns = time_earlier(queue->expiry_ns, operation->cutoff_ns);
+            queue->expiry_ns = time_earlier(queue->expiry_ns, due_ns);
             has_batch |= is_in_batch;
         }
         is_in_batch &= operation != queue->batch_last;
@@ -141,13 +154,16 @@ static bool may_write(const struct queue *queue) {
 }
 
 /* Abandons an attempt that an epoch has made obsolete, instead of waiting for its timeout. */
-static void review(struct henge_shard *shard, struct queue *queue) {
+static void follow_epoch(struct henge_shard *shard, struct queue *queue) {
     const bool is_forward = queue->state == QUEUE_FORWARDING;
     uint64_t token = 0;
     if ((henge_view_primary(shard->view, queue->hash, &token) == queue->primary &&
          (is_forward || token == queue->quorum.since_epoch)) ||
         (queue->state == QUEUE_READING && MUTANT(RECOVERY_CHANGES_TOKEN))) {
         queue->epoch = shard->epoch;
+        if (queue->round != NULL && round_has_failures(queue->round)) {
+            queue_retry(shard, queue); /* the owners' votes may count differently now */
+        }
         return;
     }
     queue->obsolete_ns = queue->obsolete_ns == 0 ? shard->now_ns : queue->obsolete_ns;
@@ -156,8 +172,10 @@ static void review(struct henge_shard *shard, struct queue *queue) {
     if (is_forward && !is_responsive && forward_supersede(shard, queue)) {
         return;
     }
-    if (shard->now_ns < queue->obsolete_ns + (is_responsive ? OBSOLETE_NS : PAUSED_NS) &&
-        may_write(queue)) {
+    const uint64_t end_ns = queue->obsolete_ns + (is_responsive ? OBSOLETE_NS : PAUSED_NS);
+    if (shard->now_ns < end_ns && may_write(queue) &&
+        (is_forward || !round_is_refused(queue->round))) {
+        queue_review_at(shard, queue, time_earlier(end_ns, queue->review_tick * TICK_NS));
         return;
     }
     if (is_forward) {
@@ -167,75 +185,97 @@ static void review(struct henge_shard *shard, struct queue *queue) {
     }
 }
 
-static bool is_stalled(struct henge_shard *shard, const struct queue *queue) {
-    const uint64_t wait_ns = STALLED_NS << queue->stalls;
-    if (!round_is_stalled(shard, queue->round, wait_ns / SILENT_DIVISOR)) {
-        return false;
-    }
-    for (uint32_t i = 0; i < queue->quorum.count; i++) {
-        if (peer_is_silent(shard, queue->quorum.slots[i])) {
-            return true;
-        }
-    }
-    return round_is_stalled(shard, queue->round, wait_ns);
-}
-
-/* Abandons an attempt that is stuck on a failing link, once the next one could use a relay. */
+/* Leaves a failing link, once a request could use a relay. */
 static void reroute(struct henge_shard *shard, struct queue *queue) {
     if (relay_has_better_path(shard, queue->forward)) {
         queue->stalls++;
         forward_abandon(shard, queue);
-    } else if (queue->round != NULL && relay_is_needed(shard, &queue->quorum) &&
-               round_has_better_path(shard, queue->round)) {
+    } else if (queue->round != NULL && round_reroute(shard, queue->round)) {
         queue->stalls++;
-        queue_retry(shard, queue);
+        queue->began_ns = shard->now_ns;
+    }
+}
+
+static void review_attempt(struct henge_shard *shard, struct queue *queue) {
+    if (queue->epoch != shard->epoch) {
+        follow_epoch(shard, queue);
+        return;
+    }
+    if (queue->round != NULL) {
+        round_repeat(shard, queue->round);
+    }
+    if (shard->now_ns >= queue->began_ns + (OVERDUE_NS << queue->stalls)) {
+        counter_set(&shard->overdue_ns, shard->now_ns);
+        reroute(shard, queue);
+    }
+}
+
+static void review(struct henge_shard *shard, struct queue *queue) {
+    if (shard->now_ns >= queue->expiry_ns) {
+        if (!expire(shard, queue, shard->now_ns, HENGE_TIMEOUT)) {
+            queue_review_at(shard, queue, 0);
+            queue_abandon(shard, queue);
+            queue_advance(shard, queue);
+            return;
+        }
+        queue_free_completed(shard, queue);
+    }
+    const uint64_t waited_ns = shard->now_ns - time_earlier(shard->now_ns, queue->since_ns);
+    queue_review_at(shard, queue,
+                    time_earlier(shard->now_ns + waited_ns / REVIEW_DIVISOR, queue->expiry_ns));
+    if (queue->state > QUEUE_WAITING) {
+        review_attempt(shard, queue);
+    } else if (queue->state == QUEUE_WAITING || queue->epoch != shard->epoch) {
+        queue->state = QUEUE_SCHEDULED;
+        list_remove(&queue->pending);
+        list_insert_last(&shard->queues.scheduled, &queue->pending);
     }
 }
 
 void dispatch_tick(struct henge_shard *shard) {
-    struct queues *queues = &shard->queues;
-    if (shard->now_ns < queues->tick_ns) {
-        return;
+    struct list_link due;
+    queues_turn(&shard->queues, shard->now_ns);
+    list_take_all(&shard->queues.due, &due);
+    while (!list_is_empty(&due)) {
+        review(shard, LIST_ITEM(due.next, struct queue, review));
     }
-    queues->tick_ns = shard->now_ns + TICK_NS;
-    LIST_FOR_EACH(link, &queues->all) {
-        struct queue *queue = LIST_ITEM(link, struct queue, all);
-        if (shard->now_ns >= queue->expiry_ns &&
-            !expire(shard, queue, shard->now_ns, HENGE_TIMEOUT)) {
-            queue_abandon(shard, queue);
-            queue_advance(shard, queue);
-        } else if (queue->state > QUEUE_WAITING && queue->epoch != shard->epoch) {
-            review(shard, queue);
-        } else if (queue->round != NULL && is_stalled(shard, queue)) {
-            queue->stalls++;
-            queue_retry(shard, queue);
-        } else if (queue->state > QUEUE_WAITING &&
-                   shard->now_ns >= queue->began_ns + (2 * STALLED_NS << queue->stalls)) {
-            counter_set(&shard->overdue_ns, shard->now_ns);
-            reroute(shard, queue);
+}
+
+/* Returns the list of all queues. */
+static struct list_link *all_due(struct henge_shard *shard) {
+    for (size_t i = 0; i < WHEEL_TICKS; i++) {
+        LIST_FOR_EACH(link, &shard->queues.wheel[i]) {
+            queue_review_now(shard, LIST_ITEM(link, struct queue, review));
         }
     }
-    LIST_FOR_EACH(link, &queues->waiting) {
-        LIST_ITEM(link, struct queue, pending)->state = QUEUE_SCHEDULED;
-        list_remove(link);
-        list_insert_last(&queues->scheduled, link);
+    return &shard->queues.due;
+}
+
+void dispatch_wake_all(struct henge_shard *shard) {
+    const struct list_link *all = all_due(shard);
+    LIST_FOR_EACH(link, all) {
+        LIST_ITEM(link, struct queue, review)->since_ns = shard->now_ns;
     }
 }
 
 /* --- Stopping --- */
 
 bool dispatch_is_writing(const struct henge_shard *shard) {
-    LIST_FOR_EACH(link, &shard->queues.all) {
-        if (LIST_ITEM(link, struct queue, all)->is_in_doubt) {
-            return true;
+    for (size_t i = 0; i < QUEUE_BUCKETS && shard->queues.count > 0; i++) {
+        for (const struct queue *queue = shard->queues.buckets[i]; queue != NULL;
+             queue = queue->next_in_bucket) {
+            if (queue->is_in_doubt) {
+                return true;
+            }
         }
     }
     return false;
 }
 
 void dispatch_end_all(struct henge_shard *shard, enum henge_status status) {
-    LIST_FOR_EACH(link, &shard->queues.all) {
-        struct queue *queue = LIST_ITEM(link, struct queue, all);
+    const struct list_link *all = all_due(shard);
+    while (!list_is_empty(all)) {
+        struct queue *queue = LIST_ITEM(all->next, struct queue, review);
         for (struct operation *operation = queue->first; status == HENGE_OK && operation != NULL;
              operation = operation->next) {
             operation->is_completed = true;

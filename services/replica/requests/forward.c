@@ -5,6 +5,10 @@
  * request with writes carries the key's token, and is executed under no other. It therefore cannot
  * take effect after a write of a later primary, if forward_is_fenced.
  *
+ * A request's timeout is that of its most patient operation, so operations share it whatever their
+ * timeouts. Its flags say how many milliseconds earlier the first write reaches its cutoff. A
+ * primary that has not started the batch by then returns it, and that write is not left in doubt.
+ *
  * Both messages have one record per operation, whose version holds these fields:
  *
  *                version.high            version.low, from its lowest bit
@@ -20,7 +24,7 @@
 enum {
     BATCH_BYTES = 1 << 20, /* request size limit; only the last operation may exceed it */
     BATCH_OPERATIONS = 1024,
-    ANSWER_MS = 500 /* the request times out this long after the primary's cutoff */
+    ANSWER_MS = 500 /* the request times out this long after the primary's deadline */
 };
 
 enum {
@@ -85,16 +89,12 @@ static void forwarded(struct henge_shard *shard, void *owner, const struct answe
     } else if (answer->status == ANSWER_NONE && answer->is_in_doubt) {
         forward_abandon(shard, queue);
     } else {
+        /* On a busy key, some write is always about to expire. The next batch must have enough time
+         * to start, or none ever would. */
+        queue->lead_ns = time_earlier(2 * (shard->now_ns - queue->began_ns), CUTOFF_MARGIN_NS);
+        queue->wanted_bytes = (uint32_t)time_earlier(answer->next, WIRE_MESSAGE_BYTES_MAX);
         queue_retry(shard, queue);
     }
-}
-
-/* The primary gives a whole batch the earliest of its cutoffs, so they have to be similar. */
-static bool has_similar_cutoff(const struct henge_shard *shard, const struct operation *first,
-                               const struct operation *operation) {
-    const uint64_t margin_ns = (time_later(first->cutoff_ns, shard->now_ns) - shard->now_ns) / 4;
-    return operation->cutoff_ns + margin_ns >= first->cutoff_ns &&
-           operation->cutoff_ns <= first->cutoff_ns + margin_ns;
 }
 
 bool forward_is_supported(struct henge_shard *shard, uint32_t slot,
@@ -143,37 +143,75 @@ static struct henge_record record_of(const struct queue *queue, const struct ope
         .is_deleted = !operation_traits(operation->kind).has_argument};
 }
 
-void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary) {
-    struct byte_buffer body = {0};
-    uint32_t count = 0;
-    bool is_extended = false;
-    queue->batch_last = NULL;
+struct batch_summary {
+    uint32_t count;
+    size_t bytes;
+    uint64_t start_ns, end_ns; /* the first cutoff of a write, and the last of all */
+    bool is_extended;
+};
+
+static struct batch_summary choose_batch(struct queue *queue) {
+    struct batch_summary batch = {.start_ns = TIME_NEVER};
     for (struct operation *operation = queue->first;
-         operation != NULL && body.size < BATCH_BYTES && count < BATCH_OPERATIONS &&
-         has_similar_cutoff(shard, queue->first, operation);
+         operation != NULL && batch.bytes < BATCH_BYTES && batch.count < BATCH_OPERATIONS;
          operation = operation->next) {
-        const struct henge_record record = record_of(queue, operation);
-        if (!wire_put_record(&shard->blocks, &body, &record)) {
-            break;
-        }
-        is_extended |= !legacy_has_operation(operation->kind);
         queue->batch_last = operation;
-        count++;
+        batch.count++;
+        batch.bytes += wire_record_bytes(queue->key_bytes, operation->argument_bytes);
+        batch.end_ns = time_later(batch.end_ns, operation->cutoff_ns);
+        batch.is_extended |= !legacy_has_operation(operation->kind);
+        if (!operation_is_read(operation)) {
+            batch.start_ns = time_earlier(batch.start_ns, operation->cutoff_ns);
+        }
+    }
+    return batch;
+}
+
+static struct call *send_batch(struct henge_shard *shard, struct queue *queue,
+                               struct peer_link *primary, const struct batch_summary *batch) {
+    const bool may_write = batch->start_ns != TIME_NEVER;
+    const uint64_t remaining_ms =
+        (time_later(batch->end_ns, shard->now_ns) - shard->now_ns) / NS_PER_MS;
+    struct byte_buffer body = {0};
+    if (byte_buffer_extend(&shard->blocks, &body, batch->bytes) == NULL) {
+        return NULL;
+    }
+    body.size = 0;
+    BATCH_FOR_EACH(operation, queue) {
+        const struct henge_record record = record_of(queue, operation);
+        (void)wire_put_record(&shard->blocks, &body, &record); /* the buffer has the capacity */
     }
     const struct request request = {
-        .kind = is_extended ? REQUEST_FORWARD_EXTENDED : REQUEST_FORWARD,
-        .token = batch_may_write(queue) ? queue->token : 0,
+        .kind = batch->is_extended ? REQUEST_FORWARD_EXTENDED : REQUEST_FORWARD,
+        .token = may_write ? queue->token : 0,
+        .flags = may_write && forward_is_fenced(shard, primary->slot)
+                     ? (uint32_t)((batch->end_ns - batch->start_ns) / NS_PER_MS)
+                     : 0,
         .body = body.bytes,
         .body_bytes = body.size,
-        .timeout_ms = queue_remaining_ms(shard, queue, true) + ANSWER_MS};
-    queue->forward = body.size > 0 ? relay_send(shard, primary, &request, forwarded, queue) : NULL;
+        .timeout_ms = (uint32_t)time_earlier(remaining_ms + 1, INT32_MAX) + ANSWER_MS};
+    struct call *call = relay_send(shard, primary, &request, forwarded, queue);
     byte_buffer_free(&shard->blocks, &body);
+    return call;
+}
+
+void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_link *primary) {
+    const struct batch_summary batch = choose_batch(queue);
+    const size_t bytes =
+        time_later(operations_bytes(batch.count, batch.bytes), queue->wanted_bytes);
+    if (primary != NULL &&
+        !queue_reserve(
+            shard, queue,
+            charge_of(BUDGET_FORWARDING, link_id(primary->slot, primary->index), bytes))) {
+        return;
+    }
+    queue->forward = primary != NULL ? send_batch(shard, queue, primary, &batch) : NULL;
     if (queue->forward == NULL) {
         queue_retry(shard, queue);
         return;
     }
     queue->state = QUEUE_FORWARDING;
-    COUNT(shard, operations_forwarded, count);
+    COUNT(shard, operations_forwarded, batch.count);
 }
 
 /* --- The primary --- */
@@ -183,8 +221,9 @@ void forward_begin(struct henge_shard *shard, struct queue *queue, struct peer_l
 struct origin {
     struct list_link link;
     struct henge_shard *shard;
-    uint64_t id;
+    struct respondent respondent;
     uint32_t remaining;
+    bool may_write;
     bool is_final; /* the sender must not retry the batch */
     bool is_truncated;
     struct byte_buffer body;
@@ -214,7 +253,7 @@ static void put_result(struct origin *origin, const struct henge_result *result)
         .is_deleted = result->value == NULL || is_same};
     const size_t at = body->size;
     origin->is_truncated = origin->is_truncated ||
-                           at + wire_record_bytes(0, record.value_bytes) >
+                           at + wire_record_bytes(0, record.is_deleted ? 0 : record.value_bytes) >
                                WIRE_MESSAGE_BYTES_MAX - WIRE_HEADER_BYTES ||
                            !wire_put_record(&origin->shard->blocks, body, &record);
     if (!origin->is_truncated && !record.is_deleted) {
@@ -232,9 +271,12 @@ static void collect(void *context, const struct henge_result *result) {
     origin->is_final |= !may_retry;
     put_result(origin, result);
     if (--origin->remaining == 0) {
-        const struct answer answer = {.body = origin->body.bytes, .body_bytes = origin->body.size};
-        respond(shard, (struct respondent){.id = origin->id},
-                origin->is_final ? &answer : &(struct answer){.status = ANSWER_REJECTED});
+        const struct answer answer = {.body = origin->body.bytes,
+                                      .body_bytes = origin->body.size,
+                                      .is_repeatable = !origin->may_write};
+        const bool is_final = origin->is_final && (origin->may_write || !origin->is_truncated);
+        respond(shard, origin->respondent,
+                is_final ? &answer : &(struct answer){.status = ANSWER_REJECTED});
         origin_free(shard, origin);
     }
 }
@@ -268,49 +310,63 @@ static struct henge_operation operation_of(const struct henge_record *record) {
     return operation;
 }
 
+/* The first operation holds the charge for all of them. */
 static void enqueue(struct henge_shard *shard, const struct request *request, uint64_t hash,
-                    struct origin *origin) {
+                    struct origin *origin, struct charge charge) {
     struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
-    const uint64_t cutoff_ns = shard->now_ns + (request->timeout_ms - ANSWER_MS) * NS_PER_MS;
+    const uint32_t end_ms = request->timeout_ms - ANSWER_MS;
+    const uint32_t start_ms = request->flags < end_ms ? end_ms - request->flags : end_ms > 0;
+    struct operation *first = NULL;
+    bool returns_value = false;
     struct henge_record record;
     while (wire_get_record(&reader, &record)) {
         struct henge_operation given = operation_of(&record);
         given.done = collect;
         given.context = origin;
-        struct operation *operation = queue_add(shard, hash, &given, cutoff_ns);
+        struct operation *operation =
+            queue_add(shard, hash, &given, shard->now_ns + start_ms * NS_PER_MS);
         if (operation == NULL) {
-            return;
+            break;
         }
         operation->is_forwarded = true;
         operation->token = request->token;
+        operation->deadline_ns = shard->now_ns + end_ms * NS_PER_MS;
+        operation->charge = budget_take(&shard->budgets, charge);
+        charge.bytes = 0;
+        first = first != NULL ? first : operation;
+        returns_value |= operation_traits(given.kind).returns_value;
+        origin->may_write |= !operation_is_read(operation);
         origin->remaining++;
+    }
+    for (; first != NULL; first = first->next) {
+        first->needs_answer = returns_value && origin->may_write;
     }
 }
 
 void forward_receive(struct henge_shard *shard, const struct request *request, uint64_t id) {
+    const struct respondent respondent = {.id = id, .deadline_ns = deadline_of(shard, request)};
     struct henge_record first;
     const uint32_t count = count_operations(request, &first);
     const uint64_t hash = count > 0 ? key_hash(shard, &first) : 0;
-    const size_t bytes = 2 * (request->body_bytes + count * sizeof(struct operation));
+    const struct charge charge =
+        charge_of(BUDGET_FORWARDED, sender_id(id), operations_bytes(count, request->body_bytes));
     struct origin *origin = NULL;
     shard->forwarded_ns = shard->now_ns;
-    /* The limits are above those for local operations, or two flooded shards would deadlock. */
     if (count > 0 && request->timeout_ms >= ANSWER_MS && shard_has(shard, hash) &&
         henge_view_primary(shard->view, hash, NULL) == shard->self && !shard->is_stopping &&
-        shard->queues.operations < 2 * OPERATIONS_MAX &&
-        blocks_admit(&shard->blocks, SHARE_FORWARDED, bytes)) {
+        budget_admits(&shard->budgets, charge)) {
         origin = blocks_alloc(&shard->blocks, sizeof(*origin));
     }
     if (origin != NULL) {
-        *origin = (struct origin){.shard = shard, .id = id};
+        *origin = (struct origin){.shard = shard, .respondent = respondent};
         list_insert_last(&shard->origins, &origin->link);
-        enqueue(shard, request, hash, origin);
+        enqueue(shard, request, hash, origin, charge);
         if (origin->remaining > 0) {
             return;
         }
         origin_free(shard, origin);
     }
-    respond_with(shard, (struct respondent){.id = id}, ANSWER_REJECTED);
+    respond_with(shard, respondent, ANSWER_REJECTED);
 }
 
 void forward_free(struct henge_shard *shard) {

@@ -11,17 +11,20 @@
 #include "services/replica/plumbing/relay.h"
 #include "services/replica/requests/requests.h"
 
-#define TICK_NS (250 * NS_PER_MS)
+#define LAG_TICK_NS (250 * NS_PER_MS)
 
 /* Returns whether committed writes make up most of the link's traffic. */
 static bool has_surplus(const struct henge_shard *shard, const struct peer_link *link,
                         uint64_t input_bytes) {
     uint64_t surplus_bytes = link->lag.expired_bytes[true];
     uint64_t awaited_bytes = link->lag.expired_bytes[false] + input_bytes;
-    LIST_FOR_EACH(item, &shard->peers.calls) {
-        const struct call *call = LIST_ITEM(item, struct call, link);
-        if (call->target == link) {
-            *(call->is_outrun ? &surplus_bytes : &awaited_bytes) += call->bytes;
+    const struct list_link *lists[] = {&shard->peers.calls, &link->writes};
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+        LIST_FOR_EACH(item, lists[i]) {
+            const struct call *call = LIST_ITEM(item, struct call, link);
+            if (call->target == link) {
+                *(call->is_outrun ? &surplus_bytes : &awaited_bytes) += call->bytes;
+            }
         }
     }
     return surplus_bytes > awaited_bytes;
@@ -86,7 +89,7 @@ void lag_step(struct henge_shard *shard) {
     if (shard->now_ns < peers->lag_tick_ns || evidence->stall_ns == 0) {
         return;
     }
-    peers->lag_tick_ns = shard->now_ns + TICK_NS;
+    peers->lag_tick_ns = shard->now_ns + LAG_TICK_NS;
     for (uint32_t i = 0; i < peers->links_count; i++) {
         const struct lag *lag = &peers->links[i]->lag;
         const bool was_outrun =

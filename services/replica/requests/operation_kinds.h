@@ -9,6 +9,7 @@ struct operation_traits {
     bool is_known;
     bool has_argument; /* it takes `value`, which is ignored otherwise */
     bool may_write;    /* so it can end in doubt, and must not be repeated */
+    bool returns_value;
 };
 
 /* A member of a later release may forward an unknown kind. The switch has no default, so that the
@@ -16,13 +17,16 @@ struct operation_traits {
 static inline struct operation_traits operation_traits(enum henge_operation_kind kind) {
     switch (kind) {
     case HENGE_OP_GET:
+        return (struct operation_traits){.is_known = true, .returns_value = true};
     case HENGE_OP_EXISTS:
         return (struct operation_traits){.is_known = true};
     case HENGE_OP_DELETE:
         return (struct operation_traits){.is_known = true, .may_write = true};
     case HENGE_OP_PUT:
-    case HENGE_OP_UPDATE:
         return (struct operation_traits){.is_known = true, .has_argument = true, .may_write = true};
+    case HENGE_OP_UPDATE:
+        return (struct operation_traits){
+            .is_known = true, .has_argument = true, .may_write = true, .returns_value = true};
     }
     return (struct operation_traits){.is_known = false};
 }

@@ -16,6 +16,8 @@
 
 /* The size limit for a batch's results. Only its last operation may exceed it. */
 enum { RESULTS_BYTES = 1 << 20 };
+/* What an attempt is charged in addition to its values, and for values until it knows them. */
+enum { ROUND_BYTES = 512, GUESSED_BYTES = 512 };
 /* How long a deletion waits for the last owner before it writes a tombstone instead. */
 enum { ALL_OWNERS_MS = 250 };
 
@@ -126,6 +128,9 @@ static enum henge_status run_update(struct henge_shard *shard, const struct queu
 static enum henge_status check_limits(struct henge_shard *shard, const struct queue *queue,
                                       const struct operation *operation) {
     const struct henge_replica_options *options = &shard->replica->options;
+    if (operation->is_cancelled) {
+        return HENGE_TIMEOUT;
+    }
     if (queue->key_bytes > options->key_bytes_max ||
         operation->argument_bytes > options->value_bytes_max) {
         return HENGE_INVALID;
@@ -215,13 +220,12 @@ static enum effect apply(struct henge_shard *shard, struct queue *queue, struct 
         has_existed |= value.bytes != NULL;
         /* Consecutive gets of one value share its bytes. */
         if (operation->result.value != NULL && operation->result.value != returned) {
-            results_bytes += returned != NULL || !operation_is_read(operation)
-                                 ? operation->result.value_bytes
-                                 : 0;
+            results_bytes += operation->result.value_bytes;
             returned = operation->result.value;
         }
         results_bytes += operation->value.size;
-        if (results_bytes >= RESULTS_BYTES) {
+        if (results_bytes >= RESULTS_BYTES && operation != queue->batch_last &&
+            !(operation_is_read(operation->next) && value.bytes == returned)) {
             shorten_batch(queue, operation);
             break;
         }
@@ -239,7 +243,32 @@ static void complete(struct henge_shard *shard, struct queue *queue) {
 
 /* --- Rounds --- */
 
+/* Keys that lack a quorum hold their memory until they time out, so each set of owners is a
+ * separate user of the budget. */
+static bool reserve(struct henge_shard *shard, struct queue *queue, size_t bytes) {
+    uint32_t owners = 0;
+    if (bytes <= queue->charge.bytes || queue->is_in_doubt) {
+        return true;
+    }
+    for (uint32_t i = 0; i < queue->quorum.count; i++) {
+        owners += queue->quorum.slots[i];
+    }
+    return queue_reserve(shard, queue, charge_of(BUDGET_ATTEMPTS, owners, bytes));
+}
+
+static size_t held_bytes(const struct queue *queue) {
+    size_t bytes = ROUND_BYTES + queue->base.size + queue->question.size;
+    BATCH_FOR_EACH(operation, queue) {
+        bytes += operation->value.size + operation->reply.size;
+    }
+    return bytes;
+}
+
 static void start(struct henge_shard *shard, struct queue *queue, struct round_options options) {
+    if (options.kind != REQUEST_WRITE && !reserve(shard, queue, held_bytes(queue))) {
+        return;
+    }
+    options.is_persistent = options.kind != REQUEST_BARRIER && !options.needs_all;
     options.quorum = &queue->quorum;
     options.hash = queue->hash;
     if (options.timeout_ms == 0) {
@@ -307,12 +336,16 @@ static void write_version(struct henge_shard *shard, struct queue *queue, struct
         .value = value.bytes,
         .value_bytes = value.size,
         .is_deleted = value.bytes == NULL};
+    const size_t bytes = wire_record_bytes(queue->key_bytes, value.size);
     struct byte_buffer write = {0};
+    if (!queue->is_in_doubt && !(reserve(shard, queue, held_bytes(queue) + bytes) &&
+                                 queue_admit(shard, queue, serve_charge(0, bytes)))) {
+        return;
+    }
     /* A write that is unlikely to succeed would only end in doubt, so it is not sent. */
     if (fence_admit(shard, queue->hash, shard->self, queue->quorum.since_epoch, false) == 0 ||
-        (!queue->is_in_doubt &&
-         (shard->is_stopping || handover_is_deposed(shard) || space_delays_write(shard, &record) ||
-          !blocks_admit(&shard->blocks, SHARE_WRITES, value.size))) ||
+        (!queue->is_in_doubt && (shard->is_stopping || handover_is_deposed(shard) ||
+                                 space_delays_write(shard, &record))) ||
         !wire_put_record(&shard->blocks, &write, &record)) {
         queue_retry(shard, queue);
         return;
@@ -347,16 +380,15 @@ static void read_versions(struct henge_shard *shard, struct queue *queue,
                                      .key = queue->key,
                                      .key_bytes = queue->key_bytes,
                                      .is_deleted = true};
-    struct byte_buffer record = {0};
-    if (!wire_put_record(&shard->blocks, &record, &key)) {
+    queue->question.size = 0;
+    if (!wire_put_record(&shard->blocks, &queue->question, &key)) {
         queue_retry(shard, queue);
         return;
     }
     COUNT(shard, read_rounds, 1);
     options.kind = REQUEST_READ;
-    options.record = &record;
+    options.record = &queue->question;
     start(shard, queue, options);
-    byte_buffer_free(&shard->blocks, &record);
 }
 
 static void all_read_ended(struct henge_shard *shard, void *owner, struct round_result *result) {
@@ -497,6 +529,8 @@ static void loaded(struct henge_shard *shard, struct henge_storage_call *call) {
     if (call->status != HENGE_OK && call->status != HENGE_NO_MEMORY) {
         queue_fail_batch(shard, queue, HENGE_SYSTEM);
     } else if (call->status != HENGE_OK || is_from_the_future(queue, &queue->base)) {
+        queue->wanted_bytes =
+            (uint32_t)time_later(queue->wanted_bytes, ROUND_BYTES + call->needed_bytes);
         queue_retry(shard, queue);
     } else if (may_have_lost_newer(shard, queue, call)) {
         read_versions(shard, queue, &queue->base, (struct round_options){.ended = read_ended});
@@ -531,6 +565,9 @@ void primary_begin(struct henge_shard *shard, struct queue *queue) {
     const struct operation *first = queue->first;
     const struct henge_record key = {
         .hash = queue->hash, .key = queue->key, .key_bytes = queue->key_bytes};
+    if (!reserve(shard, queue, time_later(queue->wanted_bytes, ROUND_BYTES + GUESSED_BYTES))) {
+        return;
+    }
     /* A batch that may have taken effect is never applied to another base. */
     if (queue->is_in_doubt && !MUTANT(DOUBT_APPLIED_AGAIN)) {
         if (queue->write_token == queue->quorum.since_epoch) {
@@ -544,9 +581,9 @@ void primary_begin(struct henge_shard *shard, struct queue *queue) {
         execute_on_own_copy(shard, queue);
     } else {
         queue->state = QUEUE_LOADING;
-        queue->load = blocks_admit(&shard->blocks, SHARE_LOADS, 0)
-                          ? storage_get(shard, &key, shard->epoch, loaded, queue)
-                          : NULL;
+        queue->load =
+            storage_get_with(shard, &key, (struct get){.reserved_bytes = queue->charge.bytes},
+                             shard->epoch, loaded, queue);
         if (queue->load == NULL) {
             queue_retry(shard, queue);
         }

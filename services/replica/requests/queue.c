@@ -2,6 +2,7 @@
  *
  * One batch per key is in flight. That keeps pipelined operations in order across retries and
  * failovers, and lets those that arrive meanwhile on a hot key share the next round. */
+#include "services/replica/requests/flows.h"
 #include "services/replica/requests/requests.h"
 
 /* The high and the low bits of a hash are the same for many of a shard's keys. */
@@ -9,11 +10,53 @@ static struct queue **bucket_of(struct henge_shard *shard, uint64_t hash) {
     return &shard->queues.buckets[(hash ^ hash >> 32) % QUEUE_BUCKETS];
 }
 
-static void enlist(struct list_link *list, struct queue *queue, enum queue_state state) {
-    queue->state = state;
-    list_remove(&queue->pending);
-    list_insert_last(list, &queue->pending);
+void queues_init(struct queues *queues) {
+    list_init(&queues->due);
+    list_init(&queues->scheduled);
+    for (size_t i = 0; i < WHEEL_TICKS; i++) {
+        list_init(&queues->wheel[i]);
+    }
+    for (size_t i = 0; i < sizeof(queues->blocked) / sizeof(queues->blocked[0]); i++) {
+        list_init(&queues->blocked[i]);
+    }
 }
+
+/* --- Reviews --- */
+
+void queue_review_now(struct henge_shard *shard, struct queue *queue) {
+    list_remove(&queue->review);
+    list_insert_last(&shard->queues.due, &queue->review);
+    queue->review_tick = 0;
+}
+
+void queue_review_at(struct henge_shard *shard, struct queue *queue, uint64_t ns) {
+    struct queues *queues = &shard->queues;
+    const uint64_t tick =
+        time_earlier(time_later(ns / TICK_NS, queues->tick + 1), queues->tick + WHEEL_TICKS);
+    list_remove(&queue->review);
+    list_insert_last(&queues->wheel[tick % WHEEL_TICKS], &queue->review);
+    queue->review_tick = tick;
+}
+
+void queues_turn(struct queues *queues, uint64_t now_ns) {
+    const uint64_t tick = now_ns / TICK_NS;
+    for (uint64_t i = queues->tick + 1; i <= time_earlier(tick, queues->tick + WHEEL_TICKS); i++) {
+        LIST_FOR_EACH(link, &queues->wheel[i % WHEEL_TICKS]) {
+            list_remove(link);
+            list_insert_last(&queues->due, link);
+        }
+    }
+    queues->tick = tick;
+}
+
+/* Leaves a queue that is due where it is. */
+static void review_soon(struct henge_shard *shard, struct queue *queue) {
+    if (queue->review_tick > shard->queues.tick + 1) {
+        queue_review_at(shard, queue, 0);
+    }
+}
+
+/* --- Keys --- */
 
 static struct queue *queue_for(struct henge_shard *shard, uint64_t hash, const void *key,
                                size_t key_bytes) {
@@ -29,10 +72,13 @@ static struct queue *queue_for(struct henge_shard *shard, uint64_t hash, const v
         *queue = (struct queue){.next_in_bucket = *bucket,
                                 .hash = hash,
                                 .expiry_ns = TIME_NEVER,
+                                .since_ns = time_later(shard->now_ns, shard->submitted_ns),
                                 .key_bytes = key_bytes};
         memcpy(queue->key, key, key_bytes);
         *bucket = queue;
-        list_insert_last(&shard->queues.all, &queue->all);
+        shard->queues.count++;
+        list_init(&queue->review);
+        queue_review_at(shard, queue, 0);
         list_insert_last(&shard->queues.scheduled, &queue->pending);
     }
     return queue;
@@ -52,7 +98,8 @@ static void queue_free(struct henge_shard *shard, struct queue *queue) {
         link = &(*link)->next_in_bucket;
     }
     *link = queue->next_in_bucket;
-    list_remove(&queue->all);
+    shard->queues.count--;
+    list_remove(&queue->review);
     list_remove(&queue->pending);
     blocks_release(&shard->blocks, queue, sizeof(*queue) + queue->key_bytes);
 }
@@ -69,7 +116,8 @@ struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
         blocks_release(&shard->blocks, operation, size);
         return NULL;
     }
-    *operation = (struct operation){.kind = given->kind,
+    *operation = (struct operation){.queue = queue,
+                                    .kind = given->kind,
                                     .command = given->command,
                                     .cutoff_ns = cutoff_ns,
                                     .deadline_ns = cutoff_ns,
@@ -81,8 +129,10 @@ struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
     }
     *(queue->first == NULL ? &queue->first : &queue->last->next) = operation;
     queue->last = operation;
-    queue->expiry_ns = time_earlier(queue->expiry_ns, cutoff_ns);
-    shard->queues.operations++;
+    if (cutoff_ns < queue->expiry_ns) {
+        queue->expiry_ns = cutoff_ns;
+        review_soon(shard, queue);
+    }
     if (!MUTANT(LEASE_CLOCK_CACHED)) {
         leases_note_arrival(&shard->leases);
     }
@@ -95,13 +145,15 @@ static void report(struct henge_shard *shard, struct operation *operation,
         return;
     }
     operation->is_completed = true;
-    shard->queues.operations--;
     if (!operation->is_forwarded) {
+        flow_note_end(shard, operation->charge, operation->submitted_ns, result,
+                      operation->is_cancelled);
         counter_add(result->outcome == HENGE_DONE       ? STAT(shard, operations_done)
                     : result->outcome == HENGE_IN_DOUBT ? STAT(shard, operations_in_doubt)
                                                         : STAT(shard, operations_not_executed),
                     1);
     }
+    budget_release(&shard->budgets, &operation->charge);
     operation->done(operation->context, result);
 }
 
@@ -161,13 +213,17 @@ void queue_abandon(struct henge_shard *shard, struct queue *queue) {
     }
 }
 
-bool queue_prune(struct henge_shard *shard, struct queue *queue) {
+void queue_release(struct henge_shard *shard, struct queue *queue) {
     byte_buffer_free(&shard->blocks, &queue->base);
     byte_buffer_free(&shard->blocks, &queue->write);
-    queue->is_in_doubt = false;
-    queue->stalls = 0;
-    queue->batch_last = queue->last = NULL;
-    for (struct operation **link = &queue->first; *link != NULL;) {
+    byte_buffer_free(&shard->blocks, &queue->question);
+    budget_release(&shard->budgets, &queue->charge);
+}
+
+void queue_free_completed(struct henge_shard *shard, struct queue *queue) {
+    queue->last = queue->batch_last;
+    for (struct operation **link = queue->last != NULL ? &queue->last->next : &queue->first;
+         *link != NULL;) {
         struct operation *operation = *link;
         if (!operation->is_completed) {
             queue->last = operation;
@@ -179,6 +235,14 @@ bool queue_prune(struct henge_shard *shard, struct queue *queue) {
         byte_buffer_free(&shard->blocks, &operation->reply);
         blocks_release(&shard->blocks, operation, sizeof(*operation) + operation->argument_bytes);
     }
+}
+
+bool queue_prune(struct henge_shard *shard, struct queue *queue) {
+    queue_release(shard, queue);
+    queue->is_in_doubt = false;
+    queue->stalls = 0;
+    queue->batch_last = NULL;
+    queue_free_completed(shard, queue);
     if (queue->first == NULL) {
         queue_free(shard, queue);
         return false;
@@ -188,7 +252,13 @@ bool queue_prune(struct henge_shard *shard, struct queue *queue) {
 
 void queue_advance(struct henge_shard *shard, struct queue *queue) {
     if (queue_prune(shard, queue)) {
-        enlist(&shard->queues.scheduled, queue, QUEUE_SCHEDULED);
+        queue->state = QUEUE_SCHEDULED;
+        queue->wanted_bytes = queue->awaited.bytes = 0;
+        queue->since_ns = shard->now_ns;
+        queue->lead_ns = 0;
+        list_remove(&queue->pending);
+        list_insert_last(&shard->queues.scheduled, &queue->pending);
+        review_soon(shard, queue);
     }
 }
 
@@ -200,26 +270,13 @@ void queue_fail_batch(struct henge_shard *shard, struct queue *queue, enum henge
     queue_advance(shard, queue);
 }
 
-void queue_retry(struct henge_shard *shard, struct queue *queue) {
-    queue_abandon(shard, queue);
-    /* The next attempt starts over, and other keys may be waiting for this memory. */
-    if (!queue->is_in_doubt) {
-        byte_buffer_free(&shard->blocks, &queue->base);
-        BATCH_FOR_EACH(operation, queue) {
-            byte_buffer_free(&shard->blocks, &operation->value);
-            byte_buffer_free(&shard->blocks, &operation->reply);
-        }
-    }
-    enlist(&shard->queues.waiting, queue, QUEUE_WAITING);
-}
-
 uint32_t queue_remaining_ms(const struct henge_shard *shard, const struct queue *queue,
                             bool is_first) {
     uint64_t first_ns = TIME_NEVER;
     uint64_t last_ns = 0;
     BATCH_FOR_EACH(operation, queue) {
         first_ns = time_earlier(first_ns, operation->cutoff_ns);
-        last_ns = time_later(last_ns, operation->cutoff_ns);
+        last_ns = time_later(last_ns, operation->deadline_ns);
     }
     const uint64_t ns = time_later(is_first ? first_ns : last_ns, shard->now_ns) - shard->now_ns;
     return (uint32_t)time_earlier(ns / NS_PER_MS + 1, INT32_MAX);

@@ -15,6 +15,11 @@ struct pull_window {
     uint64_t first, last;
 };
 
+/* Returns the charge for a request with a body of this size. The ID is 0 for this shard's own. */
+static inline struct charge serve_charge(uint64_t id, size_t bytes) {
+    return charge_of(BUDGET_SERVED, sender_id(id),
+                     bytes + sizeof(struct henge_record) + sizeof(struct respondent));
+}
 /* Executes a READ, WRITE or FORGET from a primary, which may be this shard. */
 void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct request *request,
                   uint64_t hash, const struct henge_record *record, struct respondent respondent);
@@ -44,10 +49,11 @@ struct round_options {
     enum request_kind kind; /* READ, WRITE, FORGET or BARRIER */
     const struct henge_quorum *quorum;
     uint64_t hash;
-    const struct byte_buffer *record; /* unless it is a BARRIER */
+    const struct byte_buffer *record; /* unless it is a BARRIER; it must outlive the round */
     uint32_t timeout_ms;
-    bool needs_all;    /* wait for every owner; a READ leaves out those that are marked down */
-    bool has_own_vote; /* the caller has just read the local copy */
+    bool needs_all;     /* wait for every owner; a READ leaves out those that are marked down */
+    bool is_persistent; /* the caller uses round_repeat, so a transient failure is not final */
+    bool has_own_vote;  /* the caller has just read the local copy */
     void (*ended)(struct henge_shard *shard, void *owner, struct round_result *result);
     void *owner;
 };
@@ -57,11 +63,16 @@ struct round_options {
 struct round *round_start(struct henge_shard *shard, const struct round_options *options);
 /* Frees a round whose `ended` has not been called. Its requests may still be executed. */
 void round_abandon(struct henge_shard *shard, struct round *round);
-/* Returns true if the round is still waiting for an owner that is down, this long after another
- * owner has rejected it. */
-bool round_is_stalled(const struct henge_shard *shard, const struct round *round, uint64_t wait_ns);
-/* Applies relay_has_better_path to the requests that the round is waiting for. */
-bool round_has_better_path(struct henge_shard *shard, const struct round *round);
+/* Asks the owners that have failed a persistent round again, if it needs them. */
+void round_repeat(struct henge_shard *shard, struct round *round);
+/* Returns whether round_repeat might ask some owner. */
+bool round_has_failures(const struct round *round);
+/* Returns whether the round cannot succeed without round_repeat. */
+bool round_is_refused(const struct round *round);
+/* Sends again the requests for which relay_has_better_path. Returns false if there are none. */
+bool round_reroute(struct henge_shard *shard, struct round *round);
+/* Sends the requests whose links have capacity again. Returns false if no link was due. */
+bool rounds_unblock(struct henge_shard *shard);
 /* Fails the undecided rounds on these hashes with HENGE_BUSY, so that they are repeated. */
 void rounds_fail(struct henge_shard *shard, struct hash_range range);
 /* Runs the callbacks of the rounds that have been decided. Returns false if there were none. */
@@ -100,20 +111,28 @@ void absence_end_pass(struct henge_shard *shard);
 
 /* --- queue.c --- */
 
+/* An operation does not start within this time of its deadline, or an eighth of its timeout. */
+#define CUTOFF_MARGIN_NS (250 * NS_PER_MS)
+
 struct operation {
     struct operation *next;
+    struct queue *queue;
     enum henge_operation_kind kind;
     uint32_t command;
     bool is_forwarded; /* by another shard, which retries it if the primary changes */
     bool is_completed; /* `done` has been called */
+    bool is_cancelled;
+    bool needs_answer; /* forwarded, and its answer can neither be repeated nor known to be small */
     bool changes;      /* it changes the value in the write that was last prepared */
     /* A put that a former primary has not answered, and that now follows the put which overwrites
      * it. Its kind is EXISTS, and it shares that put's fate. See forward_supersede. */
     bool is_superseded;
     uint64_t token; /* a forwarded write is executed only under this one; 0: under any */
-    /* The operation fails at the cutoff, unless a FORWARD is in flight. In that case the primary
-     * has until the deadline to report the exact outcome. */
+    /* It fails at the cutoff or when it is cancelled, unless it is in flight by then. In that case
+     * it has until the deadline, so that its outcome is usually exact. */
     uint64_t cutoff_ns, deadline_ns;
+    uint64_t submitted_ns; /* 0 unless the application has submitted it */
+    struct charge charge;
     void (*done)(void *context, const struct henge_result *result);
     void *context;
     struct henge_result result;      /* the result, if that write commits */
@@ -124,7 +143,8 @@ struct operation {
 
 enum queue_state {
     QUEUE_SCHEDULED = 0,
-    QUEUE_WAITING, /* for a retry */
+    QUEUE_BLOCKED, /* until a budget admits it */
+    QUEUE_WAITING, /* until its next review */
     QUEUE_FORWARDING,
     QUEUE_LOADING, /* the local copy */
     QUEUE_READING, /* a READ or a BARRIER round */
@@ -134,17 +154,26 @@ enum queue_state {
 /* The pending operations on one key. It exists only while there are any. Those up to batch_last are
  * being executed together. */
 struct queue {
-    struct list_link all, pending; /* `pending`: in the scheduled or the waiting list */
+    struct list_link review;  /* in queues.wheel or queues.due */
+    struct list_link pending; /* in queues.scheduled or queues.blocked */
     struct queue *next_in_bucket;
     uint64_t hash;
     struct operation *first, *last, *batch_last;
     uint64_t expiry_ns; /* a lower bound on the cutoffs */
+    uint64_t review_tick;
     enum queue_state state;
+
+    /* These are reset when a batch ends. */
+    uint32_t wanted_bytes; /* what earlier attempts have found it to need */
+    uint64_t since_ns;     /* when it arrived, or when the epoch last changed */
+    uint64_t lead_ns;      /* a write is sent only if its cutoff is at least this far away */
+    struct charge awaited; /* what it has last waited for */
 
     /* The attempt in progress. At most one of the three pointers is set. */
     uint32_t primary;
     uint64_t token; /* of the key, when the attempt began */
     uint64_t began_ns;
+    struct charge charge;
     /* obsolete_ns is when a later epoch replaced the attempt's token, or 0. */
     uint64_t epoch, obsolete_ns;
     struct call *forward;
@@ -153,10 +182,11 @@ struct queue {
 
     /* These fields are used on the primary. */
     struct henge_quorum quorum;
-    struct byte_buffer base;  /* the record to which the batch is applied; empty: none */
-    struct byte_buffer write; /* the result, or the version that a READ asks about */
+    struct byte_buffer base;     /* the record to which the batch is applied; empty: none */
+    struct byte_buffer write;    /* the result */
+    struct byte_buffer question; /* the key and version that a READ asks about */
     uint64_t write_token;
-    uint32_t stalls;  /* rounds of this batch that were abandoned as stalled */
+    uint32_t stalls;  /* requests of this batch that were abandoned on a failing link */
     bool is_in_doubt; /* `write` changes the value, and has been sent */
 
     size_t key_bytes;
@@ -180,6 +210,16 @@ static inline bool batch_may_write(const struct queue *queue) {
     return false;
 }
 
+/* Returns the memory that operations on one key occupy, given the size of their bytes. */
+static inline size_t operations_bytes(uint32_t count, size_t bytes) {
+    return sizeof(struct queue) + count * sizeof(struct operation) + bytes;
+}
+
+static inline bool operation_has_expired(const struct operation *operation, uint64_t now_ns) {
+    return operation->is_cancelled || now_ns >= operation->cutoff_ns;
+}
+
+void queues_init(struct queues *queues);
 /* Appends a copy of the operation, without its times, to its key's queue. Returns NULL if out of
  * memory. */
 struct operation *queue_add(struct henge_shard *shard, uint64_t hash,
@@ -194,15 +234,39 @@ void operation_fail(struct henge_shard *shard, const struct queue *queue,
                     struct operation *operation, bool is_in_batch, enum henge_status status);
 /* Stops waiting for the attempt in progress, if there is one. */
 void queue_abandon(struct henge_shard *shard, struct queue *queue);
+/* Frees the records of that attempt, and releases its charge. */
+void queue_release(struct henge_shard *shard, struct queue *queue);
+/* Frees the completed operations that follow the batch. */
+void queue_free_completed(struct henge_shard *shard, struct queue *queue);
 /* Forgets the batch and frees the completed operations. Returns false if that freed the queue. */
 bool queue_prune(struct henge_shard *shard, struct queue *queue);
 /* The same, and schedules the remaining operations. */
 void queue_advance(struct henge_shard *shard, struct queue *queue);
 void queue_fail_batch(struct henge_shard *shard, struct queue *queue, enum henge_status status);
-void queue_retry(struct henge_shard *shard, struct queue *queue); /* at the next tick */
-/* Returns the time until the batch's last cutoff, or its first. The result is at least 1. */
+/* Returns the time until the batch's last deadline, or its first cutoff. It is at least 1. */
 uint32_t queue_remaining_ms(const struct henge_shard *shard, const struct queue *queue,
                             bool is_first);
+/* Replace the time of the queue's next review. A distant one may come early. */
+void queue_review_now(struct henge_shard *shard, struct queue *queue);
+void queue_review_at(struct henge_shard *shard, struct queue *queue, uint64_t ns);
+/* Makes the reviews up to this time due. */
+void queues_turn(struct queues *queues, uint64_t now_ns);
+
+/* --- waiting.c --- */
+
+/* Ends the attempt. The next one starts at the queue's next review. */
+void queue_retry(struct henge_shard *shard, struct queue *queue);
+/* Returns true if the budget admits the charge. Otherwise ends the attempt, and the next one starts
+ * once it does. The batch must not be in doubt. */
+bool queue_admit(struct henge_shard *shard, struct queue *queue, struct charge charge);
+/* Like queue_admit, and raises the attempt's charge to this one. */
+bool queue_reserve(struct henge_shard *shard, struct queue *queue, struct charge charge);
+static inline bool queues_may_unblock(const struct henge_shard *shard) {
+    return shard->queues.has_blocked && shard->budgets.has_released;
+}
+/* Calls `begin` for each blocked key that is admitted now. Returns false if there were none. */
+bool queues_unblock(struct henge_shard *shard,
+                    void (*begin)(struct henge_shard *shard, struct queue *queue));
 
 /* --- primary.c --- */
 
@@ -232,8 +296,10 @@ void forward_free(struct henge_shard *shard);
 
 /* Starts the scheduled batches. Returns false if there were none. */
 bool dispatch_scheduled(struct henge_shard *shard);
-/* Runs the retries that are due, expires operations, and abandons obsolete attempts. */
+/* Reviews the keys that are due: retries them, expires operations and ends obsolete attempts. */
 void dispatch_tick(struct henge_shard *shard);
+/* Makes all keys due. Call it when the epoch changes. */
+void dispatch_wake_all(struct henge_shard *shard);
 /* Returns true if this shard, as a primary, has a write whose outcome is undecided. */
 bool dispatch_is_writing(const struct henge_shard *shard);
 /* Fails all operations. With HENGE_OK, frees them without running their callbacks. */

@@ -4,6 +4,9 @@
  * version that it has acknowledged or returned. The exception is a READ of a key whose local copy
  * may have been lost to damage: the other owners decide it, and the primary rewrites the result.
  *
+ * A persistent round keeps the votes that it has. A request waits for its link to have capacity,
+ * and an owner that has failed is asked again if the others cannot form a quorum without it.
+ *
  * A barrier is a round that involves no storage, like Raft's ReadIndex (Ongaro's dissertation,
  * section 6.4). An owner votes for it by not having moved on to a later epoch than the primary's,
  * so one request to each shard serves all the reads that were waiting when it was sent. */
@@ -11,26 +14,34 @@
 #include "services/replica/requests/requests.h"
 
 enum { BARRIER_MS = 2000 };
+/* An owner with an unanswered write of this age gets only the requests that a quorum needs, so that
+ * it builds no backlog of writes which have already committed. Repair covers the others. */
+#define BEHIND_NS NS_PER_S
+/* A round that has taken this long no longer counts on the owners that it is waiting for. */
+#define STALLED_NS (500 * NS_PER_MS)
 
 struct ballot {
-    struct list_link link; /* of a barrier: in a list of its peer_link */
+    struct list_link link; /* if it is a barrier or is blocked: in a list of its peer_link */
     struct round *round;
     struct call *call;
     uint32_t slot;
+    enum { BALLOT_OPEN = 0, BALLOT_SKIPPED, BALLOT_FAILED, BALLOT_VOTED } state;
 };
 
 struct round {
     struct list_link link; /* in shard->rounds or, once it is decided, in shard->ended_rounds */
     struct henge_quorum quorum;
-    enum request_kind kind;
-    uint32_t open_count;
+    struct request request;
+    uint32_t open_count; /* of the ballots that are open or skipped */
     uint64_t hash;
+    uint64_t asked_ns, deadline_ns; /* asked_ns: when it began, or last asked an owner again */
     void (*ended)(struct henge_shard *shard, void *owner, struct round_result *result);
     void *owner;
     struct round_result result;
     enum henge_status storage_status; /* of the last owner whose storage has failed */
-    uint64_t failed_ns;               /* when the first ballot failed; 0: none has */
     bool is_decided, has_rejection, has_own_failure, needs_own_vote, needs_relay;
+    bool is_persistent, has_failures, was_repeated;
+    bool has_deferred; /* a ballot has been skipped or blocked */
     struct ballot ballots[];
 };
 
@@ -46,7 +57,8 @@ static void decide(struct henge_shard *shard, struct round *round, bool is_ok) {
     list_remove(&round->link);
     list_insert_last(&shard->ended_rounds, &round->link);
     COUNT(shard, rounds_failed, !is_ok);
-    for (uint32_t i = 0; is_ok && round->kind == REQUEST_WRITE && i < round->quorum.count; i++) {
+    for (uint32_t i = 0; is_ok && round->request.kind == REQUEST_WRITE && i < round->quorum.count;
+         i++) {
         struct call *call = round->ballots[i].call;
         if (call != NULL && call->target != NULL) {
             call->is_outrun = true;
@@ -72,6 +84,32 @@ static bool keep_newest(struct henge_shard *shard, struct round *round,
     return true;
 }
 
+/* Returns whether the ballots that have not failed could form a quorum. */
+static bool may_succeed(const struct round *round) {
+    struct henge_quorum trial = round->quorum;
+    for (uint32_t i = 0; i < trial.count; i++) {
+        if (round->ballots[i].state == BALLOT_FAILED && henge_quorum_fail(&trial, trial.slots[i])) {
+            return false;
+        }
+    }
+    return round->open_count > 0;
+}
+
+static void count_failure(struct round *round, bool is_own, const struct answer *answer) {
+    if (answer->status == ANSWER_FULL || answer->status == ANSWER_STORAGE_ERROR) {
+        round->storage_status = answer->status == ANSWER_FULL ? HENGE_FULL : HENGE_SYSTEM;
+        round->has_own_failure |= is_own && round->needs_own_vote;
+    }
+    round->has_failures = true;
+    round->has_rejection |= answer->status == ANSWER_REJECTED;
+}
+
+/* A write that all other owners have fenced off ends its round, because it can be withdrawn. */
+static bool may_repeat(const struct round *round) {
+    return round->is_persistent && round->has_failures && round->storage_status == HENGE_OK &&
+           round->result.fenced + 1 < round->quorum.count;
+}
+
 static void count(struct henge_shard *shard, void *owner, const struct answer *answer) {
     struct ballot *ballot = owner;
     struct round *round = ballot->round;
@@ -79,30 +117,28 @@ static void count(struct henge_shard *shard, void *owner, const struct answer *a
     ballot->call = NULL;
     round->open_count--;
     round->result.own_call = is_own ? NULL : round->result.own_call;
-    round->result.fenced += !is_own && answer->status == ANSWER_REJECTED && answer->next == 1;
+    round->result.fenced +=
+        !is_own && !round->was_repeated && answer->status == ANSWER_REJECTED && answer->next == 1;
+    ballot->state = BALLOT_FAILED;
     if (round->is_decided) {
         return;
     }
     if (answer->status == ANSWER_DONE &&
         (answer->body_bytes == 0 || keep_newest(shard, round, answer))) {
+        ballot->state = BALLOT_VOTED;
         round->result.is_same &= answer->next == 0;
         round->result.is_own_same |= is_own && answer->next == 0;
         if (henge_quorum_add(&round->quorum, ballot->slot)) {
             decide(shard, round, true);
+            return;
         }
     } else {
-        if (answer->status == ANSWER_FULL || answer->status == ANSWER_STORAGE_ERROR) {
-            round->storage_status = answer->status == ANSWER_FULL ? HENGE_FULL : HENGE_SYSTEM;
-            round->has_own_failure |= is_own && round->needs_own_vote;
-        }
-        round->failed_ns = round->failed_ns != 0 ? round->failed_ns : shard->now_ns;
-        round->has_rejection |= answer->status == ANSWER_REJECTED;
-        if (henge_quorum_fail(&round->quorum, ballot->slot)) {
-            decide(shard, round, false);
-        }
+        count_failure(round, is_own, answer);
+        round->is_persistent &= !is_own || !round->needs_own_vote;
     }
-    if (!round->is_decided && round->open_count == 0) {
-        decide(shard, round, false); /* too few owners have a vote */
+    if ((round->has_failures || round->open_count == 0) && !may_repeat(round) &&
+        !may_succeed(round)) {
+        decide(shard, round, false);
     }
 }
 
@@ -159,10 +195,11 @@ void rounds_send_barriers(struct henge_shard *shard) {
     }
 }
 
-/* --- Starting and ending --- */
+/* --- Starting --- */
 
 static void ask_self(struct henge_shard *shard, const struct round_options *options,
-                     const struct request *request, struct ballot *ballot) {
+                     struct ballot *ballot) {
+    const struct request *request = &ballot->round->request;
     if (options->has_own_vote) {
         const bool is_admitted =
             fence_admit(shard, options->hash, shard->self, request->token, false) != 0;
@@ -180,26 +217,70 @@ static void ask_self(struct henge_shard *shard, const struct round_options *opti
     }
 }
 
-static void ask_other(struct henge_shard *shard, uint64_t hash, const struct request *request,
-                      struct ballot *ballot) {
-    struct peer_link *target = link_for(shard, ballot->slot, hash);
-    const uint64_t regions = request->kind == REQUEST_WRITE ? region_bit(hash) : 0;
-    if (request->kind == REQUEST_BARRIER) {
-        barrier_join(shard, ballot, target);
+static void note_missed(struct henge_shard *shard, const struct ballot *ballot) {
+    const struct round *round = ballot->round;
+    if (round->request.kind != REQUEST_WRITE) {
         return;
     }
-    ballot->call = (ballot->round->needs_relay ? relay_send : call_send)(shard, target, request,
-                                                                         count, ballot);
-    if (ballot->call != NULL) {
-        ballot->call->regions = regions;
-        return;
-    }
-    if (target != NULL && regions != 0) {
-        target->missed |= regions;
+    struct peer_link *target = link_for(shard, ballot->slot, round->hash);
+    if (target != NULL) {
+        target->missed |= region_bit(round->hash);
         shard->peers.has_missed = true;
     }
-    COUNT(shard, writes_missed, regions != 0);
-    count_status(shard, ballot, ANSWER_NONE);
+    COUNT(shard, writes_missed, 1);
+}
+
+static bool is_blocked(const struct ballot *ballot) {
+    return ballot->round->request.kind != REQUEST_BARRIER && !list_is_empty(&ballot->link);
+}
+
+static struct list_link *line_of(const struct round *round, struct peer_link *target) {
+    return &target->blocked[round->request.body_bytes < LARGE_BYTES ? WORK_SMALL : WORK_LARGE];
+}
+
+/* Returns false if the ballot has to wait for its link. */
+static bool ask(struct henge_shard *shard, struct ballot *ballot, struct peer_link *target) {
+    struct round *round = ballot->round;
+    const uint64_t remaining_ns = time_later(round->deadline_ns, shard->now_ns + 1) - shard->now_ns;
+    round->request.timeout_ms = (uint32_t)((remaining_ns + NS_PER_MS - 1) / NS_PER_MS);
+    if (target != NULL) {
+        target->is_full = false;
+    }
+    ballot->call = (round->needs_relay ? relay_send : call_send)(shard, target, &round->request,
+                                                                 count, ballot);
+    if (ballot->call == NULL && target != NULL && target->is_full && round->is_persistent) {
+        if (list_is_empty(&ballot->link)) {
+            list_insert_last(line_of(round, target), &ballot->link);
+        }
+        round->has_deferred = true;
+        return false;
+    }
+    list_remove(&ballot->link);
+    if (ballot->call != NULL) {
+        ballot->call->regions = round->request.kind == REQUEST_WRITE ? region_bit(round->hash) : 0;
+    } else {
+        note_missed(shard, ballot);
+        count_status(shard, ballot, ANSWER_NONE);
+    }
+    return true;
+}
+
+static bool is_behind(const struct henge_shard *shard, const struct peer_link *target) {
+    return target != NULL && !list_is_empty(&target->writes) &&
+           shard->now_ns >= LIST_ITEM(target->writes.next, struct call, link)->sent_ns + BEHIND_NS;
+}
+
+static void ask_other(struct henge_shard *shard, struct ballot *ballot) {
+    struct round *round = ballot->round;
+    struct peer_link *target = link_for(shard, ballot->slot, round->hash);
+    if (round->request.kind == REQUEST_BARRIER) {
+        barrier_join(shard, ballot, target);
+    } else if (round->is_persistent && is_behind(shard, target)) {
+        ballot->state = BALLOT_SKIPPED;
+        round->has_deferred = true;
+    } else {
+        (void)ask(shard, ballot, target);
+    }
 }
 
 static bool is_required(const struct henge_shard *shard, const struct round_options *options,
@@ -226,7 +307,12 @@ struct round *round_start(struct henge_shard *shard, const struct round_options 
         return NULL;
     }
     *round = (struct round){.quorum = *options->quorum,
-                            .kind = options->kind,
+                            .request = {.kind = options->kind,
+                                        .token = options->quorum->since_epoch,
+                                        .timeout_ms = options->timeout_ms},
+                            .asked_ns = shard->now_ns,
+                            .deadline_ns = shard->now_ns + options->timeout_ms * NS_PER_MS,
+                            .is_persistent = options->is_persistent,
                             .open_count = owners,
                             .hash = options->hash,
                             .ended = options->ended,
@@ -244,50 +330,126 @@ struct round *round_start(struct henge_shard *shard, const struct round_options 
             (void)henge_quorum_require(&round->quorum, slot);
         }
     }
-    const struct request request = {.kind = options->kind,
-                                    .token = round->quorum.since_epoch,
-                                    .body = options->record != NULL ? options->record->bytes : NULL,
-                                    .body_bytes =
-                                        options->record != NULL ? options->record->size : 0,
-                                    .timeout_ms = options->timeout_ms};
+    if (options->record != NULL) {
+        round->request.body = options->record->bytes;
+        round->request.body_bytes = options->record->size;
+    }
     for (uint32_t i = 0; i < owners; i++) {
         if (round->ballots[i].slot == shard->self) {
-            ask_self(shard, options, &request, &round->ballots[i]);
+            ask_self(shard, options, &round->ballots[i]);
         } else {
-            ask_other(shard, options->hash, &request, &round->ballots[i]);
+            ask_other(shard, &round->ballots[i]);
         }
+    }
+    if (round->has_deferred) {
+        round_repeat(shard, round);
     }
     return round;
 }
 
-bool round_is_stalled(const struct henge_shard *shard, const struct round *round,
-                      uint64_t wait_ns) {
-    if (round->is_decided || round->failed_ns == 0 || shard->now_ns < round->failed_ns + wait_ns) {
-        return false;
-    }
-    for (uint32_t i = 0; i < round->quorum.count; i++) {
+/* --- Asking again --- */
+
+static bool is_unasked(const struct henge_shard *shard, const struct ballot *ballot) {
+    return ballot->slot != shard->self &&
+           (ballot->state == BALLOT_FAILED || ballot->state == BALLOT_SKIPPED);
+}
+
+/* Returns whether the owners that are expected to answer could form a quorum. */
+static bool has_prospect(struct henge_shard *shard, const struct round *round) {
+    struct henge_quorum trial = round->quorum;
+    for (uint32_t i = 0; i < trial.count; i++) {
         const struct ballot *ballot = &round->ballots[i];
-        const bool is_open = ballot->call != NULL || !list_is_empty(&ballot->link);
-        const struct topology_member *owner = roster_at(shard->view, ballot->slot);
-        if (is_open && owner != NULL && owner->status == TOPOLOGY_DOWN) {
-            return !MUTANT(AWAITS_SILENT_OWNER);
+        const bool is_expected =
+            ballot->slot == shard->self || MUTANT(AWAITS_SILENT_OWNER) ||
+            (roster_is_up(shard->view, ballot->slot) && !peer_at(shard, ballot->slot)->is_hung);
+        if (ballot->state == BALLOT_OPEN && is_expected && henge_quorum_add(&trial, ballot->slot)) {
+            return shard->now_ns < round->asked_ns + STALLED_NS || MUTANT(AWAITS_SILENT_OWNER);
         }
     }
     return false;
 }
 
-bool round_has_better_path(struct henge_shard *shard, const struct round *round) {
-    bool has_path = false;
+static void reopen(struct round *round, struct ballot *ballot) {
+    round->was_repeated |= ballot->state != BALLOT_SKIPPED;
+    round->result.fenced = round->was_repeated ? 0 : round->result.fenced;
+    round->open_count += ballot->state == BALLOT_FAILED;
+    ballot->state = BALLOT_OPEN;
+}
+
+/* A blocked ballot is tried too, because the event that it waits for may belong to a relay. */
+void round_repeat(struct henge_shard *shard, struct round *round) {
+    if (!round->is_persistent || round->is_decided ||
+        !(round->has_failures || round->has_deferred) || has_prospect(shard, round)) {
+        return;
+    }
+    round->asked_ns = shard->now_ns;
+    round->needs_relay = relay_is_needed(shard, &round->quorum);
     for (uint32_t i = 0; i < round->quorum.count && !round->is_decided; i++) {
-        has_path |= relay_has_better_path(shard, round->ballots[i].call);
+        struct ballot *ballot = &round->ballots[i];
+        const bool is_due = is_unasked(shard, ballot);
+        if (is_due) {
+            reopen(round, ballot);
+        }
+        if (is_due || is_blocked(ballot)) {
+            (void)ask(shard, ballot, link_for(shard, ballot->slot, round->hash));
+        }
+    }
+}
+
+bool round_has_failures(const struct round *round) {
+    return round->is_persistent && round->has_failures && !round->is_decided;
+}
+
+bool round_is_refused(const struct round *round) {
+    return round_has_failures(round) && !may_succeed(round);
+}
+
+bool round_reroute(struct henge_shard *shard, struct round *round) {
+    bool has_path = false;
+    if (round->is_decided || !relay_is_needed(shard, &round->quorum)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < round->quorum.count && !round->is_decided; i++) {
+        struct ballot *ballot = &round->ballots[i];
+        if (relay_has_better_path(shard, ballot->call)) {
+            has_path = true;
+            call_abandon(&ballot->call);
+            count_status(shard, ballot, ANSWER_NONE);
+        }
+    }
+    if (has_path) {
+        round->asked_ns = 0;
+        round_repeat(shard, round);
     }
     return has_path;
 }
 
+bool rounds_unblock(struct henge_shard *shard) {
+    const bool has_any = !list_is_empty(&shard->peers.unblocked);
+    while (!list_is_empty(&shard->peers.unblocked)) {
+        struct peer_link *target =
+            LIST_ITEM(shard->peers.unblocked.next, struct peer_link, unblocked);
+        list_remove(&target->unblocked);
+        for (size_t i = WORK_SMALL; i <= WORK_LARGE; i++) {
+            const struct list_link *line = &target->blocked[i];
+            while (!list_is_empty(line) &&
+                   ask(shard, LIST_ITEM(line->next, struct ballot, link), target)) {
+            }
+        }
+    }
+    return has_any;
+}
+
+/* --- Ending --- */
+
 void round_abandon(struct henge_shard *shard, struct round *round) {
     for (uint32_t i = 0; i < round->quorum.count; i++) {
-        call_abandon(&round->ballots[i].call);
-        list_remove(&round->ballots[i].link);
+        struct ballot *ballot = &round->ballots[i];
+        if (ballot->state == BALLOT_SKIPPED || is_blocked(ballot)) {
+            note_missed(shard, ballot);
+        }
+        call_abandon(&ballot->call);
+        list_remove(&ballot->link);
     }
     list_remove(&round->link);
     byte_buffer_free(&shard->blocks, &round->result.newer);
@@ -318,7 +480,7 @@ bool rounds_have_old_write(const struct henge_shard *shard, uint64_t epoch) {
     LIST_FOR_EACH(link, &shard->rounds) {
         const struct round *round = LIST_ITEM(link, struct round, link);
         uint64_t token = 0;
-        if (round->kind == REQUEST_WRITE && round->quorum.epoch < epoch &&
+        if (round->request.kind == REQUEST_WRITE && round->quorum.epoch < epoch &&
             (henge_view_primary(shard->view, round->hash, &token) != shard->self ||
              token != round->quorum.since_epoch)) {
             return true;

@@ -16,7 +16,8 @@ static void answer_read(struct henge_shard *shard, const struct read *read,
                         const struct byte_buffer *output) {
     const struct henge_record_version own = record_in(output).version;
     const bool is_newer = henge_record_version_is_newer(own, read->known);
-    struct answer answer = {.next = is_newer || henge_record_version_is_newer(read->known, own)};
+    struct answer answer = {.next = is_newer || henge_record_version_is_newer(read->known, own),
+                            .is_repeatable = true};
     /* If a quorum has the primary's version, the primary returns it without a rewrite, so it must
      * be durable here. */
     if (answer.next == 0 && version_epoch(own) >= read->token && !MUTANT(CONFIRMS_UNSYNCED)) {
@@ -64,7 +65,8 @@ static bool begin_read(struct henge_shard *shard, uint64_t token, const struct h
                           .failures = shard->commit.failures,
                           .is_current_owner = henge_route_has(&owners, shard->self)};
     list_insert_last(&shard->reads, &read->link);
-    if (storage_get(shard, key, shard->epoch, read_ended, read) == NULL) {
+    if (storage_get_with(shard, key, (struct get){.wants_newer_only = true}, shard->epoch,
+                         read_ended, read) == NULL) {
         read_free(shard, read);
         return false;
     }
@@ -88,6 +90,9 @@ void serve_fenced(struct henge_shard *shard, uint32_t sender, const struct reque
     struct henge_record hashed = *record;
     bool is_begun = false;
     hashed.hash = hash;
+    respondent.deadline_ns = deadline_of(shard, request);
+    respondent.charge =
+        budget_take(&shard->budgets, serve_charge(respondent.id, request->body_bytes));
     if (epoch != 0 && request->kind == REQUEST_READ) {
         is_begun = begin_read(shard, request->token, &hashed, respondent);
     } else if (epoch != 0 && (is_write ? space_accept_write(shard, sender, &hashed)
@@ -111,7 +116,7 @@ void serve_received(struct henge_shard *shard, uint32_t sender, const struct req
     struct bytes_reader reader = bytes_reader_of(request->body, request->body_bytes);
     struct henge_record record;
     if (!wire_get_record(&reader, &record) ||
-        !blocks_admit(&shard->blocks, SHARE_REPLICATION, request->body_bytes)) {
+        !budget_admits(&shard->budgets, serve_charge(id, request->body_bytes))) {
         respond_with(shard, respondent, ANSWER_REJECTED);
         return;
     }

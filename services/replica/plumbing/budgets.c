@@ -1,0 +1,20 @@
+/* services/replica/plumbing/budgets.c - see budgets.h. */
+#include "services/replica/plumbing/budgets.h"
+
+static void set(struct budget *budget, uint64_t shared, uint64_t reserve) {
+    *budget = (struct budget){.shared = shared, .max = shared + reserve, .user_max = UINT64_MAX};
+}
+
+/* The budgets add up to 31 parts of 32. */
+void budgets_init(struct budgets *budgets, uint64_t memory_bytes_max, uint64_t calls_bytes_max) {
+    const uint64_t part = memory_bytes_max / 32;
+    set(&budgets->of[BUDGET_SUBMITTED], 12 * part, 2 * part);
+    set(&budgets->of[BUDGET_FORWARDED], 3 * part, part);
+    set(&budgets->of[BUDGET_ATTEMPTS], 3 * part, part);
+    set(&budgets->of[BUDGET_SERVED], 5 * part, part);
+    set(&budgets->of[BUDGET_ANSWERS], part, part);
+    set(&budgets->of[BUDGET_CALLS], 0, part < calls_bytes_max ? part : calls_bytes_max);
+    /* This memory is on other members, and each has room for at least two senders. */
+    set(&budgets->of[BUDGET_FORWARDING], UINT64_MAX / 2, 0);
+    budgets->of[BUDGET_FORWARDING].user_max = budgets->of[BUDGET_FORWARDED].shared / 2;
+}

@@ -1,0 +1,90 @@
+/* services/replica/submit.c - the public functions that start and cancel an operation. */
+#include "base/caller_struct.h"
+#include "core/runtime/runtime_internal.h"
+#include "services/replica/requests/flows.h"
+#include "services/replica/requests/requests.h"
+
+enum { FIRST_BYTES = CALLER_STRUCT_FIRST_BYTES(struct henge_operation, context) };
+
+static bool is_valid(const struct henge_replica_options *options,
+                     const struct henge_operation *operation) {
+    return operation_traits(operation->kind).is_known && operation->done != NULL &&
+           operation->key_bytes <= options->key_bytes_max &&
+           operation->value_bytes <= options->value_bytes_max &&
+           (operation->key != NULL || operation->key_bytes == 0) &&
+           (operation->value != NULL || operation->value_bytes == 0);
+}
+
+static enum henge_status submit(struct henge_shard *shard, const struct henge_operation *given) {
+    const struct henge_replica_options *options = &shard->replica->options;
+    const uint64_t timeout_ns =
+        (given->timeout_ms != 0 ? given->timeout_ms : options->timeout_ms) * NS_PER_MS;
+    const uint64_t delay_ns =
+        given->delay_ms_max != 0 ? given->delay_ms_max * NS_PER_MS : TIME_NEVER;
+    const uint64_t hash = options->hash(given->key, given->key_bytes);
+    const struct charge charge =
+        flow_charge(shard, hash, operation_traits(given->kind).may_write,
+                    operations_bytes(1, given->key_bytes + given->value_bytes));
+    const enum henge_status status =
+        flow_check(shard, charge, time_earlier(delay_ns, latency_limit_ns(timeout_ns)));
+    if (status != HENGE_OK) {
+        return given->delay_ms_max != 0 ? status : HENGE_FULL;
+    }
+    const uint64_t end_ns = shard->submitted_ns + timeout_ns;
+    struct operation *operation =
+        queue_add(shard, hash, given, end_ns - time_earlier(timeout_ns / 8, CUTOFF_MARGIN_NS));
+    if (operation == NULL) {
+        return HENGE_FULL;
+    }
+    operation->submitted_ns = shard->submitted_ns;
+    operation->deadline_ns = end_ns - time_earlier(timeout_ns / 32, TICK_NS);
+    operation->charge = budget_take(&shard->budgets, charge);
+    if (given->ticket_out != NULL) {
+        *given->ticket_out = (struct henge_ticket *)operation;
+    }
+    return HENGE_OK;
+}
+
+enum henge_status henge_shard_submit(struct henge_shard *shard,
+                                     const struct henge_operation *given) {
+    const struct henge_replica *replica = shard->replica;
+    struct henge_operation operation = {.size_bytes = sizeof(operation)};
+    if (!caller_struct_has_size(given, FIRST_BYTES)) {
+        return HENGE_INVALID;
+    }
+    caller_struct_read(&operation, sizeof(operation), FIRST_BYTES, given);
+    if (!operation_traits(operation.kind).has_argument) {
+        operation.value_bytes = 0;
+    }
+    if (!is_valid(&replica->options, &operation)) {
+        return HENGE_INVALID;
+    }
+    if (shard->is_stopping || counter_get(&replica->stop_timeout_ms) != 0) {
+        return HENGE_STOPPED;
+    }
+    /* One reading of the clock serves all operations until the next poll. */
+    if (shard->submitted_ns == 0) {
+        shard->submitted_ns = runtime_now_ns(replica->node->runtime);
+    }
+    operation.key = operation.key != NULL ? operation.key : "";
+    const pthread_t outer = blocks_enter(&shard->blocks);
+    const enum henge_status status = submit(shard, &operation);
+    blocks_leave(&shard->blocks, outer);
+    COUNT(shard, operations_rejected, status != HENGE_OK);
+    return status;
+}
+
+/* A write that is in flight keeps its deadline, so that its outcome stays exact. */
+void henge_shard_cancel(struct henge_shard *shard, struct henge_ticket *ticket) {
+    struct operation *operation = (struct operation *)ticket;
+    if (operation == NULL || operation->is_completed || operation->is_cancelled) {
+        return;
+    }
+    flow_note_cancellation(shard, operation->charge, operation->submitted_ns);
+    operation->is_cancelled = true;
+    if (operation_is_read(operation) && !operation->is_superseded) {
+        operation->deadline_ns = 0;
+    }
+    operation->queue->expiry_ns = 0;
+    queue_review_now(shard, operation->queue);
+}
