@@ -13,6 +13,8 @@
  * immediately. README.md lists the guarantees. */
 #include "examples/kv/kv.h"
 
+#include "examples/frontend/allocator.h"
+
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -150,6 +152,7 @@ int main(int argc, char **argv) {
         return 2;
     }
     server.ports.plain = (uint16_t)port;
+    allocator_tune();
     if (!start(&server, members)) {
         return 1;
     }
